@@ -21,6 +21,9 @@ use swelkie_workloads::topology::Shape;
 /// Larger graphs are drawn as a circle, because all-pairs distances would take too long.
 const MAX_STRESS_NODES: usize = 400;
 
+/// The x and y coordinates of a node.
+type Point = (f64, f64);
+
 /// Returns the position of each node in the unit square, with (0, 0) at the top left.
 ///
 /// `edges` are undirected pairs of node indices. `shape` is the name of the topology, such as
@@ -29,7 +32,7 @@ const MAX_STRESS_NODES: usize = 400;
 /// # Panics
 /// May panic if an edge refers to an index that is not less than `nodes`.
 #[must_use]
-pub fn positions(nodes: usize, edges: &[(usize, usize)], shape: Option<&str>) -> Vec<(f64, f64)> {
+pub(crate) fn positions(nodes: usize, edges: &[(usize, usize)], shape: Option<&str>) -> Vec<Point> {
     let shape = shape.and_then(|shape| Shape::from_str(shape).ok());
     fit_to_unit_square(match shape {
         Some(Shape::Line) => line(nodes),
@@ -43,26 +46,30 @@ pub fn positions(nodes: usize, edges: &[(usize, usize)], shape: Option<&str>) ->
 }
 
 /// Lays out a line as one row, or as rows of alternating direction if it is long.
-fn line(nodes: usize) -> Vec<(f64, f64)> {
+fn line(nodes: usize) -> Vec<Point> {
     const MAX_ROW_LEN: usize = 12;
     if nodes <= MAX_ROW_LEN {
         return (0..nodes).map(|node| (node as f64, 0.0)).collect();
     }
+
+    // Make the drawing about twice as wide as it is high.
     let width = ((nodes as f64 * 2.0).sqrt().ceil() as usize).max(MAX_ROW_LEN);
-    let point = |node: usize| {
-        let (row, column) = (node / width, node % width);
-        let column = if row % 2 == 0 {
-            column
-        } else {
-            width - 1 - column
-        };
-        (column as f64, row as f64)
-    };
-    (0..nodes).map(point).collect()
+    (0..nodes)
+        .map(|node| {
+            let row = node / width;
+            let offset = node % width;
+            let column = if row % 2 == 0 {
+                offset
+            } else {
+                width - 1 - offset
+            };
+            (column as f64, row as f64)
+        })
+        .collect()
 }
 
 /// Lays out a grid in rows of ⌈√n⌉ nodes, matching the construction of the topology.
-fn grid(nodes: usize) -> Vec<(f64, f64)> {
+fn grid(nodes: usize) -> Vec<Point> {
     let width = (nodes as f64).sqrt().ceil().max(1.0) as usize;
     (0..nodes)
         .map(|node| ((node % width) as f64, (node / width) as f64))
@@ -70,51 +77,60 @@ fn grid(nodes: usize) -> Vec<(f64, f64)> {
 }
 
 /// Lays out a tree level by level, with each parent centered above its children.
-fn tree(nodes: usize, branching: usize) -> Vec<(f64, f64)> {
+fn tree(nodes: usize, branching: usize) -> Vec<Point> {
     let mut points = Vec::with_capacity(nodes);
-    let (mut first, mut width, mut depth) = (0, 1, 0);
-    while first < nodes {
-        let level_size = width.min(nodes - first);
+    let mut width: usize = 1;
+    let mut depth = 0;
+    while points.len() < nodes {
         // Space the nodes as if the level were full, so that children stay below their parents.
-        let point = |index: usize| ((index as f64 + 0.5) / width as f64, f64::from(depth));
-        points.extend((0..level_size).map(point));
-        first += level_size;
+        for index in 0..width.min(nodes - points.len()) {
+            points.push(((index as f64 + 0.5) / width as f64, f64::from(depth)));
+        }
         width = width.saturating_mul(branching);
         depth += 1;
     }
+
     let max_depth = f64::from((depth - 1).max(1));
     points.iter().map(|&(x, y)| (x, y / max_depth)).collect()
 }
 
-fn star(nodes: usize) -> Vec<(f64, f64)> {
+fn star(nodes: usize) -> Vec<Point> {
     let mut points = vec![(0.0, 0.0)];
     points.extend(ring(nodes.saturating_sub(1)));
     points.truncate(nodes);
     points
 }
 
-fn ring(nodes: usize) -> Vec<(f64, f64)> {
-    let point = |node: usize| {
-        // Start at the top and go clockwise.
-        let (sin, cos) = (TAU * node as f64 / nodes as f64).sin_cos();
-        (sin, -cos)
-    };
-    (0..nodes).map(point).collect()
+/// Lays out the nodes on the unit circle, clockwise from the top.
+fn ring(nodes: usize) -> Vec<Point> {
+    (0..nodes)
+        .map(|node| {
+            let (sin, cos) = (TAU * node as f64 / nodes as f64).sin_cos();
+            (sin, -cos)
+        })
+        .collect()
 }
 
 /// Lays out an arbitrary graph by stress majorization.
-fn stress_layout(nodes: usize, edges: &[(usize, usize)]) -> Vec<(f64, f64)> {
+fn stress_layout(nodes: usize, edges: &[(usize, usize)]) -> Vec<Point> {
     const ROUNDS: usize = 120;
+    const MAX_PERTURBATION: f64 = 0.05;
+    /// Multiples of this number have evenly spread fractional parts.
+    const INVERSE_GOLDEN_RATIO: f64 = 0.618;
+
     let hops = hop_counts(nodes, edges);
     let diameter = hops.iter().copied().fold(1.0, f64::max);
+
     // Start from a circle, which is deterministic and has no coincident nodes. Perturb the radii so
     // that symmetric graphs do not get stuck in a folded layout.
-    let mut points: Vec<(f64, f64)> = (ring(nodes).into_iter().enumerate())
-        .map(|(node, (x, y))| {
-            let radius = diameter / 2.0 * (1.0 + 0.05 * (node as f64 * 0.618).fract());
-            (x * radius, y * radius)
-        })
-        .collect();
+    let mut points = ring(nodes);
+    for (node, (x, y)) in points.iter_mut().enumerate() {
+        let perturbation = MAX_PERTURBATION * (node as f64 * INVERSE_GOLDEN_RATIO).fract();
+        let radius = diameter / 2.0 * (1.0 + perturbation);
+        *x *= radius;
+        *y *= radius;
+    }
+
     for _ in 0..ROUNDS {
         for node in 0..nodes {
             points[node] = next_position(node, &points, &hops);
@@ -125,21 +141,27 @@ fn stress_layout(nodes: usize, edges: &[(usize, usize)]) -> Vec<(f64, f64)> {
 
 /// Returns the next position of `node`: the mean of the positions that each other node would
 /// prefer for it, weighted by the inverse square of the hop count.
-fn next_position(node: usize, points: &[(f64, f64)], hops: &[f64]) -> (f64, f64) {
+fn next_position(node: usize, points: &[Point], hops: &[f64]) -> Point {
     let (x, y) = points[node];
-    let (mut sum_x, mut sum_y, mut weights) = (0.0, 0.0, 0.0);
+    let mut sum_x = 0.0;
+    let mut sum_y = 0.0;
+    let mut weights = 0.0;
+
     for (other, &(other_x, other_y)) in points.iter().enumerate() {
         if other == node {
             continue;
         }
         let target = hops[node * points.len() + other];
         let weight = 1.0 / (target * target);
-        let (dx, dy) = (x - other_x, y - other_y);
+        let dx = x - other_x;
+        let dy = y - other_y;
+        // Avoid dividing by zero if two nodes coincide.
         let distance = dx.hypot(dy).max(1e-9);
         sum_x += weight * (other_x + dx * target / distance);
         sum_y += weight * (other_y + dy * target / distance);
         weights += weight;
     }
+
     if weights == 0.0 {
         (x, y)
     } else {
@@ -155,47 +177,53 @@ fn hop_counts(nodes: usize, edges: &[(usize, usize)]) -> Vec<f64> {
         neighbors[a].push(b);
         neighbors[b].push(a);
     }
-    let mut hops = vec![0.0; nodes * nodes];
-    let mut diameter = 1.0_f64;
-    for start in 0..nodes {
-        let row = &mut hops[start * nodes..(start + 1) * nodes];
-        let mut queue = VecDeque::from([start]);
-        while let Some(node) = queue.pop_front() {
-            for &next in &neighbors[node] {
-                if next != start && row[next] == 0.0 {
-                    row[next] = row[node] + 1.0;
-                    diameter = diameter.max(row[next]);
-                    queue.push_back(next);
-                }
+
+    let hops: Vec<Option<u32>> = (0..nodes)
+        .flat_map(|start| hops_from(start, &neighbors))
+        .collect();
+    let diameter = hops.iter().flatten().copied().fold(1, u32::max);
+    hops.into_iter()
+        .map(|count| f64::from(count.unwrap_or(diameter + 1)))
+        .collect()
+}
+
+/// Returns the hop count from `start` to each node that it can reach, by breadth-first search.
+fn hops_from(start: usize, neighbors: &[Vec<usize>]) -> Vec<Option<u32>> {
+    let mut hops = vec![None; neighbors.len()];
+    hops[start] = Some(0);
+
+    let mut queue = VecDeque::from([(start, 0)]);
+    while let Some((node, distance)) = queue.pop_front() {
+        for &next in &neighbors[node] {
+            if hops[next].is_none() {
+                hops[next] = Some(distance + 1);
+                queue.push_back((next, distance + 1));
             }
-        }
-    }
-    for (index, distance) in hops.iter_mut().enumerate() {
-        if *distance == 0.0 && index / nodes != index % nodes {
-            *distance = diameter + 1.0;
         }
     }
     hops
 }
 
+/// Returns the smallest and the largest of `values`.
+fn bounds(values: impl Iterator<Item = f64>) -> (f64, f64) {
+    values.fold((f64::INFINITY, f64::NEG_INFINITY), |(min, max), value| {
+        (min.min(value), max.max(value))
+    })
+}
+
 /// Scales and centers `points` to fit the unit square, preserving the aspect ratio.
-fn fit_to_unit_square(mut points: Vec<(f64, f64)>) -> Vec<(f64, f64)> {
-    let bounds = |coordinate: fn(&(f64, f64)) -> f64| {
-        let min = points.iter().map(coordinate).fold(f64::INFINITY, f64::min);
-        let max = points
-            .iter()
-            .map(coordinate)
-            .fold(f64::NEG_INFINITY, f64::max);
-        (min, max)
-    };
-    let ((left, right), (top, bottom)) = (bounds(|point| point.0), bounds(|point| point.1));
+fn fit_to_unit_square(mut points: Vec<Point>) -> Vec<Point> {
+    let (left, right) = bounds(points.iter().map(|&(x, _)| x));
+    let (top, bottom) = bounds(points.iter().map(|&(_, y)| y));
     let size = (right - left).max(bottom - top);
+
     for (x, y) in &mut points {
         if size > 0.0 {
             *x = 0.5 + (*x - (left + right) / 2.0) / size;
             *y = 0.5 + (*y - (top + bottom) / 2.0) / size;
         } else {
-            (*x, *y) = (0.5, 0.5);
+            *x = 0.5;
+            *y = 0.5;
         }
     }
     points
@@ -205,13 +233,14 @@ fn fit_to_unit_square(mut points: Vec<(f64, f64)>) -> Vec<(f64, f64)> {
 mod tests {
     use super::*;
 
-    fn min_distance(points: &[(f64, f64)]) -> f64 {
-        let pairs = (0..points.len()).flat_map(|a| (0..a).map(move |b| (a, b)));
-        let distance = |(a, b): (usize, usize)| {
-            let ((ax, ay), (bx, by)) = (points[a], points[b]);
-            (ax - bx).hypot(ay - by)
-        };
-        pairs.map(distance).fold(f64::INFINITY, f64::min)
+    fn distance((ax, ay): Point, (bx, by): Point) -> f64 {
+        (ax - bx).hypot(ay - by)
+    }
+
+    fn min_distance(points: &[Point]) -> f64 {
+        (0..points.len())
+            .flat_map(|a| (0..a).map(move |b| distance(points[a], points[b])))
+            .fold(f64::INFINITY, f64::min)
     }
 
     #[test]
@@ -229,7 +258,9 @@ mod tests {
             "mine.json",
         ] {
             for nodes in [0, 1, 2, 3, 5, 25, 30] {
-                let edges: Vec<_> = (chain.iter().copied())
+                let edges: Vec<_> = chain
+                    .iter()
+                    .copied()
                     .filter(|&(_, to)| to < nodes)
                     .collect();
                 let points = positions(nodes, &edges, Some(shape));
@@ -252,16 +283,15 @@ mod tests {
             .map(|step| (node_at(step), node_at((step + 1) % 12)))
             .collect();
         let points = positions(12, &edges, None);
-        let distance = |a: usize, b: usize| {
-            let ((ax, ay), (bx, by)) = (points[a], points[b]);
-            (ax - bx).hypot(ay - by)
-        };
         let longest = edges
             .iter()
-            .map(|&(a, b)| distance(a, b))
+            .map(|&(a, b)| distance(points[a], points[b]))
             .fold(0.0, f64::max);
         assert!(longest < 0.35, "{points:?}");
-        assert!(distance(node_at(0), node_at(6)) > 0.8, "{points:?}");
+        assert!(
+            distance(points[node_at(0)], points[node_at(6)]) > 0.8,
+            "{points:?}"
+        );
     }
 
     #[test]

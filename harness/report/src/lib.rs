@@ -3,7 +3,7 @@
 //! - [`summary`], [`show`], [`listing`] and [`hunt`] produce terminal output.
 //! - [`html`] produces the self-contained HTML report, and [`serve`] serves a store over HTTP.
 //! - [`ci`] produces JUnit XML and the GitHub and GitLab log formats.
-//! - [`export`] produces a Perfetto trace and Maelstrom's EDN files.
+//! - [`export`] produces Maelstrom's EDN files.
 //!
 //! All output is derived from the report and files of a stored run. This crate does not execute
 //! runs and never changes a verdict. Text that a node controls is always escaped.
@@ -32,7 +32,7 @@ mod counterexample;
 pub mod export;
 pub mod html;
 pub mod hunt;
-pub mod layout;
+mod layout;
 pub mod listing;
 pub mod render;
 pub mod serve;

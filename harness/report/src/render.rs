@@ -3,7 +3,7 @@
 //! The verdict is final before rendering starts. An error or panic in a renderer is reported, but
 //! does not change the verdict or stop the other renderers.
 
-use std::error::Error;
+use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use swelkie_store::archive::Archive;
@@ -12,47 +12,47 @@ use crate::ci;
 use crate::export::maelstrom;
 use crate::html::{self, HtmlOptions};
 
-/// The name of a file in the run directory, and the function that writes it.
-type Renderer = (&'static str, fn(&Archive) -> Result<(), Box<dyn Error>>);
-
-/// The files that are written for every run.
-const RENDERERS: &[Renderer] = &[
-    // This must be last, because it links to the other files only if they exist.
-    ("junit.xml", |archive| Ok(ci::write_junit(archive)?)),
-];
-
 /// The file name of the HTML report.
 pub const REPORT: &str = "report.html";
+
+/// The size of the largest journal whose paths are analyzed for the report of a new run. The
+/// propagation analysis during the run has the same limit.
+const MAX_JOURNAL_BYTES: u64 = 256 << 20;
+
+/// The name of a file in the run directory, and the function that writes it.
+type Renderer = (&'static str, fn(&Archive) -> io::Result<()>);
 
 /// Writes `junit.xml`, and the HTML report if `with_report` is set. Returns a warning for each file
 /// that could not be written.
 #[must_use]
 pub fn after_run(archive: &Archive, with_report: bool) -> Vec<String> {
-    let report: &[Renderer] = &[(REPORT, write_report)];
-    let report = if with_report { report } else { &[] };
-    [render(report, archive), render(RENDERERS, archive)].concat()
+    let mut renderers: Vec<Renderer> = Vec::new();
+    if with_report {
+        renderers.push((REPORT, write_report));
+    }
+    // This must be last, because it links to the report only if that exists.
+    renderers.push(("junit.xml", ci::write_junit));
+    render(&renderers, archive)
 }
 
 /// Writes Maelstrom's `results.edn` and `jepsen.log`, and `history.edn` unless the run's records
 /// were discarded. Returns a warning for each file that could not be written.
 #[must_use]
 pub fn maelstrom_files(archive: &Archive) -> Vec<String> {
-    let results: Renderer = ("results.edn", |run| Ok(maelstrom::write_results(run)?));
-    let history: Renderer = ("history.edn", |run| Ok(maelstrom::write_history(run)?));
-    match archive.report.run.records_discarded {
-        true => render(&[results], archive),
-        false => render(&[results, history], archive),
+    let mut renderers: Vec<Renderer> = vec![("results.edn", maelstrom::write_results)];
+    if !archive.report.run.records_discarded {
+        renderers.push(("history.edn", maelstrom::write_history));
     }
+    render(&renderers, archive)
 }
 
-fn write_report(archive: &Archive) -> Result<(), Box<dyn Error>> {
-    // The propagation analysis during the run has the same limit.
+fn write_report(archive: &Archive) -> io::Result<()> {
     let options = HtmlOptions {
-        journal_bytes: 256 << 20,
+        journal_bytes: MAX_JOURNAL_BYTES,
         ..HtmlOptions::default()
     };
     let report = html::render(archive, &options);
-    Ok(html::write(&report, &archive.directory.join(REPORT))?)
+    html::write(&report, &archive.directory.join(REPORT))
 }
 
 fn render(renderers: &[Renderer], archive: &Archive) -> Vec<String> {
@@ -86,10 +86,10 @@ mod tests {
         options.run().expect("the simulation starts");
         let archive = Archive::open(&directory.path().join("latest")).expect("a run");
         let renderers: &[Renderer] = &[
-            ("a.html", |_| Err("the disk is full".into())),
+            ("a.html", |_| Err(io::Error::other("the disk is full"))),
             ("b.html", |_| panic!("no such color")),
             ("c.html", |archive| {
-                Ok(std::fs::write(archive.directory.join("c.html"), "")?)
+                std::fs::write(archive.directory.join("c.html"), "")
             }),
         ];
         assert_eq!(

@@ -4,7 +4,8 @@ use std::fs::{self, File};
 use std::io::{self, Read as _, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
 
-use super::{Case, Status};
+use super::Case;
+use crate::render::REPORT;
 
 /// Maximum size of one node's stderr excerpt.
 const MAX_TAIL_BYTES: u64 = 8 << 10;
@@ -36,21 +37,25 @@ impl Attachments {
     /// attachments. Unreadable files are skipped.
     #[must_use]
     pub fn for_case(case: &Case) -> Attachments {
-        let directory = case
-            .report()
-            .and_then(|report| report.run.directory.as_ref());
-        match (case.status(), directory) {
-            (Status::Failed | Status::Error, Some(directory)) => Attachments::read(directory),
-            _ => Attachments::default(),
+        if case.status().is_failure()
+            && let Some(report) = case.report()
+            && let Some(directory) = &report.run.directory
+        {
+            Attachments::read(directory)
+        } else {
+            Attachments::default()
         }
     }
 
     fn read(directory: &Path) -> Attachments {
-        let report = directory.join("report.html");
-        Attachments {
-            stderr: read_tails(&directory.join("nodes")).unwrap_or_default(),
-            files: report.is_file().then_some(report).into_iter().collect(),
-        }
+        let stderr = read_tails(&directory.join("nodes")).unwrap_or_default();
+        let report = directory.join(REPORT);
+        let files = if report.is_file() {
+            vec![report]
+        } else {
+            Vec::new()
+        };
+        Attachments { stderr, files }
     }
 }
 
@@ -58,23 +63,23 @@ impl Attachments {
 fn read_tails(directory: &Path) -> io::Result<Vec<StderrTail>> {
     let mut logs = Vec::new();
     for entry in fs::read_dir(directory)? {
-        let path = entry?.path();
-        let name = path
-            .file_name()
-            .map(|name| name.to_string_lossy().into_owned());
-        if let Some(node) = name
-            .as_deref()
-            .and_then(|name| name.strip_suffix(".stderr.log"))
-        {
-            logs.push((node.to_owned(), path));
+        let entry = entry?;
+        let file_name = entry.file_name();
+        if let Some(node) = file_name.to_string_lossy().strip_suffix(".stderr.log") {
+            logs.push((node.to_owned(), entry.path()));
         }
     }
+
     // Sort by length first, so that n2 comes before n10.
-    logs.sort_by(|a, b| (a.0.len(), &a.0).cmp(&(b.0.len(), &b.0)));
+    logs.sort_by_cached_key(|(node, _)| (node.len(), node.clone()));
+
     let tails = logs
         .into_iter()
-        .filter_map(|(node, path)| read_tail(node, &path).ok());
-    Ok(tails.filter(|tail| tail.len > 0).take(MAX_NODES).collect())
+        .filter_map(|(node, path)| read_tail(node, &path).ok())
+        .filter(|tail| tail.len > 0)
+        .take(MAX_NODES)
+        .collect();
+    Ok(tails)
 }
 
 fn read_tail(node: String, path: &Path) -> io::Result<StderrTail> {
@@ -83,6 +88,8 @@ fn read_tail(node: String, path: &Path) -> io::Result<StderrTail> {
     file.seek(SeekFrom::Start(len.saturating_sub(MAX_TAIL_BYTES)))?;
     let mut text = Vec::new();
     file.take(MAX_TAIL_BYTES).read_to_end(&mut text)?;
+
+    // Drop the partial first line, unless it is the only one.
     if len > MAX_TAIL_BYTES
         && let Some(newline) = text.iter().position(|&byte| byte == b'\n')
         && newline + 1 < text.len()

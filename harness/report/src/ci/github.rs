@@ -10,7 +10,7 @@ use std::fmt::Write as _;
 
 use swelkie_protocol::text::printable;
 
-use super::{Case, Results, Status, truncate_chars};
+use super::{Case, Results, missing_newline, truncate_chars};
 
 /// Number of error annotations that GitHub displays per step.
 const MAX_ERRORS: usize = 10;
@@ -22,12 +22,17 @@ const MAX_ANNOTATION_CHARS: usize = 4000;
 /// Returns an `::error` command for each case that did not pass, then a `::warning` for each
 /// distinct warning. If there are more than [`MAX_ERRORS`] errors, the last one counts the rest.
 pub(super) fn annotations(results: &Results) -> String {
-    let is_failure = |case: &&Case| matches!(case.status(), Status::Failed | Status::Error);
-    let failures: Vec<&Case> = results.cases.iter().filter(is_failure).collect();
-    let annotated = match failures.len() {
-        count if count > MAX_ERRORS => MAX_ERRORS - 1,
-        count => count,
+    let failures: Vec<&Case> = results
+        .cases
+        .iter()
+        .filter(|case| case.status().is_failure())
+        .collect();
+    let annotated = if failures.len() > MAX_ERRORS {
+        MAX_ERRORS - 1
+    } else {
+        failures.len()
     };
+
     let mut out = String::new();
     for case in &failures[..annotated] {
         write_annotation(&mut out, case);
@@ -38,11 +43,10 @@ pub(super) fn annotations(results: &Results) -> String {
         let text = escape_data("See the job summary and junit.xml for all runs.");
         let _ = writeln!(out, "::error title={title}::{text}");
     }
+
     for (test, warning) in results.warnings() {
-        let (title, text) = (
-            escape_property(test),
-            escape_data(&truncate_chars(&warning, MAX_ANNOTATION_CHARS)),
-        );
+        let title = escape_property(test);
+        let text = escape_data(&truncate_chars(&warning, MAX_ANNOTATION_CHARS));
         let _ = writeln!(out, "::warning title={title}::{text}");
     }
     out
@@ -56,6 +60,7 @@ fn write_annotation(out: &mut String, case: &Case) {
     if let Some(file) = case.file() {
         let _ = write!(out, ",file={}", escape_property(&file));
     }
+
     let mut text = format!("{}: {}", case.verdict(), case.headline());
     if let Some(report) = case.report() {
         for cause in report.causes.iter().take(MAX_CAUSES) {
@@ -66,24 +71,16 @@ fn write_annotation(out: &mut String, case: &Case) {
             let _ = write!(text, "\nreproduce: {}", report.run.command);
         }
     }
-    let _ = writeln!(
-        out,
-        "::{}",
-        escape_data(&truncate_chars(&text, MAX_ANNOTATION_CHARS))
-    );
+
+    let data = escape_data(&truncate_chars(&text, MAX_ANNOTATION_CHARS));
+    let _ = writeln!(out, "::{data}");
 }
 
 /// Wraps `text` in a collapsed group with the given title.
 pub(super) fn group(title: &str, text: &str) -> String {
-    let newline = if text.is_empty() || text.ends_with('\n') {
-        ""
-    } else {
-        "\n"
-    };
-    format!(
-        "::group::{}\n{text}{newline}::endgroup::\n",
-        escape_data(&printable(title))
-    )
+    let title = escape_data(&printable(title));
+    let newline = missing_newline(text);
+    format!("::group::{title}\n{text}{newline}::endgroup::\n")
 }
 
 /// Escapes the data of a command, which is the part after the second `::`.

@@ -26,13 +26,15 @@ use std::time::Duration;
 
 use quick_junit::{NonSuccessKind, Property, TestCase, TestCaseStatus, TestSuite};
 use rustc_hash::FxHashMap;
+use swelkie_checkers::Validity;
+use swelkie_engine::FaultRecord;
 use swelkie_protocol::text::printable;
 use swelkie_store::report::Report;
 
 use super::{
     Attachments, Case, CaseOutcome, Results, Status, fault_summary, truncate_bytes, truncate_chars,
 };
-use crate::summary::summary;
+use crate::summary::{safe, summary};
 use crate::warnings::Warnings;
 
 /// Name-value pairs, sorted by name.
@@ -43,42 +45,52 @@ const MAX_FAULTS: usize = 30;
 /// Maximum size of one text element. GitLab rejects files larger than 30 MB.
 const MAX_TEXT_BYTES: usize = 64 << 10;
 
+/// A case and its escaped name, which is unique within its class.
+struct NamedCase<'a> {
+    case: &'a Case,
+    name: String,
+}
+
 /// Renders `results` as JUnit XML. Calls `attachments` once for each case.
 #[must_use]
 pub fn junit(results: &Results, attachments: &dyn Fn(&Case) -> Attachments) -> String {
-    let mut suites: Vec<(&str, Vec<(&Case, String)>)> = Vec::new();
-    for (case, name) in results.cases.iter().zip(unique_names(&results.cases)) {
-        match suites.iter_mut().find(|suite| suite.0 == case.suite) {
-            Some(suite) => suite.1.push((case, name)),
-            None => suites.push((&case.suite, vec![(case, name)])),
+    // Suites are in order of first appearance.
+    let mut suites: Vec<(&str, Vec<NamedCase>)> = Vec::new();
+    for named in with_unique_names(&results.cases) {
+        match suites
+            .iter_mut()
+            .find(|(suite, _)| *suite == named.case.suite)
+        {
+            Some((_, cases)) => cases.push(named),
+            None => suites.push((&named.case.suite, vec![named])),
         }
     }
+
     let mut report = quick_junit::Report::new(attribute_text(&results.name));
     report.set_time(total_time(&results.cases));
-    report.add_test_suites(
-        suites
-            .iter()
-            .map(|(name, cases)| test_suite(name, cases, attachments)),
-    );
+    for (name, cases) in &suites {
+        report.add_test_suite(test_suite(name, cases, attachments));
+    }
+
     let xml = report.to_string().expect("writing to a string cannot fail");
     // quick-junit always writes `skipped` on the root element, where Jenkins' schema forbids it.
     xml.replacen(&format!(" skipped=\"{}\"", report.skipped), "", 1)
 }
 
-/// Returns the name of each case, with a numeric suffix if its class and name are not unique.
-fn unique_names(cases: &[Case]) -> Vec<String> {
+/// Names each case, with a numeric suffix if an earlier one has the same class and name.
+fn with_unique_names(cases: &[Case]) -> Vec<NamedCase<'_>> {
     let mut occurrences: FxHashMap<(&str, &str), u32> = FxHashMap::default();
-    let name = |case: &'_ Case, occurrence: u32| match occurrence {
-        1 => attribute_text(&case.name),
-        _ => attribute_text(&format!("{} ({occurrence})", case.name)),
-    };
-    let mut names = Vec::new();
+    let mut named = Vec::new();
     for case in cases {
         let occurrence = occurrences.entry((&case.class, &case.name)).or_default();
         *occurrence += 1;
-        names.push(name(case, *occurrence));
+        let name = match *occurrence {
+            1 => attribute_text(&case.name),
+            _ => attribute_text(&format!("{} ({occurrence})", case.name)),
+        };
+        named.push(NamedCase { case, name });
     }
-    names
+    named
 }
 
 fn total_time<'a>(cases: impl IntoIterator<Item = &'a Case>) -> Duration {
@@ -87,33 +99,30 @@ fn total_time<'a>(cases: impl IntoIterator<Item = &'a Case>) -> Duration {
 
 fn test_suite(
     name: &str,
-    cases: &[(&Case, String)],
+    named_cases: &[NamedCase],
     attachments: &dyn Fn(&Case) -> Attachments,
 ) -> TestSuite {
-    let suite_cases: Vec<&Case> = cases.iter().map(|(case, _)| *case).collect();
-    let reports = || suite_cases.iter().filter_map(|case| case.report());
-    let shared = shared_properties(reports());
+    let cases: Vec<&Case> = named_cases.iter().map(|named| named.case).collect();
+    let reports: Vec<&Report> = cases.iter().filter_map(|case| case.report()).collect();
 
     let mut suite = TestSuite::new(attribute_text(name));
-    suite.set_time(total_time(suite_cases.iter().copied()));
-    // The start time of a report is already formatted.
-    if let Some(first) = reports().next() {
-        suite.extra.insert(
-            "timestamp".into(),
-            attribute_text(&first.run.started).into(),
-        );
+    suite.set_time(total_time(cases.iter().copied()));
+    // The start time of a report is already formatted, so it bypasses `set_timestamp`.
+    if let Some(first) = reports.first() {
+        let started = attribute_text(&first.run.started);
+        suite.extra.insert("timestamp".into(), started.into());
     }
-    if let Some(file) = common_file(&suite_cases) {
+    if let Some(file) = common_file(&cases) {
         suite
             .extra
             .insert("file".into(), attribute_text(&file).into());
     }
-    suite.add_properties(
-        shared
-            .iter()
-            .map(|(name, value)| Property::new(name, value)),
-    );
-    for (case, name) in cases {
+
+    let shared = shared_properties(&reports);
+    for (name, value) in &shared {
+        suite.add_property(Property::new(name, value));
+    }
+    for NamedCase { case, name } in named_cases {
         suite.add_test_case(test_case(case, name, &shared, &attachments(case)));
     }
     suite
@@ -129,8 +138,8 @@ fn common_file(cases: &[&Case]) -> Option<String> {
 }
 
 /// Returns the properties that have the same value in all `reports`.
-fn shared_properties<'a>(reports: impl Iterator<Item = &'a Report>) -> Properties {
-    let mut per_run = reports.map(run_properties);
+fn shared_properties(reports: &[&Report]) -> Properties {
+    let mut per_run = reports.iter().map(|report| run_properties(report));
     let mut shared = per_run.next().unwrap_or_default();
     for other in per_run {
         shared.retain(|property| other.contains(property));
@@ -141,43 +150,52 @@ fn shared_properties<'a>(reports: impl Iterator<Item = &'a Report>) -> Propertie
 /// Returns the parameters and key metrics of a run. Metrics have the same names as in
 /// `results.json`, and durations are in milliseconds.
 fn run_properties(report: &Report) -> Properties {
-    let (plan, run) = (&report.plan, &report.run);
-    let validity = format!("{:?}", report.validity).to_lowercase();
-    let directory = run
-        .directory
-        .as_ref()
-        .map(|path| path.display().to_string());
-    let parameters = [
-        ("workload", Some(plan.workload.clone())),
-        ("target", Some(plan.target.clone())),
-        ("mode", Some(plan.mode.to_string())),
-        ("nodes", Some(plan.nodes.len().to_string())),
-        ("topology", plan.topology.clone()),
-        ("latency", Some(plan.latency.clone())),
-        ("faults", Some(fault_summary(report))),
-        ("seed", Some(plan.seed.to_string())),
-        ("validity", Some(validity)),
-        ("exit_status", Some(report.exit_status.to_string())),
-        ("directory", directory),
-        (
-            "command",
-            (!run.command.is_empty()).then(|| run.command.clone()),
-        ),
-        ("swelkie", Some(run.swelkie.clone())),
-        ("host", Some(run.host.clone())),
-    ];
-    let parameters = parameters
+    let mut properties: Properties = run_parameters(report)
         .into_iter()
-        .filter_map(|(name, value)| Some((name.to_owned(), attribute_text(&value?))));
-    let metrics = report
-        .metrics
-        .0
-        .iter()
-        .filter(|(name, _)| is_key_metric(name));
-    let metrics = metrics.map(|(name, metric)| (attribute_text(name), metric.as_f64().to_string()));
-    let mut properties: Properties = parameters.chain(metrics).collect();
-    properties.sort_by(Ord::cmp);
+        .map(|(name, value)| (name.to_owned(), attribute_text(&value)))
+        .collect();
+    for (name, metric) in &report.metrics.0 {
+        if is_key_metric(name) {
+            properties.push((attribute_text(name), metric.as_f64().to_string()));
+        }
+    }
+    properties.sort();
     properties
+}
+
+/// Returns the name and the unescaped value of each parameter that a run has.
+fn run_parameters(report: &Report) -> Vec<(&'static str, String)> {
+    let plan = &report.plan;
+    let run = &report.run;
+    let validity = match report.validity {
+        Validity::Valid => "valid",
+        Validity::Invalid => "invalid",
+        Validity::Unknown => "unknown",
+    };
+
+    let mut parameters = vec![
+        ("workload", plan.workload.clone()),
+        ("target", plan.target.clone()),
+        ("mode", plan.mode.to_string()),
+        ("nodes", plan.nodes.len().to_string()),
+        ("latency", plan.latency.clone()),
+        ("faults", fault_summary(report)),
+        ("seed", plan.seed.to_string()),
+        ("validity", validity.to_owned()),
+        ("exit_status", report.exit_status.to_string()),
+        ("swelkie", run.swelkie.clone()),
+        ("host", run.host.clone()),
+    ];
+    if let Some(topology) = &plan.topology {
+        parameters.push(("topology", topology.clone()));
+    }
+    if let Some(directory) = &run.directory {
+        parameters.push(("directory", directory.display().to_string()));
+    }
+    if !run.command.is_empty() {
+        parameters.push(("command", run.command.clone()));
+    }
+    parameters
 }
 
 /// Returns `true` if the metric is exported as a property. These are the metrics most often used
@@ -199,13 +217,13 @@ fn test_case(case: &Case, name: &str, shared: &Properties, attachments: &Attachm
     test_case
         .set_classname(attribute_text(&case.class))
         .set_time(case.duration);
-    let (out, err) = (
-        system_out(case, shared, attachments),
-        system_err(attachments),
-    );
+
+    let out = system_out(case, shared, attachments);
     if !out.is_empty() {
         test_case.set_system_out(out);
     }
+
+    let err = system_err(attachments);
     if !err.is_empty() {
         test_case.set_system_err(err);
     }
@@ -219,9 +237,10 @@ fn test_case_status(case: &Case) -> TestCaseStatus {
         Status::Error => TestCaseStatus::non_success(NonSuccessKind::Error),
         Status::Skipped => TestCaseStatus::skipped(),
     };
-    let description = case
-        .report()
-        .map_or_else(|| case.headline().to_owned(), failure_text);
+    let description = match case.report() {
+        Some(report) => failure_text(report),
+        None => case.headline().to_owned(),
+    };
     status
         .set_type(attribute_text(case.kind()))
         .set_message(attribute_text(case.headline()))
@@ -239,22 +258,11 @@ fn failure_text(report: &Report) -> String {
             let _ = writeln!(text, "likely cause: {advice}");
         }
     }
+    // Leave room for the rest, which is needed to reproduce the run.
     text.truncate(truncate_bytes(&text, MAX_TEXT_BYTES / 2).len());
-    if !report.faults.is_empty() {
-        text.push_str("\nfaults:\n");
-    }
-    for fault in report.faults.iter().take(MAX_FAULTS) {
-        let _ = write!(text, "  {}: {}", fault.name, fault.summary);
-        let _ = match (fault.start, fault.end) {
-            (Some(start), Some(end)) => writeln!(text, ", {start} to {end}"),
-            (Some(start), None) => writeln!(text, ", {start} to the end"),
-            (None, _) => writeln!(text, ", never started"),
-        };
-    }
-    let rest = report.faults.len().saturating_sub(MAX_FAULTS);
-    if rest > 0 {
-        let _ = writeln!(text, "  … and {rest} more in faults.toml");
-    }
+
+    write_faults(&mut text, &report.faults);
+
     let _ = writeln!(text, "\nseed: {}", report.plan.seed);
     if !report.run.command.is_empty() {
         let _ = writeln!(text, "reproduce: {}", report.run.command);
@@ -265,37 +273,61 @@ fn failure_text(report: &Report) -> String {
     text
 }
 
+fn write_faults(text: &mut String, faults: &[FaultRecord]) {
+    if faults.is_empty() {
+        return;
+    }
+
+    text.push_str("\nfaults:\n");
+    for fault in faults.iter().take(MAX_FAULTS) {
+        let period = match (fault.start, fault.end) {
+            (Some(start), Some(end)) => format!("{start} to {end}"),
+            (Some(start), None) => format!("{start} to the end"),
+            (None, _) => "never started".to_owned(),
+        };
+        let _ = writeln!(text, "  {}: {}, {period}", fault.name, fault.summary);
+    }
+    if faults.len() > MAX_FAULTS {
+        let _ = writeln!(
+            text,
+            "  … and {} more in faults.toml",
+            faults.len() - MAX_FAULTS
+        );
+    }
+}
+
+/// Returns the headline of `case`, followed by one line per warning.
+fn headline_and_warnings(case: &Case, warnings: &[String]) -> String {
+    let mut text = format!("{}\n", element_text(case.headline()));
+    for warning in warnings {
+        let _ = writeln!(text, "warning: {}", attribute_text(warning));
+    }
+    text
+}
+
 /// Returns the `system-out` text of a case: the summary (only the headline and warnings if the
 /// case passed), the properties that the suite does not share, and the attachment markers.
 fn system_out(case: &Case, shared: &Properties, attachments: &Attachments) -> String {
-    let brief = |warnings: &[String]| {
-        let mut text = format!("{}\n", element_text(case.headline()));
-        for warning in warnings {
-            let _ = writeln!(text, "warning: {}", attribute_text(warning));
-        }
-        text
-    };
     let report = match &case.outcome {
         CaseOutcome::Checked(report) => report,
-        CaseOutcome::Aggregate { warnings, .. } => return brief(warnings),
+        CaseOutcome::Aggregate { warnings, .. } => return headline_and_warnings(case, warnings),
         CaseOutcome::NotRun(_) | CaseOutcome::Skipped(_) => return String::new(),
     };
+
     let mut text = match case.status() {
-        Status::Passed => brief(&Warnings::from_report(report).lines()),
+        Status::Passed => headline_and_warnings(case, &Warnings::from_report(report).lines()),
         _ => element_text(&summary(report, false)),
     };
     text.push('\n');
+
     for (name, value) in run_properties(report) {
-        if shared.iter().all(|property| property.0 != name) {
+        if shared.iter().all(|(shared_name, _)| *shared_name != name) {
             let _ = writeln!(text, "{name} = {}", escape_attachment_markers(&value));
         }
     }
     for file in &attachments.files {
-        let _ = writeln!(
-            text,
-            "[[ATTACHMENT|{}]]",
-            attribute_text(&file.display().to_string())
-        );
+        let path = attribute_text(&file.display().to_string());
+        let _ = writeln!(text, "[[ATTACHMENT|{path}]]");
     }
     text
 }
@@ -304,10 +336,12 @@ fn system_err(attachments: &Attachments) -> String {
     let mut text = String::new();
     for tail in &attachments.stderr {
         let node = attribute_text(&tail.node);
-        let _ = match tail.len > tail.text.len() as u64 {
-            true => writeln!(text, "{node} (end of a log of {} bytes):", tail.len),
-            false => writeln!(text, "{node}:"),
-        };
+        if tail.len > tail.text.len() as u64 {
+            let _ = writeln!(text, "{node} (end of a log of {} bytes):", tail.len);
+        } else {
+            let _ = writeln!(text, "{node}:");
+        }
+
         let stderr = String::from_utf8_lossy(&tail.text);
         for line in stderr.trim_end().lines() {
             let _ = writeln!(text, "  {}", element_text(line));
@@ -320,10 +354,7 @@ fn system_err(attachments: &Attachments) -> String {
 fn attribute_text(text: &str) -> String {
     /// A length limit that exceeds any name or headline that Swelkie generates.
     const MAX_CHARS: usize = 4000;
-    truncate_chars(
-        &escape_attachment_markers(&printable(text).replace('\n', " ")),
-        MAX_CHARS,
-    )
+    truncate_chars(&escape_attachment_markers(&safe(text)), MAX_CHARS)
 }
 
 /// Escapes and truncates `text` for use as element content.

@@ -7,12 +7,11 @@ use std::fmt::Write as _;
 use std::mem;
 use std::time::Duration;
 
-use swelkie_checkers::Metrics;
 use swelkie_protocol::text::printable;
 use swelkie_protocol::units::short_duration;
 
 use super::{Case, Results, Status, truncate_bytes, truncate_chars};
-use crate::summary::summary;
+use crate::summary::{safe, summary};
 
 /// Maximum size of a step summary in bytes. GitHub discards a larger summary entirely.
 pub const SUMMARY_LIMIT: usize = 1 << 20;
@@ -20,6 +19,9 @@ pub const SUMMARY_LIMIT: usize = 1 << 20;
 const MAX_ROWS: usize = 200;
 /// Maximum size of the details of one run.
 const MAX_DETAILS_BYTES: usize = 32 << 10;
+/// Maximum length of a headline in the table, and in the title of a run's details.
+const MAX_ROW_HEADLINE_CHARS: usize = 160;
+const MAX_TITLE_HEADLINE_CHARS: usize = 300;
 /// Space reserved for the closing note that says what was omitted.
 const FOOTER_BYTES: usize = 200;
 
@@ -27,64 +29,78 @@ const FOOTER_BYTES: usize = 200;
 /// header does not fit.
 #[must_use]
 pub fn job_summary(results: &Results, limit: usize) -> String {
-    let mut out = heading(results);
-    if out.len() + FOOTER_BYTES > limit {
+    let mut out = BoundedText {
+        text: heading(results),
+        limit,
+        omitted: 0,
+    };
+    if !out.has_room_for(0) {
         return String::new();
     }
+
     let mut cases: Vec<&Case> = results.cases.iter().collect();
     if cases.len() > MAX_ROWS {
         cases.sort_by_key(|case| case.status() == Status::Passed);
     }
-    let mut buffer = BoundedText {
-        out: &mut out,
-        limit,
-        omitted: 0,
-    };
-    for (index, case) in cases.iter().enumerate() {
-        buffer.push(index < MAX_ROWS, &row(case));
+
+    for case in cases.iter().take(MAX_ROWS) {
+        out.push(&row(case));
     }
-    let omitted = mem::take(&mut buffer.omitted);
-    buffer.out.push('\n');
-    if omitted > 0 {
-        let _ = writeln!(buffer.out, "… and {omitted} more runs.\n");
+    out.text.push('\n');
+    let omitted_rows = out.take_omitted() + cases.len().saturating_sub(MAX_ROWS);
+    if omitted_rows > 0 {
+        let _ = writeln!(out.text, "… and {omitted_rows} more runs.\n");
     }
+
     for (test, warning) in results.warnings() {
-        let (test, warning) = (escape_inline(test), escape_inline(&warning));
-        buffer.push(true, &format!("⚠️ **warning** {test}: {warning}\n\n"));
+        out.push(&format!(
+            "⚠️ **warning** {}: {}\n\n",
+            escape_inline(test),
+            escape_inline(&warning)
+        ));
     }
-    let omitted = mem::take(&mut buffer.omitted);
-    if omitted > 0 {
-        let _ = writeln!(buffer.out, "… and {omitted} more warnings.\n");
+    let omitted_warnings = out.take_omitted();
+    if omitted_warnings > 0 {
+        let _ = writeln!(out.text, "… and {omitted_warnings} more warnings.\n");
     }
-    for case in cases {
-        if matches!(case.status(), Status::Failed | Status::Error) {
-            buffer.push(true, &details(case));
-        }
+
+    for case in cases.iter().filter(|case| case.status().is_failure()) {
+        out.push(&details(case));
     }
-    let omitted = buffer.omitted;
-    if omitted > 0 {
+    let omitted_details = out.take_omitted();
+    if omitted_details > 0 {
         let _ = writeln!(
-            buffer.out,
-            "The details of {omitted} more runs did not fit; see `junit.xml`."
+            out.text,
+            "The details of {omitted_details} more runs did not fit; see `junit.xml`."
         );
     }
-    out
+    out.text
 }
 
 /// A string buffer with a size limit, which counts the items that it omits.
-struct BoundedText<'a> {
-    out: &'a mut String,
+struct BoundedText {
+    text: String,
     limit: usize,
     omitted: usize,
 }
 
-impl BoundedText<'_> {
-    fn push(&mut self, include: bool, text: &str) {
-        if include && self.out.len() + text.len() + FOOTER_BYTES <= self.limit {
-            self.out.push_str(text);
+impl BoundedText {
+    fn has_room_for(&self, bytes: usize) -> bool {
+        self.text.len() + bytes + FOOTER_BYTES <= self.limit
+    }
+
+    /// Appends `item` if it fits.
+    fn push(&mut self, item: &str) {
+        if self.has_room_for(item.len()) {
+            self.text.push_str(item);
         } else {
             self.omitted += 1;
         }
+    }
+
+    /// Returns the number of items that did not fit since the last call.
+    fn take_omitted(&mut self) -> usize {
+        mem::take(&mut self.omitted)
     }
 }
 
@@ -95,20 +111,20 @@ fn heading(results: &Results) -> String {
         (Status::Error, "without a verdict"),
         (Status::Skipped, "skipped"),
     ];
-    let counts = kinds
+    let counts: Vec<String> = kinds
         .into_iter()
-        .map(|(status, label)| (results.count(status), label));
-    let counts: Vec<String> = counts
+        .map(|(status, label)| (results.count(status), label))
         .filter(|(count, _)| *count > 0)
         .map(|(count, label)| format!("{count} {label}"))
         .collect();
-    let counts = if counts.is_empty() {
+    let tally = if counts.is_empty() {
         "no runs".to_owned()
     } else {
         counts.join(", ")
     };
+
     format!(
-        "### Swelkie: {}\n\n{counts}\n\n\
+        "### Swelkie: {}\n\n{tally}\n\n\
          | | test | faults and seed | verdict | operations | messages per operation | time |\n\
          |---|---|---|---|--:|--:|--:|\n",
         escape_inline(&results.name)
@@ -122,32 +138,33 @@ fn row(case: &Case) -> String {
         Status::Error => "⚠️",
         Status::Skipped => "⏭️",
     };
-    let metrics = case.report().map(|report| &report.metrics);
-    let integer = |name| metric(metrics, name).map(|value| format!("{value:.0}"));
-    let operations = match (integer("ops.ok"), integer("ops.count")) {
-        (Some(ok), Some(count)) => format!("{ok} of {count} ok"),
+    let class = escape_inline(&case.class);
+    let name = escape_inline(&case.name);
+    let verdict = if case.status() == Status::Passed {
+        case.verdict().to_owned()
+    } else {
+        let headline = truncate_chars(case.headline(), MAX_ROW_HEADLINE_CHARS);
+        format!("**{}** {}", case.verdict(), escape_inline(&headline))
+    };
+
+    let operations = match (metric(case, "ops.ok"), metric(case, "ops.count")) {
+        (Some(ok), Some(count)) => format!("{ok:.0} of {count:.0} ok"),
         _ => String::new(),
     };
-    let messages = metric(metrics, "net.until-recovery.msgs-per-op");
-    let messages = messages.map_or_else(String::new, |value| format!("{value:.1}"));
-    let verdict = match case.status() {
-        Status::Passed => case.verdict().to_owned(),
-        _ => format!(
-            "**{}** {}",
-            case.verdict(),
-            escape_inline(&truncate_chars(case.headline(), 160))
-        ),
+    let messages = match metric(case, "net.until-recovery.msgs-per-op") {
+        Some(per_operation) => format!("{per_operation:.1}"),
+        None => String::new(),
     };
     let time = match case.status() {
         Status::Skipped => String::new(),
         _ => short_duration(Duration::from_millis(case.duration.as_millis() as u64)),
     };
-    let (class, name) = (escape_inline(&case.class), escape_inline(&case.name));
+
     format!("| {mark} | {class} | {name} | {verdict} | {operations} | {messages} | {time} |\n")
 }
 
-fn metric(metrics: Option<&Metrics>, name: &str) -> Option<f64> {
-    Some(metrics?.get(name)?.as_f64())
+fn metric(case: &Case, name: &str) -> Option<f64> {
+    Some(case.report()?.metrics.get(name)?.as_f64())
 }
 
 fn details(case: &Case) -> String {
@@ -157,12 +174,9 @@ fn details(case: &Case) -> String {
     };
     let kept = truncate_bytes(&text, MAX_DETAILS_BYTES);
     let ellipsis = if kept.len() < text.len() { "\n…" } else { "" };
-    let title = format!(
-        "{} · {}: {}",
-        case.class,
-        case.name,
-        truncate_chars(case.headline(), 300)
-    );
+
+    let headline = truncate_chars(case.headline(), MAX_TITLE_HEADLINE_CHARS);
+    let title = format!("{} · {}: {headline}", case.class, case.name);
     format!(
         "<details><summary>{}</summary>\n\n<pre>{}{ellipsis}</pre>\n</details>\n\n",
         escape_inline(&title),
@@ -172,8 +186,7 @@ fn details(case: &Case) -> String {
 
 /// Escapes `text` for use within one line of Markdown, including in a table cell.
 fn escape_inline(text: &str) -> String {
-    let text = printable(text).replace('\n', " ");
-    escape_with(&text, |c| c.is_ascii_punctuation())
+    escape_with(&safe(text), |c| c.is_ascii_punctuation())
 }
 
 /// Escapes `text` for use in a `<pre>` element.

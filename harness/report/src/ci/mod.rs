@@ -111,6 +111,13 @@ pub enum Status {
     Skipped,
 }
 
+impl Status {
+    /// Returns `true` if a CI system counts the case as failing.
+    fn is_failure(self) -> bool {
+        matches!(self, Status::Failed | Status::Error)
+    }
+}
+
 impl Case {
     /// Creates a case from the report of a run.
     #[must_use]
@@ -141,12 +148,13 @@ impl Case {
     /// Drops the parts of a passing run's report that no CI output uses. This bounds memory use in
     /// a series, which may have 100,000 runs.
     pub fn compact(&mut self) {
-        if let (Status::Passed, CaseOutcome::Checked(report)) = (self.status(), &mut self.outcome) {
+        if self.status() == Status::Passed
+            && let CaseOutcome::Checked(report) = &mut self.outcome
+        {
             report.links = Vec::new();
-            report
-                .faults
-                .iter_mut()
-                .for_each(|fault| fault.affected_nodes.clear());
+            for fault in &mut report.faults {
+                fault.affected_nodes.clear();
+            }
             report
                 .metrics
                 .0
@@ -214,6 +222,10 @@ impl Case {
     #[must_use]
     pub fn file(&self) -> Option<String> {
         let plan = &self.report()?.plan;
+        if plan.builtin {
+            return None;
+        }
+
         let path = Path::new(&plan.target);
         let mut relative = PathBuf::new();
         for part in path.components() {
@@ -223,7 +235,7 @@ impl Case {
                 _ => return None,
             }
         }
-        (!plan.builtin).then(|| relative.to_string_lossy().into_owned())
+        Some(relative.to_string_lossy().into_owned())
     }
 
     /// Returns the kind of the first anomaly, such as `lost`, if the case failed. Otherwise returns
@@ -252,8 +264,10 @@ impl Results {
     /// Returns the number of cases with the given status.
     #[must_use]
     pub fn count(&self, status: Status) -> usize {
-        let matching = self.cases.iter().filter(|case| case.status() == status);
-        matching.count()
+        self.cases
+            .iter()
+            .filter(|case| case.status() == status)
+            .count()
     }
 
     /// Aggregates the warnings of each test. Returns pairs of test name and warning.
@@ -275,6 +289,7 @@ impl Results {
                 CaseOutcome::NotRun(_) | CaseOutcome::Skipped(_) => {}
             }
         }
+
         for (test, warnings) in tests {
             lines.extend(warnings.lines().into_iter().map(|line| (test, line)));
         }
@@ -415,9 +430,20 @@ pub fn annotations(provider: Provider, results: &Results) -> String {
 
 /// Returns the longest prefix of `text` that has at most `max_bytes` bytes.
 fn truncate_bytes(text: &str, max_bytes: usize) -> &str {
-    let boundaries = (0..=max_bytes.min(text.len())).rev();
-    let mut boundaries = boundaries.filter(|&end| text.is_char_boundary(end));
-    &text[..boundaries.next().unwrap_or(0)]
+    let mut end = max_bytes.min(text.len());
+    while !text.is_char_boundary(end) {
+        end -= 1;
+    }
+    &text[..end]
+}
+
+/// Returns the newline that the last line of `text` lacks, if any.
+fn missing_newline(text: &str) -> &'static str {
+    if text.is_empty() || text.ends_with('\n') {
+        ""
+    } else {
+        "\n"
+    }
 }
 
 /// Truncates `text` to `max_chars` characters, and appends `…` if anything was removed.

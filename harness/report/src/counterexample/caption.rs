@@ -1,5 +1,6 @@
 //! The heading and the explanation of a timeline.
 
+use std::cmp::Ordering;
 use std::time::Duration;
 
 use maud::{Markup, html};
@@ -17,7 +18,10 @@ const MAX_POSSIBLE_VALUES: usize = 6;
 
 /// Returns the operation that has `index` in the history.
 pub(super) fn find(register: &Register, index: usize) -> Option<&RegisterOperation> {
-    (register.operations.iter()).find(|operation| operation.origin.index == index)
+    register
+        .operations
+        .iter()
+        .find(|operation| operation.origin.index == index)
 }
 
 /// Returns a short label for an operation, such as `cas 1→2`.
@@ -39,12 +43,31 @@ pub(super) fn heading(
     offender: &RegisterOperation,
     cluster: Cluster,
 ) -> String {
-    let is_stale = match register.reason {
-        Reason::Stale { .. } => true,
-        Reason::Conflict { overwritten, .. } => overwritten,
-        Reason::Unwritten => false,
+    let violation = violation_name(&register.reason, &offender.action);
+    let Some(node) = &offender.origin.node else {
+        return violation.to_owned();
     };
-    let what = match (&register.reason, &offender.action) {
+
+    let newer_invoked = match register.reason {
+        Reason::Stale { newer, .. } => find(register, newer).and_then(|newer| newer.origin.invoked),
+        _ => None,
+    };
+    match circumstance(node, &offender.origin, newer_invoked, cluster) {
+        Some(circumstance) => format!("{violation} on {} {circumstance}", name(node)),
+        None => format!("{violation} on {}", name(node)),
+    }
+}
+
+fn violation_name(reason: &Reason, action: &Action) -> &'static str {
+    let is_stale = matches!(
+        reason,
+        Reason::Stale { .. }
+            | Reason::Conflict {
+                overwritten: true,
+                ..
+            }
+    );
+    match (reason, action) {
         (_, Action::Read { .. }) if is_stale => "Stale read",
         _ if is_stale => "Cas from a stale value",
         (Reason::Unwritten, Action::Read { .. }) => "Read of an unwritten value",
@@ -52,21 +75,23 @@ pub(super) fn heading(
         (_, Action::Read { .. }) => "Non-linearizable read",
         (_, Action::RejectedCas { .. }) => "Non-linearizable rejection of a cas",
         _ => "Non-linearizable cas",
-    };
-    let Some(node) = &offender.origin.node else {
-        return what.to_owned();
-    };
-    let newer = match register.reason {
-        Reason::Stale { newer, .. } => find(register, newer),
-        _ => None,
-    };
-    let since = newer.and_then(|newer| newer.origin.invoked);
-    let circumstance = circumstance(node, &offender.origin, since, cluster);
-    format!(
-        "{what} on {}{}",
-        name(node),
-        circumstance.unwrap_or_default()
-    )
+    }
+}
+
+fn started_by(fault: &FaultRecord, time: Time) -> bool {
+    fault.start.is_some_and(|start| start <= time)
+}
+
+fn lasted_until(fault: &FaultRecord, time: Time) -> bool {
+    fault.end.is_none_or(|end| time <= end)
+}
+
+fn is_partition(fault: &FaultRecord) -> bool {
+    fault.scope.action == "partition"
+}
+
+fn pauses(fault: &FaultRecord, node: &str) -> bool {
+    fault.scope.action == "pause" && fault.scope.nodes.iter().any(|name| name == node)
 }
 
 /// Describes the fault that `node` was under for the whole of `operation`, or else the one that it
@@ -77,42 +102,55 @@ fn circumstance(
     since: Option<u64>,
     cluster: Cluster,
 ) -> Option<&'static str> {
-    let (invoked, completed) = (Time(operation.invoked?), Time(operation.completed?));
-    let started_by = |fault: &FaultRecord, time| fault.start.is_some_and(|start| start <= time);
-    let lasted_until = |fault: &FaultRecord, time| fault.end.is_none_or(|end| time <= end);
-    let throughout =
-        |fault: &&FaultRecord| started_by(fault, invoked) && lasted_until(fault, completed);
-    let partitions: Vec<&FaultRecord> = (cluster.faults.iter())
-        .filter(|fault| fault.scope.action == "partition")
-        .filter(|fault| started_by(fault, completed) && lasted_until(fault, invoked))
+    let invoked = Time(operation.invoked?);
+    let completed = Time(operation.completed?);
+    let faults = cluster.faults;
+
+    let active_throughout: Vec<&FaultRecord> = faults
+        .iter()
+        .filter(|fault| started_by(fault, invoked) && lasted_until(fault, completed))
         .collect();
-    let sides: Vec<Option<Side>> = (partitions.iter().copied().filter(throughout))
+    let recovered_from: Vec<&FaultRecord> = faults
+        .iter()
+        .filter(|fault| match (fault.end, since) {
+            (Some(end), Some(since)) => Time(since) < end && end < completed && !fault.spared(node),
+            _ => false,
+        })
+        .collect();
+
+    let sides: Vec<Option<Side>> = active_throughout
+        .iter()
+        .filter(|fault| is_partition(fault))
         .map(|fault| side(fault, node, cluster))
         .collect();
-    let mut recovered = cluster.faults.iter().filter(|fault| {
-        let ended = fault.end.zip(since);
-        !fault.spared(node)
-            && ended.is_some_and(|(end, since)| Time(since) < end && end < completed)
-    });
-    let pauses = |fault: &FaultRecord| {
-        fault.scope.action == "pause" && fault.scope.nodes.iter().any(|name| name == node)
-    };
-    let mut active = cluster.faults.iter().filter(throughout);
-    Some(if sides.contains(&Some(Side::Minority)) {
-        " while it was in the minority partition"
-    } else if recovered.clone().any(|fault| fault.scope.terminates(node)) {
-        " after it restarted"
-    } else if recovered.any(pauses) {
-        " after it was paused"
-    } else if sides == [Some(Side::Majority)] && partitions.len() == 1 {
-        " while it was in the majority partition"
+    // Any other partition during the operation may have cut the node off from its majority.
+    let overlapping_partitions = faults
+        .iter()
+        .filter(|fault| is_partition(fault))
+        .filter(|fault| started_by(fault, completed) && lasted_until(fault, invoked))
+        .count();
+
+    if sides.contains(&Some(Side::Minority)) {
+        Some("while it was in the minority partition")
+    } else if recovered_from
+        .iter()
+        .any(|fault| fault.scope.terminates(node))
+    {
+        Some("after it restarted")
+    } else if recovered_from.iter().any(|fault| pauses(fault, node)) {
+        Some("after it was paused")
+    } else if sides == [Some(Side::Majority)] && overlapping_partitions == 1 {
+        Some("while it was in the majority partition")
     } else if !sides.is_empty() {
-        " during a partition"
-    } else if active.any(|fault| fault.scope.skews_clock(node)) {
-        " while its clock was skewed"
+        Some("during a partition")
+    } else if active_throughout
+        .iter()
+        .any(|fault| fault.scope.skews_clock(node))
+    {
+        Some("while its clock was skewed")
     } else {
-        return None;
-    })
+        None
+    }
 }
 
 /// The size of one side of a partition.
@@ -125,27 +163,33 @@ pub(super) enum Side {
 /// Returns the side of a partition that `node` is on. Returns `None` if the side has exactly half
 /// of the nodes, or if the fault does not divide all nodes into several sides.
 pub(super) fn side(fault: &FaultRecord, node: &str, cluster: Cluster) -> Option<Side> {
-    // Sides can also contain services.
-    let size = |side: &Vec<String>| {
-        (side.iter())
-            .filter(|name| cluster.nodes.contains(name))
-            .count()
-    };
-    let (sides, total) = (&fault.scope.sides, cluster.nodes.len());
-    let own = size(
-        sides
-            .iter()
-            .find(|side| side.iter().any(|name| name == node))?,
-    );
-    let divides = sides.iter().map(size).sum::<usize>() == total && own < total;
-    if fault.scope.action != "partition" || !divides || 2 * own == total {
+    if !is_partition(fault) {
         return None;
     }
-    Some(if 2 * own < total {
-        Side::Minority
-    } else {
-        Side::Majority
-    })
+
+    let sides = &fault.scope.sides;
+    let own_side = sides
+        .iter()
+        .find(|side| side.iter().any(|name| name == node))?;
+    let own_size = count_nodes(own_side, cluster);
+    let total = cluster.nodes.len();
+    let on_any_side: usize = sides.iter().map(|side| count_nodes(side, cluster)).sum();
+    if on_any_side != total || own_size == total {
+        return None;
+    }
+
+    match (2 * own_size).cmp(&total) {
+        Ordering::Less => Some(Side::Minority),
+        Ordering::Equal => None,
+        Ordering::Greater => Some(Side::Majority),
+    }
+}
+
+/// Counts the nodes on one side of a partition, which can also contain services.
+fn count_nodes(side: &[String], cluster: Cluster) -> usize {
+    side.iter()
+        .filter(|name| cluster.nodes.contains(name))
+        .count()
 }
 
 /// Explains why `offender` cannot be linearized.
@@ -154,32 +198,17 @@ pub(super) fn explanation(register: &Register, offender: &RegisterOperation) -> 
         Some(key) => format!("key {}", name(key)),
         None => "the register".to_owned(),
     };
-    let mention = |operation: &RegisterOperation| {
-        html! { code { (label(operation)) } " (" (client_and_node(&operation.origin)) ")" }
-    };
     let observed = match &offender.action {
         Action::Read { value } | Action::Write { value } => name(value),
         Action::Cas { from, .. } | Action::RejectedCas { from } => name(from),
     };
     let rejected = matches!(offender.action, Action::RejectedCas { .. });
+
     html! {
         code.offender { (label(offender)) } " (" (describe_origin(&offender.origin)) ") needs "
         (key) @if rejected { " not" } " to be " (observed) ". "
         @match &register.reason {
-            Reason::Stale { source, newer } => {
-                @match source.and_then(|index| find(register, index)) {
-                    Some(source) => { "That value was last set by " (mention(source)) }
-                    None => "That is the initial value",
-                }
-                @if let Some(newer) = find(register, *newer) {
-                    @match &newer.action {
-                        Action::Read { .. } => { ", but " (mention(newer)) " saw a newer one " }
-                        _ => { ", but " (mention(newer)) " set a newer one " }
-                    }
-                    (lead(&newer.origin, &offender.origin)) "before this operation began"
-                }
-                "."
-            }
+            Reason::Stale { source, newer } => (explain_stale(register, offender, *source, *newer)),
             Reason::Unwritten => "No operation can have set that value by then.",
             Reason::Conflict { possible, overwritten, only_node } => {
                 @if *overwritten {
@@ -192,16 +221,43 @@ pub(super) fn explanation(register: &Register, offender: &RegisterOperation) -> 
                 } @else {
                     "No valid order of the other operations allows that."
                 }
-                @match offender.origin.node.as_ref().filter(|_| *only_node) {
-                    Some(node) => {
-                        " Without the reads of " (name(node)) ", the history of " (key)
-                        " is linearizable."
-                    }
-                    None => " The bug may also be in one of those operations.",
+                @if let (Some(node), true) = (&offender.origin.node, only_node) {
+                    " Without the reads of " (name(node)) ", the history of " (key)
+                    " is linearizable."
+                } @else {
+                    " The bug may also be in one of those operations."
                 }
             }
         }
     }
+}
+
+/// Explains that the value of operation `source` had been replaced, as operation `newer` proves.
+fn explain_stale(
+    register: &Register,
+    offender: &RegisterOperation,
+    source: Option<usize>,
+    newer: usize,
+) -> Markup {
+    html! {
+        @match source.and_then(|index| find(register, index)) {
+            Some(source) => { "That value was last set by " (mention(source)) }
+            None => "That is the initial value",
+        }
+        @if let Some(newer) = find(register, newer) {
+            @match &newer.action {
+                Action::Read { .. } => { ", but " (mention(newer)) " saw a newer one " }
+                _ => { ", but " (mention(newer)) " set a newer one " }
+            }
+            (lead(&newer.origin, &offender.origin)) "before this operation began"
+        }
+        "."
+    }
+}
+
+/// Refers to an operation in a sentence, such as `write 4 (c1 on n0)`.
+fn mention(operation: &RegisterOperation) -> Markup {
+    html! { code { (label(operation)) } " (" (client_and_node(&operation.origin)) ")" }
 }
 
 /// Formats the time from the completion of `earlier` to the invocation of `later`, followed by a

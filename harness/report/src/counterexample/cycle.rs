@@ -27,6 +27,8 @@ const EDGE_HEIGHT: usize = 60;
 const LOOP_HEIGHT: usize = 40;
 const PADDING: usize = 9;
 const ARROW_LENGTH: usize = 9;
+/// The radius of the corners of the edge that closes the cycle.
+const CORNER_RADIUS: usize = 8;
 
 /// A longer transaction is reduced to the steps that the cycle involves.
 const MAX_STEPS: usize = 4;
@@ -43,6 +45,13 @@ struct Cell {
     width: usize,
 }
 
+/// A step at which an edge starts or ends.
+struct EdgeEnd {
+    step: usize,
+    /// The CSS class of the edge.
+    class: &'static str,
+}
+
 /// A transaction and its position.
 struct Row<'a> {
     transaction: &'a Transaction,
@@ -52,22 +61,23 @@ struct Row<'a> {
 }
 
 impl<'a> Row<'a> {
-    /// Lays out a transaction. `ends` has the steps at which edges end or start, with the name of
-    /// their kind.
-    fn new(transaction: &'a Transaction, top: usize, ends: &[(usize, &'static str)]) -> Row<'a> {
+    /// Lays out a transaction. The steps in `ends` are highlighted, and never omitted.
+    fn new(transaction: &'a Transaction, top: usize, ends: &[EdgeEnd]) -> Row<'a> {
         let mut row = Row {
             transaction,
             top,
             cells: Vec::new(),
         };
         row.push(None, format!("T{}", transaction.origin.index), "name");
+
+        let is_short = transaction.steps.len() <= MAX_STEPS;
         for (index, step) in transaction.steps.iter().enumerate() {
-            if let Some(&(_, kind)) = ends.iter().find(|&&(end, _)| end == index) {
-                row.push(Some(index), step_label(step, MAX_INVOLVED_CHARS), kind);
-            } else if transaction.steps.len() <= MAX_STEPS || (ends.is_empty() && index < MAX_STEPS)
-            {
+            if let Some(end) = ends.iter().find(|end| end.step == index) {
+                row.push(Some(index), step_label(step, MAX_INVOLVED_CHARS), end.class);
+            } else if is_short || (ends.is_empty() && index < MAX_STEPS) {
                 row.push(Some(index), step_label(step, MAX_OTHER_CHARS), "other");
             } else if index == 0 || row.cells.last().is_some_and(|cell| cell.step.is_some()) {
+                // One ellipsis stands for a run of omitted steps.
                 row.push(None, "…".to_owned(), "other");
             }
         }
@@ -92,8 +102,11 @@ impl<'a> Row<'a> {
 
     /// Returns the horizontal center of `step`, or of the name if there is no such step.
     fn anchor(&self, step: Option<usize>) -> usize {
-        let cell = self.cells.iter().find(|cell| cell.step == step);
-        let cell = cell.unwrap_or(&self.cells[0]);
+        let cell = self
+            .cells
+            .iter()
+            .find(|cell| cell.step == step)
+            .unwrap_or(&self.cells[0]);
         cell.left + cell.width / 2
     }
 
@@ -130,9 +143,12 @@ struct Arrow {
 impl Arrow {
     /// Returns the arrow for an edge from one row to the next.
     fn down(edge: &Dependency, from: &Row, to: &Row) -> Arrow {
-        let (start, end) = (from.anchor(edge.from_step), to.anchor(edge.to_step));
-        let (top, bottom) = (from.top + ROW_HEIGHT, to.top - ARROW_LENGTH);
+        let start = from.anchor(edge.from_step);
+        let end = to.anchor(edge.to_step);
+        let top = from.top + ROW_HEIGHT;
+        let bottom = to.top - ARROW_LENGTH;
         let middle = top.midpoint(bottom);
+
         Arrow {
             class: edge.kind.name(),
             path: format!("M{start},{top} C{start},{bottom} {end},{top} {end},{bottom}"),
@@ -147,26 +163,37 @@ impl Arrow {
     fn back(edge: Option<&Dependency>, omitted: usize, from: &Row, to: &Row) -> Arrow {
         let start = from.anchor(edge.and_then(|edge| edge.from_step));
         let end = to.anchor(edge.and_then(|edge| edge.to_step));
-        let (bottom, tip) = (from.top + ROW_HEIGHT, to.top);
-        let (below, above) = (bottom + 10, tip - LOOP_HEIGHT + 14);
+        let bottom = from.top + ROW_HEIGHT;
+        let tip = to.top;
+
+        // The path goes down, left, up, right and down again. `below` and `above` are the heights
+        // at which its first and third corners begin.
+        let below = bottom + 10;
+        let above = tip - LOOP_HEIGHT + 14;
         let path = format!(
-            "M{start},{bottom} V{below} q0,8 -8,8 H12 q-8,0 -8,-8 V{above} q0,-8 8,-8 H{} \
-             q8,0 8,8 V{}",
-            end - 8,
-            tip - ARROW_LENGTH
+            "M{start},{bottom} V{below} q0,{r} -{r},{r} H12 q-{r},0 -{r},-{r} V{above} \
+             q0,-{r} {r},-{r} H{last_corner} q{r},0 {r},{r} V{arrow_base}",
+            r = CORNER_RADIUS,
+            last_corner = end - CORNER_RADIUS,
+            arrow_base = tip - ARROW_LENGTH,
         );
-        let more = || counted(omitted as u64, "more edge", "more edges");
+
+        let label = match edge {
+            Some(edge) => edge_label(edge),
+            None => counted(omitted as u64, "more edge", "more edges"),
+        };
         Arrow {
             class: edge.map_or("omitted", |edge| edge.kind.name()),
             path,
             tip: (end, tip),
-            label: edge.map_or_else(more, edge_label),
+            label,
             label_position: (end + PADDING, above + 2),
         }
     }
 
     fn draw(&self) -> Markup {
-        let ((x, y), (label_x, label_y)) = (self.tip, self.label_position);
+        let (x, y) = self.tip;
+        let (label_x, label_y) = self.label_position;
         html! {
             g class={ "edge " (self.class) } {
                 path.line d=(self.path) {}
@@ -210,39 +237,31 @@ pub(super) fn render(cycle: &Cycle, transactions: &[Transaction]) -> Markup {
 
 /// Draws the graph. Returns `None` if the cycle is empty or one of its transactions is not listed.
 fn graph(cycle: &Cycle, transactions: &[Transaction]) -> Option<Markup> {
-    let last = cycle.edges.last()?;
-    let is_closed = cycle.omitted == 0;
-    let members = cycle.edges.iter().map(|edge| edge.from);
-    let members = members.chain((!is_closed).then_some(last.to));
-    let mut rows = Vec::new();
-    for (position, index) in members.enumerate() {
-        let transaction = transactions.iter().find(|it| it.origin.index == index)?;
-        let ends = cycle.edges.iter().flat_map(|edge| {
-            let ends = [(edge.from, edge.from_step), (edge.to, edge.to_step)].into_iter();
-            ends.filter(|&(owner, _)| owner == index)
-                .filter_map(|(_, step)| Some((step?, edge.kind.name())))
-        });
-        let top = LOOP_HEIGHT + position * (ROW_HEIGHT + EDGE_HEIGHT);
-        rows.push(Row::new(transaction, top, &ends.collect::<Vec<_>>()));
-    }
+    let rows = lay_out_rows(cycle, transactions)?;
+    let bottom = rows.last()?;
 
-    let pairs = cycle.edges.iter().zip(rows.windows(2));
-    let mut arrows: Vec<Arrow> = pairs
+    let mut arrows: Vec<Arrow> = cycle
+        .edges
+        .iter()
+        .zip(rows.windows(2))
         .map(|(edge, pair)| Arrow::down(edge, &pair[0], &pair[1]))
         .collect();
-    let bottom = &rows[rows.len() - 1];
-    arrows.push(Arrow::back(
-        is_closed.then_some(last),
-        cycle.omitted,
-        bottom,
-        &rows[0],
-    ));
+    let closing_edge = if cycle.omitted == 0 {
+        cycle.edges.last()
+    } else {
+        None
+    };
+    arrows.push(Arrow::back(closing_edge, cycle.omitted, bottom, &rows[0]));
 
-    let row_ends = (rows.iter())
+    let row_ends = rows
+        .iter()
         .map(|row| row.right() + PADDING + text_width(&describe_origin(&row.transaction.origin)));
-    let label_ends = (arrows.iter()).map(|arrow| arrow.label_position.0 + text_width(&arrow.label));
+    let label_ends = arrows
+        .iter()
+        .map(|arrow| arrow.label_position.0 + text_width(&arrow.label));
     let width = row_ends.chain(label_ends).max()?;
     let height = bottom.top + ROW_HEIGHT + LOOP_HEIGHT / 2 + 2;
+
     Some(html! {
         svg.dependencies role="img" aria-label="Dependency cycle" width=(width) height=(height)
             viewBox={ "0 0 " (width) " " (height) } {
@@ -250,4 +269,41 @@ fn graph(cycle: &Cycle, transactions: &[Transaction]) -> Option<Markup> {
             @for arrow in &arrows { (arrow.draw()) }
         }
     })
+}
+
+/// Stacks the transactions of `cycle` in its order. Returns `None` if one is not listed.
+fn lay_out_rows<'a>(cycle: &Cycle, transactions: &'a [Transaction]) -> Option<Vec<Row<'a>>> {
+    let mut members: Vec<usize> = cycle.edges.iter().map(|edge| edge.from).collect();
+    // If edges are omitted, the last one does not lead back to the first transaction.
+    if cycle.omitted > 0 {
+        members.push(cycle.edges.last()?.to);
+    }
+
+    let mut rows = Vec::new();
+    for (position, index) in members.into_iter().enumerate() {
+        let transaction = transactions
+            .iter()
+            .find(|transaction| transaction.origin.index == index)?;
+        let top = LOOP_HEIGHT + position * (ROW_HEIGHT + EDGE_HEIGHT);
+        rows.push(Row::new(transaction, top, &edge_ends(cycle, index)));
+    }
+    Some(rows)
+}
+
+/// Returns the steps of the transaction with history index `index` at which edges start or end.
+fn edge_ends(cycle: &Cycle, index: usize) -> Vec<EdgeEnd> {
+    let mut ends = Vec::new();
+    for edge in &cycle.edges {
+        for (transaction, step) in [(edge.from, edge.from_step), (edge.to, edge.to_step)] {
+            if transaction == index
+                && let Some(step) = step
+            {
+                ends.push(EdgeEnd {
+                    step,
+                    class: edge.kind.name(),
+                });
+            }
+        }
+    }
+    ends
 }

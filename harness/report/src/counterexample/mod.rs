@@ -62,6 +62,7 @@ pub(crate) fn figure(anomaly: &Anomaly, cluster: Cluster) -> Option<Markup> {
         Counterexample::Transactions(group) => transactions::render(anomaly, group),
     };
     let (sentence, rows) = anomaly.text.split_once('\n').unwrap_or((&anomaly.text, ""));
+
     Some(html! {
         figure.counterexample {
             figcaption {
@@ -85,11 +86,16 @@ fn abbreviate(text: &str, max: usize) -> String {
     if chars.len() <= max {
         return chars.into_iter().collect();
     }
-    let head: String = chars[..(max - 1) / 2].iter().collect();
-    let tail: String = chars[chars.len() - max / 2..].iter().collect();
-    // A part of a list's element would look like another element.
-    let head = head.rfind(',').map_or(&*head, |comma| &head[..=comma]);
-    let tail = tail.find(',').map_or(&*tail, |comma| &tail[comma..]);
+
+    let mut head: String = chars[..(max - 1) / 2].iter().collect();
+    let mut tail: String = chars[chars.len() - max / 2..].iter().collect();
+    // Cut at commas, because a part of a list's element would look like another element.
+    if let Some(comma) = head.rfind(',') {
+        head.truncate(comma + 1);
+    }
+    if let Some(comma) = tail.find(',') {
+        tail.drain(..comma);
+    }
     format!("{head}…{tail}")
 }
 
@@ -133,7 +139,12 @@ fn interval(origin: &Origin) -> Option<String> {
 /// Describes an operation's origin: `c4 on n0, 1.204 s to 1.244 s`. An outcome other than `ok` is
 /// included.
 fn describe_origin(origin: &Origin) -> String {
-    let outcome = (origin.outcome != Outcome::Ok).then(|| outcome(origin).to_owned());
-    let parts = [Some(client_and_node(origin)), interval(origin), outcome];
-    parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
+    let mut parts = vec![client_and_node(origin)];
+    if let Some(interval) = interval(origin) {
+        parts.push(interval);
+    }
+    if origin.outcome != Outcome::Ok {
+        parts.push(outcome(origin).to_owned());
+    }
+    parts.join(", ")
 }

@@ -15,14 +15,14 @@
 use std::cmp::Reverse;
 
 use maud::{Markup, html};
-use swelkie_checkers::counterexample::{Action, Register, RegisterOperation};
+use swelkie_checkers::counterexample::{Action, Origin, Register, RegisterOperation};
 use swelkie_engine::FaultRecord;
 use swelkie_protocol::Time;
 use swelkie_protocol::text::counted;
 use swelkie_protocol::units::timestamp;
 
 use super::caption::{self, Side, label};
-use super::{Cluster, Parts, abbreviate, describe_origin, name, text_width};
+use super::{Cluster, Parts, abbreviate, client_and_node, describe_origin, name, text_width};
 use crate::summary::safe;
 
 /// Dimensions, in pixels.
@@ -45,13 +45,13 @@ const MAX_FAULT_CHARS: usize = 36;
 pub(super) fn render(register: &Register, cluster: Cluster) -> Option<Parts> {
     let offender = caption::find(register, register.offender)?;
     let heading = caption::heading(register, offender, cluster);
-    let (faults, omitted_faults) = select_faults(register, offender, cluster);
+
+    let mut faults = overlapping_faults(register, offender, cluster);
+    let omitted_faults = faults.len().saturating_sub(MAX_FAULTS);
+    faults.truncate(MAX_FAULTS);
+    faults.sort_by_key(|fault| (fault.start, Reverse(fault.end)));
+
     let timeline = Timeline::new(register, faults, cluster);
-    let omitted = [
-        (register.omitted, "earlier operation", "earlier operations"),
-        (omitted_faults, "more fault", "more faults"),
-    ];
-    let indeterminate = (register.operations.iter()).any(|operation| operation.end.is_none());
     let body = html! {
         div.lanes {
             (timeline.lane_names())
@@ -59,26 +59,15 @@ pub(super) fn render(register: &Register, cluster: Cluster) -> Option<Parts> {
                 (timeline.drawing(&heading))
             }
         }
-        ul.key {
-            @if !timeline.order.is_empty() {
-                li { span.sample.step { "1" } "longest valid order" }
-            }
-            li { span.sample.offender {} "cannot be linearized" }
-            @if indeterminate {
-                li { span.sample.open {} "indeterminate: takes effect at any later time, or never" }
-            }
-            @if !timeline.faults.is_empty() {
-                li { span.sample.shade {} "fault, stronger on its targets or the minority" }
-            }
-        }
+        (timeline.legend())
         p.remark {
             "Time is not to scale. The key's other operations do not resolve the conflict, and are \
              not shown."
-            @for (count, one, many) in omitted {
-                @if count > 0 { " Also not shown: " (counted(count as u64, one, many)) "." }
-            }
+            (not_shown(register.omitted, "earlier operation", "earlier operations"))
+            (not_shown(omitted_faults, "more fault", "more faults"))
         }
     };
+
     let explanation = caption::explanation(register, offender);
     Some(Parts {
         heading,
@@ -87,34 +76,43 @@ pub(super) fn render(register: &Register, cluster: Cluster) -> Option<Parts> {
     })
 }
 
-/// Returns the faults that overlap the drawn events, and the number of those that do not fit.
-fn select_faults<'a>(
+/// Returns a sentence that counts what the drawing omits, or nothing if `count` is zero.
+fn not_shown(count: usize, singular: &str, plural: &str) -> Markup {
+    html! {
+        @if count > 0 { " Also not shown: " (counted(count as u64, singular, plural)) "." }
+    }
+}
+
+/// Returns the faults that overlap the drawn events, starting with the closest to the offender.
+fn overlapping_faults<'a>(
     register: &Register,
     offender: &RegisterOperation,
     cluster: Cluster<'a>,
-) -> (Vec<&'a FaultRecord>, usize) {
+) -> Vec<&'a FaultRecord> {
     let events = operation_events(&register.operations);
     let times = events.iter().filter_map(|&(_, time)| time);
-    let Some((first, last)) = times.clone().min().zip(times.max()) else {
-        return (Vec::new(), 0);
+    let (Some(first), Some(last)) = (times.clone().min(), times.max()) else {
+        return Vec::new();
     };
-    let mut faults: Vec<&FaultRecord> = (cluster.faults.iter())
+
+    let mut faults: Vec<&FaultRecord> = cluster
+        .faults
+        .iter()
         .filter(|fault| fault.start.is_some_and(|start| start.nanos() <= last))
         .filter(|fault| fault.end.is_none_or(|end| first <= end.nanos()))
         .collect();
-    // Keep the faults that are closest to the offender.
-    let time = offender.origin.invoked.unwrap_or(last);
-    faults.sort_by_key(|fault| {
-        let before = fault.end.map_or(0, |end| time.saturating_sub(end.nanos()));
-        before.max(
-            fault
-                .start
-                .map_or(0, |start| start.nanos().saturating_sub(time)),
-        )
-    });
-    let omitted = faults.drain(faults.len().min(MAX_FAULTS)..).count();
-    faults.sort_by_key(|fault| (fault.start, Reverse(fault.end)));
-    (faults, omitted)
+    let offender_time = offender.origin.invoked.unwrap_or(last);
+    faults.sort_by_key(|fault| distance(fault, offender_time));
+    faults
+}
+
+/// Returns the nanoseconds between `time` and the interval of `fault`, or 0 if it is inside.
+fn distance(fault: &FaultRecord, time: u64) -> u64 {
+    let since_end = fault.end.map_or(0, |end| time.saturating_sub(end.nanos()));
+    let until_start = fault
+        .start
+        .map_or(0, |start| start.nanos().saturating_sub(time));
+    since_end.max(until_start)
 }
 
 /// Something that has a column. The number is an index into the operations or the faults.
@@ -137,15 +135,23 @@ fn operation_events(operations: &[RegisterOperation]) -> Events {
     for (index, operation) in operations.iter().enumerate() {
         let origin = &operation.origin;
         events.push((operation.begin, Event::Invocation(index), origin.invoked));
-        events.extend((operation.end).map(|end| (end, Event::Completion(index), origin.completed)));
+        if let Some(end) = operation.end {
+            events.push((end, Event::Completion(index), origin.completed));
+        }
     }
+
+    // Sort by position in the history, because times can be equal or missing.
     events.sort_by_key(|&(position, ..)| position);
-    (events.into_iter().map(|(_, event, time)| (event, time))).collect()
+    events
+        .into_iter()
+        .map(|(_, event, time)| (event, time))
+        .collect()
 }
 
 /// Adds the starts and ends of `faults` that lie between the first and the last event.
 fn insert_faults(events: &mut Events, faults: &[&FaultRecord]) {
-    let (first, last) = (events[0].1, events[events.len() - 1].1);
+    let (_, first) = events[0];
+    let (_, last) = events[events.len() - 1];
     for (index, fault) in faults.iter().enumerate() {
         // Where timestamps are equal, the fault includes the other event.
         let start = fault.start.map(|start| start.nanos());
@@ -153,6 +159,7 @@ fn insert_faults(events: &mut Events, faults: &[&FaultRecord]) {
             let at = events.partition_point(|&(_, time)| time < start);
             events.insert(at, (Event::FaultStart(index), start));
         }
+
         let end = fault.end.map(|end| end.nanos());
         if end.is_some() && end < last {
             let at = events.partition_point(|&(_, time)| time <= end);
@@ -165,9 +172,31 @@ fn insert_faults(events: &mut Events, faults: &[&FaultRecord]) {
 fn insert_points(events: &mut Events, order: &[usize]) {
     let mut at = events.len();
     for &index in order.iter().rev() {
-        let completion = (events.iter()).position(|&(event, _)| event == Event::Completion(index));
-        at = at.min(completion.unwrap_or(at));
+        let completion = Event::Completion(index);
+        if let Some(position) = events.iter().position(|&(event, _)| event == completion) {
+            at = at.min(position);
+        }
         events.insert(at, (Event::Point(index), None));
+    }
+}
+
+/// A timestamp on the axis.
+struct Tick {
+    x: usize,
+    text: String,
+    /// The center of the text, which differs from `x` near the edges.
+    center: usize,
+}
+
+/// A value that the register has in the valid order.
+struct ValueSpan {
+    left: usize,
+    text: String,
+}
+
+impl ValueSpan {
+    fn label_end(&self) -> usize {
+        self.left + padded_width(&self.text)
     }
 }
 
@@ -191,11 +220,20 @@ struct Timeline<'a> {
 impl<'a> Timeline<'a> {
     fn new(register: &'a Register, faults: Vec<&'a FaultRecord>, cluster: Cluster<'a>) -> Self {
         let operations = &register.operations;
-        let position = |&index: &usize| (operations.iter()).position(|it| it.origin.index == index);
-        let order: Vec<usize> = register.order.iter().filter_map(position).collect();
+        let order: Vec<usize> = register
+            .order
+            .iter()
+            .filter_map(|&index| {
+                operations
+                    .iter()
+                    .position(|operation| operation.origin.index == index)
+            })
+            .collect();
+
         let mut events = operation_events(operations);
         insert_faults(&mut events, &faults);
         insert_points(&mut events, &order);
+
         let mut timeline = Timeline {
             register,
             cluster,
@@ -211,50 +249,69 @@ impl<'a> Timeline<'a> {
         timeline
     }
 
+    /// Sets the position of each event, and the width of the drawing.
     fn place_columns(&mut self) {
         for column in 0..self.events.len() {
-            let next = self.columns.last().map_or(MARGIN, |last| last + MIN_GAP);
-            let x = next.max(self.leftmost(self.events[column].0));
+            let (event, _) = self.events[column];
+            let after_previous = self.columns.last().map_or(MARGIN, |last| last + MIN_GAP);
+            let x = after_previous.max(self.leftmost(event));
             self.columns.push(x);
         }
-        // Operations and faults that do not end extend to the right edge.
-        let ends = (0..self.register.operations.len()).map(Event::Completion);
-        let ends = ends.chain((0..self.faults.len()).map(Event::FaultEnd));
-        let last = self.columns.last().map_or(0, |last| last + MARGIN);
-        let values = self.values();
-        let last_value = values.last().map(|(x, value)| x + padded_width(value));
-        let natural =
-            (ends.map(|event| self.leftmost(event)).chain(last_value)).fold(last, usize::max);
-        self.width = natural.max(MIN_WIDTH);
+
+        let natural_width = self.natural_width();
+        self.width = natural_width.max(MIN_WIDTH);
         for x in &mut self.columns {
-            *x = *x * self.width / natural;
+            *x = *x * self.width / natural_width;
         }
+    }
+
+    /// Returns the smallest width that fits all columns and labels.
+    fn natural_width(&self) -> usize {
+        let after_columns = self.columns.last().map_or(0, |last| last + MARGIN);
+
+        // Operations and faults that do not end extend to the right edge.
+        let completions = (0..self.register.operations.len()).map(Event::Completion);
+        let fault_ends = (0..self.faults.len()).map(Event::FaultEnd);
+        completions
+            .chain(fault_ends)
+            .map(|event| self.leftmost(event))
+            .fold(after_columns, usize::max)
+            .max(self.last_value_end())
+    }
+
+    /// Returns the right edge of the label of the last value that has been placed.
+    fn last_value_end(&self) -> usize {
+        self.values().last().map_or(0, ValueSpan::label_end)
     }
 
     /// Returns the leftmost position of `event` that leaves room for the labels before it.
     fn leftmost(&self, event: Event) -> usize {
         match event {
             Event::Invocation(_) | Event::FaultStart(_) => 0,
-            Event::Completion(index) => {
-                let point = self.x(Event::Point(index));
-                point.map_or(self.label_end(index), |x| x + MIN_GAP)
-            }
+            Event::Completion(index) => match self.x(Event::Point(index)) {
+                Some(point) => point + MIN_GAP,
+                None => self.label_end(index),
+            },
             Event::Point(index) => {
-                let value = self
-                    .values()
-                    .pop()
-                    .map(|(x, value)| x + padded_width(&value));
-                let point = (self.order.iter()).filter_map(|&other| self.x(Event::Point(other)));
-                let point = point.max().map(|x| x + 2 * POINT_RADIUS + PADDING);
-                (self.label_end(index) + POINT_RADIUS).max(value.max(point).unwrap_or(0))
+                let after_label = self.label_end(index) + POINT_RADIUS;
+                let after_previous_point = self
+                    .order
+                    .iter()
+                    .filter_map(|&other| self.x(Event::Point(other)))
+                    .max()
+                    .map_or(0, |x| x + 2 * POINT_RADIUS + PADDING);
+                after_label
+                    .max(after_previous_point)
+                    .max(self.last_value_end())
             }
             Event::FaultEnd(index) => {
-                self.x(Event::FaultStart(index)).unwrap_or(0)
-                    + padded_width(&self.fault_label(index))
+                let left = self.x(Event::FaultStart(index)).unwrap_or(0);
+                left + padded_width(&self.fault_label(index))
             }
         }
     }
 
+    /// Returns the position of `event`, or `None` if it has no column or is not placed yet.
     fn x(&self, event: Event) -> Option<usize> {
         let column = self.events.iter().position(|&(other, _)| other == event)?;
         self.columns.get(column).copied()
@@ -283,8 +340,8 @@ impl<'a> Timeline<'a> {
         (left, self.x(Event::Completion(index)).unwrap_or(self.width))
     }
 
-    /// Returns the successive values of the register in the valid order, with their left edges.
-    fn values(&self) -> Vec<(usize, String)> {
+    /// Returns the successive values of the register in the valid order.
+    fn values(&self) -> Vec<ValueSpan> {
         let initial = self.register.initial.iter().map(|value| (0, value));
         let results = self.order.iter().filter_map(|&index| {
             let value = match &self.register.operations[index].action {
@@ -294,9 +351,17 @@ impl<'a> Timeline<'a> {
             };
             Some((self.x(Event::Point(index))?, value))
         });
+
+        // Compare the full values, because different ones can have the same abbreviation.
         let mut values: Vec<(usize, &String)> = initial.chain(results).collect();
         values.dedup_by_key(|(_, value)| *value);
-        (values.into_iter().map(|(x, value)| (x, name(value)))).collect()
+        values
+            .into_iter()
+            .map(|(left, value)| ValueSpan {
+                left,
+                text: name(value),
+            })
+            .collect()
     }
 
     /// Returns the top edge of a lane. The register's value follows the last lane.
@@ -313,36 +378,67 @@ impl<'a> Timeline<'a> {
 
     fn height(&self) -> usize {
         let has_times = self.events.iter().any(|(_, time)| time.is_some());
-        self.top(self.lanes.len() + 1) + if has_times { AXIS_HEIGHT } else { 0 }
+        let axis_height = if has_times { AXIS_HEIGHT } else { 0 };
+        self.top(self.lanes.len() + 1) + axis_height
+    }
+
+    /// Returns the origin of the first operation in a lane. All have its client and node.
+    fn lane_origin(&self, lane: usize) -> &Origin {
+        &self.register.operations[self.lanes[lane][0]].origin
     }
 
     /// Draws the names of the lanes. They are a separate image, which does not scroll.
     fn lane_names(&self) -> Markup {
-        let names = self.lanes.iter().map(|lane| {
-            let origin = &self.register.operations[lane[0]].origin;
-            let blamed = lane.iter().any(|&index| self.is_offender(index));
-            (super::client_and_node(origin), blamed)
-        });
-        let names: Vec<(String, bool)> = names.chain([("value".to_owned(), false)]).collect();
-        let width = names.iter().map(|(name, _)| padded_width(name)).max();
+        let mut names: Vec<String> = (0..self.lanes.len())
+            .map(|lane| client_and_node(self.lane_origin(lane)))
+            .collect();
+        names.push("value".to_owned());
+
+        let width = names.iter().map(|name| padded_width(name)).max();
+        let offender_lane = self
+            .lanes
+            .iter()
+            .position(|lane| lane.iter().any(|&index| self.is_offender(index)));
         html! {
             svg.lane-names width=[width] height=(self.height()) {
-                @for (lane, (name, blamed)) in names.iter().enumerate() {
-                    text.offender[*blamed] x="0" y=(self.top(lane) + LANE_HEIGHT / 2) { (name) }
+                @for (lane, name) in names.iter().enumerate() {
+                    @let blamed = offender_lane == Some(lane);
+                    text.offender[blamed] x="0" y=(self.top(lane) + LANE_HEIGHT / 2) { (name) }
+                }
+            }
+        }
+    }
+
+    /// Explains the symbols that occur in the drawing.
+    fn legend(&self) -> Markup {
+        let operations = &self.register.operations;
+        html! {
+            ul.key {
+                @if !self.order.is_empty() {
+                    li { span.sample.step { "1" } "longest valid order" }
+                }
+                li { span.sample.offender {} "cannot be linearized" }
+                @if operations.iter().any(|operation| operation.end.is_none()) {
+                    li { span.sample.open {} "indeterminate: takes effect at any later time, or never" }
+                }
+                @if !self.faults.is_empty() {
+                    li { span.sample.shade {} "fault, stronger on its targets or the minority" }
                 }
             }
         }
     }
 
     fn drawing(&self, heading: &str) -> Markup {
-        let (width, height) = (self.width, self.height());
-        let points = self
+        let width = self.width;
+        let height = self.height();
+        let points: Vec<(usize, usize)> = self
             .order
             .iter()
-            .filter_map(|&index| Some((self.x(Event::Point(index))?, self.y(index))));
-        let points: Vec<(usize, usize)> = points.collect();
+            .filter_map(|&index| Some((self.x(Event::Point(index))?, self.y(index))))
+            .collect();
         let path: Vec<String> = points.iter().map(|(x, y)| format!("{x},{y}")).collect();
         let operations = 0..self.register.operations.len();
+
         html! {
             svg.history role="img" aria-label=(heading) width=(width) height=(height)
                 viewBox={ "0 0 " (width) " " (height) } {
@@ -366,20 +462,24 @@ impl<'a> Timeline<'a> {
 
     fn operation(&self, index: usize) -> Markup {
         let operation = &self.register.operations[index];
-        let ((left, right), y) = (self.span(index), self.y(index));
-        let (offender, open) = (self.is_offender(index), operation.end.is_none());
+        let (left, right) = self.span(index);
+        let y = self.y(index);
+        let offender = self.is_offender(index);
+        let open = operation.end.is_none();
         let unused = !offender && !self.order.contains(&index);
+
         // An indeterminate operation is a line to the right edge. The line can be very long, so
         // the label is at the point where the operation takes effect.
         let label_width = padded_width(&self.label(index));
-        let (start, width) = match self.x(Event::Point(index)) {
-            _ if !open => (left, right.saturating_sub(left)),
-            Some(point) => (
-                point.saturating_sub(label_width + POINT_RADIUS),
-                label_width + POINT_RADIUS + MIN_GAP,
-            ),
-            None => (left, label_width),
+        let (start, width) = if !open {
+            (left, right.saturating_sub(left))
+        } else if let Some(point) = self.x(Event::Point(index)) {
+            let before_point = label_width + POINT_RADIUS;
+            (point.saturating_sub(before_point), before_point + MIN_GAP)
+        } else {
+            (left, label_width)
         };
+
         html! {
             g.operation.offender[offender].open[open].unused[unused]
                 data-index=(operation.origin.index) {
@@ -394,15 +494,19 @@ impl<'a> Timeline<'a> {
     /// Draws the register's values, and the offender's interval across them.
     fn value_lane(&self) -> Markup {
         let values = self.values();
-        let ends = values.iter().skip(1).map(|&(x, _)| x).chain([self.width]);
+        let ends = values
+            .iter()
+            .skip(1)
+            .map(|value| value.left)
+            .chain([self.width]);
         let y = self.top(self.lanes.len()) + LANE_HEIGHT / 2;
         let offender = (0..self.register.operations.len()).find(|&index| self.is_offender(index));
         html! {
-            @for ((left, value), right) in values.iter().zip(ends) {
+            @for (ValueSpan { left, text }, right) in values.iter().zip(ends) {
                 g.value {
                     rect x=(left) y=(y - BAR_HEIGHT / 2) width=(right.saturating_sub(*left))
                         height=(BAR_HEIGHT) {}
-                    text x=(left + PADDING) y=(y) { (value) }
+                    text x=(left + PADDING) y=(y) { (text) }
                 }
             }
             @if let Some(index) = offender {
@@ -417,17 +521,10 @@ impl<'a> Timeline<'a> {
         let fault = self.faults[index];
         let left = self.x(Event::FaultStart(index)).unwrap_or(0);
         let right = self.x(Event::FaultEnd(index)).unwrap_or(self.width);
-        let (top, width) = (
-            self.fault_rows[index] * FAULT_HEIGHT,
-            right.saturating_sub(left),
-        );
-        let is_target = |lane: &usize| {
-            let node = &self.register.operations[self.lanes[*lane][0]].origin.node;
-            node.as_ref().is_some_and(|node| {
-                fault.scope.nodes.contains(node)
-                    || caption::side(fault, node, self.cluster) == Some(Side::Minority)
-            })
-        };
+        let width = right.saturating_sub(left);
+        let top = self.fault_rows[index] * FAULT_HEIGHT;
+        let target_lanes = (0..self.lanes.len()).filter(|&lane| self.is_target(lane, fault));
+
         html! {
             g.fault {
                 title {
@@ -437,7 +534,7 @@ impl<'a> Timeline<'a> {
                 }
                 rect.shade x=(left) y=(top) width=(width)
                     height=(self.top(self.lanes.len()) - top) {}
-                @for lane in (0..self.lanes.len()).filter(is_target) {
+                @for lane in target_lanes {
                     rect.target x=(left) y=(self.top(lane)) width=(width) height=(LANE_HEIGHT) {}
                 }
                 rect.head x=(left) y=(top) width=(width) height=(FAULT_HEIGHT - 2) {}
@@ -449,31 +546,48 @@ impl<'a> Timeline<'a> {
         }
     }
 
-    /// Draws as many timestamps as fit, starting with those of the offender and the faults.
-    fn axis(&self) -> Markup {
-        let timed = self.events.iter().zip(&self.columns);
-        let mut timed: Vec<(Event, String, usize)> = timed
-            .filter_map(|(&(event, time), &x)| Some((event, timestamp(time?), x)))
+    /// Returns `true` if `fault` targets the node of `lane`, or puts it in a minority.
+    fn is_target(&self, lane: usize, fault: &FaultRecord) -> bool {
+        let Some(node) = &self.lane_origin(lane).node else {
+            return false;
+        };
+        fault.scope.nodes.contains(node)
+            || caption::side(fault, node, self.cluster) == Some(Side::Minority)
+    }
+
+    /// Selects as many timestamps as fit, starting with those of the offender and the faults.
+    fn ticks(&self) -> Vec<Tick> {
+        let mut candidates: Vec<(Event, u64, usize)> = self
+            .events
+            .iter()
+            .zip(&self.columns)
+            .filter_map(|(&(event, time), &x)| Some((event, time?, x)))
             .collect();
-        timed.sort_by_key(|&(event, ..)| match event {
+        candidates.sort_by_key(|&(event, ..)| match event {
             Event::Invocation(index) | Event::Completion(index) if self.is_offender(index) => 0,
             Event::FaultStart(_) | Event::FaultEnd(_) => 1,
             _ => 2,
         });
-        // Each tick has its position, its text and the center of the text.
-        let mut ticks: Vec<(usize, String, usize)> = Vec::new();
-        for (_, text, x) in timed {
+
+        let mut ticks: Vec<Tick> = Vec::new();
+        for (_, time, x) in candidates {
+            let text = timestamp(time);
             let width = text_width(&text);
             let center = x.max(width / 2).min(self.width.saturating_sub(width / 2));
-            if ticks.iter().all(|(_, shown, other)| {
-                *shown != text && center.abs_diff(*other) > width + PADDING
-            }) {
-                ticks.push((x, text, center));
+            let fits = ticks
+                .iter()
+                .all(|tick| tick.text != text && center.abs_diff(tick.center) > width + PADDING);
+            if fits {
+                ticks.push(Tick { x, text, center });
             }
         }
+        ticks
+    }
+
+    fn axis(&self) -> Markup {
         let bottom = self.top(self.lanes.len() + 1);
         html! {
-            @for (x, text, center) in ticks {
+            @for Tick { x, text, center } in self.ticks() {
                 g.tick {
                     line x1=(x) x2=(x) y1=(self.top(0)) y2=(bottom + 2) {}
                     text x=(center) y=(bottom + AXIS_HEIGHT / 2) { (text) }
@@ -489,38 +603,47 @@ fn padded_width(text: &str) -> usize {
 
 /// Returns the first free row for each of `faults`, which are sorted by their start.
 fn assign_rows(faults: &[&FaultRecord]) -> Vec<usize> {
-    let mut ends = Vec::new();
-    let row = |fault: &&FaultRecord| {
-        let free = ends.iter().position(|&end| Some(end) < fault.start);
-        let row = free.unwrap_or(ends.len());
-        ends.resize(ends.len().max(row + 1), Time::ZERO);
-        ends[row] = fault.end.unwrap_or(Time::MAX);
-        row
-    };
-    faults.iter().map(row).collect()
+    // For each row, the end of its last fault.
+    let mut row_ends: Vec<Time> = Vec::new();
+    let mut rows = Vec::new();
+    for fault in faults {
+        let end = fault.end.unwrap_or(Time::MAX);
+        if let Some(free) = row_ends
+            .iter()
+            .position(|&row_end| Some(row_end) < fault.start)
+        {
+            row_ends[free] = end;
+            rows.push(free);
+        } else {
+            rows.push(row_ends.len());
+            row_ends.push(end);
+        }
+    }
+    rows
 }
 
 /// Groups operations by client and node, and sorts the groups by node. A client gets another lane
 /// if it continues after an indeterminate operation, which never ends.
 fn assign_lanes(operations: &[RegisterOperation]) -> Vec<Vec<usize>> {
-    let owner = |index: usize| {
-        let origin = &operations[index].origin;
-        // Comparing the lengths first puts n2 before n10.
-        let node = origin.node.as_deref().unwrap_or_default();
-        (node.len(), node, origin.client)
-    };
     let mut lanes: Vec<Vec<usize>> = Vec::new();
     for (index, operation) in operations.iter().enumerate() {
         let free = lanes.iter_mut().find(|lane| {
-            let last = lane[lane.len() - 1];
-            let ended = (operations[last].end).is_some_and(|end| end < operation.begin);
-            ended && owner(last) == owner(index)
+            let last = &operations[lane[lane.len() - 1]];
+            let has_ended = last.end.is_some_and(|end| end < operation.begin);
+            has_ended && lane_key(last) == lane_key(operation)
         });
         match free {
             Some(lane) => lane.push(index),
             None => lanes.push(vec![index]),
         }
     }
-    lanes.sort_by_key(|lane| owner(lane[0]));
+
+    lanes.sort_by_key(|lane| lane_key(&operations[lane[0]]));
     lanes
+}
+
+/// Returns a sort key of an operation's node and client. The length puts n2 before n10.
+fn lane_key(operation: &RegisterOperation) -> impl Ord {
+    let node = operation.origin.node.as_deref().unwrap_or_default();
+    (node.len(), node, operation.origin.client)
 }

@@ -14,17 +14,13 @@ const OPEN_CYCLES: usize = 2;
 const MAX_VALUE_CHARS: usize = 200;
 /// The maximum number of steps of other keys in one row of the table.
 const MAX_OTHER_STEPS: usize = 12;
+/// The maximum number of transactions in a heading, and of assumptions in the title of a case.
+const MAX_HEADING_TRANSACTIONS: usize = 4;
+const MAX_ASSUMPTIONS: usize = 6;
 
 /// Renders the caption and the graphs or the table.
 pub(super) fn render(anomaly: &Anomaly, group: &Transactions) -> Parts {
-    let (open, collapsed) = group.cycles.split_at(group.cycles.len().min(OPEN_CYCLES));
     let count = group.cycles.len() + group.omitted;
-    let case = |cycle: &Cycle| {
-        html! {
-            @if count > 1 { h4 { (assumptions(cycle)) } }
-            (cycle::render(cycle, &group.transactions))
-        }
-    };
     let explanation = match count {
         0 => anomaly.text.lines().next().unwrap_or_default(),
         1 => {
@@ -36,25 +32,41 @@ pub(super) fn render(anomaly: &Anomaly, group: &Transactions) -> Parts {
               to a forbidden cycle."
         }
     };
-    let body = html! {
-        @if count == 0 {
-            (table(&group.transactions, group.key.as_deref()))
-        } @else {
-            @for cycle in open { (case(cycle)) }
-            @if !collapsed.is_empty() {
-                details {
-                    summary { (counted((count - open.len()) as u64, "more case", "more cases")) }
-                    @for cycle in collapsed { (case(cycle)) }
-                    @if group.omitted > 0 { p.remark { (group.omitted) " of them are not shown." } }
-                }
-            }
-            details { summary { "As a table" } (table(&group.transactions, None)) }
-        }
+    let body = if count == 0 {
+        table(&group.transactions, group.key.as_deref())
+    } else {
+        cycles(group)
     };
+
     Parts {
         heading: heading(&anomaly.kind, group),
         explanation: html! { (safe(explanation)) },
         body,
+    }
+}
+
+/// Renders the graph of each cycle, followed by a collapsed table of the transactions.
+fn cycles(group: &Transactions) -> Markup {
+    let (open, collapsed) = group.cycles.split_at(group.cycles.len().min(OPEN_CYCLES));
+    let more = collapsed.len() + group.omitted;
+    html! {
+        @for cycle in open { (case(cycle, group)) }
+        @if !collapsed.is_empty() {
+            details {
+                summary { (counted(more as u64, "more case", "more cases")) }
+                @for cycle in collapsed { (case(cycle, group)) }
+                @if group.omitted > 0 { p.remark { (group.omitted) " of them are not shown." } }
+            }
+        }
+        details { summary { "As a table" } (table(&group.transactions, None)) }
+    }
+}
+
+/// Renders one cycle. If `group` has several, a title says which order of writes it assumes.
+fn case(cycle: &Cycle, group: &Transactions) -> Markup {
+    html! {
+        @if group.cycles.len() + group.omitted > 1 { h4 { (assumptions(cycle)) } }
+        (cycle::render(cycle, &group.transactions))
     }
 }
 
@@ -81,12 +93,16 @@ fn heading(kind: &str, group: &Transactions) -> String {
         _ if kind.starts_with("G2") => "Anti-dependency cycle",
         _ => "Dependency cycle",
     };
+
     match (&group.cycles[..], &group.key) {
         ([], Some(key)) => format!("{title} on key {}", name(key)),
         ([], None) => title.to_owned(),
         ([cycle], _) if cycle.omitted == 0 => {
             let names = cycle.edges.iter().map(|edge| format!("T{}", edge.from));
-            format!("{title} between {}", list(&names.collect::<Vec<_>>(), 4))
+            format!(
+                "{title} between {}",
+                list(&names.collect::<Vec<_>>(), MAX_HEADING_TRANSACTIONS)
+            )
         }
         ([_], _) => title.to_owned(),
         _ => "A cycle in every order of the writes".to_owned(),
@@ -99,7 +115,7 @@ fn assumptions(cycle: &Cycle) -> String {
         let key = name(&order.key);
         format!("T{} wrote key {key} before T{}", order.earlier, order.later)
     });
-    format!("If {}", list(&orders.collect::<Vec<_>>(), 6))
+    format!("If {}", list(&orders.collect::<Vec<_>>(), MAX_ASSUMPTIONS))
 }
 
 /// Formats a step with at most `max` characters of its value: `r 5 → [1,2]` or `append 5 ← 3`.
@@ -111,7 +127,9 @@ pub(super) fn step_label(step: &Step, max: usize) -> String {
 
 /// Renders one row per transaction, and highlights the steps on `key`.
 fn table(transactions: &[Transaction], key: Option<&str>) -> Markup {
-    let has_times = (transactions.iter()).any(|transaction| transaction.origin.invoked.is_some());
+    let has_times = transactions
+        .iter()
+        .any(|transaction| transaction.origin.invoked.is_some());
     html! {
         div.pan tabindex="0" role="region" aria-label="Transactions" {
             table {
@@ -138,6 +156,7 @@ fn table(transactions: &[Transaction], key: Option<&str>) -> Markup {
     }
 }
 
+/// Renders the steps of a transaction. If `key` is given, only the first few on other keys appear.
 fn step_list(steps: &[Step], key: Option<&str>) -> Markup {
     html! {
         @for (index, step) in steps.iter().enumerate() {
@@ -147,6 +166,7 @@ fn step_list(steps: &[Step], key: Option<&str>) -> Markup {
                 @let label = step_label(step, super::MAX_NAME_CHARS);
                 code.other title=(safe(&step.value)) { (label) } " "
             } @else if index == MAX_OTHER_STEPS || key == Some(&steps[index - 1].key) {
+                // One ellipsis stands for a run of omitted steps.
                 "… "
             }
         }

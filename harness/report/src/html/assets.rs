@@ -146,14 +146,15 @@ mod tests {
                     .iter()
                     .find_map(|keyword| line.strip_prefix(keyword));
                 let Some(name) = name else { continue };
-                let is_name = |c: char| c.is_alphanumeric() || c == '_' || c == '$';
-                let name: String = name.chars().take_while(|&c| is_name(c)).collect();
-                let other = (!name.is_empty()).then(|| names.insert(name.clone(), module));
-                assert!(
-                    other.flatten().is_none(),
-                    "top-level name {name} is declared in both {module} and {}",
-                    other.flatten().unwrap_or_default()
-                );
+                let name: String = name
+                    .chars()
+                    .take_while(|&c| c.is_alphanumeric() || c == '_' || c == '$')
+                    .collect();
+                if !name.is_empty()
+                    && let Some(other) = names.insert(name.clone(), module)
+                {
+                    panic!("top-level name {name} is declared in both {module} and {other}");
+                }
             }
         }
     }

@@ -2,9 +2,10 @@
 //! decompressing any block, and decompresses one when a body is requested.
 
 use std::io;
+use std::ops::Range;
 
 use serde::Serialize;
-use swelkie_store::archive::Messages;
+use swelkie_store::archive::{Bodies, Messages, Row};
 
 use super::columns::deflate_all;
 
@@ -35,60 +36,86 @@ pub(crate) struct BlockRange {
     bytes: usize,
 }
 
-struct BodyBlock {
-    row: usize,
-    end: usize,
+/// A block before compression.
+struct RawBlock {
+    rows: Range<usize>,
     bytes: Vec<u8>,
+}
+
+/// Splits the bodies of a journal into blocks. Stops at the first error.
+struct BlockReader<'a> {
+    rows: &'a [Row],
+    bodies: Bodies<'a>,
+    next_row: usize,
+    error: Option<io::Error>,
+}
+
+impl Iterator for BlockReader<'_> {
+    type Item = RawBlock;
+
+    fn next(&mut self) -> Option<RawBlock> {
+        if self.error.is_some() || self.next_row == self.rows.len() {
+            return None;
+        }
+
+        let first_row = self.next_row;
+        let mut bytes = Vec::new();
+        while bytes.len() < BLOCK_BYTES
+            && let Some(row) = self.rows.get(self.next_row)
+        {
+            match self.bodies.get(row) {
+                Ok(body) => bytes.extend_from_slice(body.unwrap_or_default()),
+                Err(error) => {
+                    self.error = Some(error);
+                    break;
+                }
+            }
+            self.next_row += 1;
+        }
+        Some(RawBlock {
+            rows: first_row..self.next_row,
+            bytes,
+        })
+    }
 }
 
 impl Blocks {
     /// Reads and compresses bodies until the compressed size would exceed `limit` bytes.
     pub(super) fn read(messages: &Messages, limit: usize) -> Blocks {
+        let mut reader = BlockReader {
+            rows: &messages.rows,
+            bodies: messages.bodies(),
+            next_row: 0,
+            error: None,
+        };
         let mut result = Blocks::default();
-        let mut bodies = messages.bodies();
-        let (mut row, mut total) = (0, 0);
-        while row < messages.rows.len() {
-            let mut batch: Vec<BodyBlock> = Vec::new();
-            while batch.len() < BATCH_BLOCKS && row < messages.rows.len() {
-                let mut block = BodyBlock {
-                    row,
-                    end: row,
-                    bytes: Vec::new(),
-                };
-                while block.bytes.len() < BLOCK_BYTES && row < messages.rows.len() {
-                    match bodies.get(&messages.rows[row]) {
-                        Ok(body) => block.bytes.extend_from_slice(body.unwrap_or_default()),
-                        Err(error) => {
-                            result.error = Some(error);
-                            break;
-                        }
-                    }
-                    row += 1;
-                }
-                block.end = row;
-                batch.push(block);
-                if result.error.is_some() {
-                    break;
-                }
+        result.fill(&mut reader, limit);
+        result.error = reader.error;
+        result
+    }
+
+    /// Adds blocks until `reader` ends or the next block would exceed `limit` bytes in total.
+    fn fill(&mut self, reader: &mut BlockReader, limit: usize) {
+        let mut total_bytes = 0;
+        loop {
+            let batch: Vec<RawBlock> = reader.take(BATCH_BLOCKS).collect();
+            if batch.is_empty() {
+                return;
             }
+
             let parts: Vec<&[u8]> = batch.iter().map(|block| &block.bytes[..]).collect();
-            let compressed = deflate_all(&parts);
-            for (block, compressed) in batch.into_iter().zip(compressed) {
-                total += compressed.len();
-                if total > limit {
-                    return result;
+            for (block, compressed) in batch.iter().zip(deflate_all(&parts)) {
+                total_bytes += compressed.len();
+                if total_bytes > limit {
+                    return;
                 }
-                result.ranges.push(BlockRange {
-                    row: block.row,
+                self.ranges.push(BlockRange {
+                    row: block.rows.start,
                     bytes: block.bytes.len(),
                 });
-                result.blocks.push(compressed);
-                result.end = block.end;
-            }
-            if result.error.is_some() {
-                return result;
+                self.blocks.push(compressed);
+                self.end = block.rows.end;
             }
         }
-        result
     }
 }

@@ -25,12 +25,15 @@ use zlib_rs::{Deflate, DeflateFlush, Status, compress_bound};
 /// A fast compression level, because a run does not finish until its report is written.
 const LEVEL: i32 = 3;
 
+/// The base-2 logarithm of the window size. This is the maximum of DEFLATE.
+const WINDOW_BITS: u8 = 15;
+
 /// Smaller inputs are compressed on the calling thread, because a thread would cost more.
 const MIN_PARALLEL_BYTES: usize = 256 << 10;
 
 /// A set of named columns.
 #[derive(Default)]
-pub(crate) struct Columns(BTreeMap<&'static str, Column>);
+pub(crate) struct Columns(BTreeMap<String, Column>);
 
 struct Column {
     coding: Coding,
@@ -61,73 +64,77 @@ pub(crate) struct ColumnRange {
 
 impl Columns {
     /// Adds an integer column without delta encoding. Suits small or unordered values.
-    pub(crate) fn add_plain(&mut self, name: &'static str, numbers: impl IntoIterator<Item = u64>) {
+    pub(crate) fn add_plain(&mut self, name: &str, numbers: impl IntoIterator<Item = u64>) {
         self.add_encoded(name, Coding::Plain, numbers);
     }
 
     /// Adds a delta-encoded integer column. Suits values that are close to their predecessor.
-    pub(crate) fn add_deltas(
-        &mut self,
-        name: &'static str,
-        numbers: impl IntoIterator<Item = u64>,
-    ) {
+    pub(crate) fn add_deltas(&mut self, name: &str, numbers: impl IntoIterator<Item = u64>) {
         let mut previous = 0;
-        let difference = |number: u64| {
-            let difference = number.wrapping_sub(previous) as i64;
+        let differences = numbers.into_iter().map(|number| {
+            let difference = number.wrapping_sub(previous).cast_signed();
             previous = number;
             zigzag(difference)
-        };
-        self.add_encoded(name, Coding::Delta, numbers.into_iter().map(difference));
+        });
+        self.add_encoded(name, Coding::Delta, differences);
     }
 
-    /// Adds a string column `name`, and a column `lengths` with the byte length of each string.
+    /// Adds an integer column whose values may be absent. See [`encode_optional`].
+    pub(crate) fn add_optional(
+        &mut self,
+        name: &str,
+        numbers: impl IntoIterator<Item = Option<u64>>,
+    ) {
+        self.add_plain(name, numbers.into_iter().map(encode_optional));
+    }
+
+    /// Adds a string column `name`, and a column `name.length` with the byte length of each string.
     pub(crate) fn add_strings<T: AsRef<str>>(
         &mut self,
-        (name, lengths): (&'static str, &'static str),
+        name: &str,
         strings: impl IntoIterator<Item = T>,
     ) {
-        let (mut bytes, mut sizes) = (Vec::new(), Vec::new());
+        let mut bytes = Vec::new();
+        let mut lengths = Vec::new();
         for text in strings {
             bytes.extend_from_slice(text.as_ref().as_bytes());
-            sizes.push(text.as_ref().len() as u64);
+            lengths.push(text.as_ref().len() as u64);
         }
+
         let column = Column {
             coding: Coding::Bytes,
             count: bytes.len(),
             bytes,
         };
-        self.0.insert(name, column);
-        self.add_plain(lengths, sizes);
+        self.0.insert(name.to_owned(), column);
+        self.add_plain(&format!("{name}.length"), lengths);
     }
 
-    fn add_encoded(
-        &mut self,
-        name: &'static str,
-        coding: Coding,
-        numbers: impl IntoIterator<Item = u64>,
-    ) {
+    fn add_encoded(&mut self, name: &str, coding: Coding, numbers: impl IntoIterator<Item = u64>) {
         let mut bytes = Vec::new();
         let mut count = 0;
         for number in numbers {
             push_leb128(&mut bytes, number);
             count += 1;
         }
+
         let column = Column {
             coding,
             count,
             bytes,
         };
-        self.0.insert(name, column);
+        self.0.insert(name.to_owned(), column);
     }
 
     /// Serializes the container. `header` receives the column directory and returns the header
     /// JSON.
     pub(crate) fn pack(
         self,
-        header: impl FnOnce(BTreeMap<&'static str, ColumnRange>) -> Vec<u8>,
+        header: impl FnOnce(BTreeMap<String, ColumnRange>) -> Vec<u8>,
     ) -> Vec<u8> {
         let parts: Vec<&[u8]> = self.0.values().map(|column| &column.bytes[..]).collect();
         let packed = deflate_all(&parts);
+
         let mut directory = BTreeMap::new();
         let mut offset = 0;
         for ((name, column), bytes) in self.0.iter().zip(&packed) {
@@ -138,8 +145,9 @@ impl Columns {
                 bytes: bytes.len(),
             };
             offset += bytes.len();
-            directory.insert(*name, entry);
+            directory.insert(name.clone(), entry);
         }
+
         let header = deflate(&header(directory));
         let mut container = Vec::with_capacity(4 + header.len() + offset);
         container.extend_from_slice(&(header.len() as u32).to_le_bytes());
@@ -153,7 +161,7 @@ impl Columns {
 
 thread_local! {
     /// A compressor that is reused across columns, because its tables are larger than most columns.
-    static COMPRESSOR: RefCell<Deflate> = RefCell::new(Deflate::new(LEVEL, false, 15));
+    static COMPRESSOR: RefCell<Deflate> = RefCell::new(Deflate::new(LEVEL, false, WINDOW_BITS));
 }
 
 /// Compresses each part independently. Large parts are compressed in parallel.
@@ -161,9 +169,10 @@ pub(crate) fn deflate_all(parts: &[&[u8]]) -> Vec<Vec<u8>> {
     let mut packed = vec![Vec::new(); parts.len()];
     std::thread::scope(|scope| {
         for (part, packed) in parts.iter().zip(&mut packed) {
-            match part.len() < MIN_PARALLEL_BYTES {
-                true => *packed = deflate(part),
-                false => drop(scope.spawn(move || *packed = deflate(part))),
+            if part.len() < MIN_PARALLEL_BYTES {
+                *packed = deflate(part);
+            } else {
+                scope.spawn(move || *packed = deflate(part));
             }
         }
     });
@@ -179,6 +188,11 @@ fn deflate(bytes: &[u8]) -> Vec<u8> {
         assert_eq!(status, Ok(Status::StreamEnd), "the buffer is large enough");
         out[..compressor.total_out() as usize].to_vec()
     })
+}
+
+/// Encodes an optional number as the number plus one, or as 0 if it is absent.
+pub(super) fn encode_optional(number: Option<u64>) -> u64 {
+    number.map_or(0, |number| number + 1)
 }
 
 /// Zigzag-encodes a signed integer: 0, -1, 1, -2 become 0, 1, 2, 3.

@@ -8,43 +8,44 @@ use super::columns::Columns;
 /// Adds one column for each field of a message row.
 pub(super) fn add(columns: &mut Columns, messages: &Messages, blocks: &Blocks) {
     let rows = &messages.rows;
-    let column = |field: fn(&Row) -> u64| rows.iter().map(field);
-    columns.add_deltas("message.id", column(|row| row.id));
-    columns.add_deltas("message.sent", column(|row| row.sent));
-    // The duration plus one, or 0 if the message is still in flight.
-    let duration = |row: &Row| {
-        row.completed
-            .map_or(0, |completed| completed.saturating_sub(row.sent) + 1)
-    };
-    columns.add_plain("message.duration", column(duration));
-    columns.add_plain("message.src", column(|row| u64::from(row.src)));
-    columns.add_plain("message.dest", column(|row| u64::from(row.dest)));
-    columns.add_plain("message.kind", column(|row| u64::from(row.kind)));
-    columns.add_plain("message.outcome", column(outcome_code));
-    columns.add_plain(
-        "message.reason",
-        column(|row| encode_optional(drop_details(row).0)),
-    );
-    columns.add_plain(
-        "message.fault",
-        column(|row| encode_optional(drop_details(row).1)),
-    );
-    // For a reply, the distance in rows back to its request. Otherwise 0.
-    let request_distance = |(index, row): (usize, &Row)| match row.request {
-        NONE => 0,
-        request => (index as u64).saturating_sub(u64::from(request)),
-    };
-    columns.add_plain(
-        "message.request",
-        rows.iter().enumerate().map(request_distance),
-    );
-    columns.add_plain("message.size", column(|row| u64::from(row.size)));
+
+    columns.add_deltas("message.id", rows.iter().map(|row| row.id));
+    columns.add_deltas("message.sent", rows.iter().map(|row| row.sent));
+    columns.add_plain("message.src", rows.iter().map(|row| row.src.into()));
+    columns.add_plain("message.dest", rows.iter().map(|row| row.dest.into()));
+    columns.add_plain("message.kind", rows.iter().map(|row| row.kind.into()));
+    columns.add_plain("message.size", rows.iter().map(|row| row.size.into()));
     columns.add_plain(
         "message.duplicate",
-        column(|row| u64::from(row.is_duplicate)),
+        rows.iter().map(|row| row.is_duplicate.into()),
     );
-    let has_body = |(index, row): (usize, &Row)| u64::from(index < blocks.end && row.has_body());
-    columns.add_plain("message.body", rows.iter().enumerate().map(has_body));
+
+    columns.add_plain("message.outcome", rows.iter().map(outcome_code));
+    columns.add_optional("message.duration", rows.iter().map(duration));
+    columns.add_optional("message.reason", rows.iter().map(drop_reason));
+    columns.add_optional("message.fault", rows.iter().map(dropping_fault));
+
+    let request_distances = (0..)
+        .zip(rows)
+        .map(|(index, row)| request_distance(index, row));
+    columns.add_plain("message.request", request_distances);
+
+    let has_body = rows
+        .iter()
+        .enumerate()
+        .map(|(index, row)| u64::from(index < blocks.end && row.has_body()));
+    columns.add_plain("message.body", has_body);
+}
+
+/// Returns the time in flight, or `None` if the message is still in flight.
+fn duration(row: &Row) -> Option<u64> {
+    Some(row.completed?.saturating_sub(row.sent))
+}
+
+/// Returns the distance in rows from the reply at `index` back to its request, or 0 if `row` is not
+/// a reply.
+fn request_distance(index: u64, row: &Row) -> u64 {
+    optional_index(row.request).map_or(0, |request| index.saturating_sub(request))
 }
 
 fn outcome_code(row: &Row) -> u64 {
@@ -55,17 +56,21 @@ fn outcome_code(row: &Row) -> u64 {
     }
 }
 
-fn drop_details(row: &Row) -> (u32, u32) {
+fn drop_reason(row: &Row) -> Option<u64> {
     match row.outcome {
-        MessageOutcome::Dropped { reason, fault } => (reason, fault),
-        _ => (NONE, NONE),
+        MessageOutcome::Dropped { reason, .. } => optional_index(reason),
+        MessageOutcome::Delivered | MessageOutcome::InFlight => None,
     }
 }
 
-/// Encodes an optional index as the index plus one, or as 0 for [`NONE`].
-fn encode_optional(number: u32) -> u64 {
-    match number {
-        NONE => 0,
-        number => u64::from(number) + 1,
+fn dropping_fault(row: &Row) -> Option<u64> {
+    match row.outcome {
+        MessageOutcome::Dropped { fault, .. } => optional_index(fault),
+        MessageOutcome::Delivered | MessageOutcome::InFlight => None,
     }
+}
+
+/// Converts an index of a [`Row`], which uses [`NONE`] to save memory.
+fn optional_index(index: u32) -> Option<u64> {
+    (index != NONE).then_some(u64::from(index))
 }

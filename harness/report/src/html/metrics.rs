@@ -33,49 +33,68 @@ pub(crate) fn key_metrics(report: &Report) -> Markup {
 
 /// Renders all metrics: a table with one row per distribution, then a list of the scalar metrics.
 pub(crate) fn all_metrics(metrics: &Metrics) -> Markup {
-    let mut distributions: BTreeMap<&str, [Option<Metric>; 6]> = BTreeMap::new();
+    let mut distributions: BTreeMap<&str, Quantiles> = BTreeMap::new();
     let mut scalars = Vec::new();
     for (name, &metric) in &metrics.0 {
-        let column = |suffix: &str| Metrics::QUANTILES.iter().position(|known| *known == suffix);
-        let quantile = name.rsplit_once('.').and_then(|(prefix, suffix)| {
-            let is_distribution = metrics.0.contains_key(&format!("{prefix}.p50"))
-                && metrics.0.contains_key(&format!("{prefix}.p99"));
-            Some((prefix, column(suffix).filter(|_| is_distribution)?))
-        });
-        match quantile {
-            Some((prefix, column)) => {
-                distributions.entry(prefix).or_default()[column] = Some(metric)
+        match split_quantile(metrics, name) {
+            Some((distribution, column)) => {
+                distributions.entry(distribution).or_default()[column] = Some(metric);
             }
             None => scalars.push((name, metric)),
         }
     }
+
     html! {
         @if !distributions.is_empty() {
-            div.scroll tabindex="0" role="region" aria-label="Quantiles" {
-                table {
-                    thead {
-                        tr {
-                            th scope="col" { "metric" }
-                            @for quantile in Metrics::QUANTILES { th.number scope="col" { (quantile) } }
-                        }
-                    }
-                    tbody {
-                        @for (name, cells) in &distributions {
-                            tr {
-                                th scope="row" { code { (name) } }
-                                @for cell in cells {
-                                    td.number { @if let Some(metric) = cell { (format_metric(*metric)) } }
-                                }
-                            }
-                        }
-                    }
-                }
-            }
+            (distribution_table(&distributions))
         }
         @if !scalars.is_empty() {
             dl.scalars {
                 @for (name, metric) in &scalars {
                     div { dt { code { (name) } } dd.number { (format_metric(*metric)) } }
+                }
+            }
+        }
+    }
+}
+
+/// The values of a distribution at each of [`Metrics::QUANTILES`].
+type Quantiles = [Option<Metric>; Metrics::QUANTILES.len()];
+
+/// Splits a name such as `ops.latency.p99` into its distribution and its index in
+/// [`Metrics::QUANTILES`]. Returns `None` for a scalar metric, whose name may also end in `.max`.
+fn split_quantile<'a>(metrics: &Metrics, name: &'a str) -> Option<(&'a str, usize)> {
+    let (distribution, suffix) = name.rsplit_once('.')?;
+    let column = Metrics::QUANTILES
+        .iter()
+        .position(|quantile| *quantile == suffix)?;
+    let is_distribution = ["p50", "p99"].iter().all(|quantile| {
+        metrics
+            .0
+            .contains_key(&format!("{distribution}.{quantile}"))
+    });
+    is_distribution.then_some((distribution, column))
+}
+
+fn distribution_table(distributions: &BTreeMap<&str, Quantiles>) -> Markup {
+    html! {
+        div.scroll tabindex="0" role="region" aria-label="Quantiles" {
+            table {
+                thead {
+                    tr {
+                        th scope="col" { "metric" }
+                        @for quantile in Metrics::QUANTILES { th.number scope="col" { (quantile) } }
+                    }
+                }
+                tbody {
+                    @for (name, cells) in distributions {
+                        tr {
+                            th scope="row" { code { (name) } }
+                            @for cell in cells {
+                                td.number { @if let Some(metric) = cell { (format_metric(*metric)) } }
+                            }
+                        }
+                    }
                 }
             }
         }

@@ -18,6 +18,7 @@ mod assets;
 mod bodies;
 mod columns;
 mod data;
+mod index;
 mod messages;
 mod metrics;
 mod operations;

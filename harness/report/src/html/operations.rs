@@ -4,15 +4,18 @@ use std::borrow::Cow;
 
 use rustc_hash::FxHashMap;
 use swelkie_protocol::text::grouped;
-use swelkie_store::archive::{Completion, Operations, Role};
+use swelkie_store::archive::{Completion, Operations, Role, StoredOperation};
 
 use super::columns::Columns;
-use super::data::Endpoints;
+use super::index::Endpoints;
 
 /// The maximum length of a value, in bytes. Longer values are truncated.
 const MAX_VALUE_BYTES: usize = 16 << 10;
 /// The length to which values are truncated once the size budget for all values is exhausted.
 const OVER_BUDGET_BYTES: usize = 64;
+/// The largest process number that JavaScript represents exactly. A foreign history line may have
+/// a non-numeric process, whose placeholder is larger.
+const MAX_PROCESS: u64 = 1 << 53;
 
 /// A size budget for the inputs, outputs and errors of operations.
 pub(crate) struct ValueBudget {
@@ -41,6 +44,7 @@ impl ValueBudget {
             self.remaining = self.remaining.saturating_sub(text.len());
             return Cow::Borrowed(text);
         }
+
         self.truncated += 1;
         let kept = truncate(text, max_bytes);
         self.remaining = self.remaining.saturating_sub(kept.len());
@@ -52,8 +56,8 @@ impl ValueBudget {
 pub(super) fn truncate(text: &str, max_bytes: usize) -> String {
     let end = (0..=max_bytes)
         .rev()
-        .find(|&index| text.is_char_boundary(index));
-    let end = end.unwrap_or_default();
+        .find(|&index| text.is_char_boundary(index))
+        .unwrap_or_default();
     format!("{}… ({} bytes)", &text[..end], grouped(text.len() as u64))
 }
 
@@ -66,72 +70,85 @@ pub(super) fn add(
     budget: &mut ValueBudget,
 ) -> Vec<String> {
     let all = &operations.all;
-    let mut functions = Vec::new();
-    let mut indices = FxHashMap::default();
-    let f = all.iter().map(|operation| {
-        *indices.entry(&*operation.f).or_insert_with(|| {
-            functions.push(operation.f.clone());
-            functions.len() as u64 - 1
-        })
-    });
-    columns.add_plain("operation.f", f);
-    // A foreign history line may have a non-numeric process. Clamp its placeholder to a value that
-    // JavaScript represents exactly.
-    let process = |process: u64| process.min(1 << 53);
-    columns.add_plain(
-        "operation.process",
-        all.iter().map(|operation| process(operation.process)),
-    );
+    let functions = add_functions(columns, all);
+
+    let processes = all
+        .iter()
+        .map(|operation| operation.process.min(MAX_PROCESS));
+    columns.add_plain("operation.process", processes);
     let nodes = all
         .iter()
-        .map(|operation| u64::from(endpoints.intern(&operation.node, Role::Unknown)));
-    columns.add_plain("operation.node", nodes.collect::<Vec<_>>());
+        .map(|operation| endpoints.intern(&operation.node, Role::Unknown));
+    columns.add_plain("operation.node", nodes.map(u64::from));
     let clients = all
         .iter()
-        .map(|operation| u64::from(endpoints.intern(&operation.client, Role::Client)));
-    columns.add_plain("operation.client", clients.collect::<Vec<_>>());
+        .map(|operation| endpoints.intern(&operation.client, Role::Client));
+    columns.add_plain("operation.client", clients.map(u64::from));
+
     columns.add_deltas(
         "operation.invoked",
         all.iter().map(|operation| operation.invoked),
     );
-    // The duration plus one, or 0 if the operation is pending.
-    let durations = all.iter().map(|operation| {
-        let completed = operation.completed?;
-        Some(completed.saturating_sub(operation.invoked) + 1)
+    let durations = all
+        .iter()
+        .map(|operation| Some(operation.completed?.saturating_sub(operation.invoked)));
+    columns.add_optional("operation.duration", durations);
+
+    let outcomes = all
+        .iter()
+        .map(|operation| outcome_code(operation.completion));
+    columns.add_plain("operation.outcome", outcomes);
+    let in_recovery = all.iter().map(|operation| u64::from(operation.recovery));
+    columns.add_plain("operation.recovery", in_recovery);
+
+    add_texts(columns, operations, budget);
+    functions
+}
+
+/// Adds the `operation.f` column, and returns the function names that it indexes.
+fn add_functions(columns: &mut Columns, operations: &[StoredOperation]) -> Vec<String> {
+    let mut names = Vec::new();
+    let mut indices = FxHashMap::default();
+    let column = operations.iter().map(|operation| {
+        *indices.entry(&*operation.f).or_insert_with(|| {
+            names.push(operation.f.clone());
+            names.len() as u64 - 1
+        })
     });
-    columns.add_plain(
-        "operation.duration",
-        durations.map(Option::unwrap_or_default),
-    );
-    columns.add_plain(
-        "operation.outcome",
-        all.iter()
-            .map(|operation| outcome_code(operation.completion)),
-    );
-    columns.add_plain(
-        "operation.recovery",
-        all.iter().map(|operation| u64::from(operation.recovery)),
-    );
+    columns.add_plain("operation.f", column);
+    names
+}
+
+/// Adds the inputs, outputs and errors, which are truncated to fit `budget`.
+fn add_texts(columns: &mut Columns, operations: &Operations, budget: &mut ValueBudget) {
+    let all = &operations.all;
+
     // Inputs get the budget first, because they are short, whereas the results of reads are long.
     let inputs = all
         .iter()
         .map(|operation| budget.fit(operations.input(operation)));
-    columns.add_strings(("operation.input", "operation.input.length"), inputs);
+    columns.add_strings("operation.input", inputs);
+
     let outputs = all.iter().map(|operation| match operation.completion {
         Completion::Ok => budget.fit(operations.output(operation)),
         // The completion of an unsuccessful operation only repeats its input.
         _ => Cow::Borrowed(""),
     });
-    columns.add_strings(("operation.output", "operation.output.length"), outputs);
-    let errors = all.iter().map(|operation| match &operation.error {
-        Some((kind, description)) if description.is_empty() => budget.fit(kind),
-        Some((kind, description)) => {
-            Cow::Owned(budget.fit(&format!("{kind}: {description}")).into_owned())
-        }
-        None => Cow::Borrowed(""),
-    });
-    columns.add_strings(("operation.error", "operation.error.length"), errors);
-    functions
+    columns.add_strings("operation.output", outputs);
+
+    let errors = all
+        .iter()
+        .map(|operation| budget.fit(&error_text(operation)).into_owned());
+    columns.add_strings("operation.error", errors);
+}
+
+/// Formats the error of an operation, or returns an empty string if it has none.
+fn error_text(operation: &StoredOperation) -> String {
+    match &operation.error {
+        Some((kind, description)) if description.is_empty() => kind.clone(),
+        Some((kind, description)) => format!("{kind}: {description}"),
+        None => String::new(),
+    }
 }
 
 fn outcome_code(completion: Completion) -> u64 {

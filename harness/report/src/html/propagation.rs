@@ -4,15 +4,16 @@
 //! message is referred to by its row in the report plus one, or by 0 if it is not in the report.
 
 use std::io;
+use std::ops::Range;
 
 use serde::Serialize;
 use swelkie_checkers::{History, ValueId};
 use swelkie_engine::services;
-use swelkie_store::archive::{Archive, Completion, Operations, Role};
+use swelkie_store::archive::{Archive, Completion, Operations};
 use swelkie_store::propagation::{AddedValues, Manifest, Propagation, Selection};
 
-use super::columns::Columns;
-use super::data::{Endpoints, RowIndex};
+use super::columns::{Columns, encode_optional};
+use super::index::{Endpoints, RowIndex};
 use super::operations::truncate;
 
 /// Maximum number of (value, node or service) pairs to track. Each takes about 100 bytes.
@@ -21,6 +22,8 @@ const MAX_CELLS: usize = 1 << 21;
 const MAX_FINAL_READ_VALUES: usize = 8_000_000;
 /// Size budget for the JSON text of all values.
 const TEXT_BUDGET_BYTES: usize = 8 << 20;
+/// The range of each value's share of that budget.
+const MIN_TEXT_BYTES: usize = 64;
 const MAX_TEXT_BYTES: usize = 4096;
 
 /// The values of a run and their propagation paths.
@@ -54,20 +57,22 @@ impl ValuePaths {
         let endpoint_count = history.nodes.len() + services::all().len();
         let max_values = MAX_CELLS / endpoint_count.max(1);
         let count = history.values.len();
-        let all: Vec<&str> = (0..count as ValueId)
-            .map(|value| history.values.text(value))
-            .collect();
-        let in_anomalies = archive.report.anomalies.iter();
-        let in_anomalies = in_anomalies.filter_map(|anomaly| anomaly.value.as_deref());
-        let mut texts: Vec<&str> = if count > max_values {
-            in_anomalies.collect()
-        } else {
-            Vec::new()
-        };
-        texts.extend(all.iter().take(max_values));
-        let propagation = archive.propagation(operations, Selection::Detailed(&texts), limit);
+
+        let mut selected: Vec<&str> = Vec::new();
+        if count > max_values {
+            let anomalies = &archive.report.anomalies;
+            selected.extend(
+                anomalies
+                    .iter()
+                    .filter_map(|anomaly| anomaly.value.as_deref()),
+            );
+        }
+        let tracked = count.min(max_values);
+        selected.extend((0..tracked as ValueId).map(|value| history.values.text(value)));
+
+        let propagation = archive.propagation(operations, Selection::Detailed(&selected), limit);
         ValuePaths {
-            tracked: count.min(max_values),
+            tracked,
             propagation,
             added,
             history,
@@ -85,32 +90,52 @@ impl ValuePaths {
         columns: &mut Columns,
         operations: &Operations,
         rows: &RowIndex,
-        endpoints: &mut Endpoints,
+        endpoints: &Endpoints,
         omissions: &mut Vec<String>,
     ) -> PropagationHeader {
         self.add_values(columns);
-        let mut header = PropagationHeader {
-            exact: false,
-            carriers: Vec::new(),
-            drops_complete: true,
-            has_manifest: false,
-            has_final_reads: self.add_final_reads(columns, operations, omissions),
-        };
-        // A missing journal has already been reported as an omission.
-        let propagation = self.propagation.as_ref().ok();
-        let propagation = propagation.filter(|propagation| {
-            if propagation.is_skipped() {
+        let has_final_reads = self.add_final_reads(columns, operations, omissions);
+
+        let analyzed = match &self.propagation {
+            Ok(propagation) if propagation.is_skipped() => {
                 omissions.extend_from_slice(propagation.warnings());
+                None
             }
-            !propagation.is_skipped()
-        });
-        self.add_paths(columns, propagation, rows, endpoints);
-        let Some(propagation) = propagation else {
-            return header;
+            Ok(propagation) => Some(propagation),
+            // A missing journal has already been reported as an omission.
+            Err(_) => None,
         };
-        let basis = propagation.source();
-        (header.exact, header.carriers) = (basis.exact, basis.carriers);
-        header.drops_complete = propagation.has_all_losses();
+        self.add_paths(columns, analyzed, rows, endpoints);
+        let Some(propagation) = analyzed else {
+            return PropagationHeader {
+                exact: false,
+                carriers: Vec::new(),
+                drops_complete: true,
+                has_manifest: false,
+                has_final_reads,
+            };
+        };
+
+        let manifest = propagation
+            .manifest()
+            .filter(|manifest| manifest.is_complete());
+        if let Some(manifest) = manifest {
+            add_manifest(columns, manifest, rows);
+        }
+
+        let source = propagation.source();
+        let header = PropagationHeader {
+            exact: source.exact,
+            carriers: source.carriers,
+            drops_complete: propagation.has_all_losses(),
+            has_manifest: manifest.is_some(),
+            has_final_reads,
+        };
+        self.note_omissions(&header, omissions);
+        header
+    }
+
+    fn note_omissions(&self, header: &PropagationHeader, omissions: &mut Vec<String>) {
         let count = self.history.values.len();
         if self.tracked < count {
             omissions.push(format!(
@@ -123,98 +148,89 @@ impl ValuePaths {
             omissions
                 .push("The paths of values list only the earliest dropped messages.".to_owned());
         }
-        let manifest = propagation.manifest();
-        if let Some(manifest) = manifest.filter(|manifest| manifest.is_complete()) {
-            header.has_manifest = true;
-            add_manifest(columns, manifest, rows);
-        } else {
+        if !header.has_manifest {
             omissions.push(
                 "The list of values in each message is omitted because of its size. See the bodies."
                     .to_owned(),
             );
         }
-        header
     }
 
+    fn value_ids(&self) -> Range<ValueId> {
+        0..self.history.values.len() as ValueId
+    }
+
+    /// Adds the text of each value, and the times and outcome of the request that added it.
     fn add_values(&self, columns: &mut Columns) {
-        let values = 0..self.history.values.len() as ValueId;
-        let text = |value: ValueId| self.history.values.text(value);
+        let values = &self.history.values;
         let max_bytes =
             (TEXT_BUDGET_BYTES / values.len().max(1)).clamp(MIN_TEXT_BYTES, MAX_TEXT_BYTES);
-        let texts = values.clone().map(|value| match text(value) {
+        let texts = self.value_ids().map(|value| match values.text(value) {
             long if long.len() > max_bytes => truncate(long, max_bytes),
             short => short.to_owned(),
         });
-        columns.add_strings(("value.text", "value.text.length"), texts);
-        let requests = || values.clone().map(|value| self.added.add_times(value));
-        let invoked = requests().map(|request| request.map_or(0, |request| request.invoked));
+        columns.add_strings("value.text", texts);
+
+        let requests = self.value_ids().map(|value| self.added.add_times(value));
+        let invoked = requests
+            .clone()
+            .map(|request| request.map_or(0, |request| request.invoked));
         columns.add_deltas("value.invoked", invoked);
-        let acked = requests().map(|request| {
+
+        let latencies = requests.clone().map(|request| {
             let request = request?;
-            Some(request.acked?.saturating_sub(request.invoked) + 1)
+            Some(request.acked?.saturating_sub(request.invoked))
         });
-        columns.add_plain("value.acked", acked.map(Option::unwrap_or_default));
-        let failed =
-            requests().map(|request| u64::from(request.is_some_and(|request| request.failed)));
-        columns.add_plain("value.failed", failed);
+        columns.add_optional("value.acked", latencies);
+
+        let failed = requests.map(|request| request.is_some_and(|request| request.failed));
+        columns.add_plain("value.failed", failed.map(u64::from));
     }
 
+    /// Adds the arrivals and drops of each value. Without `propagation`, every value has none.
     fn add_paths(
         &self,
         columns: &mut Columns,
         propagation: Option<&Propagation>,
         rows: &RowIndex,
-        endpoints: &mut Endpoints,
+        endpoints: &Endpoints,
     ) {
-        let nodes = self.history.nodes.len();
-        let mut endpoint_ids = Vec::new();
-        for (index, name) in propagation
+        // A service that received no messages is not an endpoint in the report. No path visits it.
+        let endpoint_ids: Vec<u64> = propagation
             .iter()
             .flat_map(|propagation| propagation.endpoints())
-            .enumerate()
-        {
-            let role = if index < nodes {
-                Role::Node
-            } else {
-                Role::Service
+            .map(|name| endpoints.index_of(name.as_str()).map_or(0, u64::from))
+            .collect();
+
+        let mut paths = PathColumns::default();
+        for value in self.value_ids() {
+            let Some(path) = propagation.and_then(|propagation| propagation.path(value)) else {
+                paths.arrival_counts.push(0);
+                paths.drop_counts.push(0);
+                continue;
             };
-            // A service that received no messages is not an endpoint in the report.
-            let known = index < nodes || endpoints.index_of(name.as_str()).is_some();
-            endpoint_ids.push(if known {
-                u64::from(endpoints.intern(name.as_str(), role))
-            } else {
-                0
-            });
-        }
-        let mut arrivals: [Vec<u64>; 5] = Default::default();
-        let mut drops: [Vec<u64>; 3] = Default::default();
-        for value in 0..self.history.values.len() as ValueId {
-            let path = propagation.and_then(|propagation| propagation.path(value));
-            let (arrived, lost) =
-                path.map_or_else(Default::default, |path| (path.arrivals, path.losses));
-            arrivals[0].push(arrived.len() as u64);
-            drops[0].push(lost.len() as u64);
-            for arrival in arrived {
-                arrivals[1].push(endpoint_ids[arrival.endpoint]);
-                arrivals[2].push(rows.delivered_row(arrival.message, arrival.at_ns));
-                arrivals[3].push(arrival.at_ns);
-                arrivals[4].push(arrival.parent.map_or(0, |parent| parent as u64 + 1));
+
+            paths.arrival_counts.push(path.arrivals.len() as u64);
+            for arrival in path.arrivals {
+                let row = rows.delivered_row(arrival.message, arrival.at_ns);
+                let parent = arrival.parent.map(|parent| parent as u64);
+                paths.arrival_endpoints.push(endpoint_ids[arrival.endpoint]);
+                paths.arrival_rows.push(encode_optional(row));
+                paths.arrival_times.push(arrival.at_ns);
+                paths.arrival_parents.push(encode_optional(parent));
             }
-            for loss in lost {
-                drops[1].push(endpoint_ids[loss.endpoint as usize]);
-                drops[2].push(rows.dropped_row(loss.message));
+
+            paths.drop_counts.push(path.losses.len() as u64);
+            for loss in path.losses {
+                paths
+                    .drop_endpoints
+                    .push(endpoint_ids[loss.endpoint as usize]);
+                paths
+                    .drop_rows
+                    .push(encode_optional(rows.dropped_row(loss.message)));
             }
         }
-        let [count, endpoint, row, time, parent] = arrivals;
-        columns.add_plain("arrival.count", count);
-        columns.add_plain("arrival.endpoint", endpoint);
-        columns.add_deltas("arrival.row", row);
-        columns.add_deltas("arrival.time", time);
-        columns.add_plain("arrival.parent", parent);
-        let [count, endpoint, row] = drops;
-        columns.add_plain("drop.count", count);
-        columns.add_plain("drop.endpoint", endpoint);
-        columns.add_deltas("drop.row", row);
+        paths.add_to(columns);
     }
 
     /// Adds the values in the last final read of each node. Returns `true` if any read was added.
@@ -224,26 +240,7 @@ impl ValuePaths {
         operations: &Operations,
         omissions: &mut Vec<String>,
     ) -> bool {
-        let nodes = &self.history.nodes;
-        let mut final_reads: Vec<Option<Vec<ValueId>>> = vec![None; nodes.len()];
-        let reads = operations.all.iter().rev().filter(|operation| {
-            operation.recovery && operation.f == "read" && operation.completion == Completion::Ok
-        });
-        for read in reads {
-            let Some(node) = nodes.iter().position(|node| node.name == read.node) else {
-                continue;
-            };
-            let mut found = Vec::new();
-            let list = operations.output(read);
-            if final_reads[node].is_none()
-                && list.starts_with('[')
-                && self.added.find_all(list, &mut found)
-            {
-                found.sort_unstable();
-                found.dedup();
-                final_reads[node] = Some(found);
-            }
-        }
+        let final_reads = self.final_reads(operations);
         let total: usize = final_reads.iter().flatten().map(Vec::len).sum();
         if total > MAX_FINAL_READ_VALUES {
             omissions.push(format!(
@@ -252,19 +249,74 @@ impl ValuePaths {
             ));
             return false;
         }
+
         let counts = final_reads
             .iter()
-            .map(|read| read.as_ref().map_or(0, |read| read.len() as u64 + 1));
-        columns.add_plain("final_read.count", counts);
+            .map(|read| Some(read.as_ref()?.len() as u64));
+        columns.add_optional("final_read.count", counts);
         let values = final_reads.iter().flatten().flatten();
         columns.add_deltas("final_read.value", values.map(|&value| u64::from(value)));
         final_reads.iter().any(Option::is_some)
     }
+
+    /// Returns the sorted values in the last well-formed final read of each node, if it has one.
+    fn final_reads(&self, operations: &Operations) -> Vec<Option<Vec<ValueId>>> {
+        let nodes = &self.history.nodes;
+        let mut final_reads = vec![None; nodes.len()];
+
+        let latest_first = operations.all.iter().rev().filter(|operation| {
+            operation.recovery && operation.f == "read" && operation.completion == Completion::Ok
+        });
+        for read in latest_first {
+            if let Some(node) = nodes.iter().position(|node| node.name == read.node)
+                && final_reads[node].is_none()
+            {
+                final_reads[node] = self.parse_values(operations.output(read));
+            }
+        }
+        final_reads
+    }
+
+    /// Returns the sorted, distinct values in a JSON array, or `None` if `json` is anything else.
+    fn parse_values(&self, json: &str) -> Option<Vec<ValueId>> {
+        let mut values = Vec::new();
+        if !json.starts_with('[') || !self.added.find_all(json, &mut values) {
+            return None;
+        }
+        values.sort_unstable();
+        values.dedup();
+        Some(values)
+    }
 }
 
-/// Each value keeps at least this much of its text, however many values there are.
-const MIN_TEXT_BYTES: usize = 64;
+/// The arrivals and drops of all values, grouped by value.
+#[derive(Default)]
+struct PathColumns {
+    arrival_counts: Vec<u64>,
+    arrival_endpoints: Vec<u64>,
+    arrival_rows: Vec<u64>,
+    arrival_times: Vec<u64>,
+    arrival_parents: Vec<u64>,
+    drop_counts: Vec<u64>,
+    drop_endpoints: Vec<u64>,
+    drop_rows: Vec<u64>,
+}
 
+impl PathColumns {
+    fn add_to(self, columns: &mut Columns) {
+        columns.add_plain("arrival.count", self.arrival_counts);
+        columns.add_plain("arrival.endpoint", self.arrival_endpoints);
+        columns.add_deltas("arrival.row", self.arrival_rows);
+        columns.add_deltas("arrival.time", self.arrival_times);
+        columns.add_plain("arrival.parent", self.arrival_parents);
+
+        columns.add_plain("drop.count", self.drop_counts);
+        columns.add_plain("drop.endpoint", self.drop_endpoints);
+        columns.add_deltas("drop.row", self.drop_rows);
+    }
+}
+
+/// Adds the values that each message carried.
 fn add_manifest(columns: &mut Columns, manifest: &Manifest, rows: &RowIndex) {
     let mut by_row: Vec<&[ValueId]> = vec![&[]; rows.len()];
     for (message, values) in manifest.iter() {
@@ -272,6 +324,7 @@ fn add_manifest(columns: &mut Columns, manifest: &Manifest, rows: &RowIndex) {
             by_row[row] = values;
         }
     }
+
     columns.add_plain(
         "manifest.count",
         by_row.iter().map(|values| values.len() as u64),

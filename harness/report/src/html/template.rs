@@ -7,8 +7,8 @@ use maud::{DOCTYPE, Markup, PreEscaped, html};
 use swelkie_checkers::{Anomaly, Metrics, Validity, Verdict};
 use swelkie_engine::FaultRecord;
 use swelkie_protocol::Time;
-use swelkie_protocol::text::{excerpt, grouped, three_digits};
-use swelkie_protocol::units::{exact_duration, short_duration};
+use swelkie_protocol::text::{counted, excerpt, grouped, three_digits};
+use swelkie_protocol::units::exact_duration;
 use swelkie_store::causes::{Cause, group_by_kind};
 use swelkie_store::report::{Report, ViolationReport};
 
@@ -16,59 +16,110 @@ use super::assets::ASSETS;
 use super::data::ReportData;
 use super::metrics;
 use crate::counterexample::{self, Cluster};
+use crate::summary::{describe_duration, format_affected, format_fault_end};
 
 /// Longer text is truncated.
 const MAX_TEXT_CHARS: usize = 4_000;
 /// Longer names are not written to `data-*` attributes.
 const MAX_NAME_BYTES: usize = 200;
 
-/// An interactive section that the script fills: its element id, title and description.
-type Section = (&'static str, &'static str, &'static str);
+/// An interactive section, which the script fills.
+struct Section {
+    id: &'static str,
+    title: &'static str,
+    description: &'static str,
+}
 
 /// The interactive sections. If the run has anomalies, the first section directly follows them.
-const SECTIONS: [Section; 8] = [
-    (
-        "matrix",
-        "Final state",
-        "The values that each node had at the end of the run. Gaps are missing values.",
-    ),
-    (
-        "diagram",
-        "Messages",
-        "A space-time diagram of delivered and dropped messages.",
-    ),
-    (
-        "propagation",
-        "Propagation",
-        "The time that each value took to reach all nodes.",
-    ),
-    (
-        "operations",
-        "Operations",
-        "The operations of each client and their outcomes.",
-    ),
-    ("latency", "Latency", "Operation latency and throughput."),
-    (
-        "network",
-        "Network",
-        "Message rate, bandwidth, drops and messages in flight.",
-    ),
-    ("links", "Links", "Traffic between each pair of nodes."),
-    ("topology", "Topology", "The nodes and their neighbors."),
+static SECTIONS: [Section; 8] = [
+    Section {
+        id: "matrix",
+        title: "Final state",
+        description: "The values that each node had at the end of the run. Gaps are missing values.",
+    },
+    Section {
+        id: "diagram",
+        title: "Messages",
+        description: "A space-time diagram of delivered and dropped messages.",
+    },
+    Section {
+        id: "propagation",
+        title: "Propagation",
+        description: "The time that each value took to reach all nodes.",
+    },
+    Section {
+        id: "operations",
+        title: "Operations",
+        description: "The operations of each client and their outcomes.",
+    },
+    Section {
+        id: "latency",
+        title: "Latency",
+        description: "Operation latency and throughput.",
+    },
+    Section {
+        id: "network",
+        title: "Network",
+        description: "Message rate, bandwidth, drops and messages in flight.",
+    },
+    Section {
+        id: "links",
+        title: "Links",
+        description: "Traffic between each pair of nodes.",
+    },
+    Section {
+        id: "topology",
+        title: "Topology",
+        description: "The nodes and their neighbors.",
+    },
 ];
+
+/// The presentation of a verdict.
+#[derive(Clone, Copy)]
+struct Badge {
+    label: &'static str,
+    /// The CSS class, which sets the color.
+    class: &'static str,
+    icon: &'static str,
+}
+
+impl Badge {
+    fn for_run(report: &Report) -> Badge {
+        match report.exit_status {
+            254 => Badge {
+                label: "Not run",
+                ..Badge::for_validity(Validity::Invalid)
+            },
+            _ => Badge::for_validity(report.validity),
+        }
+    }
+
+    fn for_validity(validity: Validity) -> Badge {
+        let (label, class, icon) = match validity {
+            Validity::Valid => ("Valid", "good", "✓"),
+            Validity::Invalid => ("Invalid", "bad", "✗"),
+            Validity::Unknown => ("Unknown", "warn", "?"),
+        };
+        Badge { label, class, icon }
+    }
+}
 
 /// Renders the complete HTML document.
 pub(super) fn render(report: &Report, data: &ReportData) -> String {
-    let (label, class) = verdict(report);
-    let title = format!("{label}: {} {}", report.plan.workload, report.plan.target);
+    let badge = Badge::for_run(report);
+    let title = format!(
+        "{}: {} {}",
+        badge.label, report.plan.workload, report.plan.target
+    );
     let (above, below) = split_sections(report);
+
     let markup = html! {
         (DOCTYPE)
         html lang="en" {
             (head(&title))
-            body class=(class) {
+            body class=(badge.class) {
                 a.skip href="#main" { "Skip to the result" }
-                (header(report, data, label))
+                (header(report, data, badge))
                 main #main {
                     (Anomalies::of_run(report).section())
                     @for section in above { (interactive_section(section)) }
@@ -99,20 +150,21 @@ pub(super) fn render_history(
     verdict: &Verdict,
     cluster: Cluster,
 ) -> String {
-    let (label, class) = validity_label(verdict.validity);
+    let badge = Badge::for_validity(verdict.validity);
     let anomalies = Anomalies {
         all: &verdict.anomalies,
         causes: &group_by_kind(Vec::new(), &verdict.anomalies, &verdict.metrics),
         cluster,
         has_diagram: false,
     };
+
     let markup = html! {
         (DOCTYPE)
         html lang="en" {
-            (head(&format!("{label}: {workload} {source}")))
-            body class=(class) {
+            (head(&format!("{}: {workload} {source}", badge.label)))
+            body class=(badge.class) {
                 header {
-                    (headline(label, class, &swelkie_store::check::headline(workload, verdict)))
+                    (headline(badge, &swelkie_store::check::headline(workload, verdict)))
                     dl.facts { (fact("workload", workload)) (fact("history", source)) }
                 }
                 main #main {
@@ -141,11 +193,11 @@ fn head(title: &str) -> Markup {
     }
 }
 
-fn headline(label: &str, class: &str, text: &str) -> Markup {
+fn headline(badge: Badge, text: &str) -> Markup {
     html! {
         h1 {
-            span.verdict.(class) {
-                span.icon aria-hidden="true" { (verdict_icon(class)) } " " (label)
+            span.verdict.(badge.class) {
+                span.icon aria-hidden="true" { (badge.icon) } " " (badge.label)
             }
             " " span.headline { (safe_line(text)) }
         }
@@ -166,79 +218,17 @@ fn split_sections(report: &Report) -> (&'static [Section], &'static [Section]) {
     SECTIONS.split_at(usize::from(!report.anomalies.is_empty()))
 }
 
-/// Returns the label and CSS class of the verdict.
-fn verdict(report: &Report) -> (&'static str, &'static str) {
-    match report.exit_status {
-        254 => ("Not run", "bad"),
-        _ => validity_label(report.validity),
-    }
-}
-
-fn validity_label(validity: Validity) -> (&'static str, &'static str) {
-    match validity {
-        Validity::Valid => ("Valid", "good"),
-        Validity::Invalid => ("Invalid", "bad"),
-        Validity::Unknown => ("Unknown", "warn"),
-    }
-}
-
-fn verdict_icon(class: &str) -> &'static str {
-    match class {
-        "good" => "✓",
-        "bad" => "✗",
-        _ => "?",
-    }
-}
-
-fn header(report: &Report, data: &ReportData, label: &str) -> Markup {
-    let plan = &report.plan;
-    let (_, class) = verdict(report);
+fn header(report: &Report, data: &ReportData, badge: Badge) -> Markup {
     let (above, below) = split_sections(report);
-    let limit = exact_duration(Duration::try_from_secs_f64(plan.time_limit_s).unwrap_or_default());
-    let clients = counted(plan.concurrency as u64, "client");
-    let load = match plan.rate {
-        _ if plan.workload == "none" && plan.client.is_none() => {
-            format!("no operations for {limit}")
-        }
-        Some(rate) => {
-            let rate = three_digits(rate);
-            format!("{rate} operations per second for {limit} from {clients}")
-        }
-        None => format!("unthrottled operations for {limit} from {clients}"),
-    };
-    let simulated = short_duration(Duration::from_nanos(report.milestones.end.nanos()));
-    let wall = short_duration(Duration::try_from_secs_f64(report.run.wall_s).unwrap_or_default());
-    let took = match &*plan.mode {
-        "sim" => format!("{simulated} simulated in {wall}"),
-        _ => format!("took {wall}"),
-    };
     html! {
         header {
-            (headline(label, class, &report.headline))
-            dl.facts {
-                (fact("workload", &format!("{} on {}", plan.workload, plan.target)))
-                (fact("nodes", &format!("{}, {} ({took})", counted(plan.nodes.len() as u64, "node"), plan.mode)))
-                (fact("load", &load))
-                @if let Some(client) = &plan.client { (fact("client", client)) }
-                (fact("network", &match &plan.topology {
-                    Some(topology) => format!("latency {}, topology {topology}", plan.latency),
-                    None => format!("latency {}", plan.latency),
-                }))
-                (fact("messages", &grouped(data.messages as u64)))
-                dt { "seed" } dd #seed { (plan.seed) }
-                @if !report.run.started.is_empty() { (fact("started", &report.run.started)) }
-                @if !report.run.command.is_empty() {
-                    dt { "reproduce" } dd.wide { code #command { (safe_line(&report.run.command)) } }
-                }
-                @if let Some(directory) = &report.run.directory {
-                    (fact("files", &directory.display().to_string()))
-                }
-            }
+            (headline(badge, &report.headline))
+            (run_facts(report, data))
             nav aria-label="Sections" {
                 @if !report.anomalies.is_empty() { a href="#anomalies" { "Anomalies" } }
-                @for (id, title, _) in above { a href={ "#" (id) } { (title) } }
+                @for Section { id, title, .. } in above { a href={ "#" (id) } { (title) } }
                 a href="#result" { "Result" }
-                @for (id, title, _) in below { a href={ "#" (id) } { (title) } }
+                @for Section { id, title, .. } in below { a href={ "#" (id) } { (title) } }
                 a href="#metrics" { "All metrics" }
             }
             p #status role="status" {}
@@ -246,6 +236,62 @@ fn header(report: &Report, data: &ReportData, label: &str) -> Markup {
                 p { "Diagrams and charts need JavaScript, which is disabled. The rest of the report works without it." }
             }
         }
+    }
+}
+
+/// Renders the parameters of a run, and how to reproduce it.
+fn run_facts(report: &Report, data: &ReportData) -> Markup {
+    let plan = &report.plan;
+    let network = match &plan.topology {
+        Some(topology) => format!("latency {}, topology {topology}", plan.latency),
+        None => format!("latency {}", plan.latency),
+    };
+
+    html! {
+        dl.facts {
+            (fact("workload", &format!("{} on {}", plan.workload, plan.target)))
+            (fact("nodes", &describe_cluster(report)))
+            (fact("load", &describe_load(report)))
+            @if let Some(client) = &plan.client { (fact("client", client)) }
+            (fact("network", &network))
+            (fact("messages", &grouped(data.messages as u64)))
+            dt { "seed" } dd #seed { (plan.seed) }
+            @if !report.run.started.is_empty() { (fact("started", &report.run.started)) }
+            @if !report.run.command.is_empty() {
+                dt { "reproduce" } dd.wide { code #command { (safe_line(&report.run.command)) } }
+            }
+            @if let Some(directory) = &report.run.directory {
+                (fact("files", &directory.display().to_string()))
+            }
+        }
+    }
+}
+
+/// Returns text such as `5 nodes, sim (10.0 s simulated in 12.0 ms)`.
+fn describe_cluster(report: &Report) -> String {
+    let nodes = counted(report.plan.nodes.len() as u64, "node", "nodes");
+    format!(
+        "{nodes}, {} ({})",
+        report.plan.mode,
+        describe_duration(report)
+    )
+}
+
+/// Returns text such as `5 operations per second for 10s from 5 clients`.
+fn describe_load(report: &Report) -> String {
+    let plan = &report.plan;
+    let limit = exact_duration(Duration::try_from_secs_f64(plan.time_limit_s).unwrap_or_default());
+    if plan.workload == "none" && plan.client.is_none() {
+        return format!("no operations for {limit}");
+    }
+
+    let clients = counted(plan.concurrency as u64, "client", "clients");
+    match plan.rate {
+        Some(rate) => format!(
+            "{} operations per second for {limit} from {clients}",
+            three_digits(rate)
+        ),
+        None => format!("unthrottled operations for {limit} from {clients}"),
     }
 }
 
@@ -287,22 +333,24 @@ impl<'a> Anomalies<'a> {
             .first()
             .and_then(|&index| self.all.get(index));
         let has_figure = first.is_some_and(|first| first.counterexample.is_some());
-        let (open, collapsed) = cause.anomalies.split_at(match has_figure {
-            true => 1,
-            false if cause.text.is_empty() => cause.anomalies.len(),
-            false => 0,
-        });
+        let is_diagnosed = !cause.text.is_empty();
+
+        let open_count = if has_figure {
+            1
+        } else if is_diagnosed {
+            0
+        } else {
+            cause.anomalies.len()
+        };
+        let (open, collapsed) = cause.anomalies.split_at(open_count);
         let others = cause.cases.values().sum::<u64>().saturating_sub(1);
+
         html! {
-            div.cause.diagnosed[!cause.text.is_empty()] data-key=(safe_line(&cause.key)) {
-                @if !cause.text.is_empty() {
-                    p {
-                        strong.kind { (safe_line(&cause.format_counts())) }
-                        " " (first_line(&cause.text))
-                    }
-                    @for more in cause.text.lines().skip(1) { p.more { (safe_line(more)) } }
-                    @if let Some(advice) = cause.advice() { p.advice { "Likely cause: " (advice) } }
-                    @if let Some(first) = first.filter(|_| !has_figure) { (jump_button(first)) }
+            div.cause.diagnosed[is_diagnosed] data-key=(safe_line(&cause.key)) {
+                @if is_diagnosed {
+                    (diagnosis(cause))
+                    // An open figure has its own button.
+                    @if let (Some(first), false) = (first, has_figure) { (jump_button(first)) }
                 }
                 (self.list(open))
                 @if !collapsed.is_empty() {
@@ -319,7 +367,9 @@ impl<'a> Anomalies<'a> {
     }
 
     fn list(&self, indices: &[usize]) -> Markup {
-        let items = (indices.iter()).filter_map(|&index| Some((index, self.all.get(index)?)));
+        let items = indices
+            .iter()
+            .filter_map(|&index| Some((index, self.all.get(index)?)));
         html! {
             @if !indices.is_empty() {
                 ol { @for (index, anomaly) in items { (self.item(index, anomaly)) } }
@@ -334,11 +384,19 @@ impl<'a> Anomalies<'a> {
                     (figure)
                 } @else {
                     p { strong.kind { (safe_line(&anomaly.kind)) } " " (first_line(&anomaly.text)) }
-                    @for more in anomaly.text.lines().skip(1) { p.more { (safe_line(more)) } }
+                    (further_lines(&anomaly.text))
                 }
                 @if self.has_diagram { (jump_button(anomaly)) }
             }
         }
+    }
+}
+
+fn diagnosis(cause: &Cause) -> Markup {
+    html! {
+        p { strong.kind { (safe_line(&cause.format_counts())) } " " (first_line(&cause.text)) }
+        (further_lines(&cause.text))
+        @if let Some(advice) = cause.advice() { p.advice { "Likely cause: " (advice) } }
     }
 }
 
@@ -362,6 +420,11 @@ fn jump_button(anomaly: &Anomaly) -> Markup {
 
 fn first_line(text: &str) -> String {
     safe_line(text.lines().next().unwrap_or_default())
+}
+
+/// Renders each line after the first as a paragraph.
+fn further_lines(text: &str) -> Markup {
+    html! { @for line in text.lines().skip(1) { p.more { (safe_line(line)) } } }
 }
 
 /// Renders the sections for protocol violations, warnings and omitted data.
@@ -405,7 +468,7 @@ fn violation_item(violation: &ViolationReport) -> Markup {
                 strong.kind { (safe_line(&violation.kind)) } " " (safe_line(&violation.node)) ": "
                 (first_line(&violation.description)) (occurrences)
             }
-            @for more in violation.description.lines().skip(1) { p.more { (safe_line(more)) } }
+            (further_lines(&violation.description))
             @if !violation.stderr_tail.is_empty() {
                 pre { @for text in violation.stderr_tail.lines() { (safe_line(text)) "\n" } }
             }
@@ -441,12 +504,6 @@ fn faults(faults: &[FaultRecord]) -> Markup {
 }
 
 fn fault_row(fault: &FaultRecord) -> Markup {
-    let end = || {
-        fault
-            .end
-            .map_or_else(|| "end of run".to_owned(), |time| time.to_string())
-    };
-    let noun = if fault.on_links { "message" } else { "node" };
     html! {
         tr data-fault=[attribute_name(&fault.name)] {
             th scope="row" { (safe_line(&fault.name)) }
@@ -457,8 +514,8 @@ fn fault_row(fault: &FaultRecord) -> Markup {
             @match fault.start {
                 Some(start) => {
                     td.number { (start) }
-                    td.number { (end()) }
-                    td.number { (counted(fault.affected, noun)) }
+                    td.number { (format_fault_end(fault)) }
+                    td.number { (format_affected(fault)) }
                 }
                 None => { td.number { "never" } td {} td {} }
             }
@@ -466,7 +523,13 @@ fn fault_row(fault: &FaultRecord) -> Markup {
     }
 }
 
-fn interactive_section((id, title, description): &Section) -> Markup {
+fn interactive_section(
+    Section {
+        id,
+        title,
+        description,
+    }: &Section,
+) -> Markup {
     let label = format!("{id}-title");
     html! {
         section.interactive id=(id) aria-labelledby=(label) {
@@ -498,12 +561,6 @@ fn fact(name: &str, text: &str) -> Markup {
 fn attribute_name(name: &str) -> Option<&str> {
     (name.len() <= MAX_NAME_BYTES && excerpt(name.as_bytes(), MAX_NAME_BYTES) == name)
         .then_some(name)
-}
-
-/// Formats a count with a noun, such as `1 node` or `12,345 nodes`.
-fn counted(count: u64, noun: &str) -> String {
-    let plural = if count == 1 { "" } else { "s" };
-    format!("{} {noun}{plural}", grouped(count))
 }
 
 /// Escapes and truncates untrusted text for display on one line.

@@ -26,30 +26,29 @@ pub(super) fn add(
     messages: &Messages,
 ) -> Option<GraphLayout> {
     let nodes = &archive.report.plan.nodes;
-    let assigned = assigned(archive, messages);
+    let assigned = assigned_edges(archive, messages);
     let is_assigned = assigned.is_some();
-    let edges: Vec<(usize, usize)> = assigned
-        .unwrap_or_else(|| observed_edges(archive, nodes))
-        .into_iter()
-        .collect();
+    let edges = Vec::from_iter(assigned.unwrap_or_else(|| observed_edges(archive, nodes)));
     if edges.is_empty() {
         return None;
     }
-    let shape = archive
-        .report
-        .plan
-        .topology
-        .as_deref()
-        .filter(|_| is_assigned);
-    let position = positions(nodes.len(), &edges, shape);
-    columns.add_deltas("edge.from", edges.iter().map(|edge| edge.0 as u64));
-    columns.add_plain("edge.to", edges.iter().map(|edge| edge.1 as u64));
+
+    columns.add_deltas("edge.from", edges.iter().map(|&(from, _)| from as u64));
+    columns.add_plain("edge.to", edges.iter().map(|&(_, to)| to as u64));
+
+    // Observed edges need not have the shape of the topology.
+    let shape = if is_assigned {
+        archive.report.plan.topology.as_deref()
+    } else {
+        None
+    };
+    let position = positions(nodes.len(), &edges, shape)
+        .into_iter()
+        .map(|(x, y)| (x as f32, y as f32))
+        .collect();
     Some(GraphLayout {
         assigned: is_assigned,
-        position: position
-            .iter()
-            .map(|&(x, y)| (x as f32, y as f32))
-            .collect(),
+        position,
     })
 }
 
@@ -59,29 +58,35 @@ fn undirected(a: usize, b: usize) -> (usize, usize) {
 }
 
 /// Returns the distinct edges in the `topology` message that the nodes received.
-fn assigned(archive: &Archive, messages: &Messages) -> Option<BTreeSet<(usize, usize)>> {
+fn assigned_edges(archive: &Archive, messages: &Messages) -> Option<BTreeSet<(usize, usize)>> {
     /// The `topology` message is sent after `init` and before any operation, so it is near the
     /// start.
     const SEARCH_LIMIT: usize = 100_000;
+
     archive.report.plan.topology.as_ref()?;
-    // The report's window may start after the `topology` message.
-    let from_start = || {
-        archive
+    let links = match messages.topology() {
+        Some(links) => links,
+        // The report's window may start after the `topology` message.
+        None => archive
             .messages(&Window::first(SEARCH_LIMIT))
             .ok()?
-            .topology()
+            .topology()?,
     };
-    let links = messages.topology().or_else(from_start)?;
     Some(links.into_iter().map(|(a, b)| undirected(a, b)).collect())
 }
 
 /// Returns the pairs of nodes that exchanged at least one message.
 fn observed_edges(archive: &Archive, nodes: &[String]) -> BTreeSet<(usize, usize)> {
-    let index: FxHashMap<&str, usize> = (nodes.iter().map(String::as_str)).zip(0..).collect();
-    let links = archive.report.links.iter().filter(|link| link.messages > 0);
-    let pairs = links.filter_map(|link| Some((*index.get(&*link.src)?, *index.get(&*link.dest)?)));
-    pairs
-        .filter(|(a, b)| a != b)
-        .map(|(a, b)| undirected(a, b))
-        .collect()
+    let index: FxHashMap<&str, usize> = nodes.iter().map(String::as_str).zip(0..).collect();
+    let mut edges = BTreeSet::new();
+    for link in &archive.report.links {
+        if link.messages > 0
+            && let Some(&src) = index.get(&*link.src)
+            && let Some(&dest) = index.get(&*link.dest)
+            && src != dest
+        {
+            edges.insert(undirected(src, dest));
+        }
+    }
+    edges
 }

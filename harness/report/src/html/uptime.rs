@@ -34,43 +34,55 @@ pub(crate) fn uptimes(
     let mut drops: Vec<Vec<Nanos>> = vec![Vec::new(); nodes.len()];
     let init = messages.kinds.iter().position(|kind| kind == "init");
     for row in &messages.rows {
-        let Some(completed) = row.completed.filter(|_| (row.dest as usize) < nodes.len()) else {
+        // Nodes are the first endpoints, so any other index is a client or a service.
+        let dest = row.dest as usize;
+        if dest >= nodes.len() {
+            continue;
+        }
+        let Some(completed) = row.completed else {
             continue;
         };
+
         match row.outcome {
             MessageOutcome::Delivered if Some(row.kind as usize) == init => {
-                starts[row.dest as usize].push(completed);
+                starts[dest].push(completed);
             }
             MessageOutcome::Dropped { reason, .. }
                 if messages.reasons[reason as usize] == "node-down" =>
             {
-                drops[row.dest as usize].push(completed);
+                drops[dest].push(completed);
             }
             _ => {}
         }
     }
-    (nodes.iter().zip(starts).zip(drops))
-        .map(|((node, mut starts), mut drops)| {
-            starts.sort_by(Ord::cmp);
-            drops.sort_by(Ord::cmp);
-            node_uptimes(&fault_downtimes(node, faults, end), starts, &drops, end)
-        })
-        .collect()
+
+    let mut uptimes = Vec::new();
+    for ((node, mut starts), mut drops) in nodes.iter().zip(starts).zip(drops) {
+        starts.sort_unstable();
+        drops.sort_unstable();
+        let downtimes = fault_downtimes(node, faults, end);
+        uptimes.push(node_uptimes(&downtimes, starts, &drops, end));
+    }
+    uptimes
 }
 
 /// Returns the sorted intervals in which faults kept `node` down.
 fn fault_downtimes(node: &str, faults: &[FaultRecord], end: Nanos) -> Vec<(Nanos, Nanos)> {
-    let span = |fault: &FaultRecord| {
-        let start = fault.start?.nanos();
-        Some((start, fault.end.map_or(end, Time::nanos).max(start)))
-    };
-    let mut downtimes: Vec<_> = (faults.iter().filter(|fault| fault.scope.terminates(node)))
-        .filter_map(span)
-        .collect();
-    downtimes.sort_by(Ord::cmp);
+    let mut downtimes = Vec::new();
+    for fault in faults {
+        if let Some(start) = fault.start
+            && fault.scope.terminates(node)
+        {
+            let restart = fault.end.map_or(end, Time::nanos);
+            downtimes.push((start.nanos(), restart.max(start.nanos())));
+        }
+    }
+    downtimes.sort_unstable();
     downtimes
 }
 
+/// Returns one interval per incarnation. `starts` are the times at which the node received `init`,
+/// and `drops` those at which a message found it down. All lists are sorted.
 fn node_uptimes(
     downtimes: &[(Nanos, Nanos)],
     mut starts: Vec<Nanos>,
@@ -80,17 +92,20 @@ fn node_uptimes(
     if starts.is_empty() {
         // Without a recorded `init`, assume that the node was up whenever no fault kept it down.
         starts.push(0);
-        starts.extend(downtimes.iter().map(|down| down.1).filter(|&up| up < end));
+        starts.extend(downtimes.iter().map(|&(_, up)| up).filter(|&up| up < end));
     }
+
     let mut intervals: Vec<Uptime> = Vec::new();
     for (index, &from) in starts.iter().enumerate() {
         let next = starts.get(index + 1).copied().unwrap_or(end);
         let killed = downtimes
             .iter()
-            .map(|down| down.0)
+            .map(|&(down, _)| down)
             .find(|&time| time >= from);
         let crashed = drops.iter().copied().find(|&time| time >= from);
         let to = next.min(killed.unwrap_or(end)).min(crashed.unwrap_or(end));
+
+        // Keep the first interval even if it is empty, so that every node has one.
         if to > from || index == 0 {
             intervals.push(Uptime { from, to });
         }

@@ -5,11 +5,17 @@ use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
 
 use serde::Serialize;
-use swelkie_protocol::text::{excerpt, grouped, three_digits};
+use swelkie_checkers::Metric;
+use swelkie_protocol::text::{self, excerpt, grouped, three_digits};
 use swelkie_protocol::units::short_duration;
 use swelkie_store::archive::{RunState, StoredRun};
+use swelkie_store::report::Report;
 
 use crate::summary::{BAD, FAINT, GOOD, HINT, SummaryWriter, safe};
+
+/// Maximum length of a target's file name, and of the error of an unreadable run.
+const MAX_TARGET_CHARS: usize = 32;
+const MAX_ERROR_CHARS: usize = 300;
 
 /// One row of the table: the key facts of a run.
 #[derive(Clone, Debug, Serialize)]
@@ -76,42 +82,53 @@ impl RunRow {
             operations: None,
             msgs_per_op: None,
         };
-        let report = match &entry.archive {
-            Ok(archive) => &archive.report,
-            Err(error) => {
-                row.headline = error.to_string();
-                return row;
-            }
-        };
-        row.headline.clone_from(&report.headline);
-        let start = humantime::parse_rfc3339(&report.run.started).ok();
-        row.started = start.map(|_| report.run.started.clone());
-        let age = start.and_then(|start| now.duration_since(start).ok());
-        row.age_s = age.map(|age| age.as_secs_f64());
-        row.duration_s = match row.verdict {
-            RunState::InProgress => row.age_s,
+        match &entry.archive {
+            Ok(archive) => row.add_report(&archive.report, now),
+            Err(error) => row.headline = error.to_string(),
+        }
+        row
+    }
+
+    /// Fills in the fields that only a readable run has.
+    fn add_report(&mut self, report: &Report, now: SystemTime) {
+        self.headline.clone_from(&report.headline);
+        self.exit_status = report.is_finished().then_some(report.exit_status);
+        self.plan = Some(RunParameters::new(report));
+
+        if let Ok(start) = humantime::parse_rfc3339(&report.run.started) {
+            self.started = Some(report.run.started.clone());
+            self.age_s = now.duration_since(start).ok().map(|age| age.as_secs_f64());
+        }
+        self.duration_s = match self.verdict {
+            RunState::InProgress => self.age_s,
             RunState::Killed => None,
             _ => Some(report.run.wall_s),
         };
-        row.exit_status = report.is_finished().then_some(report.exit_status);
-        let metric = |name: &str| report.metrics.get(name).map(|value| value.as_f64());
-        row.ok = metric("ops.ok").map(|count| count as u64);
-        row.operations = metric("ops.count").map(|count| count as u64);
-        row.msgs_per_op = metric("net.until-recovery.msgs-per-op");
+
+        let metrics = &report.metrics;
+        self.ok = metrics.get("ops.ok").map(|count| count.as_f64() as u64);
+        self.operations = metrics.get("ops.count").map(|count| count.as_f64() as u64);
+        self.msgs_per_op = metrics
+            .get("net.until-recovery.msgs-per-op")
+            .map(Metric::as_f64);
+    }
+}
+
+impl RunParameters {
+    fn new(report: &Report) -> RunParameters {
         let plan = &report.plan;
         let actions = report
             .faults
             .iter()
-            .map(|fault| fault.scope.action.clone().into_owned());
-        row.plan = Some(RunParameters {
+            .map(|fault| fault.scope.action.to_string());
+        RunParameters {
             workload: plan.workload.clone(),
             target: plan.target.clone(),
             mode: plan.mode.clone().into_owned(),
             faults: plan.faults,
             actions: actions.collect(),
             seed: plan.seed,
-        });
-        row
+        }
     }
 }
 
@@ -125,67 +142,121 @@ pub(crate) fn state_label(state: RunState) -> String {
     }
 }
 
-/// A table column: its heading, its drop priority, and a function that formats a cell.
-///
-/// If the table is too wide, the column with the highest drop priority is removed first. A column
-/// with priority 0 is never removed.
-pub type Column = (&'static str, u8, fn(&RunRow) -> String);
+/// A column of the table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Column {
+    Run,
+    Verdict,
+    Age,
+    Start,
+    Workload,
+    Target,
+    Mode,
+    Faults,
+    Seed,
+    Operations,
+    MessagesPerOperation,
+    Duration,
+}
 
-/// The columns of the table, from left to right.
-pub const COLUMNS: [Column; 12] = [
-    ("run", 0, |run| safe(&run.name)),
-    ("verdict", 0, |run| state_label(run.verdict)),
-    ("when", 0, |run| {
-        run.age_s.map_or_else(String::new, format_age)
-    }),
-    ("start (UTC)", 10, |run| {
-        run.started
-            .as_deref()
-            .map_or_else(String::new, format_start)
-    }),
-    ("workload", 9, |run| {
-        plan_cell(run, |plan| safe(&plan.workload))
-    }),
-    ("target", 1, |run| {
-        plan_cell(run, |plan| short_target(&plan.target))
-    }),
-    ("mode", 6, |run| plan_cell(run, |plan| safe(&plan.mode))),
-    ("faults", 5, |run| plan_cell(run, format_faults)),
-    ("seed", 8, |run| {
-        plan_cell(run, |plan| plan.seed.to_string())
-    }),
-    ("ok", 2, |run| match (run.ok, run.operations) {
-        (Some(ok), Some(total)) => format!("{} of {}", grouped(ok), grouped(total)),
-        _ => String::new(),
-    }),
-    ("msgs/op", 4, |run| {
-        run.msgs_per_op.map_or_else(String::new, three_digits)
-    }),
-    ("took", 3, |run| {
-        let duration = run
-            .duration_s
-            .and_then(|duration| Duration::try_from_secs_f64(duration).ok());
-        match (duration, run.verdict) {
-            (None, _) => String::new(),
-            (Some(duration), RunState::InProgress) => {
-                format!("{} so far", short_duration(duration))
-            }
-            (Some(duration), _) => short_duration(duration),
+impl Column {
+    /// All columns, from left to right.
+    pub(crate) const ALL: [Column; 12] = [
+        Column::Run,
+        Column::Verdict,
+        Column::Age,
+        Column::Start,
+        Column::Workload,
+        Column::Target,
+        Column::Mode,
+        Column::Faults,
+        Column::Seed,
+        Column::Operations,
+        Column::MessagesPerOperation,
+        Column::Duration,
+    ];
+
+    /// The columns that are removed if the table is too wide, starting with the least important.
+    const REMOVAL_ORDER: [Column; 9] = [
+        Column::Start,
+        Column::Workload,
+        Column::Seed,
+        Column::Mode,
+        Column::Faults,
+        Column::MessagesPerOperation,
+        Column::Duration,
+        Column::Operations,
+        Column::Target,
+    ];
+
+    pub(crate) fn heading(self) -> &'static str {
+        match self {
+            Column::Run => "run",
+            Column::Verdict => "verdict",
+            Column::Age => "when",
+            Column::Start => "start (UTC)",
+            Column::Workload => "workload",
+            Column::Target => "target",
+            Column::Mode => "mode",
+            Column::Faults => "faults",
+            Column::Seed => "seed",
+            Column::Operations => "ok",
+            Column::MessagesPerOperation => "msgs/op",
+            Column::Duration => "took",
         }
-    }),
-];
+    }
 
-fn plan_cell(run: &RunRow, format: impl Fn(&RunParameters) -> String) -> String {
-    run.plan.as_ref().map_or_else(String::new, format)
+    fn is_numeric(self) -> bool {
+        matches!(
+            self,
+            Column::Seed | Column::Operations | Column::MessagesPerOperation | Column::Duration
+        )
+    }
+
+    /// Formats the cell of `run`. The cell is empty if the value is unknown.
+    pub(crate) fn cell(self, run: &RunRow) -> String {
+        let plan = run.plan.as_ref();
+        let text = match self {
+            Column::Run => Some(safe(&run.name)),
+            Column::Verdict => Some(state_label(run.verdict)),
+            Column::Age => run.age_s.map(format_age),
+            Column::Start => run.started.as_deref().map(format_start),
+            Column::Workload => plan.map(|plan| safe(&plan.workload)),
+            Column::Target => plan.map(|plan| short_target(&plan.target)),
+            Column::Mode => plan.map(|plan| safe(&plan.mode)),
+            Column::Faults => plan.map(format_faults),
+            Column::Seed => plan.map(|plan| plan.seed.to_string()),
+            Column::Operations => format_operations(run),
+            Column::MessagesPerOperation => run.msgs_per_op.map(three_digits),
+            Column::Duration => format_duration(run),
+        };
+        text.unwrap_or_default()
+    }
+}
+
+fn format_operations(run: &RunRow) -> Option<String> {
+    Some(format!(
+        "{} of {}",
+        grouped(run.ok?),
+        grouped(run.operations?)
+    ))
+}
+
+fn format_duration(run: &RunRow) -> Option<String> {
+    let duration = short_duration(Duration::try_from_secs_f64(run.duration_s?).ok()?);
+    match run.verdict {
+        RunState::InProgress => Some(format!("{duration} so far")),
+        _ => Some(duration),
+    }
 }
 
 /// Shortens the path of a program to its file name. `results.json` has the full path.
-fn short_target(short_target: &str) -> String {
-    let short = match short_target.rsplit_once('/') {
+fn short_target(target: &str) -> String {
+    let short = match target.rsplit_once('/') {
         Some((_, name)) if !name.is_empty() => name,
-        _ => short_target,
+        _ => target,
     };
-    excerpt(short.as_bytes(), 32)
+    excerpt(short.as_bytes(), MAX_TARGET_CHARS)
 }
 
 /// Formats the number of faults and their actions, such as `3 kill partition`.
@@ -201,13 +272,18 @@ fn format_faults(plan: &RunParameters) -> String {
 
 /// Formats an age, such as `42 s ago`, `3 min ago`, `5 h ago` or `12 days ago`.
 fn format_age(seconds: f64) -> String {
-    let (seconds, minutes, hours) = (seconds, seconds / 60.0, seconds / 3600.0);
-    match seconds {
-        ..1.0 => "just now".to_owned(),
-        ..100.0 => format!("{seconds:.0} s ago"),
-        ..6_000.0 => format!("{minutes:.0} min ago"),
-        ..172_800.0 => format!("{hours:.0} h ago"),
-        _ => format!("{:.0} days ago", (hours / 24.0).floor()),
+    let minutes = seconds / 60.0;
+    let hours = seconds / 3600.0;
+    if seconds < 1.0 {
+        "just now".to_owned()
+    } else if seconds < 100.0 {
+        format!("{seconds:.0} s ago")
+    } else if minutes < 100.0 {
+        format!("{minutes:.0} min ago")
+    } else if hours < 48.0 {
+        format!("{hours:.0} h ago")
+    } else {
+        format!("{:.0} days ago", (hours / 24.0).floor())
     }
 }
 
@@ -220,54 +296,65 @@ fn format_start(started: &str) -> String {
 /// columns until the table fits.
 #[must_use]
 pub fn table(runs: &[RunRow], width: Option<usize>, color: bool) -> String {
-    let mut columns: Vec<&Column> = COLUMNS.iter().collect();
-    let mut text = format_table(runs, &columns);
-    let text_width = |text: &str| {
-        text.lines()
-            .map(|line| line.chars().count())
-            .max()
-            .unwrap_or(0)
-    };
-    while width.is_some_and(|width| text_width(&text) > width) {
-        let least_important = (0..columns.len()).max_by_key(|&column| columns[column].1);
-        let Some(column) = least_important.filter(|&column| columns[column].1 > 0) else {
-            break;
-        };
-        columns.remove(column);
-        text = format_table(runs, &columns);
-    }
+    /// The headings, and the rule below them.
+    const HEADER_LINES: usize = 2;
+
     let mut out = SummaryWriter::new(color);
-    for (index, line) in text.lines().enumerate() {
-        // The first two lines are the header and its rule.
-        let Some(run) = index.checked_sub(2).and_then(|index| runs.get(index)) else {
-            let line = out.paint(line, FAINT);
-            out.line(&line);
-            continue;
-        };
-        let label = state_label(run.verdict);
-        let painted = out.paint(&label, style(run.verdict));
-        // Generated run names contain no spaces, so the first match is in the verdict column.
-        out.line(&line.replacen(&format!(" {label} "), &format!(" {painted} "), 1));
+    let text = fit_table(runs, width.unwrap_or(usize::MAX));
+    let mut lines = text.lines();
+    for line in lines.by_ref().take(HEADER_LINES) {
+        out.line(&out.paint(line, FAINT));
     }
-    let unreadable = runs
+    for (line, run) in lines.zip(runs) {
+        out.line(&paint_verdict(&out, line, run));
+    }
+
+    let unreadable: Vec<&RunRow> = runs
         .iter()
-        .filter(|run| run.verdict == RunState::Unreadable);
-    let mut reasons = unreadable.map(|run| &run.headline).peekable();
-    if reasons.peek().is_some() {
+        .filter(|run| run.verdict == RunState::Unreadable)
+        .collect();
+    if !unreadable.is_empty() {
         out.blank_line();
     }
-    for reason in reasons {
-        out.line(&format!("unreadable: {}", excerpt(reason.as_bytes(), 300)));
+    for run in unreadable {
+        let reason = excerpt(run.headline.as_bytes(), MAX_ERROR_CHARS);
+        out.line(&format!("unreadable: {reason}"));
     }
     out.into_text()
 }
 
-fn format_table(runs: &[RunRow], columns: &[&Column]) -> String {
-    let mut rows = vec![columns.iter().map(|column| column.0.to_owned()).collect()];
-    let row = |run| columns.iter().map(|column| column.2(run)).collect();
-    rows.extend(runs.iter().map(row));
-    let numeric = ["seed", "ok", "msgs/op", "took"];
-    swelkie_protocol::text::table::ruled(&rows, &|index| !numeric.contains(&columns[index].0))
+/// Formats the table with as many columns as fit in `width`.
+fn fit_table(runs: &[RunRow], width: usize) -> String {
+    let mut columns = Column::ALL.to_vec();
+    for least_important in Column::REMOVAL_ORDER {
+        let text = format_table(runs, &columns);
+        if text.lines().all(|line| line.chars().count() <= width) {
+            return text;
+        }
+        columns.retain(|&column| column != least_important);
+    }
+    format_table(runs, &columns)
+}
+
+/// Colors the verdict in the formatted `line` of `run`. This must follow the layout, because escape
+/// sequences would count toward the width of the column.
+fn paint_verdict(out: &SummaryWriter, line: &str, run: &RunRow) -> String {
+    // The verdict is the second cell, so it is the first text after the name.
+    let name = Column::Run.cell(run);
+    let Some(rest) = line.strip_prefix(&name) else {
+        return line.to_owned();
+    };
+    let label = Column::Verdict.cell(run);
+    name + &rest.replacen(&label, &out.paint(&label, style(run.verdict)), 1)
+}
+
+fn format_table(runs: &[RunRow], columns: &[Column]) -> String {
+    let headings = columns.iter().map(|column| column.heading().to_owned());
+    let mut rows = vec![headings.collect()];
+    for run in runs {
+        rows.push(columns.iter().map(|column| column.cell(run)).collect());
+    }
+    text::table::ruled(&rows, &|index| !columns[index].is_numeric())
 }
 
 fn style(state: RunState) -> anstyle::Style {

@@ -8,13 +8,15 @@ use std::ffi::{OsStr, OsString};
 use std::fs::File;
 use std::io;
 use std::os::fd::OwnedFd;
-use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
+use std::os::unix::ffi::OsStringExt as _;
 use std::path::Path;
 
-use rustix::fs::{Dir, FileType, Mode, OFlags};
+use rustix::fs::{AtFlags, Dir, FileType, Mode, OFlags};
 
 /// Maximum number of files listed for one run.
 const MAX_FILES: usize = 500;
+/// Maximum number of entries read from one directory.
+const MAX_ENTRIES: usize = 2 * MAX_FILES;
 /// Maximum directory depth of the listing.
 const MAX_DEPTH: usize = 6;
 
@@ -26,19 +28,15 @@ const MAX_DEPTH: usize = 6;
 pub(super) fn open(store: &Path, path: &[OsString]) -> io::Result<File> {
     let (name, parents) = path.split_last().ok_or(io::ErrorKind::NotFound)?;
     let directory = open_directory(store, parents)?;
+
     // With `O_NONBLOCK`, opening a FIFO that has no writer returns at once. It is rejected below.
-    let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::NOCTTY;
-    let file = rustix::fs::openat(
-        &directory,
-        name.as_os_str(),
-        flags | OFlags::CLOEXEC,
-        Mode::empty(),
-    )?;
-    let file = File::from(file);
-    match file.metadata()?.is_file() {
-        true => Ok(file),
-        false => Err(io::ErrorKind::NotFound.into()),
+    let flags =
+        OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::NOCTTY | OFlags::CLOEXEC;
+    let file = File::from(rustix::fs::openat(&directory, name, flags, Mode::empty())?);
+    if !file.metadata()?.is_file() {
+        return Err(io::ErrorKind::NotFound.into());
     }
+    Ok(file)
 }
 
 /// Opens the directory at `path`, relative to `store`. Only `store` itself may be a symlink.
@@ -80,16 +78,47 @@ pub(crate) struct RunFile {
 /// Returns an error if the run directory cannot be read.
 pub(super) fn list(store: &Path, run: &[OsString]) -> io::Result<ServedFiles> {
     let mut files = ServedFiles::default();
-    collect(&open_directory(store, run)?, &mut Vec::new(), &mut files)?;
+    collect(&open_directory(store, run)?, &[], &mut files)?;
     Ok(files)
 }
 
 /// Recursively adds the files in `directory`, which is at `path` within the run.
-fn collect(
-    directory: &OwnedFd,
-    path: &mut Vec<OsString>,
-    files: &mut ServedFiles,
-) -> io::Result<()> {
+fn collect(directory: &OwnedFd, path: &[OsString], files: &mut ServedFiles) -> io::Result<()> {
+    let names = sorted_names(directory, path)?;
+    files.truncated |= names.len() > MAX_ENTRIES;
+
+    // Entries that are unreadable or were removed in the meantime are skipped.
+    for name in names {
+        let Ok(stat) = rustix::fs::statat(directory, &name, AtFlags::SYMLINK_NOFOLLOW) else {
+            continue;
+        };
+        if files.list.len() >= MAX_FILES {
+            files.truncated = true;
+            break;
+        }
+
+        let mut entry_path = path.to_vec();
+        entry_path.push(name.clone());
+        match FileType::from_raw_mode(stat.st_mode) {
+            FileType::RegularFile => files.list.push(RunFile {
+                path: entry_path,
+                size: u64::try_from(stat.st_size).unwrap_or(0),
+            }),
+            FileType::Directory if entry_path.len() < MAX_DEPTH => {
+                if let Ok(subdirectory) = open_subdirectory(directory, &name) {
+                    let _ = collect(&subdirectory, &entry_path, files);
+                }
+            }
+            FileType::Directory => files.truncated = true,
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+/// Returns the names in `directory`, which is at `path` within the run. Stops reading once there
+/// are more than [`MAX_ENTRIES`].
+fn sorted_names(directory: &OwnedFd, path: &[OsString]) -> io::Result<Vec<OsString>> {
     let mut names = Vec::new();
     for entry in Dir::read_from(directory)? {
         let name = entry?.file_name().to_bytes().to_vec();
@@ -98,41 +127,12 @@ fn collect(
         if !is_temporary && !matches!(&*name, b"." | b"..") {
             names.push(OsString::from_vec(name));
         }
-        if names.len() > 2 * MAX_FILES {
+        if names.len() > MAX_ENTRIES {
             break;
         }
     }
     names.sort();
-    files.truncated |= names.len() > 2 * MAX_FILES;
-    for name in names {
-        let Ok(stat) = rustix::fs::statat(
-            directory,
-            OsStr::from_bytes(name.as_bytes()),
-            rustix::fs::AtFlags::SYMLINK_NOFOLLOW,
-        ) else {
-            continue;
-        };
-        if files.list.len() >= MAX_FILES {
-            files.truncated = true;
-            return Ok(());
-        }
-        path.push(name);
-        match FileType::from_raw_mode(stat.st_mode) {
-            FileType::RegularFile => files.list.push(RunFile {
-                path: path.clone(),
-                size: u64::try_from(stat.st_size).unwrap_or(0),
-            }),
-            FileType::Directory if path.len() < MAX_DEPTH => {
-                // Skip a directory that is unreadable or was removed in the meantime.
-                let inner = open_subdirectory(directory, path.last().expect("just added"));
-                let _ = inner.and_then(|inner| collect(&inner, path, files));
-            }
-            FileType::Directory => files.truncated = true,
-            _ => {}
-        }
-        path.pop();
-    }
-    Ok(())
+    Ok(names)
 }
 
 #[cfg(test)]

@@ -48,22 +48,24 @@ fn is_local(listening: &Listening, host: &str) -> bool {
         let bound = listening.address.ip();
         return ip.is_loopback() || ip == bound || bound.is_unspecified();
     }
-    let same = |other: &str| other.eq_ignore_ascii_case(name);
-    same("localhost") || listening.name.as_deref().is_some_and(same)
+
+    let configured = listening.name.as_deref();
+    name.eq_ignore_ascii_case("localhost")
+        || configured.is_some_and(|configured| name.eq_ignore_ascii_case(configured))
 }
 
 /// Returns the host part of `host`, `host:80` or `[::1]:80`.
 fn without_port(host: &str) -> Option<&str> {
-    let is_port = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
-    if let Some(rest) = host.strip_prefix('[') {
-        let (name, port) = rest.split_once(']')?;
-        let port = port.strip_prefix(':').unwrap_or(port);
-        return is_port(port).then_some(name);
-    }
-    match host.split_once(':') {
-        Some((name, port)) => is_port(port).then_some(name),
-        None => Some(host),
-    }
+    let (name, port) = match host.strip_prefix('[') {
+        Some(bracketed) => {
+            let (name, rest) = bracketed.split_once(']')?;
+            (name, rest.strip_prefix(':').unwrap_or(rest))
+        }
+        None => host.split_once(':').unwrap_or((host, "")),
+    };
+    port.bytes()
+        .all(|byte| byte.is_ascii_digit())
+        .then_some(name)
 }
 
 #[cfg(test)]

@@ -5,8 +5,6 @@ use std::io;
 use std::net::{IpAddr, SocketAddr, TcpListener};
 use std::str::FromStr;
 
-use super::BindError;
-
 /// An address to listen on, such as `127.0.0.1:8000`, `8000` (on loopback), `[::1]:8000` or
 /// `box.example:80`. Port 0 selects a free port.
 #[derive(Clone, Debug)]
@@ -32,27 +30,29 @@ impl FromStr for Listen {
         if let Ok(port) = text.parse() {
             return Ok(Listen::loopback(port));
         }
-        let address = text.to_owned();
-        if address.parse::<SocketAddr>().is_ok() {
+        if text.parse::<SocketAddr>().is_ok() {
             return Ok(Listen {
-                address,
+                address: text.to_owned(),
                 name: None,
             });
         }
-        let is_name_byte =
-            |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'.' | b'_');
-        match text.rsplit_once(':') {
-            Some((name, port))
-                if !name.is_empty()
-                    && name.bytes().all(is_name_byte)
-                    && port.parse::<u16>().is_ok() =>
-            {
-                let name = Some(name.to_owned());
-                Ok(Listen { address, name })
-            }
-            _ => Err(ParseListenError),
+
+        let (name, port) = text.rsplit_once(':').ok_or(ParseListenError)?;
+        if !is_host_name(name) || port.parse::<u16>().is_err() {
+            return Err(ParseListenError);
         }
+        Ok(Listen {
+            address: text.to_owned(),
+            name: Some(name.to_owned()),
+        })
     }
+}
+
+fn is_host_name(name: &str) -> bool {
+    !name.is_empty()
+        && name
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'.' | b'_'))
 }
 
 impl fmt::Display for Listen {
@@ -71,15 +71,13 @@ impl Listen {
         }
     }
 
-    pub(super) fn bind(&self) -> Result<(TcpListener, Listening), BindError> {
-        let listening = TcpListener::bind(&self.address).and_then(|listener| {
-            let (address, name) = (listener.local_addr()?, self.name.clone());
-            Ok((listener, Listening { address, name }))
-        });
-        listening.map_err(|error| BindError::Listen {
-            address: self.clone(),
-            error,
-        })
+    pub(super) fn bind(&self) -> io::Result<(TcpListener, Listening)> {
+        let listener = TcpListener::bind(&self.address)?;
+        let listening = Listening {
+            address: listener.local_addr()?,
+            name: self.name.clone(),
+        };
+        Ok((listener, listening))
     }
 }
 
@@ -129,6 +127,7 @@ impl Listening {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::serve::Server;
 
     #[test]
     fn listen_addresses_parse_and_display() {
@@ -161,8 +160,8 @@ mod tests {
     fn port_in_use_is_explained() {
         let taken = TcpListener::bind("127.0.0.1:0").expect("a free port");
         let port = taken.local_addr().expect("bound").port();
-        let error = port.to_string().parse::<Listen>().expect("a port").bind();
-        let error = error.expect_err("taken").to_string();
+        let result = Server::bind("store".into(), &Listen::loopback(port));
+        let error = result.expect_err("taken").to_string();
         assert!(error.contains("another program"), "{error}");
     }
 }

@@ -71,7 +71,10 @@ impl Server {
     /// # Errors
     /// Returns [`BindError`] if either step fails.
     pub fn bind(store: PathBuf, listen: &Listen) -> Result<Server, BindError> {
-        let (listener, listening) = listen.bind()?;
+        let (listener, listening) = listen.bind().map_err(|error| BindError::Listen {
+            address: listen.clone(),
+            error,
+        })?;
         let authenticator =
             Authenticator::new(listening.address.port()).map_err(BindError::Token)?;
         Ok(Server {
@@ -102,10 +105,11 @@ impl Server {
     pub fn run(self, url_file: Option<TempPath>) -> io::Result<()> {
         let authenticator = self.authenticator.delete_at_login(url_file);
         // The layer that is added last sees a request first.
-        let app = routes::router(self.store)
+        let routes = routes::router(self.store)
             .layer(from_fn_with_state(Arc::new(authenticator), token::require))
             .layer(from_fn_with_state(self.listening, host::require));
-        let app = response::with_security_headers(app);
+        let app = response::with_security_headers(routes);
+
         tokio::runtime::Builder::new_current_thread()
             .enable_all()
             .max_blocking_threads(READER_THREADS)

@@ -13,12 +13,16 @@ use swelkie_protocol::text::{excerpt, grouped, printable};
 use swelkie_store::archive::RunState;
 
 use super::files::ServedFiles;
-use crate::listing::{COLUMNS, RunRow, state_label};
+use crate::listing::{Column, RunRow, state_label};
 
 /// The style sheet of every page.
 pub(super) const STYLE: &str = crate::LIST_STYLE;
 /// The script of every page.
 pub(super) const SCRIPT: &str = include_str!("serve.js");
+
+/// Maximum length of a displayed name or headline, and of one segment of a file's path.
+const MAX_TEXT_CHARS: usize = 200;
+const MAX_SEGMENT_CHARS: usize = 100;
 
 /// The bytes that are percent-encoded in a path segment: all but the unreserved characters.
 const SEGMENT: &AsciiSet = &NON_ALPHANUMERIC
@@ -66,93 +70,132 @@ pub(crate) struct RunList<'a> {
 }
 
 /// Renders the list of runs.
-pub(super) fn runs(view: &RunList) -> Markup {
-    let columns = || {
-        COLUMNS
-            .iter()
-            .filter(|column| !matches!(column.0, "when" | "workload"))
-    };
-    let link = |state: RunState| {
-        let current = (view.verdict == Some(state.name())).then_some("page");
-        html! { a href={ "/?verdict=" (state.name()) } aria-current=[current] { (state_label(state)) } }
-    };
-    layout(
-        "Runs",
-        html! {
-            p { "in " code { (excerpt(view.store.as_bytes(), 200)) } }
-            nav aria-label="Verdicts" {
-                a href="/" { "all" }
-                @for state in RunState::ALL { (link(state)) }
-            }
-            div #live .scroll {
-                @if view.runs.is_empty() {
-                    p { "No runs yet." @if view.verdict.is_none() { " Start one with " code { "swelkie test" } "." } }
-                } @else {
-                    table {
-                        thead { tr { @for column in columns() { th { (column.0) } } } }
-                        tbody { @for run in view.runs { tr { @for column in columns() {
-                            td { (cell(run, column.0, &(column.2)(run))) }
-                        } } } }
-                    }
+pub(super) fn runs(list: &RunList) -> Markup {
+    let body = html! {
+        p { "in " code { (excerpt(list.store.as_bytes(), MAX_TEXT_CHARS)) } }
+        (verdict_filters(list.verdict))
+        div #live .scroll {
+            @if list.runs.is_empty() {
+                p {
+                    "No runs yet."
+                    @if list.verdict.is_none() { " Start one with " code { "swelkie test" } "." }
                 }
+            } @else {
+                (run_table(list.runs))
             }
-            @if let Some(next) = view.next {
-                p { a rel="next" href={ "/?skip=" (next) @if let Some(verdict) = view.verdict { "&verdict=" (verdict) } } { "Older runs" } }
-            }
-        },
-    )
+        }
+        @if let Some(skip) = list.next {
+            p { a rel="next" href=(page_url(skip, list.verdict)) { "Older runs" } }
+        }
+    };
+    layout("Runs", body)
 }
 
-fn cell(run: &RunRow, column: &str, text: &str) -> Markup {
-    match column {
-        "run" => html! {
-            a href={ "/" (encode_path(run.name.split('/').map(str::as_bytes))) } { (text) }
-            br; span.muted { (excerpt(run.headline.as_bytes(), 200)) }
-        },
-        "verdict" => state_badge(run.verdict),
-        _ => html! { (text) },
+fn page_url(skip: usize, verdict: Option<&str>) -> String {
+    match verdict {
+        Some(verdict) => format!("/?skip={skip}&verdict={verdict}"),
+        None => format!("/?skip={skip}"),
     }
 }
 
-fn state_badge(state_badge: RunState) -> Markup {
-    html! { span.state.(state_badge.name()) { (state_label(state_badge)) } }
+/// Renders one link per verdict, and marks the one that is `selected`.
+fn verdict_filters(selected: Option<&str>) -> Markup {
+    html! {
+        nav aria-label="Verdicts" {
+            a href="/" { "all" }
+            @for state in RunState::ALL {
+                @let current = (selected == Some(state.name())).then_some("page");
+                a href={ "/?verdict=" (state.name()) } aria-current=[current] {
+                    (state_label(state))
+                }
+            }
+        }
+    }
+}
+
+fn run_table(runs: &[RunRow]) -> Markup {
+    // The start time and the run's name already contain these two.
+    let columns: Vec<Column> = Column::ALL
+        .into_iter()
+        .filter(|column| !matches!(column, Column::Age | Column::Workload))
+        .collect();
+
+    html! {
+        table {
+            thead { tr { @for column in &columns { th { (column.heading()) } } } }
+            tbody {
+                @for run in runs {
+                    tr { @for &column in &columns { td { (cell(run, column)) } } }
+                }
+            }
+        }
+    }
+}
+
+fn cell(run: &RunRow, column: Column) -> Markup {
+    match column {
+        Column::Run => html! {
+            a href=(run_url(run)) { (column.cell(run)) }
+            br;
+            span.muted { (excerpt(run.headline.as_bytes(), MAX_TEXT_CHARS)) }
+        },
+        Column::Verdict => state_badge(run.verdict),
+        _ => html! { (column.cell(run)) },
+    }
+}
+
+fn state_badge(state: RunState) -> Markup {
+    html! { span.state.(state.name()) { (state_label(state)) } }
 }
 
 /// Renders the page of a run: a link to its report, its progress if it is unfinished, and its
 /// files.
 pub(super) fn run(run: &RunRow, progress: Option<&str>, files: &ServedFiles) -> Markup {
-    let run_path = encode_path(run.name.split('/').map(str::as_bytes));
-    layout(
-        &excerpt(run.name.as_bytes(), 200),
-        html! {
-            p { (state_badge(run.verdict)) ": " (printable(&run.headline)) }
-            @if run.verdict != RunState::Unreadable {
-                form action={ "/" (run_path) "/report.html" } {
-                    a href={ "/" (run_path) "/report.html" } { "Report" }
-                    label { "with messages sent from " input name="from" placeholder="0s"; }
-                    label { "to " input name="to" placeholder="end of run"; }
-                    button { "Generate" }
-                }
+    let url = run_url(run);
+    let progress_id = (run.verdict == RunState::InProgress).then_some("live");
+
+    let body = html! {
+        p { (state_badge(run.verdict)) ": " (printable(&run.headline)) }
+        @if run.verdict != RunState::Unreadable {
+            form action={ (url) "/report.html" } {
+                a href={ (url) "/report.html" } { "Report" }
+                label { "with messages sent from " input name="from" placeholder="0s"; }
+                label { "to " input name="to" placeholder="end of run"; }
+                button { "Generate" }
             }
-            @if let Some(text) = progress {
-                pre id=[(run.verdict == RunState::InProgress).then_some("live")] tabindex="0" { (text) }
-            }
-            h2 { "Files" }
-            table { tbody {
+        }
+        @if let Some(text) = progress { pre id=[progress_id] tabindex="0" { (text) } }
+        (file_list(&url, files))
+    };
+    layout(&excerpt(run.name.as_bytes(), MAX_TEXT_CHARS), body)
+}
+
+fn file_list(run_url: &str, files: &ServedFiles) -> Markup {
+    html! {
+        h2 { "Files" }
+        table {
+            tbody {
                 @for file in &files.list {
+                    @let encoded = encode_path(file.path.iter().map(|segment| segment.as_bytes()));
                     tr {
-                        td { a href={ "/" (run_path) "/" (encode_path(file.path.iter().map(|segment| segment.as_bytes()))) } { (display_path(&file.path)) } }
+                        td { a href={ (run_url) "/" (encoded) } { (display_path(&file.path)) } }
                         td { (grouped(file.size)) " bytes" }
                     }
                 }
-            } }
-            @if files.truncated { p { "The list is truncated. See the run directory for all files." } }
-        },
-    )
+            }
+        }
+        @if files.truncated { p { "The list is truncated. See the run directory for all files." } }
+    }
+}
+
+fn run_url(run: &RunRow) -> String {
+    format!("/{}", encode_path(run.name.split('/').map(str::as_bytes)))
 }
 
 fn display_path(path: &[OsString]) -> String {
-    let segments = path.iter().map(|segment| excerpt(segment.as_bytes(), 100));
+    let segments = path
+        .iter()
+        .map(|segment| excerpt(segment.as_bytes(), MAX_SEGMENT_CHARS));
     segments.collect::<Vec<String>>().join("/")
 }
 

@@ -40,9 +40,14 @@ impl<S: Sync> FromRequestParts<S> for StorePath {
 /// Decodes a segment. Rejects empty segments, `.`, `..`, separators and control characters.
 fn file_name(segment: &str) -> Option<OsString> {
     let bytes: Vec<u8> = percent_decode_str(segment).collect();
-    let forbidden = |byte: &u8| byte.is_ascii_control() || matches!(byte, b'/' | b'\\');
-    let is_name = !matches!(&*bytes, b"" | b"." | b"..") && !bytes.iter().any(forbidden);
-    is_name.then(|| OsString::from_vec(bytes))
+    let is_special = matches!(&*bytes, b"" | b"." | b"..");
+    let has_forbidden_byte = bytes
+        .iter()
+        .any(|byte| byte.is_ascii_control() || matches!(byte, b'/' | b'\\'));
+    if is_special || has_forbidden_byte {
+        return None;
+    }
+    Some(OsString::from_vec(bytes))
 }
 
 #[cfg(test)]

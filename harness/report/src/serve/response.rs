@@ -63,6 +63,7 @@ pub(crate) fn stream_file(
     let length = file.metadata()?.len();
     let reader = tokio::fs::File::from_std(file).take(length);
     let body = Body::from_stream(ReaderStream::with_capacity(reader, CHUNK_BYTES));
+
     let headers = [
         (header::CONTENT_TYPE, HeaderValue::from_static(content_type)),
         (

@@ -27,8 +27,16 @@ use crate::html::{self, HtmlOptions};
 use crate::listing::RunRow;
 use crate::render::REPORT;
 use crate::show::{self, Terminal};
+use crate::summary::Detail;
 
 const RUNS_PER_PAGE: usize = 100;
+
+/// The imaginary terminal for which the progress of an unfinished run is formatted.
+const PROGRESS_TERMINAL: Terminal = Terminal {
+    width: 120,
+    color: false,
+    ascii: false,
+};
 
 /// Returns the routes for the store in `directory`, without access control.
 pub(crate) fn router(directory: PathBuf) -> Router {
@@ -61,6 +69,7 @@ impl Store {
     fn open_run(&self, run: &[OsString]) -> Result<StoredRun, HttpError> {
         let segments: Option<Vec<&str>> = run.iter().map(|segment| segment.to_str()).collect();
         let name = segments.ok_or(HttpError::NotFound)?.join("/");
+
         self.open_file(run, "results.json")
             .map_err(|_| HttpError::NotFound)?;
         for optional in ["history.jsonl", "messages.jsonl"] {
@@ -84,12 +93,42 @@ impl Store {
     /// Returns the output of `swelkie show` for an unfinished run.
     fn progress(&self, archive: &Archive) -> String {
         let _guard = self.lock_for_loading();
-        let screen = Terminal {
-            width: 120,
-            color: false,
-            ascii: false,
+        show::run(archive, &PROGRESS_TERMINAL, Detail::Abridged)
+    }
+
+    /// Renders one page of the list of runs, newest first.
+    fn list_page(&self, query: &ListQuery, now: SystemTime) -> io::Result<String> {
+        let verdict = match query.verdict.as_str() {
+            "" => None,
+            name => Some(name),
         };
-        show::run(archive, &screen, false)
+        let skip = query.skip.parse().unwrap_or(0);
+
+        let mut runs = Vec::new();
+        let mut next = None;
+        for (index, name) in archive::names(&self.directory)?
+            .iter()
+            .enumerate()
+            .skip(skip)
+        {
+            let run = RunRow::new(&StoredRun::open(&self.directory, name), now);
+            if verdict.is_some_and(|verdict| verdict != run.verdict.name()) {
+                continue;
+            }
+            if runs.len() == RUNS_PER_PAGE {
+                next = Some(index);
+                break;
+            }
+            runs.push(run);
+        }
+
+        let page = pages::runs(&pages::RunList {
+            store: &self.directory.to_string_lossy(),
+            runs: &runs,
+            verdict,
+            next,
+        });
+        Ok(page.into_string())
     }
 }
 
@@ -107,34 +146,8 @@ async fn list_runs(
     State(store): State<Arc<Store>>,
     Query(query): Query<ListQuery>,
 ) -> Result<Html<String>, HttpError> {
-    spawn_blocking(move || {
-        let verdict = Some(query.verdict.as_str()).filter(|verdict| !verdict.is_empty());
-        let (names, now) = (archive::names(&store.directory)?, SystemTime::now());
-        let mut matching = names
-            .iter()
-            .enumerate()
-            .skip(query.skip.parse().unwrap_or(0))
-            .map(|(index, name)| {
-                (
-                    index,
-                    RunRow::new(&StoredRun::open(&store.directory, name), now),
-                )
-            })
-            .filter(|(_, run)| verdict.is_none_or(|name| name == run.verdict.name()));
-        let runs: Vec<RunRow> = matching
-            .by_ref()
-            .take(RUNS_PER_PAGE)
-            .map(|(_, run)| run)
-            .collect();
-        let page = pages::runs(&pages::RunList {
-            store: &store.directory.to_string_lossy(),
-            runs: &runs,
-            verdict,
-            next: matching.next().map(|(index, _)| index),
-        });
-        Ok(Html(page.into_string()))
-    })
-    .await?
+    let page = spawn_blocking(move || store.list_page(&query, SystemTime::now())).await??;
+    Ok(Html(page))
 }
 
 #[expect(clippy::disallowed_methods, reason = "shows the age of the run")]
@@ -149,10 +162,10 @@ async fn show_run(
             Ok(archive) if !archive.report.is_finished() => Some(store.progress(archive)),
             _ => None,
         };
+
         let row = RunRow::new(&run, SystemTime::now());
-        Ok(Html(
-            pages::run(&row, progress.as_deref(), &files).into_string(),
-        ))
+        let page = pages::run(&row, progress.as_deref(), &files);
+        Ok(Html(page.into_string()))
     })
     .await?
 }
@@ -168,18 +181,21 @@ struct WindowQuery {
 impl WindowQuery {
     /// Returns the requested window, or `None` for the whole run.
     fn window(&self) -> Result<Option<Window>, HttpError> {
-        let (from, to) = match (parse_time("from", &self.from)?, parse_time("to", &self.to)?) {
-            (None, None) => return Ok(None),
-            (from, to) => (from.unwrap_or(0), to.unwrap_or(u64::MAX)),
+        let from = parse_time("from", &self.from)?;
+        let to = parse_time("to", &self.to)?;
+        if from.is_none() && to.is_none() {
+            return Ok(None);
+        }
+
+        let window = Window {
+            from: from.unwrap_or(0),
+            to: to.unwrap_or(u64::MAX),
+            ..HtmlOptions::default().window
         };
-        if from >= to {
+        if window.from >= window.to {
             return Err(HttpError::EmptyWindow);
         }
-        Ok(Some(Window {
-            from,
-            to,
-            ..HtmlOptions::default().window
-        }))
+        Ok(Some(window))
     }
 }
 
@@ -205,23 +221,19 @@ async fn show_report(
             .open_run(run)?
             .archive
             .map_err(HttpError::UnreadableRun)?;
+
         let mut options = HtmlOptions::default();
         if let Some(window) = query.window()? {
             options.window = window;
         } else if let Ok(file) = store.open_file(run, REPORT) {
-            return Ok(stream_file(
-                file,
-                "text/html; charset=utf-8",
-                REPORT_POLICY,
-            )?);
+            let response = stream_file(file, "text/html; charset=utf-8", REPORT_POLICY)?;
+            return Ok(response);
         }
+
         let _guard = store.lock_for_loading();
         let html = html::render(&archive, &options).html;
-        Ok((
-            [(header::CONTENT_SECURITY_POLICY, REPORT_POLICY)],
-            Html(html),
-        )
-            .into_response())
+        let headers = [(header::CONTENT_SECURITY_POLICY, REPORT_POLICY)];
+        Ok((headers, Html(html)).into_response())
     })
     .await?
 }

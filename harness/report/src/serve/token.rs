@@ -23,6 +23,9 @@ use tempfile::TempPath;
 
 use super::response::HttpError;
 
+/// The number of random bytes in a token.
+const TOKEN_BYTES: usize = 24;
+
 /// The secret token of one server.
 pub(crate) struct Authenticator {
     /// Includes the port, because browsers send a cookie to every port of a host.
@@ -64,7 +67,7 @@ pub(super) async fn require(
 impl Authenticator {
     /// Generates a random token for the server on `port`.
     pub(super) fn new(port: u16) -> Result<Authenticator, getrandom::Error> {
-        let mut bytes = [0; 24];
+        let mut bytes = [0; TOKEN_BYTES];
         getrandom::fill(&mut bytes)?;
         Ok(Authenticator {
             cookie_name: format!("swelkie-{port}"),
@@ -98,12 +101,15 @@ impl Authenticator {
 
     /// Stores the token in a cookie and sends the browser to the start page.
     fn log_in(&self, headers: &HeaderMap) -> Response {
+        // Dropping the path deletes the file.
         *self.url_file.lock().unwrap_or_else(PoisonError::into_inner) = None;
+
         let cookie = Cookie::build((self.cookie_name.clone(), self.token.clone()))
             .path("/")
             .http_only(true)
             .same_site(SameSite::Strict);
         let jar = CookieJar::new().add(cookie);
+
         // After a link from another site, a browser withholds a strict cookie even across a
         // redirect. A refresh counts as a new navigation from this origin.
         if headers

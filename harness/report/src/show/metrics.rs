@@ -1,6 +1,7 @@
 //! Lists the metrics of a run, optionally filtered by name.
 
 use swelkie_checkers::Metrics;
+use swelkie_protocol::text::table::GAP;
 
 use super::Terminal;
 use crate::summary::{SummaryWriter, format_metric, safe};
@@ -9,16 +10,13 @@ use crate::summary::{SummaryWriter, format_metric, safe};
 /// the whole name. Any other pattern matches as a substring.
 #[must_use]
 pub fn filter(metrics: &Metrics, pattern: &str) -> Metrics {
-    let is_match = |name: &str| match pattern.contains('*') {
-        true => glob_matches(pattern, name),
-        false => name.contains(pattern),
-    };
-    let matching = metrics.0.iter().filter(|(name, _)| is_match(name));
-    Metrics(
-        matching
-            .map(|(name, metric)| (name.clone(), *metric))
-            .collect(),
-    )
+    let mut matching = metrics.clone();
+    if pattern.contains('*') {
+        matching.0.retain(|name, _| glob_matches(pattern, name));
+    } else {
+        matching.0.retain(|name, _| name.contains(pattern));
+    }
+    matching
 }
 
 /// Returns `true` if `name` matches `pattern`, in which `*` matches any sequence of characters.
@@ -38,8 +36,8 @@ fn glob_matches(pattern: &str, name: &str) -> bool {
 #[must_use]
 pub fn render(metrics: &Metrics, terminal: &Terminal) -> String {
     let mut out = SummaryWriter::new(terminal.color);
-    let width = metrics.0.keys().map(|name| name.chars().count()).max();
-    let width = width.unwrap_or(0) + 2;
+    let longest_name = metrics.0.keys().map(|name| name.chars().count()).max();
+    let width = longest_name.unwrap_or(0) + GAP;
     for (name, &metric) in &metrics.0 {
         out.line(&format!("{:<width$}{}", safe(name), format_metric(metric)));
     }

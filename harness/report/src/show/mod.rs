@@ -12,8 +12,10 @@ mod tests;
 mod value;
 
 use swelkie_store::archive::Archive;
+use swelkie_store::report::Report;
 
-use crate::summary;
+use crate::render::REPORT;
+use crate::summary::{self, Detail, SummaryWriter};
 
 pub use glyphs::ascii;
 
@@ -30,41 +32,47 @@ pub struct Terminal {
 
 impl Terminal {
     /// Returns the text of `writer`, converted to ASCII if the terminal requires it.
-    pub(crate) fn finish(&self, writer: crate::summary::SummaryWriter) -> String {
+    pub(crate) fn finish(&self, writer: SummaryWriter) -> String {
         let text = writer.into_text();
         if self.ascii { ascii(&text) } else { text }
     }
 }
 
-/// Renders the summary of a run, followed by its progress if it is unfinished. `all` includes
-/// all anomalies, violations and faults.
+/// Renders the summary of a run, followed by its progress if it is unfinished.
 #[must_use]
-pub fn run(archive: &Archive, terminal: &Terminal, all: bool) -> String {
-    // The recorded directory is stale if the run was moved, or made in another working directory.
-    let mut report = archive.report.clone();
-    let recorded = report
-        .run
-        .directory
-        .as_ref()
-        .and_then(|path| path.canonicalize().ok());
-    if recorded.as_ref() != Some(&archive.directory) {
-        report.run.directory = Some(archive.directory.clone());
-        report.run.report = report
-            .run
-            .report
-            .map(|_| archive.directory.join(crate::render::REPORT));
-    }
-    let mut text = summary::wrapped_summary(&report, terminal.color, terminal.width, all);
+pub fn run(archive: &Archive, terminal: &Terminal, detail: Detail) -> String {
+    let report = with_current_paths(archive);
+    let mut text = summary::wrapped_summary(&report, terminal.color, terminal.width, detail);
     if terminal.ascii {
         text = ascii(&text);
     }
     if report.is_finished() {
         return text;
     }
+
     // The summary is useful even if the history or journal is unreadable.
-    let progress = progress::render(archive, terminal, all).unwrap_or_else(|error| {
+    let progress = progress::render(archive, terminal, detail).unwrap_or_else(|error| {
         let directory = archive.directory.display();
         format!("cannot read the progress of {directory}: {error}\n")
     });
     format!("{text}\n{progress}")
+}
+
+/// Returns the report of a run with paths that are valid here. The recorded ones are stale if the
+/// run was moved, or made in another working directory.
+fn with_current_paths(archive: &Archive) -> Report {
+    let mut report = archive.report.clone();
+    let run = &mut report.run;
+
+    let recorded = run
+        .directory
+        .as_ref()
+        .and_then(|path| path.canonicalize().ok());
+    if recorded.as_ref() != Some(&archive.directory) {
+        run.directory = Some(archive.directory.clone());
+        if run.report.is_some() {
+            run.report = Some(archive.directory.join(REPORT));
+        }
+    }
+    report
 }

@@ -8,13 +8,13 @@ use swelkie_protocol::text::grouped;
 use swelkie_store::archive::{Archive, Completion, Window};
 
 use super::Terminal;
-use crate::summary::{SummaryWriter, safe};
+use crate::summary::{Detail, SummaryWriter, safe};
 
 /// The number of most recent faults that are listed by default.
 const LISTED_FAULTS: usize = 8;
 
-/// Renders what the run has recorded so far. `all` lists every fault.
-pub(super) fn render(archive: &Archive, terminal: &Terminal, all: bool) -> io::Result<String> {
+/// Renders what the run has recorded so far.
+pub(super) fn render(archive: &Archive, terminal: &Terminal, detail: Detail) -> io::Result<String> {
     let operations = archive.operations()?;
     let messages = archive.messages(&Window::ALL)?;
     let faults = archive.faults()?;
@@ -22,22 +22,29 @@ pub(super) fn render(archive: &Archive, terminal: &Terminal, all: bool) -> io::R
     let mut out = SummaryWriter::new(terminal.color).with_width(terminal.width);
     let end = Time(archive.end(&operations, &messages));
     out.fact("recorded", &format!("up to {end}"));
-    let ok = (operations.all.iter())
+
+    let invoked = operations.all.len() as u64;
+    let ok = operations
+        .all
+        .iter()
         .filter(|operation| operation.completion == Completion::Ok)
-        .count();
-    let (invoked, ok) = (grouped(operations.all.len() as u64), grouped(ok as u64));
-    out.fact("operations", &format!("{invoked} invoked, {ok} ok"));
+        .count() as u64;
+    out.fact(
+        "operations",
+        &format!("{} invoked, {} ok", grouped(invoked), grouped(ok)),
+    );
     out.fact("messages", &grouped(messages.rows.len() as u64));
     out.fact("faults", &grouped(faults.len() as u64));
 
-    let listed = if all { faults.len() } else { LISTED_FAULTS };
+    let listed = detail.limit(LISTED_FAULTS);
     for fault in &faults[faults.len().saturating_sub(listed)..] {
         let period = match (fault.start, fault.end) {
             (Some(start), Some(stop)) => format!("{start} to {stop}"),
             (Some(start), None) => format!("since {start}"),
             (None, _) => continue,
         };
-        let (name, summary) = (safe(&fault.name), safe(&fault.summary));
+        let name = safe(&fault.name);
+        let summary = safe(&fault.summary);
         out.fact("", &format!("{name}: {summary}, {period}"));
     }
     Ok(terminal.finish(out))

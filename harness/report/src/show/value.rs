@@ -1,6 +1,7 @@
 //! Resolves a command-line argument to a value of the run.
 
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use swelkie_checkers::{History, ValueId};
 use swelkie_protocol::text::excerpt;
@@ -9,6 +10,10 @@ use super::follow::Error;
 
 /// Number of similar values to suggest if there is no match.
 const MAX_SUGGESTIONS: usize = 3;
+/// Maximum length of a value in an error message.
+const MAX_VALUE_CHARS: usize = 60;
+/// The length of the prefixes that are compared, because edit distance takes quadratic time.
+const COMPARED_CHARS: usize = 64;
 
 /// Finds the value that `text` names. Tries `text` as JSON, then as a bare string, then as the `id`
 /// field of an object value.
@@ -20,38 +25,60 @@ pub(super) fn find(text: &str, history: &History) -> Result<ValueId, Error> {
     if count == 0 {
         return Err(Error::NoValues);
     }
-    let wanted = serde_json::from_str::<Value>(text).ok();
+
+    let parsed = serde_json::from_str::<Value>(text).ok();
+    if parsed.is_some()
+        && let Some(id) = find_exact(text, history)
+    {
+        return Ok(id);
+    }
     let as_string = Value::String(text.to_owned());
-    let mut values = history.values.clone();
-    let mut lookup = |json: &str| {
-        let id = values.intern(json).ok()?;
-        ((id as usize) < count).then_some(id)
-    };
-    let exact = wanted.as_ref().and_then(|_| lookup(text));
-    if let Some(id) = exact.or_else(|| lookup(&as_string.to_string())) {
+    if let Some(id) = find_exact(&as_string.to_string(), history) {
         return Ok(id);
     }
-    let wanted = wanted.unwrap_or(as_string);
-    let all = || (0..count as ValueId).map(|id| history.values.text(id));
-    let has_id = |json: &str| {
-        let value = json
-            .starts_with('{')
-            .then(|| serde_json::from_str::<Value>(json));
-        matches!(value, Some(Ok(value)) if value.get("id") == Some(&wanted))
-    };
-    let mut by_id = (0..).zip(all()).filter(|(_, json)| has_id(json));
-    if let (Some((id, _)), None) = (by_id.next(), by_id.next()) {
+    let wanted = parsed.unwrap_or(as_string);
+    if let Some(id) = find_by_id_field(&wanted, history) {
         return Ok(id);
     }
-    let suggestions: Vec<String> = nearest(&wanted, all())
+
+    let suggestions = nearest(&wanted, value_texts(history))
         .into_iter()
-        .map(|json| excerpt(json.as_bytes(), 60))
+        .map(|json| excerpt(json.as_bytes(), MAX_VALUE_CHARS))
         .collect();
     Err(Error::UnknownValue {
-        value: excerpt(text, 60),
+        value: excerpt(text, MAX_VALUE_CHARS),
         count,
         nearest: suggestions,
     })
+}
+
+/// Iterates over the JSON text of all values, in the order of their ids.
+fn value_texts(history: &History) -> impl Iterator<Item = &str> {
+    (0..history.values.len() as ValueId).map(|id| history.values.text(id))
+}
+
+/// Finds the value that equals `json`, however its whitespace and keys are arranged.
+fn find_exact(json: &str, history: &History) -> Option<ValueId> {
+    // Interning canonicalizes the text. It gives an unknown value a new id, hence the copy.
+    let id = history.values.clone().intern(json).ok()?;
+    ((id as usize) < history.values.len()).then_some(id)
+}
+
+/// Finds the only object value whose `id` field is `wanted`.
+fn find_by_id_field(wanted: &Value, history: &History) -> Option<ValueId> {
+    let mut matching = (0..).zip(value_texts(history)).filter(|(_, json)| {
+        parse_object::<Value>(json).is_some_and(|object| object.get("id") == Some(wanted))
+    });
+    let (id, _) = matching.next()?;
+    matching.next().is_none().then_some(id)
+}
+
+/// Parses `json` if it is an object. Serde would also accept an array as a struct.
+fn parse_object<T: DeserializeOwned>(json: &str) -> Option<T> {
+    if !json.starts_with('{') {
+        return None;
+    }
+    serde_json::from_str(json).ok()
 }
 
 /// The `audience` field of a labeled value.
@@ -63,36 +90,40 @@ struct Labeled {
 /// Returns the indices of the nodes that must receive `value`: its `audience` field if it has one,
 /// and otherwise all nodes.
 pub(super) fn audience(value: &str, nodes: &[String]) -> Vec<usize> {
-    let labeled = value
-        .starts_with('{')
-        .then(|| serde_json::from_str::<Labeled>(value));
-    match labeled {
-        Some(Ok(labeled)) => {
-            let is_member = |&node: &usize| labeled.audience.contains(&nodes[node]);
-            (0..nodes.len()).filter(is_member).collect()
-        }
-        _ => (0..nodes.len()).collect(),
+    let all = 0..nodes.len();
+    match parse_object::<Labeled>(value) {
+        Some(labeled) => all
+            .filter(|&node| labeled.audience.contains(&nodes[node]))
+            .collect(),
+        None => all.collect(),
     }
 }
 
 /// Returns the values most similar to `wanted`, by numeric distance if it is a number and by edit
 /// distance otherwise.
 fn nearest<'a>(wanted: &Value, all: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
-    let wanted_text = wanted.to_string();
-    let prefix = |text: &str| text.chars().take(64).collect::<String>();
-    let wanted_text = prefix(&wanted_text);
-    let distance = |json: &str| match (wanted.as_f64(), json.parse::<f64>()) {
-        (Some(wanted), Ok(number)) => (wanted - number).abs(),
-        // Rank other values after all numbers.
-        (Some(_), Err(_)) => f64::MAX,
-        _ => strsim::damerau_levenshtein(&wanted_text, &prefix(json)) as f64,
-    };
-    let mut all: Vec<(f64, &str)> = all.map(|json| (distance(json), json)).collect();
-    all.sort_by(|a, b| a.0.total_cmp(&b.0));
-    all.into_iter()
+    let wanted_prefix = compared_prefix(&wanted.to_string());
+    let mut ranked: Vec<(f64, &str)> = Vec::new();
+    for json in all {
+        let distance = match (wanted.as_f64(), json.parse::<f64>()) {
+            (Some(wanted), Ok(number)) => (wanted - number).abs(),
+            // Rank other values after all numbers.
+            (Some(_), Err(_)) => f64::MAX,
+            (None, _) => strsim::damerau_levenshtein(&wanted_prefix, &compared_prefix(json)) as f64,
+        };
+        ranked.push((distance, json));
+    }
+
+    ranked.sort_by(|(left, _), (right, _)| left.total_cmp(right));
+    ranked
+        .into_iter()
         .take(MAX_SUGGESTIONS)
         .map(|(_, json)| json)
         .collect()
+}
+
+fn compared_prefix(text: &str) -> String {
+    text.chars().take(COMPARED_CHARS).collect()
 }
 
 #[cfg(test)]

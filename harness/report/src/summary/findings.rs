@@ -9,6 +9,7 @@ use swelkie_protocol::text::{counted, grouped, printable};
 use swelkie_store::causes::Cause;
 use swelkie_store::report::{Report, ViolationReport};
 
+use super::Detail;
 use super::style::{BAD, FAINT, HINT, SummaryWriter, TITLE, safe};
 use crate::shell;
 
@@ -17,76 +18,89 @@ const MAX_CAUSES: usize = 5;
 /// Maximum number of anomalies to print for a cause that has no diagnosis.
 const MAX_EXAMPLES: usize = 2;
 const MAX_VIOLATION_KINDS: usize = 5;
+/// Maximum number of further nodes to name for a kind of violation, if the rest are counted.
+const MAX_OTHER_NODES: usize = 4;
 const MAX_FAULTS: usize = 8;
 /// Width reserved for all columns of the fault table except the description.
 const FIXED_COLUMNS_WIDTH: usize = 60;
+/// The range of the width of the description.
+const MIN_DESCRIPTION_WIDTH: usize = 20;
+const MAX_DESCRIPTION_WIDTH: usize = 48;
 
 /// Writes the causes of a failed run.
-///
-/// A cause with a diagnosis is printed as that diagnosis, with a command that shows an example. For
-/// any other cause, its first anomalies are printed. If `all` is set, every anomaly is printed.
-pub(crate) fn write_causes(out: &mut SummaryWriter, report: &Report, all: bool) {
+pub(crate) fn write_causes(out: &mut SummaryWriter, report: &Report, detail: Detail) {
     if report.causes.is_empty() {
         return;
     }
+
     out.blank_line();
-    let directory = report.run.directory.as_deref();
-    let show = directory.map(|directory| safe(&shell::for_run("show", directory)));
-    let limit = if all { usize::MAX } else { MAX_CAUSES };
-    for cause in report.causes.iter().take(limit) {
-        let anomalies = cause
-            .anomalies
-            .iter()
-            .map(|&index| &report.anomalies[index]);
-        if cause.text.is_empty() {
-            write_examples(
-                out,
-                anomalies,
-                if all { usize::MAX } else { MAX_EXAMPLES },
-                cause,
-            );
-            continue;
-        }
-        let kinds = out.paint(&safe(&cause.format_counts()), BAD);
-        write_item(out, &kinds, &cause.text);
-        if let Some(advice) = cause.advice() {
-            out.wrapped(&format!("      likely cause: {advice}"), 6);
-        }
-        if all {
-            write_examples(out, anomalies, usize::MAX, cause);
-        } else if let Some(value) = anomalies
-            .clone()
-            .find_map(|anomaly| anomaly.value.as_deref())
-            && report.propagation.is_some()
-            && !report.run.records_discarded
-            && let Some(show) = &show
-        {
-            let value = safe(&shell::quote(value));
-            out.line(&format!("      example: {show} --follow-value {value}"));
-        }
+    let (shown, rest) = detail.split(&report.causes, MAX_CAUSES);
+    for cause in shown {
+        write_cause(out, report, cause, detail);
     }
-    if let Some(rest) = report.causes.get(limit..).filter(|rest| !rest.is_empty()) {
-        let rest: Vec<String> = rest.iter().map(Cause::format_counts).collect();
-        out.line(&format!("  … and more: {}", safe(&rest.join(", "))));
-        if let Some(show) = &show {
+
+    if !rest.is_empty() {
+        let counts: Vec<String> = rest.iter().map(Cause::format_counts).collect();
+        out.line(&format!("  … and more: {}", safe(&counts.join(", "))));
+        if let Some(show) = show_command(report) {
             out.line(&format!("      full list: {show} --all"));
         }
     }
 }
 
-/// Writes the first `limit` anomalies of a cause, and the number of remaining ones.
-fn write_examples<'a>(
-    out: &mut SummaryWriter,
-    anomalies: impl Iterator<Item = &'a Anomaly>,
-    limit: usize,
-    cause: &Cause,
-) {
+/// Writes the diagnosis of a cause, with a command that shows an example. If the cause has no
+/// diagnosis, writes its first anomalies instead.
+fn write_cause(out: &mut SummaryWriter, report: &Report, cause: &Cause, detail: Detail) {
+    if cause.text.is_empty() {
+        write_examples(out, report, cause, detail);
+        return;
+    }
+
+    let kinds = out.paint(&safe(&cause.format_counts()), BAD);
+    write_item(out, &kinds, &cause.text);
+    if let Some(advice) = cause.advice() {
+        out.wrapped(&format!("      likely cause: {advice}"), 6);
+    }
+
+    if detail == Detail::Full {
+        write_examples(out, report, cause, detail);
+    } else if let Some(command) = follow_command(report, cause) {
+        out.line(&format!("      example: {command}"));
+    }
+}
+
+/// Returns the command that shows the run, if it is stored.
+fn show_command(report: &Report) -> Option<String> {
+    let directory = report.run.directory.as_deref()?;
+    Some(safe(&shell::for_run("show", directory)))
+}
+
+/// Returns the command that shows the path of one value of `cause`, if the run's records allow it.
+fn follow_command(report: &Report, cause: &Cause) -> Option<String> {
+    if report.propagation.is_none() || report.run.records_discarded {
+        return None;
+    }
+    let value = cause
+        .anomalies
+        .iter()
+        .find_map(|&index| report.anomalies[index].value.as_deref())?;
+    let show = show_command(report)?;
+    Some(format!(
+        "{show} --follow-value {}",
+        safe(&shell::quote(value))
+    ))
+}
+
+/// Writes the first anomalies of a cause, and the number of remaining ones.
+fn write_examples(out: &mut SummaryWriter, report: &Report, cause: &Cause, detail: Detail) {
     let mut shown = 0;
-    for anomaly in anomalies.take(limit) {
+    for &index in cause.anomalies.iter().take(detail.limit(MAX_EXAMPLES)) {
+        let anomaly = &report.anomalies[index];
         let kind = out.paint(&safe(&anomaly.kind), BAD);
         write_item(out, &kind, &anomaly.text);
         shown += anomaly.count();
     }
+
     let rest = cause.cases.values().sum::<u64>().saturating_sub(shown);
     if rest > 0 {
         out.line(&format!(
@@ -112,6 +126,7 @@ fn write_item(out: &mut SummaryWriter, kind: &str, text: &str) {
     let mut lines = text.lines();
     let first = lines.next().unwrap_or_default();
     out.wrapped(&format!("  {kind}: {first}"), 4);
+
     for line in lines {
         // A command is not wrapped, so that it can be copied.
         if line.starts_with("$ ") {
@@ -130,53 +145,59 @@ pub(crate) fn write_violations(
     out: &mut SummaryWriter,
     violations: &[ViolationReport],
     anomalies: &[Anomaly],
-    all: bool,
+    detail: Detail,
 ) {
-    let is_anomaly = |violation: &ViolationReport| {
-        anomalies.iter().any(|anomaly| {
-            let is_same =
-                anomaly.kind == violation.kind || anomaly.text.starts_with(&violation.description);
-            is_same && anomaly.node_name.as_ref() == Some(&violation.node)
-        })
-    };
     let (late, others): (Vec<_>, Vec<_>) = violations
         .iter()
-        .filter(|violation| !is_anomaly(violation))
+        .filter(|violation| !anomalies.iter().any(|anomaly| reports(anomaly, violation)))
         .partition(|violation| violation.kind == ViolationKind::LateReply.as_str());
-    let mut kinds: Vec<&str> = others.iter().map(|violation| &*violation.kind).collect();
-    kinds.dedup();
-    if !kinds.is_empty() {
-        out.blank_line();
-        out.line(&out.paint(
-            "Protocol violations (these affect the verdict only with --strict)",
-            TITLE,
-        ));
-    }
-    let limit = if all {
-        kinds.len()
-    } else {
-        MAX_VIOLATION_KINDS
-    };
-    for kind in kinds.iter().take(limit) {
-        let same_kind = others
-            .iter()
-            .copied()
-            .filter(|violation| violation.kind == *kind);
-        let same_kind: Vec<&ViolationReport> = same_kind.collect();
-        let kind = out.paint(kind, HINT);
-        let description = safe(&same_kind[0].description);
-        write_item(
-            out,
-            &kind,
-            &format!("{description}{}", format_occurrences(&same_kind)),
-        );
-    }
-    if kinds.len() > limit {
-        let rest = kinds[limit..].join(", ");
-        out.line(&format!("  … and more in results.json: {rest}"));
-    }
+
+    write_violation_kinds(out, &others, detail);
     write_late_replies(out, &late);
     write_maelstrom_rejections(out, violations);
+}
+
+/// Returns `true` if `anomaly` is about the same event as `violation`.
+fn reports(anomaly: &Anomaly, violation: &ViolationReport) -> bool {
+    let is_same =
+        anomaly.kind == violation.kind || anomaly.text.starts_with(&violation.description);
+    is_same && anomaly.node_name.as_ref() == Some(&violation.node)
+}
+
+/// Writes one item per kind of violation, under a heading.
+fn write_violation_kinds(out: &mut SummaryWriter, violations: &[&ViolationReport], detail: Detail) {
+    if violations.is_empty() {
+        return;
+    }
+    out.blank_line();
+    out.line(&out.paint(
+        "Protocol violations (these affect the verdict only with --strict)",
+        TITLE,
+    ));
+
+    let mut kinds: Vec<&str> = violations
+        .iter()
+        .map(|violation| &*violation.kind)
+        .collect();
+    kinds.dedup();
+    let (shown, rest) = detail.split(&kinds, MAX_VIOLATION_KINDS);
+
+    for kind in shown {
+        let same_kind: Vec<&ViolationReport> = violations
+            .iter()
+            .copied()
+            .filter(|violation| violation.kind == *kind)
+            .collect();
+        let label = out.paint(kind, HINT);
+        let text = safe(&same_kind[0].description) + &format_occurrences(&same_kind);
+        write_item(out, &label, &text);
+    }
+    if !rest.is_empty() {
+        out.line(&format!(
+            "  … and more in results.json: {}",
+            rest.join(", ")
+        ));
+    }
 }
 
 /// Lists the violations that Maelstrom would reject. Users who target both tools need this with or
@@ -201,23 +222,23 @@ fn format_occurrences(same_kind: &[&ViolationReport]) -> String {
         let times = counted(first.count, "time", "times");
         parts.push(format!("{times}, first at {}", Time(first.first_ns)));
     }
-    let others = &same_kind[1..];
-    if let Some((last, before)) = others.split_last() {
-        let shown: Vec<String> = before
-            .iter()
-            .take(4)
-            .map(|other| safe(&other.node))
-            .collect();
-        parts.push(match before.len() {
-            0 => format!("also {}", safe(&last.node)),
-            1..=4 => format!("also {} and {}", shown.join(", "), safe(&last.node)),
-            _ => format!(
-                "also {} and {} more",
-                shown.join(", "),
-                others.len() - shown.len()
-            ),
-        });
+
+    let others: Vec<String> = same_kind[1..]
+        .iter()
+        .map(|other| safe(&other.node))
+        .collect();
+    match others.as_slice() {
+        [] => {}
+        [only] => parts.push(format!("also {only}")),
+        [before @ .., last] if before.len() <= MAX_OTHER_NODES => {
+            parts.push(format!("also {} and {last}", before.join(", ")));
+        }
+        _ => {
+            let (named, rest) = others.split_at(MAX_OTHER_NODES);
+            parts.push(format!("also {} and {} more", named.join(", "), rest.len()));
+        }
     }
+
     if parts.is_empty() {
         String::new()
     } else {
@@ -252,31 +273,36 @@ pub fn warnings(out: &mut SummaryWriter, warnings: &[impl ToString]) {
 }
 
 /// Writes the fault table: when each fault was active and how many messages or nodes it affected.
-pub(super) fn write_faults(out: &mut SummaryWriter, faults: &[FaultRecord], all: bool) {
+pub(super) fn write_faults(out: &mut SummaryWriter, faults: &[FaultRecord], detail: Detail) {
     if faults.is_empty() {
         return;
     }
-    out.blank_line();
-    let limit = if all { faults.len() } else { MAX_FAULTS };
-    let shown = &faults[..faults.len().min(limit)];
-    let heading = ["fault", "description", "start", "end", "affected"].map(str::to_owned);
-    let mut rows = vec![heading.to_vec()];
+    let (shown, rest) = detail.split(faults, MAX_FAULTS);
+
     // The description of a partition names every node, so truncate it. `faults.toml` has all of it.
-    let max_width = out
+    let description_width = out
         .width()
         .saturating_sub(FIXED_COLUMNS_WIDTH)
-        .clamp(20, 48);
-    rows.extend(shown.iter().map(|fault| fault_row(fault, max_width)));
+        .clamp(MIN_DESCRIPTION_WIDTH, MAX_DESCRIPTION_WIDTH);
+    let heading = ["fault", "description", "start", "end", "affected"].map(str::to_owned);
+    let mut rows = vec![heading.to_vec()];
+    rows.extend(
+        shown
+            .iter()
+            .map(|fault| fault_row(fault, description_width)),
+    );
+    out.blank_line();
     out.table(2, &rows);
-    if faults.len() > shown.len() {
-        let rest = &faults[shown.len()..];
-        let idle = rest.iter().filter(|fault| fault.affected == 0).count();
+
+    if !rest.is_empty() {
         let mut line = format!("… and {} more in faults.toml", rest.len());
+        let idle = rest.iter().filter(|fault| fault.affected == 0).count();
         if idle > 0 {
             let _ = write!(line, ", {idle} of them without effect");
         }
         out.line(&out.paint(&line, FAINT));
     }
+
     for fault in shown {
         for note in &fault.notes {
             out.line(&out.paint(&format!("  {}: {}", safe(&fault.name), safe(note)), FAINT));
@@ -284,29 +310,38 @@ pub(super) fn write_faults(out: &mut SummaryWriter, faults: &[FaultRecord], all:
     }
 }
 
-fn fault_row(fault: &FaultRecord, max_width: usize) -> Vec<String> {
+fn fault_row(fault: &FaultRecord, description_width: usize) -> Vec<String> {
     let mut description = safe(&fault.summary);
-    if description.chars().count() > max_width {
-        description = description.chars().take(max_width - 1).collect();
+    if description.chars().count() > description_width {
+        description = description.chars().take(description_width - 1).collect();
         description.push('…');
     }
-    let (start, end, affected) = match fault.start {
-        None => ("never".to_owned(), String::new(), String::new()),
-        Some(start) => {
-            let end = fault
-                .end
-                .map_or_else(|| "end of run".to_owned(), |time| time.to_string());
-            (start.to_string(), end, format_affected(fault))
-        }
-    };
-    vec![safe(&fault.name), description, start, end, affected]
+
+    let mut row = vec![safe(&fault.name), description];
+    row.extend(match fault.start {
+        Some(start) => [
+            start.to_string(),
+            format_fault_end(fault),
+            format_affected(fault),
+        ],
+        None => ["never".to_owned(), String::new(), String::new()],
+    });
+    row
 }
 
-fn format_affected(fault: &FaultRecord) -> String {
-    match (fault.on_links, fault.affected) {
-        (true, 0) => "0 messages".to_owned(),
-        (true, count) => counted(count, "message", "messages"),
-        (false, 0) => "0 nodes".to_owned(),
-        (false, count) => counted(count, "node", "nodes"),
+/// Formats the end time of a fault that started.
+pub(crate) fn format_fault_end(fault: &FaultRecord) -> String {
+    match fault.end {
+        Some(end) => end.to_string(),
+        None => "end of run".to_owned(),
+    }
+}
+
+/// Formats the number of messages or nodes that a fault affected.
+pub(crate) fn format_affected(fault: &FaultRecord) -> String {
+    if fault.on_links {
+        counted(fault.affected, "message", "messages")
+    } else {
+        counted(fault.affected, "node", "nodes")
     }
 }

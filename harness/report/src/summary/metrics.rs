@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use swelkie_checkers::node_assertions::EVALUATED;
 use swelkie_checkers::{Metric, Metrics};
 use swelkie_protocol::Priority;
-use swelkie_protocol::text::counted;
+use swelkie_protocol::text::{counted, grouped};
 use swelkie_store::report::Report;
 
 use super::format_metric;
@@ -26,19 +26,27 @@ pub(crate) fn operations(metrics: &Metrics) -> Vec<Vec<String>> {
     if kinds.is_empty() {
         return Vec::new();
     }
-    let pending = kinds
+
+    let has_pending = kinds
         .iter()
         .any(|kind| count(metrics, &format!("ops.{kind}.pending")) > 0);
-    let mut heading = vec!["operations", "ok", "fail", "info"];
-    heading.extend(pending.then_some("pending"));
-    heading.extend(["p50", "p99"]);
-    let mut rows = vec![heading.into_iter().map(str::to_owned).collect()];
+    // Each column has a heading, and the end of the name of its metric.
+    let mut columns = vec![("ok", "ok"), ("fail", "fail"), ("info", "info")];
+    if has_pending {
+        columns.push(("pending", "pending"));
+    }
+    columns.extend([("p50", "latency.p50"), ("p99", "latency.p99")]);
+
+    let mut headings = vec!["operations".to_owned()];
+    headings.extend(columns.iter().map(|(heading, _)| heading.to_string()));
+
+    let mut rows = vec![headings];
     for kind in kinds {
-        let metric = |name: &str| metrics.get(&format!("ops.{kind}.{name}"));
-        let cell = |name: &str| metric(name).map_or_else(|| "–".to_owned(), format_metric);
-        let mut row = vec![kind.to_owned(), cell("ok"), cell("fail"), cell("info")];
-        row.extend(pending.then(|| cell("pending")));
-        row.extend([cell("latency.p50"), cell("latency.p99")]);
+        let mut row = vec![kind.to_owned()];
+        for (_, suffix) in &columns {
+            let metric = metrics.get(&format!("ops.{kind}.{suffix}"));
+            row.push(metric.map_or_else(|| "–".to_owned(), format_metric));
+        }
         rows.push(row);
     }
     rows
@@ -51,18 +59,25 @@ pub(crate) fn facts(report: &Report) -> Vec<Fact> {
     add_assertions(&mut facts, report);
     add_errors(&mut facts, metrics);
     add_network(&mut facts, metrics);
+    add_stable_latency(&mut facts, metrics, &report.plan.workload);
     add_propagation(&mut facts, metrics, &report.plan.workload);
-    facts.extend(recovery(report));
-    let late = metrics.get("harness.lateness.p99");
-    let late = late.filter(|late| report.plan.mode == "live" && late.as_f64() > 0.0);
-    facts.extend(late.map(|late| {
+    add_recovery(&mut facts, report);
+    add_lateness(&mut facts, report);
+    facts
+}
+
+/// Adds the delay with which the harness handled its deadlines in a live run.
+fn add_lateness(facts: &mut Vec<Fact>, report: &Report) {
+    if report.plan.mode == "live"
+        && let Some(lateness) = report.metrics.get("harness.lateness.p99")
+        && lateness.as_f64() > 0.0
+    {
         let text = format!(
             "{} p99 scheduling delay in Swelkie itself",
-            format_metric(late)
+            format_metric(lateness)
         );
-        ("lateness", text)
-    }));
-    facts
+        facts.push(("lateness", text));
+    }
 }
 
 /// Adds the number of node assertions, and the names of those that the run did not cover.
@@ -70,32 +85,31 @@ fn add_assertions(facts: &mut Vec<Fact>, report: &Report) {
     if report.assertions.is_empty() {
         return;
     }
-    let (mut held, mut failed, mut covered) = (0, 0, 0);
-    for assertion in &report.assertions {
-        match (
-            assertion.kind.is_invariant(),
-            assertion.passed,
-            assertion.failed,
-        ) {
-            (true, _, 1..) => failed += 1,
-            (true, 1.., 0) => held += 1,
-            (false, 1.., _) => covered += 1,
-            _ => {}
-        }
-    }
+    let (invariants, goals): (Vec<_>, Vec<_>) = report
+        .assertions
+        .iter()
+        .partition(|assertion| assertion.kind.is_invariant());
+
+    let failed = invariants
+        .iter()
+        .filter(|invariant| invariant.failed > 0)
+        .count();
+    let held = invariants
+        .iter()
+        .filter(|invariant| invariant.failed == 0 && invariant.passed > 0)
+        .count();
     let evaluations = counted(
         count(&report.metrics, EVALUATED),
         "evaluation",
         "evaluations",
     );
     let mut text = format!("{held} held and {failed} failed in {evaluations}");
-    let all = report.assertions.iter();
-    let goals = all
-        .filter(|assertion| !assertion.kind.is_invariant())
-        .count();
-    if goals > 0 {
-        let _ = write!(text, "; {covered} of {goals} `sometimes` covered");
+
+    if !goals.is_empty() {
+        let covered = goals.iter().filter(|goal| goal.passed > 0).count();
+        let _ = write!(text, "; {covered} of {} `sometimes` covered", goals.len());
     }
+
     facts.push(("assertions", text));
     facts.extend(Coverage::from_report(report).gaps());
 }
@@ -116,81 +130,87 @@ fn add_network(facts: &mut Vec<Fact>, metrics: &Metrics) {
     if servers + clients == 0 {
         return;
     }
-    let per_op = metrics
-        .get("net.until-recovery.msgs-per-op")
-        .filter(|_| servers > 0 && count(metrics, "ops.count") > 0);
-    let per_op = per_op
-        .map(|per_op| format!(" ({} per operation)", format_metric(per_op)))
-        .unwrap_or_default();
-    let between = counted(servers, "message", "messages");
-    let clients = format_metric(Metric::Count(clients));
-    facts.push((
-        "network",
-        format!("{between} between nodes{per_op}, {clients} with clients"),
-    ));
+
+    let mut text = format!("{} between nodes", counted(servers, "message", "messages"));
+    if servers > 0
+        && count(metrics, "ops.count") > 0
+        && let Some(per_operation) = metrics.get("net.until-recovery.msgs-per-op")
+    {
+        let _ = write!(text, " ({} per operation)", format_metric(per_operation));
+    }
+    let _ = write!(text, ", {} with clients", grouped(clients));
+    facts.push(("network", text));
+
     let dropped = largest_first(metrics, "net.dropped.");
     if !dropped.is_empty() {
         facts.push(("dropped", dropped));
     }
+
     let duplicates = count(metrics, "net.duplicates");
     if duplicates > 0 {
         facts.push(("duplicated", counted(duplicates, "message", "messages")));
     }
 }
 
-/// Adds the time until values became stable, and the time until they reached all nodes.
-fn add_propagation(facts: &mut Vec<Fact>, metrics: &Metrics, workload: &str) {
+/// Adds the time until values became stable, overall and by priority.
+fn add_stable_latency(facts: &mut Vec<Fact>, metrics: &Metrics, workload: &str) {
     // Maelstrom's definition of stable latency pools all nodes, so it misleads if a value was lost.
-    let lost = count(metrics, &format!("{workload}.anomalies.lost"));
-    let stable = quantiles(metrics, &format!("{workload}.stable-latency"));
-    if let Some(text) = stable.filter(|_| lost == 0) {
-        facts.push(("stable after", text));
-        for priority in [Priority::Urgent, Priority::Normal, Priority::Bulk] {
-            let name = priority.as_str();
-            if let Some(text) = quantiles(metrics, &format!("{workload}.stable-latency.{name}")) {
-                facts.push((name, text));
-            }
-        }
+    if count(metrics, &format!("{workload}.anomalies.lost")) > 0 {
+        return;
     }
-    let propagation = |name: &str| metrics.get(&format!("{workload}.propagation.{name}"));
-    let Some(mut text) = quantiles(metrics, &format!("{workload}.propagation.time-to-all")) else {
+    let Some(overall) = quantiles(metrics, &format!("{workload}.stable-latency")) else {
         return;
     };
-    if let Some(hops) = propagation("hops.max") {
-        let _ = write!(
-            text,
-            ", at most {}",
-            counted(hops.as_f64() as u64, "hop", "hops")
-        );
+
+    facts.push(("stable after", overall));
+    for priority in [Priority::Urgent, Priority::Normal, Priority::Bulk] {
+        let name = priority.as_str();
+        if let Some(text) = quantiles(metrics, &format!("{workload}.stable-latency.{name}")) {
+            facts.push((name, text));
+        }
     }
-    if let Some(redundant) = propagation("redundant-deliveries") {
-        let _ = write!(
-            text,
-            ", {} redundant deliveries per value",
-            format_metric(redundant)
-        );
+}
+
+/// Adds the time, hops and redundancy with which values reached all nodes.
+fn add_propagation(facts: &mut Vec<Fact>, metrics: &Metrics, workload: &str) {
+    let prefix = format!("{workload}.propagation");
+    let Some(mut text) = quantiles(metrics, &format!("{prefix}.time-to-all")) else {
+        return;
+    };
+
+    if let Some(max_hops) = metrics.get(&format!("{prefix}.hops.max")) {
+        let hops = counted(max_hops.as_f64() as u64, "hop", "hops");
+        let _ = write!(text, ", at most {hops}");
+    }
+    if let Some(redundant) = metrics.get(&format!("{prefix}.redundant-deliveries")) {
+        let per_value = format_metric(redundant);
+        let _ = write!(text, ", {per_value} redundant deliveries per value");
     }
     facts.push(("propagation", text));
 }
 
-fn recovery(report: &Report) -> Option<Fact> {
-    let rounds = count(&report.metrics, "recovery.rounds");
-    if rounds == 0 {
-        return None;
+/// Adds the time until the final reads converged.
+fn add_recovery(facts: &mut Vec<Fact>, report: &Report) {
+    let round_count = count(&report.metrics, "recovery.rounds");
+    if round_count == 0 {
+        return;
     }
-    let rounds = counted(rounds, "read round", "read rounds");
+
+    let rounds = counted(round_count, "read round", "read rounds");
+    let last_event = if report.faults.is_empty() {
+        "operation"
+    } else {
+        "fault"
+    };
     let text = match report.metrics.get("time.recovery") {
         Some(Metric::Duration(0)) => format!("immediate, {rounds}"),
-        Some(duration) if report.faults.is_empty() => {
-            format!(
-                "{} after the last operation, {rounds}",
-                format_metric(duration)
-            )
-        }
-        Some(duration) => format!("{} after the last fault, {rounds}", format_metric(duration)),
+        Some(duration) => format!(
+            "{} after the last {last_event}, {rounds}",
+            format_metric(duration)
+        ),
         None => format!("no convergence after {rounds}"),
     };
-    Some(("recovery", text))
+    facts.push(("recovery", text));
 }
 
 /// Formats the quantiles of a distribution, such as `81.2 ms p50, 402 ms p99, 1.40 s max`.
@@ -198,14 +218,13 @@ fn quantiles(metrics: &Metrics, name: &str) -> Option<String> {
     if metrics.get(&format!("{name}.max"))? == Metric::Duration(0) {
         return Some("0 s".to_owned());
     }
-    let parts = ["p50", "p99", "max"].map(|q| {
-        Some(format!(
-            "{} {q}",
-            format_metric(metrics.get(&format!("{name}.{q}"))?)
-        ))
-    });
-    let parts: Option<Vec<String>> = parts.into_iter().collect();
-    parts.map(|parts| parts.join(", "))
+
+    let mut parts = Vec::new();
+    for quantile in ["p50", "p99", "max"] {
+        let metric = metrics.get(&format!("{name}.{quantile}"))?;
+        parts.push(format!("{} {quantile}", format_metric(metric)));
+    }
+    Some(parts.join(", "))
 }
 
 /// Formats the nonzero counts directly under `prefix` in descending order, such as
@@ -218,9 +237,10 @@ fn largest_first(metrics: &Metrics, prefix: &str) -> String {
         .filter(|(count, name)| *count > 0 && !name.contains('.'))
         .collect();
     counts.sort_by_key(|&(count, name)| (std::cmp::Reverse(count), name));
+
     let entries: Vec<String> = counts
         .into_iter()
-        .map(|(count, name)| format!("{name} {}", format_metric(Metric::Count(count))))
+        .map(|(count, name)| format!("{name} {}", grouped(count)))
         .collect();
     entries.join(", ")
 }

@@ -19,33 +19,59 @@ use swelkie_store::check;
 use swelkie_store::report::Report;
 
 pub use findings::warnings;
+pub(crate) use findings::{format_affected, format_fault_end};
 pub use style::{BAD, FAINT, GOOD, HINT, SummaryWriter, TITLE, UNDECIDED, safe};
+
+/// The length of the lists of anomalies, violations and faults in a summary.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Detail {
+    /// The first few items of each list, and the number of remaining ones.
+    Abridged,
+    /// All items.
+    Full,
+}
+
+impl Detail {
+    /// Returns the number of items to show of a list that is abridged to `max`.
+    pub(crate) fn limit(self, max: usize) -> usize {
+        match self {
+            Detail::Abridged => max,
+            Detail::Full => usize::MAX,
+        }
+    }
+
+    /// Splits a list that is abridged to `max` into the items to show and the rest.
+    fn split<T>(self, items: &[T], max: usize) -> (&[T], &[T]) {
+        items.split_at(items.len().min(self.limit(max)))
+    }
+}
 
 /// Renders the summary of a run without line wrapping. The result ends with a newline.
 #[must_use]
 pub fn summary(report: &Report, color: bool) -> String {
-    render(SummaryWriter::new(color), report, false)
+    render(SummaryWriter::new(color), report, Detail::Abridged)
 }
 
-/// Renders the summary of a run, wrapped to `width` columns. If `all` is set, the lists of
-/// anomalies, violations and faults are not truncated.
+/// Renders the summary of a run, wrapped to `width` columns.
 #[must_use]
-pub fn wrapped_summary(report: &Report, color: bool, width: usize, all: bool) -> String {
-    render(SummaryWriter::new(color).with_width(width), report, all)
+pub fn wrapped_summary(report: &Report, color: bool, width: usize, detail: Detail) -> String {
+    render(SummaryWriter::new(color).with_width(width), report, detail)
 }
 
-fn render(mut out: SummaryWriter, report: &Report, all: bool) -> String {
+fn render(mut out: SummaryWriter, report: &Report, detail: Detail) -> String {
     write_headline(&mut out, run_label(report), &report.headline);
-    findings::write_causes(&mut out, report, all);
-    findings::write_violations(&mut out, &report.violations, &report.anomalies, all);
+    findings::write_causes(&mut out, report, detail);
+    findings::write_violations(&mut out, &report.violations, &report.anomalies, detail);
     findings::warnings(&mut out, &report.warnings);
     findings::warnings(&mut out, &report.run.render_errors);
+
     write_operations(&mut out, &report.metrics);
     out.blank_line();
     for (label, text) in metrics::facts(report) {
         out.fact(label, &text);
     }
-    findings::write_faults(&mut out, &report.faults, all);
+
+    findings::write_faults(&mut out, &report.faults, detail);
     write_footer(&mut out, report);
     out.into_text()
 }
@@ -66,7 +92,7 @@ pub fn history_summary(workload: &str, verdict: &Verdict, color: bool, width: us
 }
 
 /// Returns the label and style of a run's verdict.
-pub(crate) fn run_label(report: &Report) -> (&'static str, anstyle::Style) {
+fn run_label(report: &Report) -> (&'static str, anstyle::Style) {
     match report.exit_status {
         254 => ("NOT RUN", style::BAD),
         _ => validity_label(report.validity),
@@ -94,27 +120,36 @@ fn write_operations(out: &mut SummaryWriter, metrics: &Metrics) {
     }
 }
 
+/// Returns how long a run took: `took 5.20 s`, or `10.0 s simulated in 12.0 ms`.
+pub(crate) fn describe_duration(report: &Report) -> String {
+    let wall = short_duration(Duration::try_from_secs_f64(report.run.wall_s).unwrap_or_default());
+    if report.plan.mode == "sim" {
+        let simulated = Duration::from_nanos(report.milestones.end.nanos());
+        format!("{} simulated in {wall}", short_duration(simulated))
+    } else {
+        format!("took {wall}")
+    }
+}
+
+/// Writes the seed, the command that reproduces the run, and the paths of its files.
 fn write_footer(out: &mut SummaryWriter, report: &Report) {
     let plan = &report.plan;
     let nodes = counted(plan.nodes.len() as u64, "node", "nodes");
-    let wall = short_duration(Duration::from_secs_f64(report.run.wall_s));
-    let simulated = Duration::from_nanos(report.milestones.end.nanos());
-    let took = match &*plan.mode {
-        "sim" => format!("{} simulated in {wall}", short_duration(simulated)),
-        _ => format!("took {wall}"),
+    let size = if report.is_finished() {
+        format!("{nodes}, {}", describe_duration(report))
+    } else {
+        nodes
     };
-    let took = match report.is_finished() {
-        true => format!("{nodes}, {took}"),
-        false => nodes,
-    };
+
     out.blank_line();
-    out.fact("seed", &format!("{}  ({took})", plan.seed));
+    out.fact("seed", &format!("{}  ({size})", plan.seed));
     if let Some(time) = report.run.virtual_time {
         out.fact("determinism", time.determinism.description());
     }
     if !report.run.command.is_empty() {
         out.fact_unwrapped("reproduce", &style::safe(&report.run.command));
     }
+
     if let Some(trace) = &report.run.trace {
         out.fact_unwrapped("trace", &style::safe(&trace.file.display().to_string()));
         out.fact_unwrapped("", &style::safe(&trace.description));

@@ -1,5 +1,7 @@
 //! Terminal text formatting: colors, wrapping, tables and escaping.
 
+use std::mem;
+
 use anstyle::{AnsiColor, Style};
 use swelkie_protocol::text::printable;
 use swelkie_protocol::text::table::{self, GAP};
@@ -61,9 +63,10 @@ impl SummaryWriter {
     /// Returns `text` in `style`, or unchanged if color is disabled.
     #[must_use]
     pub fn paint(&self, text: &str, style: Style) -> String {
-        match self.color {
-            true => format!("{style}{text}{style:#}"),
-            false => text.to_owned(),
+        if self.color {
+            format!("{style}{text}{style:#}")
+        } else {
+            text.to_owned()
         }
     }
 
@@ -113,41 +116,55 @@ impl SummaryWriter {
     /// and the others are right-aligned. Columns that exceed the width continue in another table
     /// below, which repeats the first column.
     pub fn table(&mut self, left: usize, rows: &[Vec<String>]) {
-        let widths = table::widths(rows);
-        let columns = widths.len();
-        let mut next = 1;
-        loop {
-            let (mut shown, mut used) = (vec![0], widths.first().copied().unwrap_or(0));
-            while next < columns && (shown.len() == 1 || used + GAP + widths[next] <= self.width) {
-                used += GAP + widths[next];
-                shown.push(next);
-                next += 1;
+        let groups = column_groups(&table::widths(rows), self.width);
+        for (index, columns) in groups.iter().enumerate() {
+            if index > 0 {
+                self.blank_line();
             }
-            self.table_columns(left, rows, &shown);
-            if next >= columns {
-                return;
-            }
-            self.blank_line();
+            self.table_columns(left, rows, columns);
         }
     }
 
-    fn table_columns(&mut self, left: usize, rows: &[Vec<String>], shown: &[usize]) {
-        let cells = |row: &Vec<String>| {
-            shown
-                .iter()
-                .map(|&column| row.get(column).cloned().unwrap_or_default())
-                .collect()
-        };
-        let rows: Vec<_> = rows.iter().map(cells).collect();
-        let lines = table::lines(&rows, &|column| shown[column] < left);
-        for (index, line) in lines.into_iter().enumerate() {
-            let line = match index {
-                0 => self.paint(&line, FAINT),
-                _ => line,
-            };
-            self.line(&line);
+    /// Appends a table of the given `columns` of `rows`.
+    fn table_columns(&mut self, left: usize, rows: &[Vec<String>], columns: &[usize]) {
+        let selected: Vec<Vec<String>> = rows
+            .iter()
+            .map(|row| {
+                columns
+                    .iter()
+                    .map(|&column| row.get(column).cloned().unwrap_or_default())
+                    .collect()
+            })
+            .collect();
+
+        let lines = table::lines(&selected, &|index| columns[index] < left);
+        if let Some((header, body)) = lines.split_first() {
+            self.line(&self.paint(header, FAINT));
+            for line in body {
+                self.line(line);
+            }
         }
     }
+}
+
+/// Divides columns of the given `widths` into tables of at most `max_width`. Each table starts with
+/// column 0 and has at least one more, even if that exceeds the width.
+fn column_groups(widths: &[usize], max_width: usize) -> Vec<Vec<usize>> {
+    let first_width = widths.first().copied().unwrap_or(0);
+    let mut groups = Vec::new();
+    let mut group = vec![0];
+    let mut used = first_width;
+
+    for (column, &width) in widths.iter().enumerate().skip(1) {
+        if group.len() > 1 && used + GAP + width > max_width {
+            groups.push(mem::replace(&mut group, vec![0]));
+            used = first_width;
+        }
+        group.push(column);
+        used += GAP + width;
+    }
+    groups.push(group);
+    groups
 }
 
 /// Escapes control characters and replaces newlines with spaces, so that untrusted text is safe to

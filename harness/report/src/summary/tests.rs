@@ -8,7 +8,7 @@ use swelkie_protocol::Time;
 use swelkie_store::causes::group_by_kind;
 use swelkie_store::report::{PlanSummary, Report, RunInfo, ViolationReport};
 
-use super::{summary, wrapped_summary};
+use super::{Detail, summary, wrapped_summary};
 
 const MS: u64 = 1_000_000;
 
@@ -282,7 +282,7 @@ fn narrow_terminal_wraps_text_but_not_commands() {
     report.anomalies = vec![Anomaly::new("lost", text.to_owned())];
     report.causes = group_by_kind(Vec::new(), &report.anomalies, &report.metrics);
     report.run.command = "swelkie test -w broadcast --bin ./node --nemesis partition".into();
-    let colored = wrapped_summary(&report, true, 40, false);
+    let colored = wrapped_summary(&report, true, 40, Detail::Abridged);
     let plain = anstream::adapter::strip_str(&colored).to_string();
     let lost = "  lost: value 404 was acknowledged by n2\n    at 1.609 s, but is missing on n4\n";
     assert!(plain.contains(lost), "{plain}");
