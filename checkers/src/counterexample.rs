@@ -32,6 +32,7 @@ impl Counterexample {
     pub fn origins_mut(&mut self) -> Vec<&mut Origin> {
         match self {
             Counterexample::Register(register) => (register.operations.iter_mut())
+                .chain(&mut register.failed_write)
                 .map(|operation| &mut operation.origin)
                 .collect(),
             Counterexample::Transactions(group) => (group.transactions.iter_mut())
@@ -83,6 +84,9 @@ pub struct Register {
     pub initial: Option<String>,
     /// The most relevant operations, in invocation order.
     pub operations: Vec<RegisterOperation>,
+    /// A write or cas that failed, but would account for the value that the offender observed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failed_write: Option<RegisterOperation>,
     /// The number of operations that the violation needs, but that are not listed.
     pub omitted: usize,
     /// The operation that does not fit into `order`.
@@ -124,7 +128,8 @@ pub enum Action {
         /// The new value.
         value: String,
     },
-    /// A compare-and-set that succeeded or is indeterminate.
+    /// A compare-and-set that was not rejected for its expected value, or a
+    /// [`Register::failed_write`].
     Cas {
         /// The expected value.
         from: String,

@@ -144,7 +144,7 @@ fn never_succeeded(history: &History, failed: &[usize]) -> (Validity, Anomaly) {
     } else if failed.iter().all(affected) {
         (
             Validity::Unknown,
-            ", but a fault affected the node every time",
+            ", but a fault or the network may have affected every attempt",
         )
     } else {
         (Validity::Unknown, "")

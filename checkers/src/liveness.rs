@@ -99,11 +99,11 @@ pub(crate) fn check(history: &History, final_reads: bool, verdict: &mut Verdict)
         let (validity, anomaly) = if is_unresponsive && responsive {
             (Validity::Unknown, unavailable(history, node, last))
         } else if is_unresponsive {
-            (Validity::Invalid, unresponsive(history, last))
+            (Validity::Invalid, unresponsive(history, node, last))
         } else if final_reads {
             (Validity::Unknown, no_final_read(history, node, last))
         } else if !last.unanswered.is_empty() {
-            (Validity::Unknown, unresponsive(history, last))
+            (Validity::Unknown, unresponsive(history, node, last))
         } else {
             continue;
         };
@@ -132,22 +132,69 @@ fn is_unresponsive(history: &History, unanswered: &[usize]) -> bool {
     unanswered.len() >= MIN_UNANSWERED && end - start >= MIN_TIMEOUTS * timeout
 }
 
-fn unresponsive(history: &History, last: &LastRequests) -> Anomaly {
+/// Returns the operation that the last timely reply of `node` completed.
+#[must_use]
+pub fn last_reply(history: &History, node: usize) -> Option<&Operation> {
+    let last_served = history.nodes[node].last_served;
+    let requests = || {
+        let operations = history.operations.iter();
+        operations.filter(move |operation| operation.node == node)
+    };
+    let client_timeout = requests()
+        .filter(|operation| is_unanswered(history, operation))
+        .filter_map(duration)
+        .min();
+
+    requests()
+        .filter(|operation| operation.invoked <= last_served && operation.completed.is_some())
+        .filter(|operation| match operation.cause.as_deref() {
+            Some(cause) if cause.kind == "node-down" => false,
+            // A `timeout` error from the node is a reply. It precedes the client's own timeout.
+            Some(_) if timed_out(operation) => {
+                operation.invoked == last_served && duration(operation) < client_timeout
+            }
+            _ => true,
+        })
+        .max_by_key(|operation| operation.completed)
+}
+
+fn duration(operation: &Operation) -> Option<Nanos> {
+    Some(operation.completed? - operation.invoked)
+}
+
+fn describe_last_reply(history: &History, node: usize) -> String {
+    let Some(operation) = last_reply(history, node) else {
+        return "it never answered an operation in time".to_owned();
+    };
+    let completed = operation.completed.unwrap_or(operation.invoked);
+    // A late reply, or the reply to `init` after a restart, is not part of the history.
+    let reply = if history.nodes[node].last_served > completed {
+        "last timely reply to an operation"
+    } else {
+        "last reply"
+    };
+    format!(
+        "its {reply} was{} (to `{}`)",
+        history.when("at", completed),
+        short(operation.f)
+    )
+}
+
+fn unresponsive(history: &History, node: usize, last: &LastRequests) -> Anomaly {
     let since = history.operations[last.unanswered[0]].invoked;
-    let name = &history.nodes[history.operations[last.unanswered[0]].node].name;
+    let name = &history.nodes[node].name;
     let count = match last.unanswered.len() {
         1 => "1 request".to_owned(),
         count => format!("{count} requests"),
     };
-    let conclusion = if is_unresponsive(history, &last.unanswered) {
-        "the node was up, and no fault explains it"
-    } else {
-        "too few to tell whether the node has hung; increase the time limit"
-    };
-    let text = format!(
-        "{name} left {count} unanswered{} to the end of the run: {conclusion}",
-        history.when("from", since)
+    let mut text = format!(
+        "{name} left {count} unanswered{} to the end of the run; {}",
+        history.when("from", since),
+        describe_last_reply(history, node),
     );
+    if !is_unresponsive(history, &last.unanswered) {
+        text += ". That is too few to tell whether the node has hung; increase the time limit";
+    }
     let evidence = last.unanswered.iter().copied().take(crate::MAX_EXAMPLES);
     Anomaly::new("unresponsive", text)
         .with_time(since)
@@ -230,8 +277,37 @@ mod tests {
         let verdict = verdict(&three, |_| false);
         assert_eq!(
             verdict.anomalies[0].text,
-            "n0 left 3 requests unanswered from 3.200 s to the end of the run: the node was up, \
-             and no fault explains it"
+            "n0 left 3 requests unanswered from 3.200 s to the end of the run; its last reply \
+             was at 3.001 s (to `add`)"
+        );
+    }
+
+    #[test]
+    fn last_reply_is_not_a_timeout() {
+        let describe = |spans: &[Span], last_served| {
+            let mut builder = HistoryBuilder::new(1);
+            for &span in spans.iter().chain(&[info(6000, 11_000)]) {
+                builder.add(0, 0, span);
+            }
+            let mut history = builder.build();
+            history.nodes[0].last_served = ms(last_served);
+            describe_last_reply(&history, 0)
+        };
+
+        // The node came up at the instant of a request that timed out.
+        assert_eq!(
+            describe(&[info(0, 5000)], 0),
+            "it never answered an operation in time"
+        );
+        // The node replied with a `timeout` error.
+        assert_eq!(
+            describe(&[ok(0, 1), info(100, 200)], 100),
+            "its last reply was at 0.200 s (to `add`)"
+        );
+        // The node replied to the second request too late.
+        assert_eq!(
+            describe(&[ok(0, 1), info(100, 5100)], 5500),
+            "its last timely reply to an operation was at 0.001 s (to `add`)"
         );
     }
 

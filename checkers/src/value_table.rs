@@ -79,6 +79,17 @@ impl ValueTable {
             .collect()
     }
 
+    /// Returns the id of a value that is given as canonical JSON text, if it was interned.
+    pub(crate) fn find(&self, text: &str) -> Option<ValueId> {
+        match text.parse::<usize>() {
+            Ok(index) if index < Self::SMALL => {
+                let id = *self.integers.get(index)?;
+                (id != Self::UNSEEN).then_some(id)
+            }
+            _ => self.by_text.get(text).copied(),
+        }
+    }
+
     /// Returns the canonical JSON text of a value.
     ///
     /// # Panics

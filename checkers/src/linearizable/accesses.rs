@@ -27,6 +27,14 @@ pub(super) struct KeyAccess {
     pub rejected: bool,
 }
 
+/// A write or cas that definitely failed.
+pub(super) struct FailedWrite {
+    /// The index in [`History::operations`].
+    pub operation: usize,
+    /// The call that the operation would be if it had succeeded.
+    pub call: Call<Access>,
+}
+
 /// The register accesses of a history.
 pub(super) struct Accesses {
     /// The accesses, in invocation order until the checker sorts them by key.
@@ -54,7 +62,7 @@ impl Accesses {
         assert_eq!(initial, INITIAL);
         let mut completions = vec![None; history.operations.len()];
         for (rank, &index) in (0..).zip(&history.completions) {
-            completions[index] = Some(2 * rank + 3);
+            completions[index] = Some(completion_position(rank));
         }
         for (index, operation) in history.operations.iter().enumerate() {
             match accesses.parse_operation(operation) {
@@ -65,7 +73,7 @@ impl Accesses {
                     rejected: operation.outcome == Outcome::Fail,
                     call: Call {
                         operation: access,
-                        begin: 2 * operation.prior_completions as Position + 2,
+                        begin: invocation_position(operation),
                         end: completions[index].filter(|_| operation.outcome != Outcome::Info),
                     },
                 }),
@@ -73,6 +81,58 @@ impl Accesses {
             }
         }
         accesses
+    }
+
+    /// Returns the failed operations that tried to write `value` to `key`, in completion order.
+    ///
+    /// Only evidence needs them, so they are not parsed in advance.
+    pub(super) fn failed_writes(
+        &self,
+        history: &History,
+        key: ValueId,
+        value: ValueId,
+    ) -> Vec<FailedWrite> {
+        let mut writes = Vec::new();
+        for (rank, (index, operation)) in (0..).zip(history.completed()) {
+            if operation.outcome == Outcome::Fail
+                && let Some(access) = self.attempted_write(operation, key, value)
+            {
+                writes.push(FailedWrite {
+                    operation: index,
+                    call: Call {
+                        operation: access,
+                        begin: invocation_position(operation),
+                        end: Some(completion_position(rank)),
+                    },
+                });
+            }
+        }
+        writes
+    }
+
+    /// Returns the access of `operation` if it tries to change `key` to `value`.
+    fn attempted_write(
+        &self,
+        operation: &Operation,
+        key: ValueId,
+        value: ValueId,
+    ) -> Option<Access> {
+        let (key_text, argument) = split_key(operation.f, &operation.input)?;
+        if key_text != self.keys.text(key) {
+            return None;
+        }
+        let value_text = self.values.text(value);
+        match operation.f {
+            "write" if argument == value_text => Some(Access::Write(value)),
+            "cas" => {
+                let (from, to) = split_pair(argument)?;
+                if to != value_text || from == to {
+                    return None;
+                }
+                Some(Access::Cas(self.values.find(from)?, value))
+            }
+            _ => None,
+        }
     }
 
     /// Parses an operation into a key and an access.
@@ -120,6 +180,16 @@ impl Accesses {
         };
         Some(Some((self.keys.intern(key).ok()?, access)))
     }
+}
+
+/// Invocations have even positions and completions odd ones. Position 0 is the initial value.
+fn invocation_position(operation: &Operation) -> Position {
+    2 * operation.prior_completions as Position + 2
+}
+
+/// Returns the position of the completion with index `rank` in [`History::completions`].
+fn completion_position(rank: Position) -> Position {
+    2 * rank + 3
 }
 
 /// Splits `[7,3]` or `[7,[3,4]]` into the key and the argument. In a history of a single register

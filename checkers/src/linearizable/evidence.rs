@@ -2,15 +2,17 @@
 
 use std::fmt::Write as _;
 
+use itertools::Itertools as _;
 use swelkie_protocol::text::{alternatives, counted, short};
 use swelkie_protocol::units::timestamp;
 
 use super::accesses::{Accesses, KEY_DOES_NOT_EXIST, KeyAccess, NO_KEY};
 use super::blame::Key;
-use super::chains::{Guarantee, INITIAL};
+use super::chains::{INITIAL, is_sequentially_consistent};
+use super::failed::{self, FailedSource};
 use super::keys::{Rejections, Violation};
 use super::models::{Access, Value};
-use super::{Position, timeline};
+use super::{Call, Position, session_guarantees, timeline};
 use crate::counterexample::Counterexample;
 use crate::history::{History, Operation};
 use crate::value_table::ValueId;
@@ -71,7 +73,17 @@ pub(super) fn violation(history: &History, accesses: &Accesses, violation: &Viol
     } else {
         let _ = write!(text, "the initial value {}", explainer.value(INITIAL));
     }
-    if let Some(expected) = failing.call.operation.expected()
+    let failed_source = failed::find_source(
+        history,
+        accesses,
+        failing,
+        &calls,
+        excerpt.blamed,
+        violation.prefix_end,
+    );
+    if let Some(source) = &failed_source {
+        text.push_str(&explainer.describe_failed_source(source));
+    } else if let Some(expected) = failing.call.operation.expected()
         && expected != INITIAL
         && !explainer.has_writer(expected, failing)
     {
@@ -91,7 +103,7 @@ pub(super) fn violation(history: &History, accesses: &Accesses, violation: &Viol
     let caused_by_rejection = violation.rejections == Rejections::Essential;
     if caused_by_rejection {
         text.push_str(
-            ". Maelstrom would accept this history: it does not check rejected operations",
+            ". Maelstrom would accept the history of this key: it does not check rejected operations",
         );
     } else if let Some(guarantees) = explainer.weaker_guarantees() {
         text.push_str(". ");
@@ -102,11 +114,22 @@ pub(super) fn violation(history: &History, accesses: &Accesses, violation: &Viol
         let hidden = counted(hidden as u64, "earlier operation", "earlier operations");
         let _ = write!(text, "\n  ({hidden} not shown; see the JSON results)");
     }
-    text.push_str(&explainer.draw(&shown[hidden..], failing));
+    text.push_str(&explainer.draw(&shown[hidden..], failing, failed_source.as_ref()));
     let blamed = failing.operation as usize;
-    let others = shown.iter().map(|entry| entry.operation as usize);
+    let others = shown
+        .iter()
+        .map(|entry| entry.operation as usize)
+        .chain(failed_source.iter().map(|source| source.write.operation));
     let operation = explainer.operation(failing);
-    let register = timeline::build(history, accesses, &entries, &calls, &excerpt, only_node);
+    let register = timeline::build(
+        history,
+        accesses,
+        &entries,
+        &calls,
+        &excerpt,
+        only_node,
+        failed_source.as_ref(),
+    );
     Anomaly::new(
         if caused_by_rejection {
             WRONGLY_REJECTED
@@ -119,7 +142,7 @@ pub(super) fn violation(history: &History, accesses: &Accesses, violation: &Viol
     .with_counterexample(Counterexample::Register(register))
     .with_node(history, operation.node)
     .with_time(operation.completed.unwrap_or(operation.invoked))
-    .with_operations(std::iter::once(blamed).chain(others.filter(|&index| index != blamed)))
+    .with_operations(std::iter::once(blamed).chain(others).unique())
 }
 
 /// Returns the anomaly for a key whose search ran out of budget at position `before`.
@@ -156,6 +179,14 @@ fn key_entries(accesses: &Accesses, key: ValueId) -> &[KeyAccess] {
     &entries[begin..end]
 }
 
+/// One operation in the diagram.
+struct Row<'a> {
+    /// The index in [`History::operations`].
+    operation: usize,
+    label: String,
+    call: &'a Call<Access>,
+}
+
 struct Explainer<'a> {
     history: &'a History,
     accesses: &'a Accesses,
@@ -173,35 +204,92 @@ impl<'a> Explainer<'a> {
     }
 
     /// Describes which weaker guarantees hold. Returns `None` if the values are not unique.
+    ///
+    /// Sequential consistency is not compositional, so the claim is limited to this key.
     fn weaker_guarantees(&self) -> Option<String> {
-        let accepted = || self.entries.iter().filter(|entry| !entry.rejected);
-        let calls: Vec<_> = accepted().map(|entry| entry.call.clone()).collect();
-        let processes: Vec<u64> = accepted()
+        let accepted: Vec<&KeyAccess> = self
+            .entries
+            .iter()
+            .filter(|entry| !entry.rejected)
+            .collect();
+        let calls: Vec<_> = accepted.iter().map(|entry| entry.call.clone()).collect();
+        let processes: Vec<u64> = accepted
+            .iter()
             .map(|entry| self.operation(entry).process)
             .collect();
-        let values = self.accesses.values.len();
-        let holds = |guarantee: Guarantee| guarantee.holds(&calls, &processes, values);
-        if holds(Guarantee::Sequential)? {
-            let description =
-                "The history is sequentially consistent, so only real-time order is violated";
+
+        if is_sequentially_consistent(&calls, &processes, self.accesses.values.len())? {
+            let description = if accepted.len() == self.entries.len() {
+                "The history of this key is sequentially consistent, so only real-time order is \
+                 violated"
+            } else {
+                "Without its rejected operations, the history of this key is sequentially \
+                 consistent"
+            };
             return Some(description.to_owned());
         }
+
         let mut description = "The history is not sequentially consistent either".to_owned();
-        if !holds(Guarantee::MonotonicReads)? {
-            description.push_str(
-                "; a client read an older value after a newer one (violates monotonic reads)",
-            );
-        }
-        if !holds(Guarantee::ReadYourWrites)? {
-            description
-                .push_str("; a client did not observe its own write (violates read-your-writes)");
+        let violations = session_guarantees::find_violations(&calls, &processes);
+        for (regression, first, second, guarantee) in [
+            (
+                violations.monotonic_reads,
+                "read",
+                "then",
+                "monotonic reads",
+            ),
+            (
+                violations.read_your_writes,
+                "wrote",
+                "then read",
+                "read-your-writes",
+            ),
+        ] {
+            if let Some(regression) = regression {
+                let _ = write!(
+                    description,
+                    "; c{} {first} {} and {second} the older value {} (violates {guarantee})",
+                    self.operation(accepted[regression.read]).client,
+                    self.value(regression.newer),
+                    self.value(regression.older),
+                );
+            }
         }
         Some(description)
     }
 
+    /// Describes how a failed write accounts for the blamed operation, to continue a sentence.
+    fn describe_failed_source(&self, source: &FailedSource) -> String {
+        let access = source.write.call.operation;
+        let value = self.value(access.written().expect("a failed write has a new value"));
+        let operation = &self.history.operations[source.write.operation];
+        let write = format!(
+            "c{}'s {}{}",
+            operation.client,
+            self.label(access),
+            self.history.when("at", operation.invoked)
+        );
+        let error = match &operation.cause {
+            Some(cause) if !cause.kind.is_empty() => format!(" with {}", short(&cause.kind)),
+            _ => String::new(),
+        };
+
+        if source.is_only_source {
+            format!(
+                "; only an operation that failed had tried to write {value}: {write} failed{error}, \
+                 and a failed operation must never take effect"
+            )
+        } else {
+            format!(
+                ". The history up to here would be linearizable if {write} had succeeded, but it \
+                 failed{error}"
+            )
+        }
+    }
+
     /// Returns a short label for an operation in the diagram.
-    fn label(&self, entry: &KeyAccess) -> String {
-        match entry.call.operation {
+    fn label(&self, access: Access) -> String {
+        match access {
             Access::Read(value) => format!("read {}", self.value(value)),
             Access::Write(value) => format!("write {}", self.value(value)),
             Access::Cas(from, to) => format!("cas {} to {}", self.value(from), self.value(to)),
@@ -261,40 +349,55 @@ impl<'a> Explainer<'a> {
 
     /// Draws one row per operation, with a column for each invocation and completion in order.
     /// Marks the row of `failing` if it is not the last one.
-    fn draw(&self, shown: &[&KeyAccess], failing: &KeyAccess) -> String {
-        let ends = shown.iter().filter_map(|entry| entry.call.end);
-        let mut positions: Vec<Position> = shown
+    fn draw(
+        &self,
+        shown: &[&KeyAccess],
+        failing: &KeyAccess,
+        failed_source: Option<&FailedSource>,
+    ) -> String {
+        let mut rows: Vec<Row> = shown
             .iter()
-            .map(|entry| entry.call.begin)
-            .chain(ends)
+            .map(|entry| self.row(entry.operation as usize, &entry.call))
             .collect();
+        if let Some(FailedSource { write, .. }) = failed_source {
+            let mut row = self.row(write.operation, &write.call);
+            row.label.push_str(" (failed)");
+            // A rejected cas may already have a row.
+            rows.retain(|other| other.operation != row.operation);
+            rows.push(row);
+            rows.sort_by_key(|row| row.operation);
+        }
+
+        let begins = rows.iter().map(|row| row.call.begin);
+        let ends = rows.iter().filter_map(|row| row.call.end);
+        let mut positions: Vec<Position> = begins.chain(ends).collect();
         positions.sort_unstable();
         positions.dedup();
         let column = |position| positions.partition_point(|&other| other < position) * EVENT_WIDTH;
-        let labels = shown
-            .iter()
-            .map(|entry| format!("c{} {}", self.operation(entry).client, self.label(entry)));
-        let labels: Vec<String> = labels.collect();
-        let width = labels
-            .iter()
-            .map(|label| label.chars().count())
-            .max()
-            .unwrap_or(0);
+        let widths = rows.iter().map(|row| row.label.chars().count());
+        let width = widths.max().unwrap_or(0);
+
         let mut text = String::new();
-        for (entry, label) in shown.iter().zip(&labels) {
-            let begin = column(entry.call.begin);
-            let track = match entry.call.end {
+        for (index, row) in rows.iter().enumerate() {
+            let begin = column(row.call.begin);
+            let track = match row.call.end {
                 Some(end) => format!("|{}|", "-".repeat(column(end) - begin - 1)),
                 None => format!("|{}", "·".repeat(positions.len() * EVENT_WIDTH - begin - 1)),
             };
-            let _ = write!(text, "\n  {label:width$}  {:begin$}{track}", "");
-            let is_last = shown
-                .last()
-                .is_some_and(|last| last.operation == entry.operation);
-            if entry.operation == failing.operation && !is_last {
+            let _ = write!(text, "\n  {:width$}  {:begin$}{track}", row.label, "");
+            if row.operation == failing.operation as usize && index + 1 < rows.len() {
                 text.push_str(" ✗");
             }
         }
         text
+    }
+
+    fn row<'c>(&self, operation: usize, call: &'c Call<Access>) -> Row<'c> {
+        let client = self.history.operations[operation].client;
+        Row {
+            operation,
+            label: format!("c{client} {}", self.label(call.operation)),
+            call,
+        }
     }
 }

@@ -6,6 +6,7 @@ use super::accesses::{Accesses, KeyAccess, NO_KEY};
 use super::blame::is_overwritten;
 use super::chains::INITIAL;
 use super::excerpt::Excerpt;
+use super::failed::FailedSource;
 use super::models::{Access, Value};
 use super::{Call, order};
 use crate::counterexample::{Action, Origin, Reason, Register, RegisterOperation, value_text};
@@ -34,6 +35,7 @@ pub(super) fn build(
     calls: &[Call<Access>],
     excerpt: &Excerpt,
     only_node: bool,
+    failed: Option<&FailedSource>,
 ) -> Register {
     let text = |value: Value| value_text(accesses.values.text(value));
     let id = |index: usize| entries[index].operation as usize;
@@ -85,9 +87,9 @@ pub(super) fn build(
         .rev()
         .filter(|index| calls[*index].end.is_none() && !order.contains(index));
     listed.extend(alternatives.take(MAX_ALTERNATIVES).chain([offender]));
-    let operation = |index: usize| RegisterOperation {
-        origin: Origin::new(history, id(index)),
-        action: match calls[index].operation {
+    let operation = |index: usize, call: &Call<Access>| RegisterOperation {
+        origin: Origin::new(history, index),
+        action: match call.operation {
             Access::Read(value) => Action::Read { value: text(value) },
             Access::Write(value) => Action::Write { value: text(value) },
             Access::Cas(from, to) => Action::Cas {
@@ -96,14 +98,18 @@ pub(super) fn build(
             },
             Access::FailedCas(from) => Action::RejectedCas { from: text(from) },
         },
-        begin: calls[index].begin,
-        end: calls[index].end,
+        begin: call.begin,
+        end: call.end,
     };
     let key = accesses.keys.text(entries[offender].key);
     Register {
         key: (key != NO_KEY).then(|| value_text(key)),
         initial: initial.filter(|_| cut == 0).map(text),
-        operations: listed.into_iter().map(operation).collect(),
+        operations: listed
+            .into_iter()
+            .map(|index| operation(id(index), &calls[index]))
+            .collect(),
+        failed_write: failed.map(|failed| operation(failed.write.operation, &failed.write.call)),
         omitted,
         offender: id(offender),
         reason: selection.reason,
@@ -112,7 +118,10 @@ pub(super) fn build(
 }
 
 /// Returns the writes of the value that `reader` observed that began before it completed.
-fn sources(calls: &[Call<Access>], reader: usize) -> impl DoubleEndedIterator<Item = usize> {
+pub(super) fn sources(
+    calls: &[Call<Access>],
+    reader: usize,
+) -> impl DoubleEndedIterator<Item = usize> {
     let observed = calls[reader].operation.expected();
     (0..calls.len()).filter(move |&index| {
         let access = calls[index].operation;

@@ -442,7 +442,9 @@ impl<'a> LogChecker<'a> {
         let was_polled = polls.any(|(_, &after)| after > send.completion_index);
         let text = match was_polled {
             true => format!("{acknowledged}, but later polls for it returned nothing"),
-            false => format!("{acknowledged}, and no client polled for it afterward"),
+            false => {
+                format!("{acknowledged}, and no successful poll reached that offset afterward")
+            }
         };
         let kind = if was_polled { "unseen" } else { "not-polled" };
         self.report(kind, text, &[send.operation as u32]);

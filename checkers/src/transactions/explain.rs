@@ -4,7 +4,7 @@ use itertools::Itertools as _;
 
 use super::evidence::Evidence;
 use super::graph::kind;
-use super::log::TransactionLog;
+use super::log::{DataType, TransactionLog};
 use super::proof::{Case, Proof};
 use super::search::{Cycle, CycleStep};
 use super::versions::{UNKNOWN, VersionId, Versions};
@@ -83,7 +83,7 @@ pub(super) fn proof(log: &TransactionLog, versions: &Versions, proof: &Proof) ->
 /// Explains why a cycle has no valid order.
 ///
 /// ```text
-/// T4 appended 3 to key 5 before T7 read it, but T7 read key 6 before T4 appended 1 to it;
+/// T4 appended 3 to key 5 before T7 read it, but T7 read key 6 without the 1 that T4 appended;
 /// no order of these transactions satisfies all of these dependencies
 /// T4 ─wr→ T7 ─rw→ T4
 /// ```
@@ -142,6 +142,14 @@ pub(super) fn describe_step(log: &TransactionLog, versions: &Versions, step: &Cy
     let wrote = log.data.write_verb();
     match step.kind {
         kind::WR => format!("{from} {wrote} {value} to key {key} before {to} read it"),
+        kind::WW | kind::WW_INDETERMINATE
+            if log.data == DataType::Lists && versions.index(step.version).is_none() =>
+        {
+            // The order is only inferred: the append may as well have been lost.
+            format!(
+                "{to}'s append of {value} to key {key} can only follow {from}'s (because the longest read lacks it)"
+            )
+        }
         kind::WW | kind::WW_INDETERMINATE => {
             format!("{from} {wrote} to key {key} before {to} {wrote} {value} to it")
         }
@@ -152,7 +160,7 @@ pub(super) fn describe_step(log: &TransactionLog, versions: &Versions, step: &Cy
                 later.unwrap_or_default()
             )
         }
-        kind::RW => format!("{from} read key {key} before {to} {wrote} {value} to it"),
+        kind::RW => format!("{from} read key {key} without the {value} that {to} {wrote}"),
         _ => {
             format!("{from} read a version of key {key} that is older than {to}'s write of {value}")
         }

@@ -24,6 +24,7 @@ mod graph;
 mod inferred;
 mod lists;
 mod log;
+mod lost;
 mod models;
 mod parse;
 mod polygraph;
@@ -53,6 +54,7 @@ use models::Method;
 use versions::Versions;
 
 pub use log::DataType;
+pub use lost::{LOST_APPEND, PARTIAL_COMMIT};
 pub use models::{Model, UnknownModel};
 
 /// The dependencies of a log, and the anomalies found so far.
@@ -154,6 +156,10 @@ fn check_with_budget(
     };
 
     let mut verdict = Verdict::valid();
+    // A transaction that could not be parsed may have read an append that seems lost.
+    if malformed.is_none() && models.iter().any(|&model| analysis.rules_out(model)) {
+        report_lost_appends(history, &analysis, models, &mut verdict);
+    }
     report_anomalies(history, &analysis, models, &mut verdict);
     let violated = verdict.validity == Validity::Invalid;
     for anomaly in
@@ -186,6 +192,24 @@ fn check_with_budget(
         .flatten();
     liveness::check(history, false, &mut verdict);
     verdict
+}
+
+/// Reports lost appends. They come first, because they explain many of the cycles.
+fn report_lost_appends(
+    history: &History,
+    analysis: &Analysis,
+    models: &[Model],
+    verdict: &mut Verdict,
+) {
+    for (kind, findings) in lost::find(analysis, models).0 {
+        for evidence in &findings.examples {
+            let anomaly = anomaly(history, analysis, kind, evidence);
+            verdict.add_anomaly(Validity::Invalid, anomaly);
+        }
+        let metric = format!("txn.anomalies.{kind}");
+        verdict.add_omitted(Validity::Invalid, kind, findings.omitted(), &metric);
+        verdict.metrics.count(metric, findings.count);
+    }
 }
 
 fn report_anomalies(

@@ -25,7 +25,7 @@
 mod rejections;
 mod sessions;
 
-pub(crate) use sessions::Guarantee;
+pub(crate) use sessions::is_sequentially_consistent;
 
 use super::models::{Access, Value};
 use super::{Call, Position};

@@ -1,8 +1,8 @@
-//! Checks guarantees that are weaker than linearizability, for a register with unique values.
+//! Checks sequential consistency, for a register with unique values.
 //!
-//! These guarantees ignore real time and constrain only the order of each process's operations. A
-//! chain still cannot be interrupted, so a guarantee holds if its constraints order the chains
-//! without a cycle:
+//! Sequential consistency ignores real time and constrains only the order of each process's
+//! operations. A chain still cannot be interrupted, so it holds if those constraints order the
+//! chains without a cycle:
 //!
 //! ```text
 //!   process 1   read a   read b        a before b
@@ -14,17 +14,6 @@ use rustc_hash::FxHashMap;
 use super::{Call, Chains, INITIAL, NONE, Value};
 use crate::linearizable::models::Access;
 
-/// A consistency guarantee that is weaker than linearizability.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Guarantee {
-    /// Sequential consistency: some total order agrees with the order of each process.
-    Sequential,
-    /// A process never reads a value that is older than one it has already read.
-    MonotonicReads,
-    /// A process reads its own latest write, or a newer value.
-    ReadYourWrites,
-}
-
 /// A read or write of one value.
 #[derive(Clone, Copy)]
 struct Step {
@@ -32,80 +21,56 @@ struct Step {
     writes: bool,
 }
 
-impl Guarantee {
-    /// All session guarantees.
-    #[cfg(test)]
-    pub(crate) const ALL: [Guarantee; 3] = [
-        Guarantee::Sequential,
-        Guarantee::MonotonicReads,
-        Guarantee::ReadYourWrites,
-    ];
-
-    /// Checks the guarantee. Returns `None` if some value was written more than once.
-    ///
-    /// `calls` must be in invocation order, and `processes` gives the process of each call. All
-    /// values must be less than `values`.
-    #[must_use]
-    pub(crate) fn holds(
-        self,
-        calls: &[Call<Access>],
-        processes: &[u64],
-        values: usize,
-    ) -> Option<bool> {
-        let mut chains = Chains::new(calls, values)?;
-        let linked = chains.link_chains().is_some();
-        Some(
-            linked
-                && chains.can_be_ordered(|constrain| {
-                    self.for_each_constraint(&chains, processes, constrain)
-                }),
-        )
+/// Returns `true` if some valid order of `calls` agrees with the order of each process, or `None`
+/// if some value was written more than once. Rejected cas are ignored.
+///
+/// `calls` must be in invocation order, and `processes` gives the process of each call. All values
+/// must be less than `values`.
+#[must_use]
+pub(crate) fn is_sequentially_consistent(
+    calls: &[Call<Access>],
+    processes: &[u64],
+    values: usize,
+) -> Option<bool> {
+    let mut chains = Chains::new(calls, values)?;
+    if chains.link_chains().is_none() {
+        return Some(false);
     }
+    Some(chains.can_be_ordered(|constrain| chains.for_each_constraint(processes, constrain)))
+}
 
-    /// Calls `constrain(before, after)` for each pair of steps that the guarantee orders. Stops and
+impl Chains<'_> {
+    /// Calls `constrain(before, after)` for each pair of consecutive steps of a process. Stops and
     /// returns `false` as soon as `constrain` does.
     fn for_each_constraint(
-        self,
-        chains: &Chains,
+        &self,
         processes: &[u64],
         constrain: &mut dyn FnMut(Step, Step) -> bool,
     ) -> bool {
-        // The last read and the last write of each process.
-        let mut last: FxHashMap<u64, [Option<Step>; 2]> = FxHashMap::default();
-        let counted = chains.calls.iter().zip(processes);
-        for (call, &process) in counted.filter(|(call, _)| chains.took_effect(call)) {
-            let (value, writes) = match call.operation {
-                Access::Read(value) => (value, false),
-                Access::Write(value) | Access::Cas(_, value) => (value, true),
-                Access::FailedCas(_) => continue,
+        let mut last_steps: FxHashMap<u64, Step> = FxHashMap::default();
+        for (call, &process) in self.calls.iter().zip(processes) {
+            let Some(value) = call.operation.result() else {
+                continue;
             };
+            if !self.took_effect(call) {
+                continue;
+            }
+
+            let writes = call.operation.written().is_some();
             let step = Step { value, writes };
-            let last = last.entry(process).or_default();
-            let mut before = last
-                .iter()
-                .flatten()
-                .filter(|earlier| self.orders(earlier.writes, writes));
-            if !before.all(|&before| constrain(before, step)) {
+            if let Some(&before) = last_steps.get(&process)
+                && !constrain(before, step)
+            {
                 return false;
             }
-            last[usize::from(writes)] = Some(step);
+            // An indeterminate write may take effect after the later calls of its process.
+            if call.end.is_some() {
+                last_steps.insert(process, step);
+            }
         }
         true
     }
 
-    /// Returns `true` if an operation must follow an earlier operation of its process. Writes are
-    /// always ordered, because "older" and "newer" would otherwise be meaningless.
-    fn orders(self, earlier_writes: bool, writes: bool) -> bool {
-        match (earlier_writes, writes) {
-            (true, true) => true,
-            (false, true) => self == Guarantee::Sequential,
-            (true, false) => self != Guarantee::MonotonicReads,
-            (false, false) => self != Guarantee::ReadYourWrites,
-        }
-    }
-}
-
-impl Chains<'_> {
     /// Returns `true` if some order of the chains satisfies all `constraints`.
     fn can_be_ordered(
         &self,

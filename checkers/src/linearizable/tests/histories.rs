@@ -371,8 +371,7 @@ fn event_order_breaks_timestamp_ties() {
 #[test]
 fn evidence_reports_weaker_guarantees() {
     let sequential = "is sequentially consistent, so only real-time order is violated";
-    let non_monotonic =
-        "not sequentially consistent either; a client read an older value after a newer one";
+    let non_monotonic = "not sequentially consistent either; c0 read 2 and then the older value 1";
     // Process 2 reads 2. Then either another process or process 2 itself reads the stale 1.
     for (reader, expected) in [(1, sequential), (2, non_monotonic)] {
         let mut history = empty_history();

@@ -1,15 +1,16 @@
 //! Compares the algorithms with a brute-force search over all orders of small histories.
 
+mod claims;
 mod histories;
 mod searches;
 
 use proptest::prelude::*;
 
-use super::chains::{Chains, Guarantee, ZoneResult};
+use super::chains::{Chains, ZoneResult, is_sequentially_consistent};
 use super::models::{
     Access, Counter, CounterOp, Mutex, MutexOp, Queue, QueueOp, Register, Set, SetOp,
 };
-use super::{Call, Model, SearchResult, search};
+use super::{Call, Model, SearchResult, search, session_guarantees};
 
 /// The number of cases per property. The tests have also been run once with over 1,000,000.
 const CASES: u32 = 3_000;
@@ -332,19 +333,22 @@ proptest! {
             generations[client as usize] += u64::from(call.end.is_none());
         }
         let reads = |index: usize| matches!(calls[index].operation, Access::Read(_));
-        for guarantee in Guarantee::ALL {
-            let precedes = |earlier: usize, later: usize| {
-                let ordered = match guarantee {
-                    Guarantee::Sequential => true,
-                    Guarantee::MonotonicReads => reads(earlier) == reads(later),
-                    Guarantee::ReadYourWrites => !reads(earlier),
-                };
-                earlier < later && processes[earlier] == processes[later] && ordered
-            };
-            if let Some(holds) = guarantee.holds(&calls, &processes, values) {
-                let expected = brute_force_order(&calls, precedes);
-                prop_assert_eq!(holds, expected, "{:?} {:?} {:#?}", guarantee, processes, calls);
-            }
+        let in_session = |earlier: usize, later: usize| {
+            earlier < later && processes[earlier] == processes[later]
+        };
+        if let Some(is_consistent) = is_sequentially_consistent(&calls, &processes, values) {
+            let context = format!("{processes:?} {calls:#?}");
+            prop_assert_eq!(is_consistent, brute_force_order(&calls, in_session), "{}", context);
+
+            let violations = session_guarantees::find_violations(&calls, &processes);
+            let monotonic_reads = brute_force_order(&calls, |earlier, later| {
+                in_session(earlier, later) && reads(earlier) == reads(later)
+            });
+            prop_assert!(violations.monotonic_reads.is_none() || !monotonic_reads, "{}", context);
+            let read_your_writes = brute_force_order(&calls, |earlier, later| {
+                in_session(earlier, later) && !reads(earlier)
+            });
+            prop_assert!(violations.read_your_writes.is_none() || !read_your_writes, "{}", context);
         }
     }
 }

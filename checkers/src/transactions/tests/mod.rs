@@ -1,6 +1,7 @@
 //! Tests against a brute-force oracle, stores of known isolation, and published examples.
 
 mod exactness;
+mod lost;
 mod oracle;
 mod published;
 mod simulated;

@@ -1,0 +1,110 @@
+//! Tests that lost appends are named if, and only if, the history proves them.
+
+use itertools::Itertools as _;
+
+use super::model;
+use crate::history::Value;
+use crate::testing::{HistoryBuilder, info, ok};
+use crate::transactions::{DataType, LOST_APPEND, PARTIAL_COMMIT, check};
+use crate::verdict::{Validity, Verdict};
+
+/// Checks transactions that run one after the other, separated by `|`.
+///
+/// `x+1` appends 1 to x, and `x=1,2` reads that list. A transaction is indeterminate if it contains
+/// `?`, concurrent with the previous one if it contains `&`, and by process 0 if it contains `@`.
+fn verdict(transactions: &str, name: &str) -> Verdict {
+    let mut builder = HistoryBuilder::new(1);
+    let mut time = 0;
+    for (index, transaction) in transactions.split('|').enumerate() {
+        let steps = transaction.split_whitespace().filter_map(|step| {
+            let (key, value) = step.split_once(['+', '='])?;
+            Some(if step.contains('+') {
+                format!(r#"["append",{key:?},{value}]"#)
+            } else {
+                format!(r#"["r",{key:?},[{value}]]"#)
+            })
+        });
+        let steps = Value::Json(format!("[{}]", steps.format(",")).into());
+        if !transaction.contains('&') {
+            time += 10;
+        }
+        let span = if transaction.contains('?') { info } else { ok };
+        builder.operation(0, "txn", steps.clone(), span(time, time + 1), steps);
+        if transaction.contains('@') {
+            builder.operations[index].0.process = 0;
+        }
+    }
+    let mut history = builder.build();
+    history.nodes[0].checked = false;
+    check(&history, DataType::Lists, &[model(name)])
+}
+
+const HALF_A_COMMIT: &str = "x+1 y+1 | y+2 x=1 | x=1 y=2";
+
+#[test]
+fn loss_is_the_first_anomaly() {
+    for (transactions, name, kind) in [
+        (HALF_A_COMMIT, "strict-serializable", PARTIAL_COMMIT),
+        (HALF_A_COMMIT, "serializable", PARTIAL_COMMIT),
+        (HALF_A_COMMIT, "read-committed", PARTIAL_COMMIT),
+        ("x+1 y+1 | x=1 y=", "read-atomic", PARTIAL_COMMIT),
+        ("x+1 | x+2 | x=2", "strict-serializable", LOST_APPEND),
+        ("x+1 | x+2 | x=2", "strong-read-committed", LOST_APPEND),
+        ("x+1 x=1 | x+2 | x=2", "strict-serializable", LOST_APPEND),
+        ("x+1 | @ x=", "strong-session-serializable", LOST_APPEND),
+    ] {
+        let verdict = verdict(transactions, name);
+        assert_eq!(verdict.validity, Validity::Invalid, "{transactions} {name}");
+        assert_eq!(verdict.anomalies[0].kind, kind, "{transactions} {name}");
+    }
+}
+
+#[test]
+fn partial_commit_cites_both_appends() {
+    let verdict = verdict(HALF_A_COMMIT, "strict-serializable");
+    let anomaly = &verdict.anomalies[0];
+    assert_eq!(
+        anomaly.text.lines().next().unwrap(),
+        "T0 was applied in part: T1 read its append of 1 to key \"x\", but its append of 1 to key \
+         \"y\" was lost. No other transaction read it, although T2 began after T0 had committed, \
+         and read the key as [2]"
+    );
+    assert_eq!(anomaly.operations, [0, 1, 2]);
+}
+
+#[test]
+fn unproved_loss_is_not_claimed() {
+    // Each history is made invalid by an unrelated anomaly.
+    for (transactions, name) in [
+        // A later read contains the append.
+        ("x+1 | x= | x=1", "strict-serializable"),
+        // No read follows the commit.
+        ("x= | x+1", "strict-serializable"),
+        ("x+1 y+1 | & x=1 y=", "strict-serializable"),
+        // The append was never acknowledged.
+        ("? x+1 | x=", "strict-serializable"),
+        // The model allows the stale read.
+        ("x+1 | x+2 | x=2", "serializable"),
+        ("x+1 | x=", "strong-session-serializable"),
+        ("x+1 y+1 | x=1 y=", "read-committed"),
+        // The cycle is write skew, which does not need the last read.
+        ("x= y+1 | & y= x+1 | x= y=", "serializable"),
+    ] {
+        let verdict = verdict(&format!("{transactions} | z=7"), name);
+        assert_eq!(verdict.validity, Validity::Invalid);
+        for anomaly in &verdict.anomalies {
+            let is_loss = [LOST_APPEND, PARTIAL_COMMIT].contains(&&*anomaly.kind);
+            assert!(!is_loss, "{transactions} {name}: {}", anomaly.text);
+        }
+    }
+}
+
+#[test]
+fn allowed_stale_read_stays_valid() {
+    for (transactions, name) in [
+        ("x+1 | x+2 | x=2", "serializable"),
+        ("x+1 y+1 | x=1 y=", "read-committed"),
+    ] {
+        assert_eq!(verdict(transactions, name).validity, Validity::Valid);
+    }
+}
