@@ -314,3 +314,21 @@ fn restart_at_the_instant_of_a_reply_is_blamed() {
         assert_eq!(keys, ["lost/lost-on-restart"], "{reply}");
     }
 }
+
+#[test]
+fn stall_cites_the_last_reply_and_the_faults_around_it() {
+    require_tracer!();
+    // Each node waits for its peers before it answers, and never retries.
+    let partition = "{ kind = 'partition', targets = ['n1'], at = '1s', for = '1s' }";
+    let run = Run::script("broadcast", "beginner.py", &["waits"]).nodes(2);
+    let run = run.schedule(&format!("fault = [{partition}]"));
+    let report = simulate(
+        run.with(|it| it.time_limit = Duration::from_secs(30)),
+        1,
+        "",
+    );
+    let stall = report.anomalies.iter().find(|it| it.kind == "unresponsive");
+    let text = &stall.expect("a node should stall").text;
+    assert!(text.contains("its last reply was at "), "{text}");
+    assert!(text.contains("around that time: partition-1"), "{text}");
+}

@@ -47,6 +47,9 @@ pub(super) fn heading(
     let what = match (&register.reason, &offender.action) {
         (_, Action::Read { .. }) if is_stale => "Stale read",
         _ if is_stale => "Cas from a stale value",
+        (Reason::Unwritten, Action::Read { .. }) if register.failed_write.is_some() => {
+            "Read of a failed write"
+        }
         (Reason::Unwritten, Action::Read { .. }) => "Read of an unwritten value",
         (Reason::Unwritten, _) => "Cas from an unwritten value",
         (_, Action::Read { .. }) => "Non-linearizable read",
@@ -173,14 +176,17 @@ pub(super) fn explanation(register: &Register, offender: &RegisterOperation) -> 
                 }
                 @if let Some(newer) = find(register, *newer) {
                     @match &newer.action {
-                        Action::Read { .. } => { ", but " (mention(newer)) " saw a newer one " }
+                        Action::Read { .. } => { ", but " (mention(newer)) " saw another one " }
                         _ => { ", but " (mention(newer)) " set a newer one " }
                     }
                     (lead(&newer.origin, &offender.origin)) "before this operation began"
                 }
                 "."
             }
-            Reason::Unwritten => "No operation can have set that value by then.",
+            Reason::Unwritten => @match register.failed_write {
+                Some(_) => "Only an operation that failed had tried to set that value by then.",
+                None => "No operation can have set that value by then.",
+            },
             Reason::Conflict { possible, overwritten, only_node } => {
                 @if *overwritten {
                     "That is an older value, which an acknowledged write had replaced. "
@@ -200,6 +206,10 @@ pub(super) fn explanation(register: &Register, offender: &RegisterOperation) -> 
                     None => " The bug may also be in one of those operations.",
                 }
             }
+        }
+        @if let Some(failed) = &register.failed_write {
+            " " code { (label(failed)) } " (" (describe_origin(&failed.origin)) ") would account "
+            "for the value, but a failed operation must never take effect."
         }
     }
 }

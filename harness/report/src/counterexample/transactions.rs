@@ -3,6 +3,7 @@
 use maud::{Markup, html};
 use swelkie_checkers::Anomaly;
 use swelkie_checkers::counterexample::{Cycle, Step, Transaction, Transactions};
+use swelkie_checkers::transactions::{LOST_APPEND, PARTIAL_COMMIT};
 use swelkie_protocol::text::{counted, list};
 
 use super::{Parts, abbreviate, client_and_node, cycle, interval, name, outcome};
@@ -64,6 +65,8 @@ fn heading(kind: &str, group: &Transactions) -> String {
         "G1a" => "Aborted read",
         "G1b" => "Intermediate read",
         "dirty-update" => "Dirty update",
+        LOST_APPEND => "Lost append",
+        PARTIAL_COMMIT => "Transaction applied in part",
         "lost-update" => "Lost update",
         "non-repeatable-read" => "Non-repeatable read",
         "duplicate-elements" => "Duplicate elements",

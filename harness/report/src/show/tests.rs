@@ -263,3 +263,28 @@ fn color_and_ascii_modes_preserve_the_text() {
         assert!(text.is_ascii(), "{text}");
     }
 }
+
+#[test]
+fn read_before_a_restart_does_not_show_what_survived() {
+    let (_directory, archive) = store_run(true, MESSAGES);
+    let mut trace = ValueTrace::read(&archive, "7", Some("n1")).expect("the value exists");
+    for read in &mut trace.last_reads {
+        read.at_ns = 1_500_000_000;
+        read.contains_value = Some(true);
+    }
+    let text = follow::render(&trace, &TERMINAL, false);
+    assert!(text.contains("n1  may have lost the value"), "{text}");
+}
+
+#[test]
+fn path_that_contradicts_a_read_is_withheld() {
+    // n0 returns the value, but no recorded message contains it.
+    let messages = MESSAGES
+        .replace(r#""message":7"#, r#""payload":"Nw==""#)
+        .replace(r#""messages":[7]"#, r#""payload":"Nw==""#);
+    let (_directory, archive) = store_run(true, &messages);
+    let trace = ValueTrace::read(&archive, "7", None).expect("the value exists");
+    let text = follow::render(&trace, &TERMINAL, false);
+    assert!(text.contains("path is unknown: n0 returned"), "{text}");
+    assert!(!text.contains("never received"), "{text}");
+}

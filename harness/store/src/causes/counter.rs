@@ -15,15 +15,17 @@ pub(super) fn find_converged_wrong(verdict: &Verdict, history: &History) -> Opti
         .collect();
     let first = &all[*anomalies.first()?];
     let wrong_sum = &history.operations[*first.operations.first()?].output;
-    let reads = history
-        .operations
-        .iter()
-        .filter(|read| read.phase == Phase::Final);
-    let agreeing = reads.filter(|read| {
-        read.outcome == Outcome::Ok && read.incarnation == 0 && read.output == *wrong_sum
-    });
+    let agrees = |node: usize| {
+        let last_read = history
+            .operations
+            .iter()
+            .rfind(|read| read.node == node && read.phase == Phase::Final);
+        last_read.is_some_and(|read| {
+            read.outcome == Outcome::Ok && read.incarnation == 0 && read.output == *wrong_sum
+        })
+    };
     let nodes = history.nodes.len();
-    (nodes > 1 && agreeing.count() == nodes).then(|| Cause {
+    (nodes > 1 && (0..nodes).all(agrees)).then(|| Cause {
         key: format!("{KIND}/converged-wrong"),
         cases: [(
             KIND.to_owned(),

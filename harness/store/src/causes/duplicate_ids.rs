@@ -1,94 +1,221 @@
-//! Explains duplicate IDs by what happened to the node between the two requests.
+//! Explains duplicate IDs by what happened to the node between the requests.
 
 use std::collections::BTreeMap;
 
-use swelkie_checkers::{Anomaly, Verdict};
+use swelkie_checkers::{History, Operation, Outcome, Value, ValueId, Verdict};
+use swelkie_engine::FaultRecord;
 use swelkie_protocol::Time;
 use swelkie_protocol::text::short;
 use swelkie_protocol::units::timestamp;
 
-use super::{Cause, Records, count_anomalies};
+use super::{Cause, Records};
 
 const KIND: &str = "duplicate-id";
 
-/// Finds duplicates that a restart or a clock rollback of the node explains.
-pub(super) fn find(verdict: &Verdict, records: &Records) -> Vec<Cause> {
-    let listed = verdict.anomalies.iter().enumerate();
-    let listed = listed.filter(|(_, anomaly)| anomaly.kind == KIND && anomaly.value.is_some());
-    let (mut causes, mut unexplained) = (Vec::<Cause>::new(), 0);
-    for (index, anomaly) in listed {
-        let Some(cause) = explain(index, anomaly, records) else {
-            unexplained += 1;
-            continue;
-        };
-        match causes.iter_mut().find(|existing| existing.key == cause.key) {
-            Some(existing) => existing.anomalies.push(index),
-            None => causes.push(cause),
+/// An event between two requests to one node that can make it repeat an ID.
+#[derive(Clone, Copy)]
+enum Reset<'a> {
+    /// The node restarted. Contains the fault that killed it, if the records show one.
+    Restart(Option<&'a FaultRecord>),
+    /// The start or the end of a fault set the node's clock back.
+    ClockRollback { fault: &'a FaultRecord, time: Time },
+}
+
+impl<'a> Reset<'a> {
+    fn key(self) -> String {
+        match self {
+            Reset::Restart(_) => format!("{KIND}/state-reset"),
+            Reset::ClockRollback { .. } => format!("{KIND}/clock-rollback"),
         }
     }
-    // If all listed duplicates have one cause, attribute the unlisted ones to it too.
-    let total = count_anomalies(&verdict.anomalies, &verdict.metrics, KIND);
-    let single_cause = causes.len() == 1 && unexplained == 0;
-    for cause in &mut causes {
-        let cases = if single_cause {
-            total
-        } else {
-            cause.anomalies.len() as u64
+
+    fn fault(self) -> Option<&'a FaultRecord> {
+        match self {
+            Reset::Restart(fault) => fault,
+            Reset::ClockRollback { fault, .. } => Some(fault),
+        }
+    }
+
+    /// Describes the event as a predicate of the node: `was killed by kill-1 at 2.000 s`.
+    fn describe(self) -> String {
+        match self {
+            Reset::Restart(Some(FaultRecord {
+                name,
+                start: Some(time),
+                ..
+            })) => format!("was killed by {} at {time}", short(name)),
+            Reset::Restart(_) => "was restarted".to_owned(),
+            Reset::ClockRollback { fault, time } => {
+                let verb = if fault.scope.behind {
+                    "started"
+                } else {
+                    "ended"
+                };
+                let name = short(&fault.name);
+                format!("had its clock set back when {name} {verb} at {time}")
+            }
+        }
+    }
+}
+
+/// Finds duplicates that a restart or a clock rollback of the node explains.
+pub(super) fn find(verdict: &Verdict, records: &Records) -> Vec<Cause> {
+    if !verdict.anomalies.iter().any(|anomaly| anomaly.kind == KIND) {
+        return Vec::new();
+    }
+
+    // The verdict lists only the first duplicates, so the history is searched for all of them.
+    let mut causes: Vec<Cause> = Vec::new();
+    for (id, requests) in requests_by_id(records.history) {
+        let Some(reset) = explain(&requests, records.faults, records.history) else {
+            continue;
         };
-        cause.cases.insert(KIND.to_owned(), cases);
+        let id = records.history.values.text(id);
+        let listed = verdict
+            .anomalies
+            .iter()
+            .position(|anomaly| anomaly.kind == KIND && anomaly.value.as_deref() == Some(id));
+
+        let key = reset.key();
+        if let Some(cause) = causes.iter_mut().find(|cause| cause.key == key) {
+            *cause.cases.entry(KIND.to_owned()).or_default() += 1;
+            cause.anomalies.extend(listed);
+        } else if let Some(index) = listed {
+            causes.push(Cause {
+                key,
+                cases: [(KIND.to_owned(), 1)].into(),
+                text: describe(id, &requests, reset, records.history),
+                faults: Vec::from_iter(reset.fault().map(|fault| fault.name.clone())),
+                anomalies: vec![index],
+            });
+        }
     }
     causes
 }
 
-/// Returns the cause if one node returned the ID twice, with a restart or rollback in between.
-fn explain(index: usize, anomaly: &Anomaly, records: &Records) -> Option<Cause> {
-    let [first, second, ..] = anomaly.operations[..] else {
-        return None;
-    };
-    let [first, second] = [first, second].map(|index| &records.history.operations[index]);
+/// Returns the requests that returned each ID, in completion order.
+fn requests_by_id(history: &History) -> BTreeMap<ValueId, Vec<&Operation>> {
+    let mut requests: BTreeMap<ValueId, Vec<&Operation>> = BTreeMap::new();
+    for (_, operation) in history.completed() {
+        if let (Outcome::Ok, &Value::Interned(id)) = (operation.outcome, &operation.output) {
+            requests.entry(id).or_default().push(operation);
+        }
+    }
+    requests
+}
+
+/// Returns the reset before the first repetition of an ID, if every repetition follows a reset.
+/// Otherwise the node repeats IDs without one, and the resets prove nothing.
+fn explain<'a>(
+    requests: &[&Operation],
+    faults: &'a [FaultRecord],
+    history: &History,
+) -> Option<Reset<'a>> {
+    let resets: Option<Vec<Reset>> = requests
+        .windows(2)
+        .map(|pair| reset_between(pair[0], pair[1], faults, history))
+        .collect();
+    resets?.first().copied()
+}
+
+fn reset_between<'a>(
+    first: &Operation,
+    second: &Operation,
+    faults: &'a [FaultRecord],
+    history: &History,
+) -> Option<Reset<'a>> {
     if first.node != second.node {
         return None;
     }
-    let (name, first_time) = (&records.history.nodes[first.node].name, first.completed?);
-    let is_between = |time: &Time| (first_time..=second.invoked).contains(&time.nanos());
-    let mut faults = records.faults.iter();
-    let (reason, fault, event) = if first.incarnation == second.incarnation {
-        let mut clock_faults = faults.filter(|fault| fault.scope.skews_clock(name));
-        let (fault, verb, time) = clock_faults.find_map(|fault| {
-            let (verb, time) = match (fault.scope.behind, fault.scope.ahead) {
-                (true, _) => ("started", fault.start),
-                (_, true) => ("ended", fault.end),
-                // Drift alone never sets a clock back.
-                _ => return None,
-            };
-            Some((fault, verb, time.filter(is_between)?))
-        })?;
-        let event = format!(
-            "had its clock set back when {} {verb} at {time}",
-            short(&fault.name)
-        );
-        ("clock-rollback", Some(fault), event)
-    } else {
-        let kill = faults.find(|fault| fault.took_down(name).is_some_and(|time| is_between(&time)));
-        let culprit = kill.and_then(|fault| Some((short(&fault.name), fault.start?)));
-        let culprit = culprit.map(|(fault, time)| format!(" by {fault} at {time}"));
-        (
-            "state-reset",
-            kill,
-            format!("was killed{}", culprit.unwrap_or_default()),
-        )
-    };
-    let text = format!(
-        "{name} returned {} at {}, {event}, and returned it again at {}",
-        short(anomaly.value.as_deref()?),
-        timestamp(first_time),
-        timestamp(second.completed.unwrap_or(second.invoked)),
-    );
-    Some(Cause {
-        key: format!("{KIND}/{reason}"),
-        cases: BTreeMap::new(),
-        text,
-        faults: fault.iter().map(|fault| fault.name.clone()).collect(),
-        anomalies: vec![index],
+    let node = &history.nodes[first.node].name;
+    let between = Time(first.completed?)..=Time(second.invoked);
+
+    if first.incarnation != second.incarnation {
+        let kill = faults.iter().find(|fault| {
+            let killed = fault.took_down(node);
+            killed.is_some_and(|time| between.contains(&time))
+        });
+        return Some(Reset::Restart(kill));
+    }
+    faults.iter().find_map(|fault| {
+        let time = rollback_time(fault, node)?;
+        between
+            .contains(&time)
+            .then_some(Reset::ClockRollback { fault, time })
     })
+}
+
+/// Returns the time at which `fault` set the clock of `node` back, if it did.
+fn rollback_time(fault: &FaultRecord, node: &str) -> Option<Time> {
+    if !fault.scope.skews_clock(node) || fault.spared(node) {
+        None
+    } else if fault.scope.behind {
+        fault.start
+    } else if fault.scope.ahead {
+        fault.end
+    } else {
+        // Drift alone never sets a clock back.
+        None
+    }
+}
+
+fn describe(id: &str, requests: &[&Operation], reset: Reset, history: &History) -> String {
+    let time = |request: &Operation| timestamp(request.completed.unwrap_or(request.invoked));
+    format!(
+        "{} returned {} at {}, {}, and returned it again at {}",
+        history.nodes[requests[0].node].name,
+        short(id),
+        time(requests[0]),
+        reset.describe(),
+        time(requests[1]),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use swelkie_checkers::unique_ids;
+    use swelkie_workloads::registry::{self, Options};
+
+    use super::*;
+    use crate::causes::requests::RequestAnalysis;
+    use crate::histories;
+
+    /// Returns the key and count of each cause, for a node that returns these IDs in these
+    /// incarnations.
+    fn causes(replies: &[(u32, u32)]) -> Vec<(String, u64)> {
+        let mut events = String::new();
+        for (_, id) in replies {
+            events += r#"{"process":0,"type":"invoke","f":"generate","node":"n0"}"#;
+            events += &format!(r#"{{"process":0,"type":"ok","f":"generate","value":{id}}}"#);
+        }
+        let workload = registry::build("unique-ids", &Options::default()).unwrap();
+        let mut history = histories::read(&mut events.as_bytes(), &*workload).unwrap();
+        for (operation, &(incarnation, _)) in history.operations.iter_mut().zip(replies) {
+            operation.incarnation = incarnation;
+        }
+
+        let records = Records {
+            history: &history,
+            faults: &[],
+            propagation: None,
+            requests: &RequestAnalysis::default(),
+        };
+        find(&unique_ids::check(&history), &records)
+            .into_iter()
+            .map(|cause| (cause.key, cause.cases[KIND]))
+            .collect()
+    }
+
+    #[test]
+    fn restart_is_not_blamed_for_an_id_that_repeats_anyway() {
+        assert_eq!(causes(&[(0, 7), (1, 7), (1, 7)]), []);
+    }
+
+    #[test]
+    fn unlisted_duplicates_count_only_if_a_restart_explains_them() {
+        let before = (0..20).map(|id| (0, id));
+        let after = (0..20).map(|id| (1, id));
+        let replies: Vec<_> = before.chain(after).chain([(1, 99), (1, 99)]).collect();
+        assert_eq!(causes(&replies), [(format!("{KIND}/state-reset"), 20)]);
+    }
 }

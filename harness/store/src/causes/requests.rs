@@ -15,7 +15,8 @@ use std::io::{self, BufRead};
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde::Deserialize;
 use serde_json::value::RawValue;
-use swelkie_checkers::{Anomaly, History, Nanos, Verdict};
+use swelkie_checkers::transactions::{LOST_APPEND, PARTIAL_COMMIT};
+use swelkie_checkers::{Anomaly, History, Nanos, Verdict, canonical};
 use swelkie_protocol::text::{counted, list, short};
 use swelkie_protocol::units::timestamp;
 
@@ -68,8 +69,10 @@ pub(crate) type LostUpdate = [(String, String, Nanos); 2];
 const BLOCKED_KINDS: [&str; 2] = ["unresponsive", "no-final-read"];
 /// The kinds of anomaly that a lost update can explain. Those of `lin-kv` are excluded, because
 /// its clients overwrite values on purpose.
-const LOST_UPDATE_KINDS: [&str; 5] = [
+const LOST_UPDATE_KINDS: [&str; 7] = [
     "wrong-sum",
+    LOST_APPEND,
+    PARTIAL_COMMIT,
     "incompatible-order",
     "lost-update",
     "lost-write",
@@ -227,7 +230,8 @@ impl RequestReader {
                 .insert(msg_id, request);
         }
         let in_reply_to = body.in_reply_to.map(|msg_id| (dest.clone(), msg_id));
-        let text = |json: &RawValue| json.get().to_owned();
+        // Services compare keys and values regardless of their formatting.
+        let text = |json: &RawValue| canonical(json.get()).unwrap_or_else(|_| json.to_string());
         if let Some(request_id) = in_reply_to {
             match (&*body.kind, body.value) {
                 ("cas_ok", _) => {
@@ -368,6 +372,10 @@ impl RequestReader {
     }
 
     fn put(&mut self, time: Nanos, writer: String, location: (String, String), value: String) {
+        // Writing the current value again changes nothing that a reader could have missed.
+        if (self.stored.get(&location)).is_some_and(|current| current.value == value) {
+            return;
+        }
         let seen_by = FxHashSet::default();
         let current = StoredValue {
             value,
@@ -541,4 +549,69 @@ pub(super) fn find_stale_reads(
         faults: Vec::new(),
         anomalies: found.iter().map(|&(index, ..)| index).collect(),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fmt::Write as _;
+
+    use swelkie_checkers::Validity;
+
+    use super::*;
+
+    /// Analyzes requests to `lin-kv` that are answered at once. Each is a node, the fields of its
+    /// request, and the fields of the reply.
+    fn analyze(exchanges: &[(&str, String, String)]) -> RequestAnalysis {
+        let mut journal = String::new();
+        for (index, (node, request, reply)) in exchanges.iter().enumerate() {
+            let request = format!(r#"{{{request},"key":0,"msg_id":{index}}}"#);
+            let reply = format!(r#"{{{reply},"in_reply_to":{index}}}"#);
+            for (id, src, dest, body) in [
+                (2 * index, *node, "lin-kv", request),
+                (2 * index + 1, "lin-kv", *node, reply),
+            ] {
+                let route = format!(r#""src":"{src}","dest":"{dest}""#);
+                let send = format!(r#""event":"send","id":{id},{route},"body":{body}"#);
+                writeln!(journal, r#"{{"time":{id},{send}}}"#).unwrap();
+                writeln!(journal, r#"{{"time":{id},"event":"deliver","id":{id}}}"#).unwrap();
+            }
+        }
+        let mut verdict = Verdict::valid();
+        verdict.add_anomaly(Validity::Invalid, Anomaly::new("wrong-sum", ""));
+        let is_node = |name: &str| name.starts_with('n');
+        let is_service = |name: &str| name == "lin-kv";
+        let open = || Ok(Box::new(journal.as_bytes()) as Box<dyn BufRead>);
+        RequestAnalysis::read(&verdict, &is_node, &is_service, open).unwrap()
+    }
+
+    fn read(node: &'static str, value: &str) -> (&'static str, String, String) {
+        let reply = format!(r#""type":"read_ok","value":{value}"#);
+        (node, r#""type":"read""#.to_owned(), reply)
+    }
+
+    fn write(node: &'static str, value: &str) -> (&'static str, String, String) {
+        let request = format!(r#""type":"write","value":{value}"#);
+        (node, request, r#""type":"write_ok""#.to_owned())
+    }
+
+    #[test]
+    fn only_an_unread_value_is_a_lost_update() {
+        for (between, is_lost) in [("[1,3]", true), ("[1,2]", false), ("[1, 2]", false)] {
+            let analysis = analyze(&[
+                write("n0", "[1,2]"),
+                read("n1", "[1,2]"),
+                write("n0", between),
+                write("n1", "[1,2,4]"),
+            ]);
+            assert_eq!(!analysis.lost_updates.is_empty(), is_lost, "{between}");
+        }
+    }
+
+    #[test]
+    fn only_another_value_is_a_stale_read() {
+        for (returned, is_stale) in [("[1]", true), ("[1, 2]", false)] {
+            let analysis = analyze(&[write("n0", "[1,2]"), read("n1", returned)]);
+            assert_eq!(!analysis.stale_reads.is_empty(), is_stale, "{returned}");
+        }
+    }
 }

@@ -17,8 +17,8 @@ pub(super) fn find(anomalies: &[Anomaly], history: &History) -> Vec<Cause> {
         // Anomalies from checkers refer to operations, to a value or to an assertion.
         let is_violation =
             anomaly.operations.is_empty() && anomaly.value.is_none() && anomaly.assertion.is_none();
-        if let Some(node) = anomaly.node_name.as_deref().filter(|_| is_violation) {
-            let key = (&*anomaly.kind, signature(&anomaly.text, node));
+        if is_violation && anomaly.node_name.is_some() {
+            let key = (&*anomaly.kind, signature(anomaly));
             groups.entry(key).or_default().push(index);
         }
     }
@@ -28,10 +28,20 @@ pub(super) fn find(anomalies: &[Anomaly], history: &History) -> Vec<Cause> {
         let others: Vec<&str> = others
             .filter_map(|&index| anomalies[index].node_name.as_deref())
             .collect();
+        // The signature ignores numbers, which can be times and ids, but also exit statuses.
+        let is_identical = indices
+            .iter()
+            .map(|&index| &anomalies[index])
+            .all(|other| outline(other) == outline(first));
+        let what = if is_identical {
+            "the same"
+        } else {
+            "something similar"
+        };
         let text = match others.as_slice() {
             [] => String::new(),
             others => format!(
-                "{}\nthe same happened on {}",
+                "{}\n{what} happened on {}",
                 first.text,
                 list(others, MAX_NAMES)
             ),
@@ -82,12 +92,20 @@ pub(super) fn find(anomalies: &[Anomaly], history: &History) -> Vec<Cause> {
     causes
 }
 
-/// Returns the part of a description that is the same on every node: the first and last lines,
-/// with the node's name and all numbers masked.
-fn signature(text: &str, node: &str) -> String {
-    let first = text.lines().next().unwrap_or_default();
-    let last = text.lines().next_back().unwrap_or_default();
-    let lines = format!("{first}\n{last}").replace(node, "#");
+/// Returns the first and last lines of an anomaly's text, with the node's name masked.
+fn outline(anomaly: &Anomaly) -> String {
+    let first = anomaly.text.lines().next().unwrap_or_default();
+    let last = anomaly.text.lines().next_back().unwrap_or_default();
+    let lines = format!("{first}\n{last}");
+    match &anomaly.node_name {
+        Some(node) => lines.replace(node, "#"),
+        None => lines,
+    }
+}
+
+/// Returns the part of an anomaly that is the same on every node: its outline without numbers.
+fn signature(anomaly: &Anomaly) -> String {
+    let lines = outline(anomaly);
     let mut masked = String::new();
     for c in lines.chars() {
         match c.is_ascii_digit() {
@@ -110,4 +128,21 @@ fn exception_name(text: &str) -> Option<&str> {
         .iter()
         .any(|suffix| name.ends_with(suffix));
     (is_name && has_suffix).then_some(name)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn different_exit_statuses_are_not_the_same() {
+        let crash = |node: &str, status| Anomaly {
+            node_name: Some(node.to_owned()),
+            ..Anomaly::new("crashed", format!("{node} exited with status {status}"))
+        };
+        for (status, expected) in [(1, "the same happened"), (2, "something similar happened")] {
+            let causes = find(&[crash("n0", 1), crash("n1", status)], &History::default());
+            assert!(causes[0].text.contains(expected), "{causes:?}");
+        }
+    }
 }

@@ -6,6 +6,7 @@
 
 pub mod external;
 pub(crate) mod headline;
+mod stalls;
 mod storm;
 mod storm_stats;
 mod unfired;
@@ -179,6 +180,12 @@ pub fn check_run(
     for anomaly in &mut verdict.anomalies {
         if let Some(node) = anomaly.node {
             anomaly.node_name = Some(run.nodes[node].to_string());
+            if liveness::KINDS.contains(&&*anomaly.kind)
+                && let Some(faults) =
+                    stalls::describe_faults(anomaly, node, &run.history, &run.faults)
+            {
+                let _ = write!(anomaly.text, ". {faults}");
+            }
             if liveness::KINDS.contains(&&*anomaly.kind)
                 && let Some(Some(panic)) = analysis.panics.get(node)
             {

@@ -48,13 +48,16 @@ impl Propagation {
         let responsible: Vec<&FaultRecord> = (faults.iter())
             .filter(|fault| is_responsible(fault, &path, endpoint))
             .collect();
-        let since = add.acked.unwrap_or(add.invoked);
+        let since = add.invoked;
         let until = healed.map_or(Nanos::MAX, Time::nanos);
         let active = |fault: &&FaultRecord| fault.affected > 0 && overlaps(fault, since, until);
         let attribution = match responsible.as_slice() {
             [] => match faults.iter().filter(active).collect::<Vec<_>>().as_slice() {
-                [] => "No fault had any effect after that".to_owned(),
-                active => format!("Faults in effect after that: {}", format_faults(active)),
+                [] => "No fault affected a node or a message after it was added".to_owned(),
+                active => format!(
+                    "Faults in effect after it was added: {}",
+                    format_faults(active)
+                ),
             },
             responsible => format!("Faults involved: {}", format_faults(responsible)),
         };
@@ -178,29 +181,37 @@ fn overlaps(fault: &FaultRecord, since: Nanos, until: Nanos) -> bool {
 
 /// Returns `true` if `fault` dropped a message on the value's way to `endpoint`, or kept the node
 /// down while it had the value or should have received it.
-pub(crate) fn is_responsible(fault: &FaultRecord, path: &Path, endpoint: &EndpointState) -> bool {
-    let was_never_sent = endpoint.latest.is_none() && !endpoint.has_undelivered();
-    let upstream = unreached(path).take(MAX_ITEMS).filter(|_| was_never_sent);
-    let dropped = upstream
-        .chain([endpoint])
-        .flat_map(|endpoint| &endpoint.dropped);
-    if dropped
-        .into_iter()
-        .any(|drops| drops.fault.as_ref() == Some(&fault.name))
-    {
+fn is_responsible(fault: &FaultRecord, path: &Path, endpoint: &EndpointState) -> bool {
+    if dropped_messages(fault, endpoint) {
         return true;
     }
-    let down = endpoint
-        .dropped
-        .iter()
-        .filter(|drops| drops.reason == "node-down");
-    let down = down.map(|drops| (drops.times_ns[0], drops.last_ns));
-    let received = endpoint.latest.map(|arrival| path.arrivals[arrival].at_ns);
-    let before_restart = received.zip(endpoint.restarts_ns.last().copied());
-    fault.scope.terminates(endpoint.name.as_str())
-        && down
-            .chain(before_restart)
-            .any(|(since, until)| overlaps(fault, since, until))
+    let Some(arrival) = endpoint.latest else {
+        // If nothing was sent to the endpoint, the value may have been dropped further upstream.
+        return !endpoint.has_undelivered()
+            && unreached(path)
+                .take(MAX_ITEMS)
+                .any(|upstream| dropped_messages(fault, upstream));
+    };
+
+    let received = path.arrivals[arrival].at_ns;
+    fault.took_down(endpoint.name.as_str()).is_some()
+        && endpoint
+            .restarts_ns
+            .last()
+            .is_some_and(|&restart| overlaps(fault, received, restart))
+}
+
+/// Returns `true` if `fault` dropped a message with the value to `endpoint`, or kept the node down
+/// when such a message arrived.
+pub(crate) fn dropped_messages(fault: &FaultRecord, endpoint: &EndpointState) -> bool {
+    endpoint.dropped.iter().any(|drops| {
+        if drops.reason == "node-down" {
+            fault.took_down(endpoint.name.as_str()).is_some()
+                && overlaps(fault, drops.times_ns[0], drops.last_ns)
+        } else {
+            drops.fault.as_ref() == Some(&fault.name)
+        }
+    })
 }
 
 /// Formats faults as `partition-1 (<summary>, 1.250 s to 3.000 s, affected 40 messages)`.

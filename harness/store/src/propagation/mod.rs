@@ -45,7 +45,7 @@ use reader::PropagationReader;
 use trace::ValueTrace;
 
 pub use arrivals::metric_names;
-pub(crate) use explain::{format_faults, is_responsible};
+pub(crate) use explain::{dropped_messages, format_faults};
 pub use manifest::Manifest;
 pub use path::{Arrival, EndpointState, Path};
 pub use trace::{Attempts, DropGroup, Loss};

@@ -110,8 +110,9 @@ impl Path {
 impl Propagation {
     /// Returns the paths of the traced values in query order, or none if the analysis was skipped.
     pub fn paths(&self) -> impl Iterator<Item = Path> {
-        let traces = self.traces.iter().filter(|_| !self.skipped);
-        traces.map(|trace| self.build_path(trace))
+        self.traces
+            .iter()
+            .filter_map(|trace| self.path(trace.value))
     }
 
     /// Returns the path of a value, or `None` if it was not traced.

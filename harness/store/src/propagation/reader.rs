@@ -2,7 +2,7 @@
 
 use std::io::{self, BufRead};
 
-use swelkie_checkers::{Nanos, ValueId};
+use swelkie_checkers::{Nanos, Value, ValueId};
 use swelkie_engine::Omitted;
 use swelkie_protocol::NodeId;
 use swelkie_protocol::text::counted;
@@ -427,6 +427,9 @@ impl<'a> PropagationReader<'a> {
             self.arrivals.discard_redundant_counts();
             self.message_counts = MessageCounts::default();
         }
+        if !needs_paths {
+            warnings.extend(self.discard_contradicted_traces());
+        }
         if self.malformed_lines > 0 {
             warnings.push(format!(
                 "ignored {} of messages.jsonl",
@@ -444,6 +447,37 @@ impl<'a> PropagationReader<'a> {
             .as_ref()
             .map_or_else(Vec::new, Carriers::labels);
         self.into_propagation(labels, warnings, false)
+    }
+
+    /// Discards the trace of each value that a node returned although the trace never reaches that
+    /// node. Such a value travels in a form that was not recognized, so its trace cannot show that
+    /// it was never sent. Returns a warning if there are any.
+    fn discard_contradicted_traces(&mut self) -> Option<String> {
+        if self.traces.is_empty() {
+            return None;
+        }
+        let mut discarded = 0;
+        for read in &self.query.history.operations {
+            let Value::ReadDiff(diff) = &read.output else {
+                continue;
+            };
+            for &value in &diff.added {
+                if let Some(index) = self.trace_index.get_mut(value as usize)
+                    && let Some(trace) = self.traces.get(*index as usize)
+                    && trace.latest[read.node].is_none()
+                {
+                    *index = NONE;
+                    discarded += 1;
+                }
+            }
+        }
+
+        (discarded > 0).then(|| {
+            format!(
+                "cannot trace {}: a node returned what no message to it appears to contain",
+                counted(discarded, "missing value", "missing values")
+            )
+        })
     }
 
     /// Returns an empty result with a warning that gives the reason.

@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 
 use swelkie_checkers::coverage::NEVER_SUCCEEDED;
 use swelkie_checkers::node_assertions::Kind;
+use swelkie_checkers::transactions::{LOST_APPEND, PARTIAL_COMMIT};
 use swelkie_network::faults::FaultKind;
 use swelkie_protocol::Time;
 use swelkie_report::warnings::Warnings;
@@ -347,6 +348,7 @@ impl Hunt {
 fn family(key: &str) -> &str {
     match key.get(..2) {
         Some("G0" | "G1" | "G2" | "G-") => "G",
+        _ if [LOST_APPEND, PARTIAL_COMMIT].contains(&key) => "G",
         _ if key == "wrongly-rejected" => "not-linearizable",
         _ => key,
     }

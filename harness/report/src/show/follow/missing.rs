@@ -122,8 +122,10 @@ fn describe_state(
         .copied()
         .map(format_time)
         .collect();
+    // Only a read of the last incarnation shows what survived the restarts.
     let retained = trace
         .last_read(presence.name.as_str())
+        .filter(|read| presence.restarts_ns.iter().all(|&time| time < read.at_ns))
         .and_then(|read| read.contains_value);
     let state = match retained {
         Some(true) => out.paint("kept the value across a restart", GOOD),

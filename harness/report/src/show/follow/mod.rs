@@ -148,12 +148,31 @@ impl ValueTrace {
         let texts = [trace.value.as_str()];
         let propagation = archive.propagation(&operations, Selection::Values(&texts), u64::MAX)?;
         trace.path = propagation.path(value_id);
+        if let Some(node) = trace.untraced_reader() {
+            let note = format!(
+                "the propagation path is unknown: {node} returned the value, but no message to it \
+                 appears to contain the value"
+            );
+            trace.notes.push(note);
+            trace.path = None;
+        }
         let path = trace.path.as_ref().zip(node_index);
         trace.neighbors = path.map_or_else(Vec::new, |(path, node)| {
             propagation.upstream_peers(path, node)
         });
         trace.notes.extend_from_slice(propagation.warnings());
         Ok(trace)
+    }
+
+    /// Returns a node that returned the value although the path never reaches it.
+    fn untraced_reader(&self) -> Option<&str> {
+        let endpoints = &self.path.as_ref()?.endpoints;
+        endpoints
+            .iter()
+            .filter(|endpoint| endpoint.latest.is_none())
+            .filter_map(|endpoint| self.last_read(endpoint.name.as_str()))
+            .find(|read| read.contains_value == Some(true))
+            .map(|read| read.node.as_str())
     }
 
     /// Returns the last successful read of `node`.

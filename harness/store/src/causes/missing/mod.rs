@@ -15,7 +15,7 @@ use swelkie_protocol::text::{counted, list, short};
 use swelkie_protocol::units::timestamp;
 
 use super::{ProvedCause, Records};
-use crate::propagation::{Arrival, Path, Propagation, format_faults, is_responsible};
+use crate::propagation::{Arrival, Path, Propagation, dropped_messages, format_faults};
 use classify::{Classifier, Evidence, LossCause, Outage, outages, outages_after};
 
 /// The maximum number of nodes or faults to list by name.
@@ -168,7 +168,7 @@ impl<'a> Group<'a> {
         let dropped = |fault: &&FaultRecord| {
             self.losses().any(|(path, evidence)| {
                 let recipient = evidence.dropped_at.map(|index| &path.endpoints[index]);
-                recipient.is_some_and(|recipient| is_responsible(fault, path, recipient))
+                recipient.is_some_and(|recipient| dropped_messages(fault, recipient))
             })
         };
         self.records.faults.iter().filter(dropped).collect()

@@ -411,3 +411,46 @@ fn path_records_incarnations_duplicates_and_drops() {
     assert_eq!(n1.restarts_ns, [ms(50)]);
     assert!(path.endpoints[0].has_value() && n1.dropped.is_empty());
 }
+
+#[test]
+fn explanation_omits_kill_that_had_no_effect() {
+    let run = Run::new(4, RESTARTED).with_add(0, "17", 10);
+    let spared = FaultRecord {
+        scope: Scope {
+            action: "kill".into(),
+            nodes: vec!["n1".to_owned()],
+            ..Scope::default()
+        },
+        on_links: false,
+        notes: vec!["no effect on n1: it was already down".to_owned()],
+        ..fault("kill-1", (35, 49), 0)
+    };
+    let anomaly = lost("17", 1);
+    let propagation = run.analyze_for(std::slice::from_ref(&anomaly));
+    let explanation = propagation.explain(&anomaly, &[spared], None).unwrap();
+    assert!(!explanation.contains("kill-1"), "{explanation}");
+}
+
+#[test]
+fn value_that_travels_unrecognized_is_not_explained() {
+    let events = r#"
+        10 send 1 c3 n0 {"type":"broadcast","message":17,"msg_id":1}
+        10 deliver 1
+    "#;
+    let mut run = Run::new(3, events).with_add(0, "17", 10);
+    let anomaly = lost("17", 2);
+    let explain = |run: &Run| {
+        let propagation = run.analyze_for(std::slice::from_ref(&anomaly));
+        propagation.explain(&anomaly, &[], None)
+    };
+    assert!(explain(&run).is_some());
+
+    // n1 returns the value, so "no message containing it was sent" is unfounded.
+    let mut read = run.history.operations[0].clone();
+    read.node = 1;
+    read.input = swelkie_checkers::Value::Nothing;
+    let diff = swelkie_checkers::ReadTracker::default().observe(1, &[run.value("17")]);
+    read.output = swelkie_checkers::Value::ReadDiff(diff);
+    run.history.operations.push(read);
+    assert_eq!(explain(&run), None);
+}

@@ -1,0 +1,37 @@
+//! Lists the faults around the time at which a node stopped replying.
+//!
+//! The list does not blame a fault. A node can stall long after the fault that confused it, or
+//! during one that has nothing to do with it.
+
+use swelkie_checkers::{Anomaly, History, liveness};
+use swelkie_engine::FaultRecord;
+use swelkie_protocol::Time;
+
+use crate::propagation::format_faults;
+
+/// Returns a sentence about the faults between the last reply of `node` and the unanswered requests
+/// of `anomaly`, or else about the last fault before them. Returns `None` if there is neither.
+pub(super) fn describe_faults(
+    anomaly: &Anomaly,
+    node: usize,
+    history: &History,
+    faults: &[FaultRecord],
+) -> Option<String> {
+    let last_reply = liveness::last_reply(history, node).and_then(|reply| reply.completed);
+    let since = Time(last_reply.unwrap_or(0));
+    let until = Time(anomaly.time?);
+
+    let (active, ended): (Vec<&FaultRecord>, Vec<&FaultRecord>) = faults
+        .iter()
+        .filter(|fault| fault.start.is_some_and(|start| start <= until))
+        .partition(|fault| fault.end.is_none_or(|end| since <= end));
+    if !active.is_empty() {
+        let active = format_faults(&active);
+        return Some(format!("Faults around that time: {active}"));
+    }
+    let last = ended.into_iter().max_by_key(|fault| fault.end)?;
+    Some(format!(
+        "The last earlier fault: {}",
+        format_faults(&[last])
+    ))
+}
