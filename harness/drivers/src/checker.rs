@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use rustix::event::{PollFd, PollFlags};
-use swelkie_store::check::external::{CheckerEnd, CheckerOutput};
+use swelkie_store::checker::{CheckerEnd, CheckerOutput};
 
 use crate::platform;
 use crate::programs::StderrLog;

@@ -5,6 +5,9 @@ use std::io::{self, BufRead};
 use std::time::Duration;
 
 use bytes::Bytes;
+use swelkie_analysis::causes::requests::RequestAnalysis;
+use swelkie_analysis::check::JournalAnalysis;
+use swelkie_analysis::propagation::{Propagation, Query, Selection};
 use swelkie_checkers::Verdict;
 use swelkie_engine::{
     Config, Engine, EngineOptions, Exit, FinishedRun, Input, JournalConfig, NetworkConfig, Output,
@@ -13,9 +16,6 @@ use swelkie_engine::{
 use swelkie_network::faults::{Participants, Plan};
 use swelkie_network::{Latency, node_names};
 use swelkie_protocol::{Body, NodeId, Seed, Time};
-use swelkie_store::causes::requests::RequestAnalysis;
-use swelkie_store::check::JournalAnalysis;
-use swelkie_store::propagation::{Propagation, Query, Selection};
 use swelkie_workloads::Workload;
 
 const TIME_LIMIT: Duration = Duration::from_secs(5);

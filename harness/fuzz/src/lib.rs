@@ -10,10 +10,10 @@ mod cluster;
 mod words;
 
 use bytes::Bytes;
+use swelkie_analysis::{check, histories};
 use swelkie_checkers::{Validity, Verdict};
 use swelkie_network::faults::{self, Plan};
 use swelkie_protocol::Seed;
-use swelkie_store::{check, histories};
 use swelkie_workloads::{Workload, registry};
 
 use cluster::{NodeAction, Run};

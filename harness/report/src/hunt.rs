@@ -7,7 +7,7 @@ use std::time::Duration;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use swelkie_protocol::text::grouped;
 use swelkie_protocol::units::short_duration;
-use swelkie_store::causes::Cause;
+use swelkie_store::report::Cause;
 use swelkie_store::report::Report;
 
 use crate::counterexample;

@@ -4,10 +4,8 @@
 //! restore the units of metrics read from `results.json`.
 
 use swelkie_checkers::catalog::{MetricCatalog, MetricKind};
-use swelkie_checkers::{availability, node_assertions};
+use swelkie_checkers::{Metrics, availability, node_assertions};
 use swelkie_workloads::Workload;
-
-use crate::propagation;
 
 /// Returns the catalog of the metrics that a run of `workload` can report.
 #[must_use]
@@ -17,14 +15,24 @@ pub fn metric_catalog(workload: &dyn Workload) -> MetricCatalog {
     availability::register_metrics(&mut catalog);
     add_run_metrics(&mut catalog);
     if workload.propagates() {
-        for (name, zero) in propagation::metric_names(workload.name()) {
-            catalog.add(MetricKind::from(zero), name);
-        }
+        add_propagation_metrics(&mut catalog, workload.name());
     }
     catalog
 }
 
-/// Adds the metrics that [`check`](crate::check) computes for every workload.
+/// Adds the metrics that are derived from the paths of values.
+fn add_propagation_metrics(catalog: &mut MetricCatalog, workload: &str) {
+    let prefix = format!("{workload}.propagation");
+    for time in ["time-to-node", "time-to-90%", "time-to-all"] {
+        let name = format!("{prefix}.{time}");
+        catalog.add_all(MetricKind::Duration, &name, &Metrics::QUANTILES);
+    }
+    let counts = ["reached-all", "hops.p50", "hops.max"];
+    catalog.add_all(MetricKind::Count, &prefix, &counts);
+    catalog.add(MetricKind::Number, format!("{prefix}.redundant-deliveries"));
+}
+
+/// Adds the metrics that the runs of every workload have.
 fn add_run_metrics(catalog: &mut MetricCatalog) {
     let totals = ["msgs", "bytes", "delivered"];
     for side in ["clients", "servers"] {

@@ -9,9 +9,8 @@ use swelkie_checkers::{Anomaly, Metrics, Validity};
 use swelkie_engine::{FaultRecord, Milestones, ViolationKind};
 use swelkie_protocol::Time;
 
-use crate::causes::{Cause, group_by_kind};
+pub use crate::cause::{Cause, format_count};
 use crate::metric_catalog;
-use crate::propagation::ValueSource;
 
 /// The format version of `results.json` that this crate writes and reads.
 pub const VERSION: u32 = 2;
@@ -49,7 +48,6 @@ pub struct Report {
     /// The anomalies, most informative first.
     pub anomalies: Vec<Anomaly>,
     /// The anomalies, grouped by root cause.
-    #[serde(default)]
     pub causes: Vec<Cause>,
     /// The message fields that the `propagation` metrics are based on, or `None` if the journal
     /// was not analyzed.
@@ -119,6 +117,15 @@ pub struct CheckerOptions {
     pub consistency_models: Vec<String>,
     /// `true` if a read may list a value more than once.
     pub allow_duplicates: bool,
+}
+
+/// The message fields that a propagation analysis extracted values from.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ValueSource {
+    /// `true` if the fields are known, and `false` if they were inferred.
+    pub exact: bool,
+    /// The message type and key path of each field, such as `gossip.messages[]`.
+    pub carriers: Vec<String>,
 }
 
 /// The protocol violations of one kind by one node.
@@ -287,9 +294,6 @@ impl Report {
             return Err(ParseError::UnsupportedVersion(version));
         }
         let mut report = parsed?;
-        if report.causes.is_empty() {
-            report.causes = group_by_kind(Vec::new(), &report.anomalies, &report.metrics);
-        }
         if let Ok(workload) =
             swelkie_workloads::registry::build(&report.plan.workload, &Default::default())
         {

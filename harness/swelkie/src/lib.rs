@@ -63,7 +63,8 @@
 //! |---|---|
 //! | [`swelkie_network`] | the virtual network, faults and fault schedules |
 //! | [`swelkie_engine`] | the sans-I/O state machine of a run |
-//! | [`swelkie_store`] | the files, verdict and report of a run |
+//! | [`swelkie_store`] | the files and the report of a run |
+//! | [`swelkie_analysis`] | the overall verdict of a run, and its root causes |
 //! | [`swelkie_drivers`] | the live and simulation drivers |
 //! | [`swelkie_report`] | terminal summaries, HTML reports and CI output |
 //! | [`swelkie_lab`] | large simulated experiments; of the crates above, uses only the network |

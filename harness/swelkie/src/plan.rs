@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use swelkie_analysis::check::Requirements;
 use swelkie_checkers::assertion::Assertion;
 use swelkie_checkers::set::Duplicates;
 use swelkie_drivers::builtin;
@@ -20,7 +21,6 @@ use swelkie_network::faults::{self, Participants};
 use swelkie_nodes::registry as nodes;
 use swelkie_protocol::diagnostic::Diagnostic;
 use swelkie_protocol::{Body, NodeId};
-use swelkie_store::check::Requirements;
 use swelkie_store::metric_catalog;
 use swelkie_store::report::{CheckerOptions, PlanSummary};
 use swelkie_workloads::topology::Topology;

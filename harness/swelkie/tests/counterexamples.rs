@@ -4,9 +4,9 @@ use std::fs;
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use swelkie_analysis::histories;
 use swelkie_checkers::Verdict;
 use swelkie_report::html::render_history;
-use swelkie_store::histories;
 use swelkie_workloads::registry::{self, Options};
 
 use crate::common::{Run, swelkie, text};

@@ -9,11 +9,11 @@ use std::time::Duration;
 use flate2::read::GzDecoder;
 use proptest::prelude::*;
 use serde_json::Value;
+use swelkie_analysis::histories::{self, Error};
 use swelkie_checkers::Validity::{Invalid, Unknown, Valid};
 use swelkie_checkers::Verdict;
 use swelkie_checkers::transactions::Model;
 use swelkie_engine::Rate;
-use swelkie_store::histories::{self, Error};
 use swelkie_workloads::registry::{self, Options};
 
 use crate::common::{Run, program, swelkie, text};
@@ -37,7 +37,7 @@ fn check(workload: &str, extra_args: &[&str], history: &str) -> Output {
 fn recorded_histories_match_maelstrom_verdicts() {
     let recorded = Path::new(concat!(
         env!("CARGO_MANIFEST_DIR"),
-        "/../store/tests/histories"
+        "/../analysis/tests/histories"
     ));
     let mut count = 0;
     for workload in ["kafka"] {

@@ -5,11 +5,11 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader};
 use std::time::Duration;
 
+use swelkie_analysis::propagation::{DEFAULT_LIMIT, Propagation, Query, Selection};
 use swelkie_checkers::{History, NodeRecord, Operation, Outcome, Phase, Value};
 use swelkie_engine::Rate;
 use swelkie_network::{Latency, LatencyShape};
 use swelkie_protocol::Seed;
-use swelkie_store::propagation::{DEFAULT_LIMIT, Propagation, Query, Selection};
 
 use crate::common::Run;
 

@@ -31,7 +31,7 @@ fn hostile_report() -> Report {
     report.run.started = HOSTILE.to_owned();
     report.anomalies.insert(0, Anomaly::new(HOSTILE, HOSTILE));
     report.causes =
-        swelkie_store::causes::group_by_kind(Vec::new(), &report.anomalies, &report.metrics);
+        swelkie_analysis::causes::group_by_kind(Vec::new(), &report.anomalies, &report.metrics);
     report.causes[0].text = HOSTILE.to_owned();
     report.faults[0].name = HOSTILE.to_owned();
     report.faults[0].summary = HOSTILE.to_owned();

@@ -112,7 +112,7 @@ impl ReportData {
         messages::add(&mut columns, &messages, &blocks);
         let mut budget = ValueBudget::new(options.value_bytes);
         let functions = operations::add(&mut columns, &operations, &mut endpoints, &mut budget);
-        let lags = archive.lags().unwrap_or_default();
+        let lags = swelkie_analysis::histories::lags(archive).unwrap_or_default();
         columns.add_plain("lag.operation", lags.iter().map(|&(send, _)| send as u64));
         // The lag plus one, or 0 if no poll returned the record.
         columns.add_plain(

@@ -58,7 +58,7 @@ impl Default for HtmlOptions {
             window: Window::first(1_500_000),
             body_bytes: 24 << 20,
             value_bytes: 16 << 20,
-            journal_bytes: swelkie_store::propagation::DEFAULT_LIMIT,
+            journal_bytes: swelkie_analysis::propagation::DEFAULT_LIMIT,
         }
     }
 }

@@ -6,10 +6,10 @@
 use std::io;
 
 use serde::Serialize;
+use swelkie_analysis::propagation::{AddedValues, Manifest, Propagation, Selection, added_history};
 use swelkie_checkers::{History, ValueId};
 use swelkie_engine::services;
 use swelkie_store::archive::{Archive, Completion, Operations, Role};
-use swelkie_store::propagation::{AddedValues, Manifest, Propagation, Selection};
 
 use super::columns::Columns;
 use super::data::{Endpoints, RowIndex};
@@ -49,7 +49,7 @@ impl ValuePaths {
     /// Tracks as many values as the memory limit allows, starting with those in anomalies. A
     /// journal larger than `limit` bytes is not analyzed.
     pub(super) fn read(archive: &Archive, operations: &Operations, limit: u64) -> ValuePaths {
-        let history = archive.history(operations);
+        let history = added_history(archive, operations);
         let added = AddedValues::from_history(&history);
         let endpoint_count = history.nodes.len() + services::all().len();
         let max_values = MAX_CELLS / endpoint_count.max(1);
@@ -65,7 +65,8 @@ impl ValuePaths {
             Vec::new()
         };
         texts.extend(all.iter().take(max_values));
-        let propagation = archive.propagation(operations, Selection::Detailed(&texts), limit);
+        let propagation =
+            Propagation::from_archive(archive, operations, Selection::Detailed(&texts), limit);
         ValuePaths {
             tracked: count.min(max_values),
             propagation,

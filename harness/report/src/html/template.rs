@@ -4,12 +4,13 @@ use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
+use swelkie_analysis::causes::group_by_kind;
 use swelkie_checkers::{Anomaly, Metrics, Validity, Verdict};
 use swelkie_engine::FaultRecord;
 use swelkie_protocol::Time;
 use swelkie_protocol::text::{excerpt, grouped, three_digits};
 use swelkie_protocol::units::{exact_duration, short_duration};
-use swelkie_store::causes::{Cause, group_by_kind};
+use swelkie_store::report::Cause;
 use swelkie_store::report::{Report, ViolationReport};
 
 use super::assets::ASSETS;
@@ -112,7 +113,7 @@ pub(super) fn render_history(
             (head(&format!("{label}: {workload} {source}")))
             body class=(class) {
                 header {
-                    (headline(label, class, &swelkie_store::check::headline(workload, verdict)))
+                    (headline(label, class, &swelkie_analysis::check::headline(workload, verdict)))
                     dl.facts { (fact("workload", workload)) (fact("history", source)) }
                 }
                 main #main {

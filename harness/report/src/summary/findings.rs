@@ -6,7 +6,7 @@ use swelkie_checkers::Anomaly;
 use swelkie_engine::{FaultRecord, ViolationKind};
 use swelkie_protocol::Time;
 use swelkie_protocol::text::{counted, grouped, printable};
-use swelkie_store::causes::Cause;
+use swelkie_store::report::Cause;
 use swelkie_store::report::{Report, ViolationReport};
 
 use super::style::{BAD, FAINT, HINT, SummaryWriter, TITLE, safe};

@@ -12,10 +12,10 @@ pub mod style;
 
 use std::time::Duration;
 
+use swelkie_analysis::check;
 use swelkie_checkers::{Metric, Metrics, Validity, Verdict};
 use swelkie_protocol::text::{counted, grouped, three_digits};
 use swelkie_protocol::units::short_duration;
-use swelkie_store::check;
 use swelkie_store::report::Report;
 
 pub use findings::warnings;

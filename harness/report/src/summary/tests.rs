@@ -2,10 +2,10 @@
 
 use std::path::PathBuf;
 
+use swelkie_analysis::causes::group_by_kind;
 use swelkie_checkers::{Anomaly, Metric, Metrics, Validity};
 use swelkie_engine::{FaultRecord, Milestones};
 use swelkie_protocol::Time;
-use swelkie_store::causes::group_by_kind;
 use swelkie_store::report::{PlanSummary, Report, RunInfo, ViolationReport};
 
 use super::{summary, wrapped_summary};

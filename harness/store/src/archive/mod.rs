@@ -4,7 +4,6 @@
 //!   results.json   ─► Archive::report       the verdict, anomalies and metrics
 //!   history.jsonl  ─► Archive::operations   client operations
 //!   messages.jsonl ─► Archive::messages     one row per message
-//!                     Archive::propagation  the paths that values took
 //! ```
 //!
 //! A run that is in progress or was killed can be read too. A truncated last line is skipped, and
@@ -18,17 +17,14 @@ mod operations;
 mod runs;
 
 use std::fs::{self, File};
-use std::io::{self, BufReader};
+use std::io::{self, BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use rustix::fs::FlockOperation;
-use swelkie_checkers::{History, Nanos, NodeRecord, Validity, logs};
-use swelkie_engine::{FaultRecord, services};
-use swelkie_workloads::registry;
+use swelkie_checkers::{Nanos, Validity};
+use swelkie_engine::FaultRecord;
 
-use crate::histories;
-use crate::propagation::{Propagation, Query, Selection};
 use crate::report::{ParseError, Report};
 
 pub use bodies::Bodies;
@@ -134,17 +130,6 @@ impl Archive {
         }
     }
 
-    /// Returns the [lag](logs::lags) of each send of a `kafka` run.
-    ///
-    /// Returns `None` for other workloads, or if the history is unreadable or truncated.
-    #[must_use]
-    pub fn lags(&self) -> Option<Vec<(usize, Option<Nanos>)>> {
-        self.report.metrics.get("kafka.sent")?;
-        let workload = registry::build(&self.report.plan.workload, &Default::default()).ok()?;
-        let text = fs::read(self.directory.join("history.jsonl")).ok()?;
-        Some(logs::lags(&histories::read(&mut &*text, &*workload).ok()?))
-    }
-
     /// Reads the client operations. The result is empty if the run kept no history.
     ///
     /// # Errors
@@ -170,6 +155,23 @@ impl Archive {
         }
     }
 
+    /// Opens the message journal, for [streaming](crate::journal).
+    ///
+    /// # Errors
+    /// Returns an error if the journal is missing or cannot be opened.
+    pub fn journal(&self) -> io::Result<Box<dyn BufRead>> {
+        let file = File::open(self.directory.join("messages.jsonl"))?;
+        Ok(Box::new(BufReader::with_capacity(1 << 18, file)))
+    }
+
+    /// Opens `history.jsonl`.
+    ///
+    /// # Errors
+    /// Returns an error if the history is missing or cannot be opened.
+    pub fn history_file(&self) -> io::Result<File> {
+        File::open(self.directory.join("history.jsonl"))
+    }
+
     /// Returns the time at which the run ended, or that of the last event of an unfinished run.
     #[must_use]
     pub fn end(&self, operations: &Operations, messages: &Messages) -> Nanos {
@@ -180,51 +182,6 @@ impl Archive {
         let messages = messages.map(|row| row.completed.unwrap_or(row.sent));
         let run_end = self.report.milestones.end.nanos();
         operations.chain(messages).fold(run_end, Nanos::max)
-    }
-
-    /// Analyzes how values propagated, reading at most `limit` bytes of the journal.
-    ///
-    /// # Errors
-    /// Returns an error if the journal is missing or cannot be read.
-    pub fn propagation(
-        &self,
-        operations: &Operations,
-        selection: Selection,
-        limit: u64,
-    ) -> io::Result<Propagation> {
-        let history = self.history(operations);
-        let services = services::all();
-        let services: Vec<&str> = services.iter().map(|service| service.name()).collect();
-        let query = Query {
-            history: &history,
-            services: &services,
-            builtin: self.report.plan.builtin,
-            selection,
-            limit,
-        };
-        let path = self.directory.join("messages.jsonl");
-        Propagation::read(&query, &|| {
-            let file = File::open(&path)?;
-            Ok(Box::new(BufReader::with_capacity(1 << 18, file)))
-        })
-    }
-
-    /// Returns the partial history that [`Propagation`] needs: the nodes and the added values.
-    ///
-    /// It lacks the reads, so it must not be passed to a checker.
-    #[must_use]
-    pub fn history(&self, operations: &Operations) -> History {
-        let node = |name: &String| NodeRecord {
-            name: name.clone(),
-            checked: true,
-            last_served: 0,
-        };
-        let mut history = History {
-            nodes: self.report.plan.nodes.iter().map(node).collect(),
-            ..History::default()
-        };
-        operations.append_adds(&mut history);
-        history
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use swelkie_checkers::{self as checkers, Cause, History, Nanos, Phase, Value};
+use swelkie_checkers::Nanos;
 
 use super::line::HistoryLine;
 
@@ -142,49 +142,6 @@ impl Operations {
 
     fn slice(&self, range: &Range<usize>) -> &str {
         std::str::from_utf8(&self.text[range.clone()]).expect("JSON text is UTF-8")
-    }
-
-    /// Appends the `broadcast` and `add` operations to `history`.
-    pub(super) fn append_adds(&self, history: &mut History) {
-        for operation in &self.all {
-            if !matches!(&*operation.f, "broadcast" | "add") {
-                continue;
-            }
-            let Ok(value_id) = history.values.intern(self.input(operation)) else {
-                continue;
-            };
-            let node = (history.nodes.iter()).position(|node| node.name == operation.node);
-            history.operations.push(checkers::Operation {
-                process: operation.process,
-                client: operation
-                    .client
-                    .trim_start_matches('c')
-                    .parse()
-                    .unwrap_or(0),
-                node: node.unwrap_or(0),
-                incarnation: 0,
-                phase: Phase::Main,
-                f: "add",
-                input: Value::Interned(value_id),
-                invoked: operation.invoked,
-                prior_completions: history.completions.len(),
-                completed: operation.completed,
-                outcome: match operation.completion {
-                    Completion::Pending => checkers::Outcome::Pending,
-                    Completion::Ok => checkers::Outcome::Ok,
-                    Completion::Fail => checkers::Outcome::Fail,
-                    Completion::Info => checkers::Outcome::Info,
-                },
-                output: Value::Nothing,
-                cause: (operation.error.as_ref()).map(|(kind, text)| {
-                    Box::new(Cause {
-                        kind: kind.clone(),
-                        text: text.clone(),
-                        affected: false,
-                    })
-                }),
-            });
-        }
     }
 }
 

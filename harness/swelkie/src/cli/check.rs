@@ -6,12 +6,12 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, Result};
 use clap::Args;
+use swelkie_analysis::histories::{self, InitialValue};
 use swelkie_checkers::Validity;
 use swelkie_checkers::set::Duplicates;
 use swelkie_checkers::transactions::Model;
 use swelkie_report::{html, summary};
 use swelkie_store::archive::Archive;
-use swelkie_store::histories::{self, InitialValue};
 use swelkie_store::report::Report;
 use swelkie_workloads::registry::{self, Options};
 

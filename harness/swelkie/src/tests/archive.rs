@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use swelkie_analysis::propagation::{Propagation, Selection};
 use swelkie_network::Latency;
 use swelkie_protocol::Time;
 use swelkie_store::archive::*;
-use swelkie_store::propagation::Selection;
 use swelkie_store::report::Report;
 
 use crate::options::{Options, Target};
@@ -126,7 +126,7 @@ fn operations_and_propagation_are_read_back() {
         .rfind(|operation| operation.f == "read");
     let read = read.expect("no final read");
     assert!(operations.output(read).starts_with('[') && operations.input(read) == "null");
-    let propagation = archive.propagation(&operations, Selection::All, 1 << 30);
+    let propagation = Propagation::from_archive(&archive, &operations, Selection::All, 1 << 30);
     let propagation = propagation.unwrap();
     let path = propagation.path(0).expect("the value has no path");
     assert!(path.endpoints[4].has_value() && path.exact);

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use swelkie_analysis::check::{JournalAnalysis, Requirements, check_run};
 use swelkie_checkers::Validity;
 use swelkie_drivers::sim::{Limits, Simulation};
 use swelkie_engine::{Engine, FinishedRun, Rate};
 use swelkie_network::{Latency, node_names};
 use swelkie_nodes::{Context, Node};
 use swelkie_protocol::{Message, NodeId, Seed, Time};
-use swelkie_store::check::{JournalAnalysis, Requirements, check_run};
 
 use crate::options::{Options, Target};
 

@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use swelkie_analysis::check::{JournalAnalysis, Requirements, check_run};
 use swelkie_checkers::Validity;
 use swelkie_drivers::sim::{Limits, Simulation};
 use swelkie_engine::{EndReason, Engine, FinishedRun};
 use swelkie_network::{Latency, LatencyShape, node_names};
 use swelkie_nodes::{Context, Node, Timer};
 use swelkie_protocol::{Body, Message, NodeId, Seed};
-use swelkie_store::check::{JournalAnalysis, Requirements, check_run};
 
 use crate::options::{Options, Target};
 use crate::plan::Plan;

@@ -1,9 +1,9 @@
 //! Explains, for each node or service that lacks a value, why the value is missing there.
 
+use swelkie_analysis::propagation::{DropGroup, EndpointState, Path};
 use swelkie_checkers::Nanos;
 use swelkie_engine::FaultRecord;
 use swelkie_protocol::text::{counted, excerpt};
-use swelkie_store::propagation::{DropGroup, EndpointState, Path};
 
 use super::ValueTrace;
 use super::text::{describe_drops, format_time};

@@ -16,12 +16,12 @@ use std::io;
 
 use serde::Serialize;
 use serde_json::value::RawValue;
+use swelkie_analysis::propagation::{Path, Propagation, Selection, added_history};
 use swelkie_checkers::{History, Nanos, ValueId, ValueTable};
 use swelkie_engine::FaultRecord;
 use swelkie_protocol::NodeId;
 use swelkie_protocol::text::excerpt;
 use swelkie_store::archive::{Archive, Completion, Operations};
-use swelkie_store::propagation::{Path, Selection};
 
 use super::value;
 
@@ -120,7 +120,7 @@ impl ValueTrace {
     /// Returns an error if the run has no such value or node, or if its files cannot be read.
     pub fn read(archive: &Archive, text: &str, node: Option<&str>) -> Result<ValueTrace, Error> {
         let operations = archive.operations()?;
-        let history = archive.history(&operations);
+        let history = added_history(archive, &operations);
         let nodes = &archive.report.plan.nodes;
         let value_id = value::find(text, &history)?;
         let node_index = node.map(|node| find_node(node, nodes)).transpose()?;
@@ -146,7 +146,8 @@ impl ValueTrace {
             return Ok(trace);
         }
         let texts = [trace.value.as_str()];
-        let propagation = archive.propagation(&operations, Selection::Values(&texts), u64::MAX)?;
+        let propagation =
+            Propagation::from_archive(archive, &operations, Selection::Values(&texts), u64::MAX)?;
         trace.path = propagation.path(value_id);
         if let Some(node) = trace.untraced_reader() {
             let note = format!(

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use swelkie_analysis::propagation::{DropGroup, EndpointState, Path};
 use swelkie_checkers::Nanos;
 use swelkie_protocol::Time;
 use swelkie_protocol::text::{counted, excerpt};
 use swelkie_protocol::units::short_duration;
-use swelkie_store::propagation::{DropGroup, EndpointState, Path};
 
 use super::{AddRequest, LastRead, ValueTrace, missing, tree};
 use crate::show::Terminal;

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use rustc_hash::FxHashMap;
+use swelkie_analysis::propagation::{Arrival, Path};
 use swelkie_protocol::text::counted;
 use swelkie_protocol::units::short_duration;
-use swelkie_store::propagation::{Arrival, Path};
 
 use super::ValueTrace;
 use super::text::{describe_drops, format_time};

@@ -12,6 +12,7 @@
 mod edn;
 mod event;
 mod initial;
+mod lags;
 mod source;
 mod verdict;
 
@@ -28,6 +29,7 @@ use swelkie_workloads::recorded::{DecodeError, Decoder, Schema};
 use event::{Event, flag, name};
 
 pub use initial::{InitialValue, ParseInitialValueError};
+pub use lags::lags;
 use source::Source;
 pub use verdict::{check, check_from};
 

@@ -6,7 +6,7 @@ use std::io::{self, BufRead};
 use swelkie_engine::storm::fingerprint::fingerprint;
 use swelkie_protocol::{Body, Time};
 
-use crate::journal::{Event, Lines};
+use swelkie_store::journal::{Event, Lines};
 
 /// The maximum size difference in bytes between copies, which can differ in their message ids.
 const MAX_SIZE_DIFFERENCE: usize = 64;

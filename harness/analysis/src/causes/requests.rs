@@ -21,7 +21,7 @@ use swelkie_protocol::text::{counted, list, short};
 use swelkie_protocol::units::timestamp;
 
 use super::{Cause, count_anomalies};
-use crate::journal::{Event, InFlight, Lines, SentMessage};
+use swelkie_store::journal::{Event, InFlight, Lines, SentMessage};
 
 /// The findings of the request analysis.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -277,7 +277,7 @@ impl RequestReader {
         }
     }
 
-    fn on_drop(&mut self, record: &crate::journal::Record, fault: Option<&str>) {
+    fn on_drop(&mut self, record: &swelkie_store::journal::Record, fault: Option<&str>) {
         let Some(message) = self.in_flight.update(record) else {
             return;
         };

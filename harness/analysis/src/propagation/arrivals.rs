@@ -83,7 +83,7 @@ impl Arrivals {
         Duration::from_micros(micros.into())
     }
 
-    /// Sets the metrics that [`metric_names`] lists.
+    /// Sets the `<prefix>.propagation.*` metrics.
     pub(crate) fn set_metrics(
         &self,
         history: &History,
@@ -145,21 +145,4 @@ impl Arrivals {
             metrics.set(format!("{prefix}.hops.max"), at_rank(hops.len() - 1));
         }
     }
-}
-
-/// Returns the name of every propagation metric, with a zero value that indicates its unit.
-#[must_use]
-pub fn metric_names(prefix: &str) -> Vec<(String, Metric)> {
-    let mut names = Vec::new();
-    for time in ["time-to-node", "time-to-90%", "time-to-all"] {
-        for quantile in ["min", "p50", "p95", "p99", "max", "mean"] {
-            names.push((format!("{time}.{quantile}"), Metric::Duration(0)));
-        }
-    }
-    for count in ["reached-all", "hops.p50", "hops.max"] {
-        names.push((count.to_owned(), Metric::Count(0)));
-    }
-    names.push(("redundant-deliveries".to_owned(), Metric::Number(0.0)));
-    let named = |(name, metric)| (format!("{prefix}.propagation.{name}"), metric);
-    names.into_iter().map(named).collect()
 }

@@ -1,6 +1,79 @@
-//! The bug that typically produces each cause, and how to fix it.
+//! Groups of anomalies with one root cause, as `results.json` stores them.
 
-use super::Cause;
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use swelkie_checkers::Anomaly;
+use swelkie_checkers::node_assertions::FAILED;
+
+/// A group of anomalies that have the same root cause.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Cause {
+    /// An identifier that is the same for the same defect in every run.
+    ///
+    /// The format is the anomaly kind and its proven reason, if any: `lost/not-retried` or `lost`.
+    /// A reason that can produce several kinds of anomaly appears alone: `overwritten`.
+    pub key: String,
+    /// The number of anomalies of each kind, including those that the report does not list.
+    pub cases: BTreeMap<String, u64>,
+    /// An explanation of a few sentences. Empty if the anomalies are only grouped by kind.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub text: String,
+    /// The names of the faults that contributed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub faults: Vec<String>,
+    /// The listed anomalies, as indices into the report's anomalies.
+    pub anomalies: Vec<usize>,
+}
+
+impl Cause {
+    /// Formats the anomaly counts, most frequent first: `lost ×20, unexpected ×20`.
+    #[must_use]
+    pub fn format_counts(&self) -> String {
+        let mut cases: Vec<(&String, &u64)> = self.cases.iter().collect();
+        cases.sort_by_key(|&(_, &count)| std::cmp::Reverse(count));
+        let parts = cases
+            .iter()
+            .map(|&(kind, &count)| format_count(kind, count));
+        parts.collect::<Vec<_>>().join(", ")
+    }
+
+    /// Returns `true` if `key` is this cause's key or its anomaly kind, such as `lost`.
+    #[must_use]
+    pub fn matches(&self, key: &str) -> bool {
+        self.key == key || self.key.split('/').next() == Some(key)
+    }
+
+    /// Returns the explanation or, if there is none, the description of the first anomaly.
+    #[must_use]
+    pub fn description<'a>(&'a self, anomalies: &'a [Anomaly]) -> &'a str {
+        let first = self
+            .anomalies
+            .first()
+            .and_then(|&index| anomalies.get(index));
+        match &*self.text {
+            "" => first.map_or("", |anomaly| &anomaly.text),
+            text => text,
+        }
+    }
+}
+
+/// Formats an anomaly count as `lost ×27`, or as `lost` if the count is 1.
+#[must_use]
+pub fn format_count(kind: &str, count: u64) -> String {
+    match count {
+        1 => kind.to_owned(),
+        count => format!("{kind} ×{count}"),
+    }
+}
+
+impl Cause {
+    /// Returns `true` if this cause is one failed node assertion.
+    #[must_use]
+    pub fn is_node_assertion(&self) -> bool {
+        (self.key.split_once('/')).is_some_and(|(kind, _)| kind == FAILED)
+    }
+}
 
 impl Cause {
     /// Returns the likely bug behind this cause and its usual fix. Unlike [`Cause::text`], the

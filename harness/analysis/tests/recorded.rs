@@ -8,8 +8,8 @@ use std::io::BufReader;
 use std::path::PathBuf;
 
 use flate2::read::GzDecoder;
+use swelkie_analysis::histories;
 use swelkie_checkers::History;
-use swelkie_store::histories;
 use swelkie_workloads::registry::{self, Options};
 
 /// Returns the directory that contains the histories of `workload`.

@@ -11,7 +11,6 @@
 //!
 //! Every anomaly belongs to exactly one cause. This module performs no I/O.
 
-mod advice;
 mod counter;
 mod duplicate_ids;
 mod missing;
@@ -23,72 +22,12 @@ mod violations;
 use std::collections::BTreeMap;
 
 use rustc_hash::FxHashSet;
-use serde::{Deserialize, Serialize};
 use swelkie_checkers::{Anomaly, History, Metric, Metrics, MissingValue, ValueId, Verdict};
 use swelkie_engine::FaultRecord;
+use swelkie_store::report::Cause;
 
 use crate::propagation::Propagation;
 use requests::RequestAnalysis;
-
-/// A group of anomalies that have the same root cause.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Cause {
-    /// An identifier that is the same for the same defect in every run.
-    ///
-    /// The format is the anomaly kind and its proven reason, if any: `lost/not-retried` or `lost`.
-    /// A reason that can produce several kinds of anomaly appears alone: `overwritten`.
-    pub key: String,
-    /// The number of anomalies of each kind, including those that the report does not list.
-    pub cases: BTreeMap<String, u64>,
-    /// An explanation of a few sentences. Empty if the anomalies are only grouped by kind.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub text: String,
-    /// The names of the faults that contributed.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub faults: Vec<String>,
-    /// The listed anomalies, as indices into the report's anomalies.
-    pub anomalies: Vec<usize>,
-}
-
-impl Cause {
-    /// Formats the anomaly counts, most frequent first: `lost ×20, unexpected ×20`.
-    #[must_use]
-    pub fn format_counts(&self) -> String {
-        let mut cases: Vec<(&String, &u64)> = self.cases.iter().collect();
-        cases.sort_by_key(|&(_, &count)| std::cmp::Reverse(count));
-        let parts = cases
-            .iter()
-            .map(|&(kind, &count)| format_count(kind, count));
-        parts.collect::<Vec<_>>().join(", ")
-    }
-
-    /// Returns `true` if `key` is this cause's key or its anomaly kind, such as `lost`.
-    #[must_use]
-    pub fn matches(&self, key: &str) -> bool {
-        self.key == key || self.key.split('/').next() == Some(key)
-    }
-
-    /// Returns the explanation or, if there is none, the description of the first anomaly.
-    #[must_use]
-    pub fn description<'a>(&'a self, anomalies: &'a [Anomaly]) -> &'a str {
-        let first = self
-            .anomalies
-            .first()
-            .and_then(|&index| anomalies.get(index));
-        match &*self.text {
-            "" => first.map_or("", |anomaly| &anomaly.text),
-            text => text,
-        }
-    }
-}
-
-/// Formats an anomaly count as `lost ×27`, or as `lost` if the count is 1.
-pub(crate) fn format_count(kind: &str, count: u64) -> String {
-    match count {
-        1 => kind.to_owned(),
-        count => format!("{kind} ×{count}"),
-    }
-}
 
 /// The records of a run that are searched for causes.
 pub(crate) struct Records<'a> {

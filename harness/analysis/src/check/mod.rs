@@ -4,7 +4,7 @@
 //! assertions, and computes the run's metrics. It performs no I/O. Nothing that is rendered later
 //! changes its verdict.
 
-pub mod external;
+mod external;
 pub(crate) mod headline;
 mod stalls;
 mod storm;
@@ -27,13 +27,13 @@ use swelkie_network::Role;
 use swelkie_network::faults::random_kind;
 use swelkie_protocol::text::{counted, printable};
 use swelkie_protocol::units::short_duration;
+use swelkie_store::checker::{CheckerEnd, CheckerOutput};
+use swelkie_store::report::{Cause, LinkReport, ValueSource, ViolationReport, format_count};
 
 use crate::causes::requests::RequestAnalysis;
-use crate::causes::{Cause, Records, count_anomalies, find_causes, format_count};
-use crate::propagation::{Propagation, ValueSource};
-use crate::report::{LinkReport, ViolationReport};
+use crate::causes::{Records, count_anomalies, find_causes};
+use crate::propagation::Propagation;
 
-use external::{CheckerEnd, CheckerOutput};
 use headline::FinalReads;
 pub use storm_stats::StormStats;
 
@@ -213,7 +213,7 @@ pub fn check_run(
         propagation,
         requests: &analysis.requests,
     };
-    let finding = checker.and_then(|checker| checker.finding(&run.nodes));
+    let finding = checker.and_then(|checker| external::finding(checker, &run.nodes));
     if !matches!(finding, Some((Validity::Invalid, _))) {
         unfired::check(run, &mut verdict);
     }
@@ -252,7 +252,7 @@ pub fn check_run(
     if let (Validity::Valid, Some(remark), Some(checker)) =
         (verdict.validity, &mut verdict.remark, checker)
     {
-        let _ = write!(remark, "; {} accepted the run", checker.subject());
+        let _ = write!(remark, "; {} accepted the run", external::subject(checker));
     }
     CheckResult {
         headline: headline(run.workload.name(), &verdict),

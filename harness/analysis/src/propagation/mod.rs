@@ -18,6 +18,7 @@
 //! A node that is killed may lose the values that it received. The metrics count only the first
 //! arrival at a node across all of its incarnations, but a [`Path`] distinguishes incarnations.
 
+mod archive;
 mod arrivals;
 mod bodies;
 mod breakdown;
@@ -34,9 +35,9 @@ mod values;
 
 use std::io::{self, BufRead};
 
-use serde::{Deserialize, Serialize};
 use swelkie_checkers::{Anomaly, History, Metrics, Nanos, ValueId, Verdict};
 use swelkie_protocol::NodeId;
+use swelkie_store::report::ValueSource;
 
 use arrivals::Arrivals;
 use breakdown::MessageCounts;
@@ -44,7 +45,7 @@ use endpoints::Endpoints;
 use reader::PropagationReader;
 use trace::ValueTrace;
 
-pub use arrivals::metric_names;
+pub use archive::added_history;
 pub(crate) use explain::{dropped_messages, format_faults};
 pub use manifest::Manifest;
 pub use path::{Arrival, EndpointState, Path};
@@ -103,15 +104,6 @@ pub struct Propagation {
     all_losses: bool,
 }
 
-/// The message fields that a propagation analysis extracted values from.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ValueSource {
-    /// `true` if the fields are known, and `false` if they were inferred.
-    pub exact: bool,
-    /// The message type and key path of each field, such as `gossip.messages[]`.
-    pub carriers: Vec<String>,
-}
-
 impl Propagation {
     /// Analyzes a journal.
     ///
@@ -157,7 +149,7 @@ impl Propagation {
         &self.warnings
     }
 
-    /// Sets the `<prefix>.propagation.*` metrics, which [`metric_names`] lists.
+    /// Sets the `<prefix>.propagation.*` metrics.
     ///
     /// - `time-to-node`, `time-to-90%` (of the nodes) and `time-to-all` are measured from the
     ///   invocation of the add.

@@ -3,9 +3,10 @@
 use swelkie_checkers::{Metric, Metrics};
 use swelkie_engine::{Journal, JournalConfig};
 use swelkie_protocol::{Body, NodeId, Time};
+use swelkie_store::metric_catalog;
+use swelkie_workloads::registry::{self, Options};
 
 use super::{Run, ms};
-use crate::propagation::metric_names;
 
 const FLOOD_ON_A_LINE: &str = r#"
     10 send 1 c3 n0 {"type":"broadcast","message":17,"msg_id":1}
@@ -74,17 +75,13 @@ fn measures_time_and_hops_from_the_client() {
 #[test]
 fn metric_names_match_reported_metrics() {
     let metrics = metrics(&flood());
-    let kind = |metric: Metric| std::mem::discriminant(&metric);
-    let set = metrics
-        .0
-        .into_iter()
-        .map(|(name, metric)| (name, kind(metric)));
-    let mut listed: Vec<_> = metric_names("broadcast")
-        .into_iter()
-        .map(|(name, metric)| (name, kind(metric)))
-        .collect();
-    listed.sort_by(|a, b| a.0.cmp(&b.0));
-    assert_eq!(set.collect::<Vec<_>>(), listed);
+    let workload = registry::build("broadcast", &Options::default()).unwrap();
+    let catalog = metric_catalog(&*workload);
+    for (name, &metric) in &metrics.0 {
+        assert_eq!(catalog.find(name), Some(metric.into()), "{name}");
+    }
+    // Three times with all their quantiles, three counts and one mean.
+    assert_eq!(metrics.0.len(), 3 * Metrics::QUANTILES.len() + 4);
 }
 
 #[test]

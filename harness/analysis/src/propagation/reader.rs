@@ -16,7 +16,7 @@ use super::manifest::Manifest;
 use super::trace::{Leg, Loss, ValueTrace};
 use super::values::AddedValues;
 use super::{MAX_TRACES, Propagation, Query, Selection, is_missing_value};
-use crate::journal::{Event, InFlight, Lines, Record, SentMessage};
+use swelkie_store::journal::{Event, InFlight, Lines, Record, SentMessage};
 
 /// An in-flight message that matters to the analysis.
 struct PendingMessage<T> {

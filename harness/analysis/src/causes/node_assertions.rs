@@ -39,14 +39,6 @@ fn slug(name: &str) -> String {
     format!("{slug}.{:08x}", Seed(0).child(name).0 as u32)
 }
 
-impl Cause {
-    /// Returns `true` if this cause is one failed node assertion.
-    #[must_use]
-    pub fn is_node_assertion(&self) -> bool {
-        (self.key.split_once('/')).is_some_and(|(kind, _)| kind == FAILED)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;

@@ -1,0 +1,19 @@
+//! The lag of each send of a stored `kafka` run.
+
+use swelkie_checkers::{Nanos, logs};
+use swelkie_store::archive::Archive;
+use swelkie_workloads::recorded::Schema;
+use swelkie_workloads::registry::{self, Options};
+
+/// Returns the [lag](logs::lags) of each send of a `kafka` run, with its operation index.
+///
+/// Returns `None` for other workloads, or if the history is unreadable or truncated.
+#[must_use]
+pub fn lags(archive: &Archive) -> Option<Vec<(usize, Option<Nanos>)>> {
+    let workload = registry::build(&archive.report.plan.workload, &Options::default()).ok()?;
+    if !matches!(workload.schema(), Schema::Logs) {
+        return None;
+    }
+    let history = super::read(&mut archive.history_file().ok()?, &*workload).ok()?;
+    Some(logs::lags(&history))
+}

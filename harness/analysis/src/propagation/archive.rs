@@ -1,0 +1,80 @@
+//! The propagation analysis of a stored run.
+
+use std::io;
+
+use swelkie_checkers::{History, NodeRecord, Operation, Outcome, Phase, Value};
+use swelkie_engine::services;
+use swelkie_store::archive::{Archive, Completion, Operations};
+
+use super::{Propagation, Query, Selection};
+
+impl Propagation {
+    /// Analyzes a stored run, reading at most `limit` bytes of its journal.
+    ///
+    /// # Errors
+    /// Returns an error if the journal is missing or cannot be read.
+    pub fn from_archive(
+        archive: &Archive,
+        operations: &Operations,
+        selection: Selection,
+        limit: u64,
+    ) -> io::Result<Propagation> {
+        let history = added_history(archive, operations);
+        let services = services::all();
+        let services: Vec<&str> = services.iter().map(|service| service.name()).collect();
+        let query = Query {
+            history: &history,
+            services: &services,
+            builtin: archive.report.plan.builtin,
+            selection,
+            limit,
+        };
+        Propagation::read(&query, &|| archive.journal())
+    }
+}
+
+/// Returns the part of a stored run's history that [`Propagation`] needs: the nodes and the adds.
+///
+/// It lacks the reads, so it must not be passed to a checker.
+#[must_use]
+pub fn added_history(archive: &Archive, operations: &Operations) -> History {
+    let names = &archive.report.plan.nodes;
+    let mut history = History::default();
+    for name in names {
+        history.nodes.push(NodeRecord {
+            name: name.clone(),
+            checked: true,
+            last_served: 0,
+        });
+    }
+
+    for add in &operations.all {
+        if !matches!(&*add.f, "broadcast" | "add") {
+            continue;
+        }
+        let Ok(value) = history.values.intern(operations.input(add)) else {
+            continue;
+        };
+        history.operations.push(Operation {
+            process: add.process,
+            client: add.client.trim_start_matches('c').parse().unwrap_or(0),
+            node: names.iter().position(|name| *name == add.node).unwrap_or(0),
+            incarnation: 0,
+            phase: Phase::Main,
+            f: "add",
+            input: Value::Interned(value),
+            invoked: add.invoked,
+            prior_completions: 0,
+            completed: add.completed,
+            outcome: match add.completion {
+                Completion::Pending => Outcome::Pending,
+                Completion::Ok => Outcome::Ok,
+                Completion::Fail => Outcome::Fail,
+                Completion::Info => Outcome::Info,
+            },
+            output: Value::Nothing,
+            cause: None,
+        });
+    }
+    history
+}

@@ -1,0 +1,47 @@
+//! The result of a user's checker program (`--checker`), as a driver records it.
+
+use std::time::Duration;
+
+use swelkie_engine::Exit;
+
+/// The result of running a checker program.
+#[derive(Clone, Debug)]
+pub struct CheckerOutput {
+    /// The program as the user named it.
+    pub name: String,
+    /// The way in which the program ended.
+    pub end: CheckerEnd,
+    /// The beginning of its stdout, unescaped.
+    pub stdout: String,
+    /// The last few lines of its stderr, unescaped.
+    pub stderr_tail: String,
+}
+
+/// The way in which a checker program ended.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum CheckerEnd {
+    /// The program exited, or was killed by something other than the harness.
+    Exited(Exit),
+    /// The program was killed after this much wall time.
+    TimedOut(Duration),
+    /// The user interrupted the run.
+    Interrupted {
+        /// The signal number.
+        signal: i32,
+    },
+    /// The program could not be run, for this reason.
+    NotRun(String),
+}
+
+impl CheckerOutput {
+    /// Creates the result of a checker that could not be run.
+    #[must_use]
+    pub fn not_run(name: &str, reason: String) -> CheckerOutput {
+        CheckerOutput {
+            name: name.to_owned(),
+            end: CheckerEnd::NotRun(reason),
+            stdout: String::new(),
+            stderr_tail: String::new(),
+        }
+    }
+}
