@@ -94,7 +94,7 @@ jobs:
           cd "$RUNNER_TEMP/swelkie-source"
           rustup toolchain install stable --profile minimal --no-self-update
           CARGO_TARGET_DIR="$RUNNER_TEMP/swelkie-target" \
-              cargo +stable install --locked --path harness/swelkie --root "$HOME/.swelkie"
+              cargo +stable install --locked --path harness/cli --root "$HOME/.swelkie"
 
       - name: Build the nodes
         if: inputs.build != ''

@@ -50,7 +50,7 @@ impl InputFile {
 
     /// Like [`InputFile::new`], but shares the contents with every other call for `path` in this
     /// process. Several tests of a suite may name the same pipe.
-    pub(crate) fn shared(path: impl Into<PathBuf>) -> InputFile {
+    pub fn shared(path: impl Into<PathBuf>) -> InputFile {
         static FILES: Mutex<BTreeMap<PathBuf, InputFile>> = Mutex::new(BTreeMap::new());
         let file = InputFile::new(path);
         lock(&FILES)

@@ -68,9 +68,6 @@
 //! | [`swelkie_report`] | terminal summaries, HTML reports and CI output |
 //! | [`swelkie_lab`] | large simulated experiments; of the crates above, uses only the network |
 
-// The CLI is part of the library because a binary starts to compile only after all libraries.
-#[doc(hidden)]
-pub mod cli;
 mod error;
 pub mod hunt;
 mod input;

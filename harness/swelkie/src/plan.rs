@@ -53,7 +53,8 @@ pub struct Plan {
     pub(crate) checker: Option<Checker>,
     pub(crate) nodes: Nodes,
     pub(crate) client: Option<NodeCommand>,
-    pub(crate) fault_plan: faults::Plan,
+    /// The resolved faults.
+    pub fault_plan: faults::Plan,
     pub(crate) cluster: Participants,
     pub(crate) header: String,
 }

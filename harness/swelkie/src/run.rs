@@ -287,7 +287,7 @@ impl Plan {
 
 /// Calls `work`, and logs the wall time that this step took.
 #[expect(clippy::disallowed_methods, reason = "the time is only logged")]
-pub(crate) fn timed<T>(step: &str, work: impl FnOnce() -> T) -> T {
+pub fn timed<T>(step: &str, work: impl FnOnce() -> T) -> T {
     let start = Instant::now();
     let result = work();
     info!(elapsed = ?start.elapsed(), "{step} finished");
@@ -316,7 +316,7 @@ fn run_checker(
 }
 
 /// Returns `command` without the flags and random faults that require simulation.
-pub(crate) fn live_command(command: &str) -> Option<String> {
+pub fn live_command(command: &str) -> Option<String> {
     let mut words = shlex::split(command)?.into_iter();
     let mut live = vec![words.next()?];
     while let Some(word) = words.next() {

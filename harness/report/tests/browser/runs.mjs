@@ -15,7 +15,7 @@ import { loadRun } from "../../src/html/assets/model.js";
 
 const HERE = dirname(fileURLToPath(import.meta.url));
 const ROOT = join(HERE, "../../../..");
-const NODES = join(HERE, "../../../swelkie/tests/nodes");
+const NODES = join(HERE, "../../../cli/tests/nodes");
 
 const flood = ["-w", "broadcast", "--builtin", "flood", "--sim", "--latency", "100"];
 const retry = ["-w", "broadcast", "--builtin", "flood-retry", "--sim"];
@@ -53,7 +53,7 @@ export function swelkie() {
   const built = targets.flatMap((target) => ["debug", "release"].map((profile) => join(target, profile, "swelkie")));
   const found = built.filter((path) => existsSync(path)).sort((a, b) => statSync(b).mtimeMs - statSync(a).mtimeMs);
   const path = process.env.SWELKIE ?? found[0];
-  if (!path) throw new Error(`no swelkie binary: expected $SWELKIE or one of ${built.join(", ")}; run \`cargo build -p swelkie\``);
+  if (!path) throw new Error(`no swelkie binary: expected $SWELKIE or one of ${built.join(", ")}; run \`cargo build -p swelkie-cli\``);
   return path;
 }
 

@@ -23,7 +23,7 @@ use crate::run::{RunError, Watcher};
 use crate::shrink::{FailingRun, Setup, cause_keys, run_trial};
 use crate::suite::{Executor, lock};
 
-pub(crate) use profile::MAX_LIVE_RECOVERY;
+pub use profile::MAX_LIVE_RECOVERY;
 pub use profile::Profile;
 
 /// The position of a run in a hunt. Runs are ordered by stage, then by seed.

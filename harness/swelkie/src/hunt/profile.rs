@@ -20,7 +20,7 @@ const MAX_TYPES: usize = 64;
 /// The longest recovery that a profile waits for, in time scales.
 const MAX_RECOVERY_SCALES: u32 = 600;
 /// The same for a live run, whatever the time scale.
-pub(crate) const MAX_LIVE_RECOVERY: Duration = Duration::from_secs(120);
+pub const MAX_LIVE_RECOVERY: Duration = Duration::from_secs(120);
 /// The nanoseconds after a delivery within which a send counts as a reaction to the delivery.
 const REACTION_TIME: u64 = 2_000_000;
 /// The same for a live run, in which computing and syncing take time.

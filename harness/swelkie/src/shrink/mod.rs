@@ -191,7 +191,7 @@ pub fn cause_keys(report: &Report) -> impl Iterator<Item = &str> {
 }
 
 /// Returns `true` if a run is invalid, and has the cause with the key `reason`.
-pub(crate) fn shows_cause(report: &Report, reason: &str) -> bool {
+pub fn shows_cause(report: &Report, reason: &str) -> bool {
     report.exit_status == 1 && report.causes.iter().any(|cause| cause.matches(reason))
 }
 
@@ -340,7 +340,7 @@ pub(crate) fn run_trial(
 }
 
 /// Calls `work` with 0, 1, 2, … on `jobs` threads. A thread stops when `work` returns `false`.
-pub(crate) fn run_parallel(jobs: usize, work: &(dyn Fn(usize) -> bool + Sync)) {
+pub fn run_parallel(jobs: usize, work: &(dyn Fn(usize) -> bool + Sync)) {
     let next = AtomicUsize::new(0);
     std::thread::scope(|scope| {
         for _ in 0..jobs {
@@ -367,6 +367,6 @@ fn expected_operations(options: &Options) -> f64 {
 }
 
 /// Rounds a positive number to two significant digits, so that it prints without noise.
-pub(crate) fn two_digits(number: f64) -> f64 {
+pub fn two_digits(number: f64) -> f64 {
     format!("{number:.1e}").parse().expect("a number")
 }

@@ -54,7 +54,7 @@ pub use seeds::{Seeds, format_seeds};
 pub use shard::{Stride, select_shard};
 pub use status::{Counts, exit_status};
 pub use table::{Column, format_run_line, write_suite, write_sweep, write_table};
-pub(crate) use worker::lock;
+pub use worker::lock;
 pub use worst::{Worst, worst};
 
 /// A function from a seed to the command that reproduces the run with that seed.

@@ -1,0 +1,107 @@
+//! Measures traced programs in simulation: the duration of the whole command, and its CPU time
+//! relative to a live run.
+//!
+//!     cargo bench -p swelkie-cli --bench virtual_time [-- node.go]
+//!
+//! Runtimes that are not installed are skipped.
+
+mod notes;
+#[path = "../tests/common/runtimes.rs"]
+mod runtimes;
+
+use std::process::Command;
+
+use divan::Bencher;
+use runtimes::{TICKING, prepare};
+use tempfile::TempDir;
+
+const RUN: &str = "--time-limit 20 --rate 50";
+const SWEEP: &str =
+    "--sim --time-limit 10 --nemesis partition --nemesis-interval 2 --stress-count 100 --jobs 1";
+/// Numbers of ptrace stops. The cost of one stop is the difference in time, divided by 50,000.
+const STOPS: [u32; 2] = [0, 50_000];
+
+fn test(options: &str, node: &[String]) -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_swelkie"));
+    let line = format!("test -w echo --latency 10 --seed 7 --no-store {options} --bin");
+    command
+        .args(line.split(' '))
+        .arg(&node[0])
+        .arg("--")
+        .args(&node[1..]);
+    command
+}
+
+fn run(command: &mut Command) {
+    let output = command.output().expect("the command starts");
+    assert!(output.status.success(), "{output:?}");
+}
+
+/// Returns the CPU time of a command and its descendants, in clock ticks.
+fn cpu_ticks(command: &mut Command) -> f64 {
+    // The fields `cutime` and `cstime` of proc_pid_stat(5).
+    let children = || -> f64 {
+        let stat = std::fs::read_to_string("/proc/self/stat").expect("procfs");
+        let (_, fields) = stat.rsplit_once(") ").expect("a command name");
+        let times = fields.split(' ').skip(13).take(2);
+        times
+            .map(|ticks| ticks.parse::<f64>().expect("a number"))
+            .sum()
+    };
+    let before = children();
+    run(command);
+    children() - before
+}
+
+/// Builds a program under `tests/nodes`. Returns its directory and command line, or `None` if its
+/// runtime is not installed.
+fn build(source: &str) -> Option<(TempDir, Vec<String>)> {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let program = prepare(source, directory.path())?;
+    Some((directory, program))
+}
+
+fn main() {
+    divan::main();
+    notes::print();
+}
+
+/// Measures five nodes that send a message every 100 ms and serve 50 requests a second, for 20
+/// virtual seconds. That makes about 2,000 messages.
+#[divan::bench(args = TICKING, sample_count = 10, sample_size = 1)]
+fn runtime(bencher: Bencher, name: &str) {
+    let Some((_directory, node)) = build(&format!("ticking/{name}")) else {
+        return;
+    };
+    let mut simulated = test(&format!("--sim {RUN}"), &node);
+    bencher.bench_local(|| run(&mut simulated));
+    let ratio = cpu_ticks(&mut simulated) / cpu_ticks(&mut test(RUN, &node));
+    notes::add(format!(
+        "{name}: {ratio:.2} times the CPU time of a live run"
+    ));
+}
+
+/// Measures a node that first makes system calls that the tracer intercepts.
+#[divan::bench(args = STOPS, sample_count = 10, sample_size = 1)]
+fn intercepted_calls(bencher: Bencher, count: u32) {
+    let (_stops_directory, stops) = build("ptrace_stops.c").expect("a C compiler");
+    let (_node_directory, node) = build("ticking/node.c").expect("a C compiler");
+    let program = [stops, vec![count.to_string()], node].concat();
+    let mut command = test("--sim --node-count 1 --time-limit 1", &program);
+    bencher.bench_local(|| run(&mut command));
+}
+
+/// Measures the baseline for [`intercepted_calls`]: ptrace stops at which the tracer does nothing.
+#[divan::bench(args = STOPS, sample_count = 10, sample_size = 1)]
+fn plain_ptrace_stops(bencher: Bencher, count: u32) {
+    let (_directory, stops) = build("ptrace_stops.c").expect("a C compiler");
+    bencher.bench_local(|| run(Command::new(&stops[0]).arg(count.to_string())));
+}
+
+/// Measures 100 runs of Go nodes under partitions, on one core.
+#[divan::bench(sample_count = 1, sample_size = 1)]
+fn go_sweep(bencher: Bencher) {
+    if let Some((_directory, node)) = build("ticking/node.go") {
+        bencher.bench_local(|| run(&mut test(SWEEP, &node)));
+    }
+}

@@ -1,0 +1,158 @@
+//! `swelkie check`: checks a history recorded by Swelkie or by another tool.
+
+use std::fs::{self, File};
+use std::io::{self, Read};
+use std::path::PathBuf;
+
+use anyhow::{Context as _, Result};
+use clap::Args;
+use swelkie_checkers::Validity;
+use swelkie_checkers::set::Duplicates;
+use swelkie_checkers::transactions::Model;
+use swelkie_report::{html, summary};
+use swelkie_store::archive::Archive;
+use swelkie_store::histories::{self, InitialValue};
+use swelkie_store::report::Report;
+use swelkie_workloads::registry::{self, Options};
+
+use super::arguments::DuplicateRule;
+use super::error::{bail_usage, usage_error};
+use super::values::{self, NameParser};
+use super::{lists, print, terminal};
+
+/// The text at the end of `swelkie check --help`.
+pub(crate) const EXAMPLES: &str = "\
+Examples:
+  swelkie check -w lin-kv history.jsonl                      read JSON lines, a JSON array or EDN
+  swelkie check -w kafka store/latest/history.jsonl          recheck a stored run
+  swelkie check -w lin-kv history.edn --report report.html   draw the counterexamples
+  zcat history.jsonl.gz | swelkie check -w txn-list-append - read from stdin
+
+Each line is an event, such as {\"process\":0,\"type\":\"invoke\",\"f\":\"read\",\"value\":[7,null]}.
+An invoke is followed by an ok, fail or info event of the same process.";
+
+/// The arguments of `swelkie check`.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct CheckArguments {
+    /// Check the history against this workload
+    #[arg(short = 'w', long, value_name = "NAME", value_parser = NameParser { known: lists::known_workloads, check: lists::check_workload })]
+    workload: String,
+    /// The history file, or - for stdin
+    file: PathBuf,
+    /// Check transactions against these models: serializable, snapshot-isolation, read-committed,
+    /// … [default: as in the stored run, or strict-serializable]
+    #[arg(long, value_name = "MODELS", value_delimiter = ',', value_parser = values::model)]
+    consistency_models: Vec<values::ModelName>,
+    /// Forbid or allow reads that contain a value twice [default: as in the stored run, or forbid]
+    #[arg(long, value_name = "RULE")]
+    duplicates: Option<DuplicateRule>,
+    /// Start every register with this JSON or EDN value (lin-kv, txn-rw-register) [default: null]
+    #[arg(long, value_name = "VALUE", allow_negative_numbers = true)]
+    initial_value: Option<InitialValue>,
+    /// Write an HTML report with the counterexamples to this file
+    #[arg(long, value_name = "FILE")]
+    report: Option<PathBuf>,
+    /// Print the verdict as JSON
+    #[arg(long)]
+    json: bool,
+}
+
+impl CheckArguments {
+    /// Returns the report of the run whose history is being checked, if there is such a run.
+    fn stored_run(&self) -> Option<Report> {
+        let directory = self
+            .file
+            .ends_with("history.jsonl")
+            .then(|| self.file.with_file_name("."))?;
+        let report = Archive::open(&directory).ok()?.report;
+        (report.plan.workload == self.workload).then_some(report)
+    }
+
+    /// Returns the workload's options. Flags take precedence over a stored run's options.
+    fn options(&self, run: Option<&Report>) -> Result<Options> {
+        let stored = run.map(|run| run.plan.checker.clone()).unwrap_or_default();
+        let mut options = Options::default();
+        let mut models = values::isolation_levels(&self.consistency_models, &self.workload)?;
+        if models.is_empty() {
+            models.extend(
+                stored
+                    .consistency_models
+                    .iter()
+                    .flat_map(|name| Model::from_name(name)),
+            );
+        }
+        if !models.is_empty() {
+            options.transactions.models = models;
+        }
+        if self
+            .duplicates
+            .map_or(stored.allow_duplicates, |rule| rule == DuplicateRule::Allow)
+        {
+            options.duplicates = Duplicates::Allow;
+        }
+        Ok(options)
+    }
+}
+
+/// Checks the history and returns the exit status: 0 valid, 1 invalid, 2 unknown.
+pub(crate) fn run(arguments: &CheckArguments) -> Result<u8> {
+    let run = arguments.stored_run();
+    let options = arguments.options(run.as_ref()).map_err(usage_error)?;
+    let workload = registry::build(&arguments.workload, &options).map_err(usage_error)?;
+    if !workload.schema().is_checked() {
+        bail_usage!("the workload {} has no history checker", workload.name());
+    }
+    let initial = arguments.initial_value.as_ref();
+    if initial.is_some() && !workload.schema().has_registers() {
+        bail_usage!(
+            "--initial-value applies to lin-kv and txn-rw-register, not to {}",
+            workload.name()
+        );
+    }
+    let name = match &*arguments.file.to_string_lossy() {
+        "-" => "<stdin>".to_owned(),
+        path => terminal::display_name(path),
+    };
+    let mut input: Box<dyn Read> = match arguments.file.to_str() {
+        Some("-") => Box::new(io::stdin().lock()),
+        _ => Box::new(
+            File::open(&arguments.file)
+                .with_context(|| format!("cannot read {name}"))
+                .map_err(usage_error)?,
+        ),
+    };
+    let verdict = swelkie::run::timed("check", || {
+        histories::check_from(&mut *input, &*workload, initial)
+    })
+    .with_context(|| name.clone())
+    .map_err(usage_error)?;
+    let text = match arguments.json {
+        true => serde_json::to_string_pretty(&verdict)? + "\n",
+        false => {
+            let width = terminal::stdout_width().unwrap_or(100);
+            summary::history_summary(
+                workload.name(),
+                &verdict,
+                terminal::color_on_stdout(),
+                width,
+            )
+        }
+    };
+    print(&text)?;
+    if let Some(file) = &arguments.report {
+        let report = html::render_history(workload.name(), &name, &verdict, run.as_ref());
+        fs::write(file, report)
+            .with_context(|| {
+                format!(
+                    "cannot write {}",
+                    terminal::display_name(&file.to_string_lossy())
+                )
+            })
+            .map_err(usage_error)?;
+    }
+    Ok(match verdict.validity {
+        Validity::Valid => 0,
+        Validity::Invalid => 1,
+        Validity::Unknown => 2,
+    })
+}

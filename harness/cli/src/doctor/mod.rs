@@ -1,0 +1,115 @@
+//! `swelkie doctor`: checks that this machine can simulate programs.
+
+mod audit;
+
+use std::time::Duration;
+
+use anyhow::Result;
+use clap::{Args, Subcommand};
+
+use swelkie::options::{Binary, Options, Target};
+use swelkie::run::RunError;
+use swelkie_drivers::traced;
+use swelkie_store::report::Determinism;
+
+use super::arguments::TestArguments;
+use super::{EXIT_INTERNAL, print, terminal};
+
+/// The text at the end of `swelkie doctor --help`.
+pub(crate) const NOTES: &str = "\
+Without a subcommand, simulates a small node and reports the result. Does not modify the system.
+
+Exit status: 0 simulation is deterministic, 1 it is only partly deterministic, 255 it is unavailable.";
+
+const DETERMINISTIC: &str =
+    "Simulation works on this machine and is deterministic for a given seed.\n";
+
+const PARTLY_DETERMINISTIC: &str = "\
+Simulation works on this machine, but programs that depend on their PID or on memory addresses are
+not deterministic. Examples are Ruby's random numbers, and sets of objects ordered by address.
+
+  docker run --security-opt seccomp=unconfined …
+      fixes both in a container. Programs in that container can then make any system call that
+      their privileges allow.
+  sudo swelkie …
+      fixes both outside a container, on systems where users cannot create namespaces.
+";
+
+const UNAVAILABLE: &str = "\
+Programs cannot be simulated on this machine, because the system does not permit ptrace. Live runs,
+without --sim, still work.
+
+  docker run --cap-add SYS_PTRACE …
+      permits ptrace in a container. Programs in that container can then inspect each other.
+  sudo swelkie …
+      permits ptrace outside a container if /proc/sys/kernel/yama/ptrace_scope is 2. If it is 3,
+      ptrace is disabled until the next reboot.
+";
+
+const UNSUPPORTED: &str = "\
+Programs cannot be simulated on this platform, because that requires x86-64 Linux. Live runs, without
+--sim, and simulations of built-in nodes still work.
+";
+
+/// The arguments of `swelkie doctor`.
+#[derive(Args, Debug)]
+pub(crate) struct DoctorArguments {
+    #[command(subcommand)]
+    command: Option<DoctorCommand>,
+}
+
+#[derive(Subcommand, Debug)]
+enum DoctorCommand {
+    /// Check determinism: run twice with one seed and report the first divergence
+    #[command(after_help = audit::EXAMPLES, args_override_self = true)]
+    Audit(Box<TestArguments>),
+}
+
+/// Runs the requested check. Returns the exit status.
+pub(crate) fn run(arguments: &DoctorArguments) -> Result<u8> {
+    if !traced::is_available() {
+        print(UNSUPPORTED)?;
+        return Ok(EXIT_INTERNAL);
+    }
+    match &arguments.command {
+        None => check_machine(),
+        Some(DoctorCommand::Audit(test)) => audit::run(test),
+    }
+}
+
+/// Simulates a node, and explains how to lift any restriction that it hits.
+fn check_machine() -> Result<u8> {
+    let program = std::env::current_exe()?;
+    let binary = Binary {
+        program,
+        args: vec!["node".into(), "echo".into()],
+        ..Binary::default()
+    };
+    let options = Options {
+        sim: true,
+        no_store: true,
+        time_limit: Duration::from_millis(100),
+        ..Options::new("echo", Target::Binary(binary))
+    };
+    let report = match options.run() {
+        Ok(report) => report,
+        Err(RunError::Usage(error)) => return Err(error.into()),
+        Err(RunError::Failed(error)) => {
+            print(UNAVAILABLE)?;
+            return Err(error.into());
+        }
+    };
+    let level = report
+        .run
+        .virtual_time
+        .map_or(Determinism::BestEffort, |time| time.determinism);
+    report.warnings.iter().for_each(|text| terminal::warn(text));
+    let is_deterministic = level != Determinism::BestEffort;
+    let text = if is_deterministic {
+        DETERMINISTIC
+    } else {
+        PARTLY_DETERMINISTIC
+    };
+    print(&format!("{text}\ndeterminism: {}\n", level.description()))?;
+    Ok(u8::from(!is_deterministic))
+}

@@ -1,0 +1,109 @@
+//! Maps the errors of commands to messages and exit statuses.
+//!
+//! Commands return [`anyhow::Error`]. An error counts as a failure of Swelkie unless it is a
+//! [`UsageError`] or is marked with [`usage_error`] or [`bail_usage!`].
+
+use std::ffi::OsString;
+
+use itertools::Itertools as _;
+use swelkie_report::shell::quote;
+
+use swelkie::options::UsageError;
+use swelkie::run::{self, RunError};
+
+/// The exit status for invalid arguments or input files, or a program that cannot be started.
+pub(crate) const EXIT_USAGE: u8 = 254;
+
+/// The exit status for a failure of Swelkie itself.
+pub const EXIT_INTERNAL: u8 = 255;
+
+/// A marker for an error that the user can fix.
+#[derive(Debug, thiserror::Error)]
+#[error(transparent)]
+struct UserError(anyhow::Error);
+
+/// Marks `error` as one that the user can fix.
+pub(crate) fn usage_error(error: impl Into<anyhow::Error>) -> anyhow::Error {
+    UserError(error.into()).into()
+}
+
+/// Like [`anyhow::bail!`], but marks the error as one that the user can fix.
+macro_rules! bail_usage {
+    ($($message:tt)*) => {
+        return Err($crate::error::usage_error(anyhow::anyhow!($($message)*)))
+    };
+}
+pub(super) use bail_usage;
+
+/// Returns the exit status for `error`.
+pub(crate) fn exit_status(error: &anyhow::Error) -> u8 {
+    let is_usage = error.chain().any(|cause| {
+        cause.is::<UserError>()
+            || cause.is::<UsageError>()
+            || matches!(cause.downcast_ref(), Some(RunError::Usage(_)))
+    });
+    if is_usage { EXIT_USAGE } else { EXIT_INTERNAL }
+}
+
+/// If `error` suggests a live run instead of `--sim`, bases the suggestion on the user's `arguments`.
+///
+/// The error knows only the command of a single run, which lacks options such as `--junit`.
+pub(crate) fn suggest_own_command(error: &mut anyhow::Error, arguments: &[OsString]) {
+    if let Some(UsageError::TracerUnavailable { live_command }) = error.downcast_mut()
+        && arguments.iter().any(|argument| argument == "--sim")
+    {
+        *live_command = run::live_command(&arguments.iter().map(quote).join(" "));
+    }
+}
+
+/// Formats `error` and its causes, separated by colons.
+///
+/// Unlike `{:#}`, skips a cause that the message already includes, as many library errors do.
+pub(crate) fn error_message(error: &anyhow::Error) -> String {
+    let mut message = error.to_string();
+    for cause in error.chain().skip(1).map(ToString::to_string) {
+        if !message.contains(&cause) {
+            message = format!("{message}: {cause}");
+        }
+    }
+    message
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io;
+
+    use anyhow::anyhow;
+
+    use super::*;
+
+    #[test]
+    fn usage_errors_keep_their_status_under_context() {
+        for error in [
+            usage_error(anyhow!("invalid value")),
+            UsageError::NoNodes.into(),
+            RunError::Usage(UsageError::NoNodes).into(),
+        ] {
+            assert_eq!(exit_status(&error), EXIT_USAGE);
+            assert_eq!(exit_status(&error.context("context")), EXIT_USAGE);
+        }
+    }
+
+    #[test]
+    fn other_errors_are_internal() {
+        let disk_full = || io::Error::other("disk full");
+        assert_eq!(exit_status(&disk_full().into()), EXIT_INTERNAL);
+        assert_eq!(
+            exit_status(&RunError::Failed(disk_full()).into()),
+            EXIT_INTERNAL
+        );
+    }
+
+    #[test]
+    fn message_lists_each_cause_once() {
+        let error = usage_error(anyhow!("not found").context("my file"));
+        assert_eq!(error_message(&error), "my file: not found");
+        let error = anyhow!("not found").context("my file: not found");
+        assert_eq!(error_message(&error), "my file: not found");
+    }
+}

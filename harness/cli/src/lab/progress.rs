@@ -1,0 +1,57 @@
+//! The progress of an experiment: a status line on a terminal, or one line per minute in a log.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+
+use crate::terminal;
+
+/// The progress display of an experiment.
+pub(crate) struct ExperimentProgress {
+    bar: ProgressBar,
+    /// `true` to print a line per minute, because stderr is not a terminal.
+    log: bool,
+    tasks: usize,
+    minutes: AtomicU64,
+}
+
+impl ExperimentProgress {
+    /// Creates a display for an experiment with `tasks` cells and threshold searches in total.
+    pub(crate) fn new(tasks: usize, quiet: bool) -> ExperimentProgress {
+        let is_interactive = terminal::is_stderr_interactive() && !quiet;
+        let bar = ProgressBar::no_length();
+        bar.set_draw_target(match is_interactive {
+            true => ProgressDrawTarget::stderr_with_hz(10),
+            false => ProgressDrawTarget::hidden(),
+        });
+        let style = ProgressStyle::with_template("{msg}, {human_pos} trials, {elapsed} elapsed");
+        bar.set_style(style.expect("the template is valid"));
+        ExperimentProgress {
+            bar,
+            log: !is_interactive && !quiet,
+            tasks,
+            minutes: AtomicU64::new(0),
+        }
+    }
+
+    /// Starts the task at `index`, counted from 0.
+    pub(crate) fn start_task(&self, index: usize) {
+        self.bar.set_position(0);
+        let message = format!("{} of {}", index + 1, self.tasks);
+        self.bar.set_message(message);
+    }
+
+    /// Adds completed trials to the current task.
+    pub(crate) fn add_trials(&self, trials: u64) {
+        self.bar.inc(trials);
+        let minutes = self.bar.elapsed().as_secs() / 60;
+        if self.log && self.minutes.swap(minutes, Ordering::Relaxed) < minutes {
+            eprintln!("{}, {minutes} min elapsed", self.bar.message());
+        }
+    }
+
+    /// Removes the status line.
+    pub(crate) fn clear(&self) {
+        self.bar.finish_and_clear();
+    }
+}

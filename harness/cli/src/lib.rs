@@ -1,0 +1,219 @@
+//! The command line. A single definition drives parsing, help, completions and man pages.
+//!
+//! Exit statuses: 0 valid, 1 invalid, 2 unknown, 130 or 143 interrupted, 254 for a usage error
+//! (including clap's errors), and 255 for a failure of Swelkie itself.
+
+mod arguments;
+mod check;
+mod compare;
+mod doctor;
+mod error;
+mod generate;
+mod hunt;
+mod lab;
+mod lists;
+mod logging;
+mod maelstrom;
+mod node;
+mod plan;
+mod progress;
+mod replay;
+mod report;
+mod reporter;
+mod runner;
+mod runs;
+mod serve;
+mod show;
+mod shrink;
+mod signals;
+mod suite;
+mod sweep;
+mod terminal;
+mod test;
+mod test_options;
+#[cfg(test)]
+mod tests;
+mod values;
+
+use std::ffi::OsString;
+use std::io::{self, Write as _};
+use std::process::ExitCode;
+
+use anyhow::Result;
+use clap::builder::Styles;
+use clap::builder::styling::{AnsiColor, Effects};
+use clap::{ArgAction, Parser, Subcommand, ValueEnum};
+
+use arguments::TestArguments;
+use check::CheckArguments;
+use compare::CompareArguments;
+use doctor::DoctorArguments;
+use generate::Artifact;
+use hunt::HuntArguments;
+use lab::LabArguments;
+use lists::Topic;
+use replay::ReplayArguments;
+use report::ReportArguments;
+use serve::ServeArguments;
+use show::ShowArguments;
+use shrink::ShrinkArguments;
+use suite::SuiteArguments;
+
+pub use error::EXIT_INTERNAL;
+pub use signals::restore_default_sigint;
+
+const STYLES: Styles = Styles::styled()
+    .header(AnsiColor::Green.on_default().effects(Effects::BOLD))
+    .usage(AnsiColor::Green.on_default().effects(Effects::BOLD))
+    .literal(AnsiColor::Cyan.on_default().effects(Effects::BOLD))
+    .placeholder(AnsiColor::Cyan.on_default());
+
+/// Test distributed systems whose nodes exchange JSON lines on stdin and stdout
+#[derive(Parser, Debug)]
+#[command(name = "swelkie", version, styles = STYLES, max_term_width = 110, disable_help_subcommand = true)]
+#[command(
+    after_help = "Try it: swelkie test -w broadcast --builtin flood --sim --nemesis partition\n\
+                  Shell completions, man pages and JSON Schemas: swelkie generate --help"
+)]
+struct Cli {
+    /// Control colors: auto (on a terminal, unless NO_COLOR is set), always or never
+    #[arg(
+        long,
+        global = true,
+        value_name = "WHEN",
+        default_value = "auto",
+        hide_possible_values = true
+    )]
+    color: Color,
+    /// Log what the harness does to stderr; -vv logs more (see also RUST_LOG)
+    #[arg(short, long, global = true, action = ArgAction::Count)]
+    verbose: u8,
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum Color {
+    Auto,
+    Always,
+    Never,
+}
+
+#[derive(Subcommand, Debug)]
+enum Command {
+    /// Run a workload against nodes and check the result
+    #[command(after_help = test::EXAMPLES, args_override_self = true)]
+    Test(Box<TestArguments>),
+    /// Run the tests in a suite file
+    #[command(after_help = suite::EXAMPLES)]
+    Suite(Box<SuiteArguments>),
+    /// Search for failures and show a minimal run for each cause
+    #[command(after_help = hunt::EXAMPLES, args_override_self = true)]
+    Hunt(Box<HuntArguments>),
+    /// Minimize a failing run: fewer faults, nodes and operations
+    #[command(after_help = shrink::EXAMPLES)]
+    Shrink(ShrinkArguments),
+    /// Check a history recorded by Swelkie or another tool
+    #[command(after_help = check::EXAMPLES)]
+    Check(CheckArguments),
+    /// Run several nodes on the same workload and compare their metrics
+    #[command(after_help = compare::examples())]
+    Compare(Box<CompareArguments>),
+    /// Run experiments on thousands of simulated clusters
+    #[command(after_help = lab::EXAMPLES)]
+    Lab(Box<LabArguments>),
+    /// Show a stored run or the path of one value, or list the stored runs
+    #[command(after_help = show::EXAMPLES)]
+    Show(Box<ShowArguments>),
+    /// Write the HTML report or the Perfetto trace of a run
+    #[command(after_help = report::EXAMPLES)]
+    Report(ReportArguments),
+    /// Browse stored and running tests on a local web server
+    #[command(after_help = serve::EXAMPLES)]
+    Serve(ServeArguments),
+    /// Replay the recorded input of one node, for example in a debugger
+    #[command(after_help = replay::EXAMPLES)]
+    Replay(ReplayArguments),
+    /// Run a built-in node on stdin and stdout
+    #[command(after_help = node::NOTES)]
+    Node {
+        /// The node's spec, such as flood or flood-retry:retry=50ms
+        spec: String,
+    },
+    /// List built-in nodes, strategies, workloads, services or fault kinds
+    #[command(subcommand)]
+    List(Topic),
+    /// Check that this machine supports simulation, or that a program is deterministic
+    #[command(after_help = doctor::NOTES)]
+    Doctor(DoctorArguments),
+    /// Print a JSON Schema, shell completions or a man page
+    #[command(subcommand, hide = true)]
+    Generate(Artifact),
+}
+
+/// Parses the arguments and runs the command. Returns the exit status.
+pub fn main(arguments: Vec<OsString>) -> ExitCode {
+    let cli = match Cli::try_parse_from(&arguments) {
+        Ok(cli) => cli,
+        Err(error) => {
+            // Ignore a closed pipe, as in `swelkie --help | head`.
+            let _ = error.print();
+            return ExitCode::from(if error.use_stderr() {
+                error::EXIT_USAGE
+            } else {
+                0
+            });
+        }
+    };
+    terminal::set_color(cli.color);
+    // A built-in node installs its own subscriber, to record a profile.
+    if !matches!(cli.command, Command::Node { .. }) {
+        logging::init(cli.verbose);
+    }
+    match dispatch(cli.command, &arguments) {
+        Ok(status) => ExitCode::from(status),
+        Err(mut error) => {
+            error::suggest_own_command(&mut error, &arguments);
+            terminal::print_error(&error::error_message(&error));
+            ExitCode::from(error::exit_status(&error))
+        }
+    }
+}
+
+fn dispatch(command: Command, arguments: &[OsString]) -> Result<u8> {
+    match command {
+        Command::Test(test) => test::run(&test, arguments),
+        Command::Suite(suite) => suite::run(&suite, arguments),
+        Command::Hunt(hunt) => hunt::run(&hunt, arguments),
+        Command::Shrink(shrink) => shrink::run(&shrink),
+        Command::Check(check) => check::run(&check),
+        Command::Compare(compare) => compare::run(&compare, arguments),
+        Command::Lab(lab) => lab::run(&lab),
+        Command::Show(show) => show::run(&show),
+        Command::Report(report) => report::run(&report),
+        Command::Serve(serve) => serve::run(&serve),
+        Command::Replay(replay) => replay::run(&replay),
+        Command::Node { spec } => node::run(&spec),
+        Command::List(topic) => lists::run(&topic),
+        Command::Doctor(doctor) => doctor::run(&doctor),
+        Command::Generate(artifact) => generate::run(&artifact),
+    }
+}
+
+/// Prints to stdout. A broken pipe is not an error.
+fn print(text: &str) -> io::Result<()> {
+    print_bytes(text.as_bytes())
+}
+
+fn print_bytes(bytes: &[u8]) -> io::Result<()> {
+    let mut out = io::stdout().lock();
+    match out.write_all(bytes).and_then(|()| out.flush()) {
+        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
+        result => result,
+    }
+}
+
+/// Returns the available parallelism, or 1 if it is unknown.
+fn cores() -> usize {
+    std::thread::available_parallelism().map_or(1, usize::from)
+}

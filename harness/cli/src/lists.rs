@@ -1,0 +1,273 @@
+//! `swelkie list`, and the same lists for help texts, argument validation and completions.
+
+use std::fmt::Write as _;
+
+use anyhow::{Result, bail};
+use clap::Subcommand;
+use swelkie_network::faults::FaultKind;
+use swelkie_nodes::registry as nodes;
+use swelkie_protocol::text::hint;
+use swelkie_workloads::registry as workloads;
+
+use super::print;
+use super::values::NameParser;
+
+/// The subcommands of `swelkie list`.
+#[derive(Subcommand, Debug)]
+pub(crate) enum Topic {
+    /// List the built-in nodes
+    Nodes,
+    /// List the gossip strategies and their parameters
+    Strategies,
+    /// Explain the protocol and list the workloads, or show the messages of one workload
+    Workloads {
+        /// The workload: echo, broadcast, …
+        #[arg(value_parser = NameParser { known: known_workloads, check: check_workload })]
+        name: Option<String>,
+    },
+    /// List the services that nodes may use, or show the messages of one service
+    Services {
+        /// The service
+        #[arg(value_parser = ["lin-kv", "seq-kv", "lww-kv", "lin-tso"])]
+        name: Option<String>,
+    },
+    /// List the fault kinds that --nemesis accepts
+    Faults,
+}
+
+/// Prints the list to stdout.
+pub(crate) fn run(topic: &Topic) -> Result<u8> {
+    match topic {
+        Topic::Nodes => print(&nodes()),
+        Topic::Strategies => print(&strategies()),
+        Topic::Workloads { name } => print(workloads(name.as_deref())),
+        Topic::Services { name } => print(services(name.as_deref())),
+        Topic::Faults => print(&faults()),
+    }?;
+    Ok(0)
+}
+
+/// Returns the name and summary of every workload.
+pub(crate) fn known_workloads() -> Vec<(&'static str, &'static str)> {
+    let entries = workloads::WORKLOADS.iter();
+    entries.map(|entry| (entry.name, entry.summary)).collect()
+}
+
+/// Checks that `name` is a known workload.
+pub(crate) fn check_workload(name: &str) -> Result<()> {
+    if workloads::WORKLOADS.iter().any(|entry| entry.name == name) {
+        return Ok(());
+    }
+    let name = name.to_owned();
+    Err(workloads::UnknownWorkload { name }.into())
+}
+
+/// Returns the names of all workloads, separated by commas.
+pub(crate) fn workload_names() -> String {
+    let names: Vec<&str> = known_workloads()
+        .iter()
+        .map(|workload| workload.0)
+        .collect();
+    names.join(", ")
+}
+
+/// Returns the help text of `--workload`.
+pub(crate) fn workload_help() -> String {
+    format!("Run this workload: {}", workload_names())
+}
+
+/// Returns the name and summary of every built-in node.
+pub(crate) fn known_nodes() -> Vec<(&'static str, &'static str)> {
+    let entries = nodes::entries();
+    entries.map(|entry| (entry.name, entry.summary)).collect()
+}
+
+/// Checks that `spec` names a built-in node with valid parameters.
+pub(crate) fn check_node(spec: &str) -> Result<()> {
+    nodes::resolve(spec)?;
+    Ok(())
+}
+
+/// Returns the name and description of every fault kind.
+pub(crate) fn known_faults() -> Vec<(&'static str, &'static str)> {
+    FaultKind::ALL
+        .into_iter()
+        .map(|kind| (kind.name(), kind.doc()))
+        .collect()
+}
+
+/// Checks that `name` is a known fault kind.
+pub(crate) fn check_fault(name: &str) -> Result<()> {
+    if FaultKind::parse(name).is_some() {
+        return Ok(());
+    }
+    let names = FaultKind::ALL.map(FaultKind::name);
+    let hint = hint(name, names);
+    bail!(
+        "unknown fault kind{hint} (expected one of: {})",
+        names.join(", ")
+    )
+}
+
+/// Returns the built-in nodes for `workload`, except buggy nodes, separated by commas.
+pub(crate) fn nodes_for(workload: &str) -> String {
+    let entries = nodes::entries();
+    let matching = entries.filter(|entry| !entry.hidden && entry.workloads.contains(&workload));
+    let names: Vec<&str> = matching.map(|entry| entry.name).collect();
+    names.join(", ")
+}
+
+/// Returns the guide's section on the workload `name`, or its introduction to the protocol.
+fn workloads(name: Option<&str>) -> &'static str {
+    guide_section(include_str!("../guide/protocol.md"), name)
+}
+
+/// Returns the guide's section on the service `name`, or its introduction to services.
+fn services(name: Option<&str>) -> &'static str {
+    guide_section(include_str!("../guide/services.md"), name)
+}
+
+/// Returns the section of a Markdown page with the heading `name`, or the text before all sections.
+fn guide_section(page: &'static str, name: Option<&str>) -> &'static str {
+    let mut sections = page.split("\n## ");
+    let section = match name {
+        None => sections.next(),
+        Some(name) => sections.find(|section| section.lines().next() == Some(name)),
+    };
+    section.expect("the guide has a section for every workload and service")
+}
+
+/// Returns a few built-in nodes for `workload`, for messages in which a full list is too long.
+pub(crate) fn example_nodes_for(workload: &str) -> String {
+    const MAX_LISTED: usize = 4;
+    let entries = nodes::entries().filter(|entry| entry.workloads.contains(&workload));
+    let mut names: Vec<&str> = entries
+        .filter(|entry| !entry.hidden && !entry.causes_storm)
+        .map(|entry| entry.name)
+        .collect();
+    // List the simplest nodes first.
+    names.sort_by_key(|name| !name.starts_with("flood"));
+    match names.len() {
+        0..=MAX_LISTED => names.join(", "),
+        _ => format!(
+            "{}, …; see `swelkie list strategies`",
+            names[..MAX_LISTED].join(", ")
+        ),
+    }
+}
+
+/// Returns the output of `swelkie list nodes`.
+fn nodes() -> String {
+    let mut out = String::new();
+    for buggy in [false, true] {
+        out.push_str(match buggy {
+            false => "",
+            true => "\nNodes with seeded bugs, which demonstrate what the checkers report:\n",
+        });
+        let others = nodes::entries().filter(|entry| entry.family.is_none());
+        for entry in others.filter(|entry| entry.hidden == buggy) {
+            describe(entry, &mut out);
+        }
+    }
+    out.push_str("\nList the gossip strategies: swelkie list strategies\n");
+    out.push_str(
+        "\nSet parameters after a colon: swelkie test -w broadcast --builtin flood-retry:retry=50ms,batch=16\n\
+         Run as a standalone process:  swelkie node flood\n",
+    );
+    out
+}
+
+/// Returns the output of `swelkie list strategies`.
+fn strategies() -> String {
+    let mut out = String::new();
+    let mut family = "";
+    for entry in nodes::entries() {
+        let Some(entry_family) = entry.family else {
+            continue;
+        };
+        if entry_family != family {
+            family = entry_family;
+            let _ = writeln!(
+                out,
+                "{}# {entry_family}",
+                if out.is_empty() { "" } else { "\n" }
+            );
+        }
+        describe(entry, &mut out);
+    }
+    out.push_str(
+        "\nRun live:         swelkie test -w broadcast --builtin sample:fanout=7\n\
+         Simulate:         swelkie test -w broadcast --builtin sample:fanout=7 --sim\n\
+         Run experiments:  swelkie lab list\n",
+    );
+    out
+}
+
+/// The keys with which a fault in a schedule file reacts to the run.
+const REACTIVE_KEYS: &str = r#"
+In a schedule file, a fault can also react to the run:
+    match = { type = "ack" }          Apply a link fault only to matching messages
+    skip = 2, count = 1               Let two matching messages pass, and end after one more
+    on = { sent = { type = "ack" } }  Start on an event: `sent`, `delivered` or `log = "regex"`,
+                                      with optional `from`, `to`, `skip` and `times`
+    until = { log = "elected" }       End on an event
+    after = "first-ack"               Wait until the fault with this name has ended
+    targets = "sender"                Or `receiver`, `busiest`, a `last-sent` group, a fault's name
+    optional = true                   Allow a Valid verdict even if the fault never fires
+"#;
+
+/// Returns the output of `swelkie list faults`.
+fn faults() -> String {
+    let mut out = String::new();
+    for (name, description) in known_faults() {
+        let _ = writeln!(out, "{name}\n    {description}");
+    }
+    out.push_str(REACTIVE_KEYS);
+    out.push_str(
+        "\nInject at random:  swelkie test -w broadcast --builtin flood --nemesis partition,kill\n\
+         Use a schedule:    swelkie test -w broadcast --builtin flood --faults faults.toml\n",
+    );
+    out
+}
+
+/// Appends the summary, guarantees and parameters of a built-in node to `out`.
+fn describe(entry: &nodes::NodeEntry, out: &mut String) {
+    let workloads = entry.workloads.join(", ");
+    let _ = writeln!(out, "{}  [{workloads}]\n    {}", entry.name, entry.summary);
+    if let Some(good_for) = nodes::use_case(entry.name) {
+        let _ = writeln!(out, "    good for: {good_for}");
+    }
+    if !entry.hidden {
+        let _ = writeln!(out, "    {}", describe_guarantees(entry.guarantees));
+    }
+    if entry.process_only {
+        let _ = writeln!(out, "    runs as real processes only, not with --sim");
+    }
+    for parameter in entry.parameters {
+        let nodes::Parameter {
+            name,
+            default,
+            summary,
+            kind,
+        } = parameter;
+        let _ = write!(out, "    {name}={default}  {summary}");
+        match kind {
+            nodes::Kind::Choice(choices) => {
+                let _ = writeln!(out, " ({})", choices.join(" | "));
+            }
+            _ => out.push('\n'),
+        }
+    }
+}
+
+fn describe_guarantees(guarantees: nodes::Guarantees) -> &'static str {
+    if !guarantees.reaches_all {
+        return "probabilistic: does not guarantee delivery to all nodes";
+    }
+    match (guarantees.survives_kill, guarantees.tolerates_loss) {
+        (true, true) => "tolerates kills and message loss",
+        (true, false) => "tolerates kills",
+        (false, true) => "tolerates message loss",
+        (false, false) => "correct only without faults",
+    }
+}

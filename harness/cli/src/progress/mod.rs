@@ -1,0 +1,144 @@
+//! Progress output on stderr for runs and suites.
+
+mod line;
+mod suite;
+
+use std::time::Duration;
+
+use swelkie_engine::Progress;
+use swelkie_protocol::Time;
+use swelkie_protocol::units::{exact_duration, short_duration};
+use swelkie_store::report::PlanSummary;
+
+use super::signals::Signals;
+use swelkie::plan::Plan;
+use swelkie::run::Watcher;
+
+pub(crate) use line::ProgressLine;
+pub(crate) use suite::SuiteProgress;
+
+/// The progress display of a single run.
+pub(crate) struct RunProgress {
+    line: ProgressLine,
+    signals: Signals,
+    nodes: usize,
+    limit: Duration,
+}
+
+impl RunProgress {
+    /// Prints the opening line of the run. The run is interrupted when one of `signals` arrives.
+    pub(crate) fn new(plan: &Plan, quiet: bool, signals: Signals) -> RunProgress {
+        let summary = &plan.summary;
+        let line = ProgressLine::new(quiet);
+        line.info(&opening_line(summary));
+        RunProgress {
+            line,
+            signals,
+            nodes: summary.nodes.len(),
+            limit: Duration::from_secs_f64(summary.time_limit_s),
+        }
+    }
+
+    /// Removes the status line.
+    pub(crate) fn clear(&self) {
+        self.line.clear();
+    }
+}
+
+impl Watcher for RunProgress {
+    fn progress(&mut self, progress: &Progress) {
+        self.line
+            .set_status(|| status_line(progress, self.nodes, self.limit));
+    }
+
+    fn stop(&mut self) -> Option<i32> {
+        self.signals.received()
+    }
+
+    fn line(&mut self, now: Time, line: &str) {
+        self.line.print(&format!("{now}  {line}"));
+    }
+}
+
+fn opening_line(plan: &PlanSummary) -> String {
+    let nodes = match plan.nodes.len() {
+        1 => "1 node".to_owned(),
+        count => format!("{count} nodes"),
+    };
+    let limit = exact_duration(Duration::from_secs_f64(plan.time_limit_s));
+    let mode = if plan.mode == "sim" { " simulated" } else { "" };
+    let target = swelkie_protocol::text::excerpt(plan.target.as_bytes(), 80);
+    let load = plan.client.as_ref().unwrap_or(&plan.workload);
+    let load = swelkie_protocol::text::excerpt(load.as_bytes(), 80);
+    format!(
+        "{load} on {nodes} of {target}, {limit}{mode}, seed {}",
+        plan.seed
+    )
+}
+
+/// Formats a status line, such as
+/// `running 7.3s of 20s · 73 ok, 2 fail, 1 info · 1234 messages · 5 of 5 nodes up · kill n3`.
+fn status_line(progress: &Progress, nodes: usize, limit: Duration) -> String {
+    let elapsed = Duration::from_nanos(progress.elapsed.nanos());
+    let clock = match progress.stage {
+        "running" => format!("{:.1}s of {}", elapsed.as_secs_f64(), exact_duration(limit)),
+        _ => short_duration(elapsed),
+    };
+    let [ok, fail, info] = progress.operations;
+    let mut parts = vec![
+        format!("{} {clock}", progress.stage),
+        format!("{ok} ok, {fail} fail, {info} info"),
+        format!("{} messages", progress.messages),
+        format!("{} of {nodes} nodes up", progress.up),
+    ];
+    if !progress.faults.is_empty() {
+        parts.push(progress.faults.join("; "));
+    }
+    parts.join(" · ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn status_line_shows_counts_and_faults() {
+        let progress = Progress {
+            stage: "running",
+            elapsed: Time(7_345_000_000),
+            operations: [73, 2, 1],
+            messages: 1234,
+            up: 4,
+            faults: vec!["partition n0 | n1 n2".to_owned(), "kill n3".to_owned()],
+        };
+        assert_eq!(
+            status_line(&progress, 5, Duration::from_secs(20)),
+            "running 7.3s of 20s · 73 ok, 2 fail, 1 info · 1234 messages · 4 of 5 nodes up · partition n0 | n1 n2; kill n3"
+        );
+    }
+
+    #[test]
+    fn opening_line_includes_the_seed() {
+        let plan = PlanSummary {
+            workload: "broadcast".into(),
+            target: "flood".into(),
+            builtin: true,
+            checker: Default::default(),
+            mode: "sim".into(),
+            nodes: vec!["n0".into()],
+            seed: 7,
+            time_limit_s: 20.0,
+            rate: Some(5.0),
+            concurrency: 1,
+            client: None,
+            latency: "0s".into(),
+            topology: None,
+            labels: None,
+            faults: 0,
+        };
+        assert_eq!(
+            opening_line(&plan),
+            "broadcast on 1 node of flood, 20s simulated, seed 7"
+        );
+    }
+}

@@ -1,0 +1,262 @@
+//! Connects the runner to the command line: sharding, signals, progress, output and CI reports.
+//!
+//! `suite`, `compare`, `hunt` and the sweeps of `test` each build a [`Suite`] and pass it to a
+//! [`Runner`].
+
+use std::time::{Duration, Instant};
+
+use anyhow::Result;
+use itertools::Itertools as _;
+use serde_json::Value;
+use swelkie_protocol::units::exact_duration;
+use swelkie_report::ci;
+use swelkie_report::summary::SummaryWriter;
+
+use super::arguments::RunnerArguments;
+use super::progress::SuiteProgress;
+use super::reporter::Reporter;
+use super::signals::Signals;
+use super::{print, shrink, terminal};
+use swelkie::suite::{self, Results, RunResult, SuiteLimits, SuiteState, TestCase, Watcher};
+
+/// The tests that a command runs.
+pub(crate) struct Suite {
+    pub name: String,
+    pub tests: Vec<TestCase>,
+    /// The time limit for all tests together.
+    pub budget: Option<Duration>,
+}
+
+impl Suite {
+    /// Creates a suite without a budget. With `--shard`, it contains only the runs of that shard.
+    pub(crate) fn new(
+        name: impl Into<String>,
+        mut tests: Vec<TestCase>,
+        arguments: &RunnerArguments,
+    ) -> Suite {
+        let mut name = name.into();
+        if let Some(shard) = arguments.shard {
+            suite::select_shard(&mut tests, shard);
+            name = format!("{name} (shard {shard})");
+        }
+        Suite {
+            name,
+            tests,
+            budget: None,
+        }
+    }
+
+    /// Prints the plan of each test, for `--dry-run`. Returns the exit status.
+    pub(crate) fn dry_run(&self) -> Result<u8> {
+        let mut text = String::new();
+        for test in self.tests.iter().filter(|test| !test.is_empty()) {
+            let plan = test.options.plan()?;
+            text += &format!(
+                "{}: expected {}, {}\n",
+                test.name,
+                test.expect,
+                describe_runs(test)
+            );
+            for line in super::plan::format_plan(&plan).lines() {
+                text += format!("  {line}").trim_end();
+                text += "\n";
+            }
+            text += "\n";
+        }
+        if let Some(budget) = self.budget {
+            text += &format!("budget: {}\n", exact_duration(budget));
+        }
+        print(&text)?;
+        Ok(0)
+    }
+}
+
+/// Returns a description such as `seeds 1…20, 2 times each`.
+fn describe_runs(test: &TestCase) -> String {
+    const MAX_LISTED: usize = 1000;
+    let mut seeds = (0..)
+        .map_while(|index| test.nth_run(index))
+        .map(|(seed, _)| seed);
+    let mut text = match test.len() {
+        Some(_) => format!(
+            "seeds {}",
+            suite::format_seeds(seeds.dedup().take(MAX_LISTED))
+        ),
+        None => format!("seeds starting at {}", seeds.next().unwrap_or_default()),
+    };
+    if let Some(duration) = test.seeds.duration() {
+        text += &format!(" for {}", exact_duration(duration));
+    }
+    if test.repeat > 1 {
+        text += &format!(", {} times each", test.repeat);
+    }
+    if let Some(budget) = test.budget {
+        text += &format!(", budget {}", exact_duration(budget));
+    }
+    text
+}
+
+/// Runs a [`Suite`] and reports its results.
+pub(crate) struct Runner<'a> {
+    suite: &'a Suite,
+    arguments: &'a RunnerArguments,
+    reporter: Reporter,
+    signals: Signals,
+    start: Instant,
+    /// `true` to start no further runs after the first failure.
+    pub fail_fast: bool,
+    /// `true` to keep the reports of passed runs even if no CI report needs them.
+    pub keep_reports: bool,
+    /// `true` to include skipped runs in CI reports.
+    pub report_skipped: bool,
+}
+
+impl<'a> Runner<'a> {
+    /// Creates the JUnit file, if requested, and installs the signal handlers.
+    #[expect(clippy::disallowed_methods, reason = "reports the wall time")]
+    pub(crate) fn new(suite: &'a Suite, arguments: &'a RunnerArguments) -> Result<Runner<'a>> {
+        Ok(Runner {
+            suite,
+            arguments,
+            reporter: Reporter::new(arguments, &suite.name)?,
+            signals: Signals::install()?,
+            start: Instant::now(),
+            fail_fast: false,
+            keep_reports: false,
+            report_skipped: true,
+        })
+    }
+
+    /// Runs the suite.
+    pub(crate) fn run(&mut self, mut progress: SuiteProgress) -> Vec<RunResult> {
+        let limits = SuiteLimits {
+            jobs: self.arguments.jobs(),
+            budget: self.suite.budget,
+            fail_fast: self.fail_fast,
+            reports: self.keep_reports || self.reporter.needs_all_cases(),
+            stop: &|| self.signals.received(),
+        };
+        let mut watcher = LiveReport {
+            progress: &mut progress,
+            reporter: &mut self.reporter,
+        };
+        let runs = suite::run_suite(&self.suite.tests, &limits, &mut watcher);
+        progress.clear();
+        runs
+    }
+
+    /// Runs the suite with a custom executor. The runs are not reported to CI individually.
+    pub(crate) fn run_with(
+        &self,
+        executor: &dyn suite::Executor,
+        watcher: &mut dyn Watcher,
+    ) -> Vec<RunResult> {
+        let limits = SuiteLimits {
+            jobs: self.arguments.jobs(),
+            budget: self.suite.budget,
+            fail_fast: self.fail_fast,
+            reports: self.keep_reports,
+            stop: &|| self.signals.received(),
+        };
+        suite::run_suite_with(&self.suite.tests, &limits, executor, watcher)
+    }
+
+    /// Returns the signal that interrupted the command, if any.
+    pub(crate) fn signal(&self) -> Option<i32> {
+        self.signals.received()
+    }
+
+    /// Returns the wall time since the runner was created.
+    pub(crate) fn elapsed(&self) -> Duration {
+        self.start.elapsed()
+    }
+
+    /// Groups the completed `runs` by test and computes the exit status.
+    pub(crate) fn results<'r>(&self, runs: &'r [RunResult]) -> Results<'r>
+    where
+        'a: 'r,
+    {
+        let Suite { name, tests, .. } = self.suite;
+        Results::new(name, tests, runs, self.signal(), self.elapsed())
+    }
+
+    /// Prints the output of `json` with `--json`, and the output of `write` otherwise.
+    pub(crate) fn print(
+        &self,
+        json: impl FnOnce() -> Value,
+        write: impl FnOnce(&mut SummaryWriter),
+    ) -> Result<()> {
+        if self.arguments.json {
+            print(&ci::escape_json_for_log(&format!("{:#}\n", json())))?;
+        } else {
+            let mut out = terminal::summary_writer(terminal::color_on_stdout());
+            write(&mut out);
+            print(&out.into_text())?;
+        }
+        Ok(())
+    }
+
+    /// Prints `results` as JSON or with `write`. With `--quiet`, a pass prints only the warnings.
+    pub(crate) fn print_results(
+        &self,
+        results: &Results,
+        write: impl FnOnce(&mut SummaryWriter, &Results),
+    ) -> Result<()> {
+        if self.arguments.quiet && !self.arguments.json && results.exit_status == 0 {
+            terminal::warn_all(&results.warnings());
+            return Ok(());
+        }
+        self.print(|| suite::json(results), |out| write(out, results))
+    }
+
+    /// Writes the CI reports with one case per run, then shrinks the first invalid run if
+    /// requested. Returns the exit status.
+    pub(crate) fn finish(self, results: &Results) -> Result<u8> {
+        let cases = results
+            .runs()
+            .filter_map(|run| suite::ci_case(&self.suite.tests[run.test], run))
+            .filter(|case| self.report_skipped || case.status() != ci::Status::Skipped)
+            .collect();
+        let should_shrink = self.arguments.shrink && self.signal().is_none();
+        self.finish_with(cases);
+
+        let mut runs = results.runs().filter_map(RunResult::summary);
+        let invalid = runs.find(|run| run.exit_status == 1 && run.mismatch.is_some());
+        match invalid.and_then(|run| run.directory.as_deref()) {
+            Some(directory) if should_shrink => {
+                shrink::shrink_after_run(directory, results.exit_status)
+            }
+            _ => Ok(results.exit_status),
+        }
+    }
+
+    /// Writes the CI reports with these cases.
+    pub(crate) fn finish_with(self, cases: Vec<ci::Case>) {
+        self.reporter.finish_with(cases);
+    }
+}
+
+/// Reports each run as it ends, so that a partial JUnit file exists if the process is killed.
+struct LiveReport<'a> {
+    progress: &'a mut SuiteProgress,
+    reporter: &'a mut Reporter,
+}
+
+impl Watcher for LiveReport<'_> {
+    fn on_run_finished(&mut self, test: &TestCase, run: &RunResult) {
+        self.progress.on_run_finished(test, run);
+        if self.reporter.needs_all_cases()
+            && let Some(case) = suite::ci_case(test, run)
+        {
+            self.reporter.add(case);
+        }
+    }
+
+    fn on_line(&mut self, line: &str) {
+        self.progress.on_line(line);
+    }
+
+    fn on_progress(&mut self, state: &SuiteState) {
+        self.progress.on_progress(state);
+    }
+}

@@ -1,0 +1,75 @@
+//! Signal handling. The first SIGINT or SIGTERM interrupts the runs in progress, so that partial
+//! results can be reported. A later one terminates the process.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::time::Instant;
+
+use signal_hook::consts::{SIGINT, SIGTERM};
+use signal_hook::{flag, low_level};
+
+/// The milliseconds after the first signal within which another one counts as the same. For example,
+/// `timeout` signals both its child and the child's process group.
+const DUPLICATE_MILLIS: u64 = 200;
+
+/// Restores the default action of SIGINT.
+///
+/// A background job of a shell script inherits SIGINT as ignored, so `kill -INT` would not stop a
+/// server or a long run.
+pub fn restore_default_sigint() {
+    // SAFETY: this is called at startup, before any handler is installed.
+    unsafe { libc::signal(SIGINT, libc::SIG_DFL) };
+}
+
+/// A record of the SIGINT or SIGTERM that this process has received, if any.
+pub(crate) struct Signals {
+    is_received: Arc<AtomicBool>,
+    number: Arc<AtomicUsize>,
+}
+
+impl Signals {
+    /// Installs handlers for SIGINT and SIGTERM.
+    ///
+    /// # Errors
+    /// Returns an error if a handler cannot be registered.
+    #[expect(clippy::disallowed_methods, reason = "signals arrive in real time")]
+    pub(crate) fn install() -> io::Result<Signals> {
+        let (number, is_received) = (Arc::default(), Arc::default());
+        let (start, first_millis) = (Instant::now(), Arc::new(AtomicU64::new(u64::MAX)));
+        for signal in [SIGINT, SIGTERM] {
+            let first_millis = Arc::clone(&first_millis);
+            let terminate_if_repeated = move || {
+                let now = start.elapsed().as_millis() as u64;
+                let first = first_millis.fetch_min(now, Ordering::Relaxed);
+                if now.saturating_sub(first) > DUPLICATE_MILLIS {
+                    let _ = low_level::emulate_default_handler(signal);
+                }
+            };
+            // SAFETY: reading the clock, atomics and `emulate_default_handler` are async-signal-safe.
+            unsafe { low_level::register(signal, terminate_if_repeated) }?;
+            flag::register(signal, Arc::clone(&is_received))?;
+            flag::register_usize(signal, Arc::clone(&number), signal as usize)?;
+        }
+        Ok(Signals {
+            is_received,
+            number,
+        })
+    }
+
+    /// Returns a flag that the first signal sets.
+    pub fn flag(&self) -> &AtomicBool {
+        &self.is_received
+    }
+
+    /// Returns 130 or 143 if a signal has arrived.
+    pub(crate) fn exit_status(&self) -> Option<u8> {
+        u8::try_from(128 + self.received()?).ok()
+    }
+
+    /// Returns the number of the received signal, if any.
+    pub(crate) fn received(&self) -> Option<i32> {
+        let signal = i32::try_from(self.number.load(Ordering::Relaxed)).ok()?;
+        (signal != 0).then_some(signal)
+    }
+}

@@ -1,0 +1,97 @@
+//! `swelkie suite`: runs the tests in a suite file and prints a table of results.
+//!
+//! Exit statuses: 0 all runs as expected, 1 a run was invalid or an expected anomaly did not
+//! occur, 2 unknown or incomplete, 254 invalid suite (nothing was run), 255 internal error, 130
+//! or 143 interrupted (partial results are printed).
+
+mod assemble;
+mod file;
+
+use std::ffi::OsString;
+use std::path::PathBuf;
+
+use anyhow::Result;
+use clap::Args;
+
+use self::assemble::assemble;
+use super::arguments::RunnerArguments;
+use super::progress::SuiteProgress;
+use super::runner::Runner;
+use super::test_options::TestOptions;
+use swelkie::suite;
+
+pub(crate) use file::{SuiteFile, hide_overridden_defaults, schema};
+
+/// The text at the end of `swelkie suite --help`.
+pub(crate) const EXAMPLES: &str = "\
+A suite is a TOML file. Its keys are the options of `swelkie test`, and flags override them:
+
+  [suite]
+  name = \"my node\"
+  budget = \"5m\"              # runs that exceed the budget are skipped
+
+  [defaults]                 # apply to every test
+  workload = \"broadcast\"
+  bin = \"./my_node.py\"       # relative to this file
+  time-limit = \"10s\"
+
+  [[test]]
+  name = \"basics\"
+
+  [[test]]
+  name = \"faults\"
+  needs = \"basics\"           # skipped unless that test passes
+  nemesis = [\"partition\", \"kill\"]
+  seeds = \"1..=5\"            # or [1, 7], or a count such as 5, starting at the base seed
+  assert = [\"broadcast.stable-latency.p99 < 2s\"]
+
+  [[test]]
+  name = \"detects lost values\"
+  bin = \"./broken.py\"
+  expect = { validity = \"invalid\", kind = \"lost\" }
+
+`swelkie generate schema suite` prints a JSON Schema for editors.
+
+Built-in suites take the node from the command line:
+
+  swelkie suite glomers/3d --bin ./my-node     # Gossip Glomers 3d; glomers/3 runs 3a to 3e
+
+Exit status: 0 all runs as expected, 1 a test failed, 2 unknown or incomplete, 254 invalid suite,
+255 internal error, 130 or 143 interrupted.";
+
+/// The arguments of `swelkie suite`.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct SuiteArguments {
+    /// A TOML file, or the name of a built-in suite such as glomers/3d
+    #[arg(value_name = "SUITE")]
+    file: PathBuf,
+    /// Run only these tests
+    #[arg(long, value_name = "TEST", num_args = 1.., value_delimiter = ',')]
+    only: Vec<String>,
+    /// Stop after the first run that is not as expected
+    #[arg(long)]
+    fail_fast: bool,
+    // These options override those in the file.
+    #[command(flatten)]
+    options: TestOptions,
+    #[command(flatten)]
+    runner: RunnerArguments,
+}
+
+/// Runs a suite. Returns the exit status.
+pub(crate) fn run(arguments: &SuiteArguments, command: &[OsString]) -> Result<u8> {
+    let suite = assemble(arguments, &command[0])?;
+    if arguments.runner.dry_run {
+        return suite.dry_run();
+    }
+    let mut runner = Runner::new(&suite, &arguments.runner)?;
+    runner.fail_fast = arguments.fail_fast;
+    let runs = runner.run(SuiteProgress::suite(
+        &suite.name,
+        &suite.tests,
+        arguments.runner.quiet,
+    ));
+    let results = runner.results(&runs);
+    runner.print_results(&results, suite::write_suite)?;
+    runner.finish(&results)
+}

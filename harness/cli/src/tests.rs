@@ -1,0 +1,627 @@
+//! Tests of argument parsing, error messages and help. Errors from planning are tested with the
+//! real binary in `tests/command_line.rs`.
+
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::Result;
+use clap::{Args as _, CommandFactory as _, Parser as _};
+use swelkie_checkers::availability::Availability;
+use swelkie_engine::Rate;
+use swelkie_network::{Latency, LatencyShape};
+use swelkie_protocol::diagnostic::Source;
+use swelkie_protocol::{Priority, Sensitivity};
+use swelkie_workloads::topology;
+
+use super::error::error_message;
+use super::suite::{SuiteFile, schema};
+use super::test_options::TestOptions;
+use super::{Cli, Command};
+use swelkie::options::{Concurrency, Options, Target, TopologyChoice};
+
+fn words(line: &str) -> Vec<OsString> {
+    let words = shlex::split(line).expect("unbalanced quotes");
+    words.into_iter().map(OsString::from).collect()
+}
+
+/// Parses and resolves the arguments of `swelkie test`.
+fn options(line: &str) -> Result<Options> {
+    let line = words(&format!("swelkie test {line}"));
+    match Cli::try_parse_from(line)?.command {
+        Command::Test(test) => test.options.resolve(7),
+        other => panic!("not a test: {other:?}"),
+    }
+}
+
+/// Resolves `line` with a workload and a node added, and expects success.
+fn accepted(line: &str) -> Options {
+    options(&format!("-w broadcast --builtin flood {line}"))
+        .unwrap_or_else(|error| panic!("{line}: {error}"))
+}
+
+/// Like [`error_for`], with a workload and a node added.
+fn rejected(line: &str) -> String {
+    error_for(&format!("-w broadcast --builtin flood {line}"))
+}
+
+/// Returns the first paragraph of the error for `line`, without clap's usage hint.
+fn error_for(line: &str) -> String {
+    let error = error_message(&options(line).expect_err(line));
+    let paragraph = error.split("\n\n").next().unwrap_or_default();
+    paragraph
+        .strip_prefix("error: ")
+        .unwrap_or(paragraph)
+        .to_owned()
+}
+
+/// Returns the reproduce command for seed 7.
+fn reproduce_command(line: &str) -> String {
+    let cli = Cli::try_parse_from(words(&format!("swelkie {line}"))).expect(line);
+    let Command::Test(test) = cli.command else {
+        panic!("not a test: {line}");
+    };
+    test.options.command("swelkie".as_ref())(7)
+}
+
+#[test]
+fn reproduce_command_pins_seed_omits_output_flags() {
+    assert_eq!(
+        reproduce_command(
+            "test -w echo --seed=3 --json --junit all.xml --ci=github --builtin echo --test-count 9"
+        ),
+        "swelkie test -w echo --builtin echo --seed 7"
+    );
+    assert_eq!(
+        reproduce_command("test -w echo --nemesis kill,pause --bin './my node' -- --seed 3 -q"),
+        "swelkie test -w echo --bin './my node' --nemesis kill,pause --seed 7 -- --seed 3 -q"
+    );
+}
+
+const fn s(seconds: u64) -> Duration {
+    Duration::from_secs(seconds)
+}
+
+const fn ms(millis: u64) -> Duration {
+    Duration::from_millis(millis)
+}
+
+#[test]
+fn clap_definition_is_consistent() {
+    Cli::command().debug_assert();
+}
+
+#[test]
+fn defaults_match_maelstrom() {
+    let options = accepted("");
+    assert_eq!(options.nodes, ["n0", "n1", "n2", "n3", "n4"]);
+    assert_eq!(options.time_limit, s(60));
+    assert_eq!(options.rate, Rate::PerSecond(5.0));
+    assert_eq!(options.concurrency, None);
+    assert_eq!(options.latency, Latency::constant(Duration::ZERO));
+    assert!(matches!(
+        options.topology,
+        TopologyChoice::Shape(topology::Shape::Grid)
+    ));
+    assert_eq!(options.nemesis_interval, s(10));
+    assert_eq!(
+        (options.recovery.timeout, options.recovery.fixed),
+        (s(10), false)
+    );
+    assert_eq!(options.store, PathBuf::from("store"));
+    assert!(
+        options.nemesis.is_empty()
+            && options.availability.is_none()
+            && options.rpc_timeout.is_none()
+    );
+}
+
+#[test]
+fn durations_accept_units_and_bare_numbers() {
+    for (line, time) in [
+        ("20", s(20)),
+        ("0", s(0)),
+        ("1m", s(60)),
+        ("500ms", ms(500)),
+        ("1.5", ms(1500)),
+        ("1m30s", s(90)),
+    ] {
+        assert_eq!(
+            accepted(&format!("--time-limit {line}")).time_limit,
+            time,
+            "{line}"
+        );
+    }
+    for (line, time) in [
+        ("100", ms(100)),
+        ("0.5", Duration::from_micros(500)),
+        ("2s", s(2)),
+    ] {
+        assert_eq!(
+            accepted(&format!("--latency {line}")).latency.mean,
+            time,
+            "{line}"
+        );
+    }
+    assert_eq!(accepted("--nemesis-interval 3").nemesis_interval, s(3));
+    assert_eq!(accepted("--init-timeout 30").init_timeout, s(30));
+    assert_eq!(accepted("--rpc-timeout 250ms").rpc_timeout, Some(ms(250)));
+    let recovery = accepted("--recovery 20s --recovery-fixed").recovery;
+    assert_eq!((recovery.timeout, recovery.fixed), (s(20), true));
+    assert_eq!(accepted("--agreement 0").agreement, Some(Duration::ZERO));
+}
+
+#[test]
+fn rate_and_concurrency_are_parsed() {
+    for (line, rate) in [
+        ("100", Rate::PerSecond(100.0)),
+        ("0.5", Rate::PerSecond(0.5)),
+        ("0", Rate::PerSecond(0.0)),
+        ("max", Rate::Max),
+    ] {
+        assert_eq!(accepted(&format!("--rate {line}")).rate, rate, "{line}");
+    }
+    for (line, concurrency) in [
+        ("10", Concurrency::Clients(10)),
+        ("2n", Concurrency::PerNode(2)),
+        ("1n", Concurrency::PerNode(1)),
+    ] {
+        assert_eq!(
+            accepted(&format!("--concurrency {line}"))
+                .concurrency
+                .unwrap(),
+            concurrency,
+            "{line}"
+        );
+    }
+}
+
+#[test]
+fn latency_parameters_accept_every_syntax() {
+    let shape = |line: &str| accepted(&format!("--latency 100 {line}")).latency.shape;
+    assert_eq!(shape("--latency-dist uniform"), LatencyShape::Uniform);
+    assert_eq!(
+        shape("--latency-dist exponential"),
+        LatencyShape::Exponential
+    );
+    assert_eq!(
+        shape("--latency-dist normal"),
+        LatencyShape::Normal { sd: ms(25) }
+    );
+    assert_eq!(
+        shape("--latency-dist 'normal(sd=20ms)'"),
+        LatencyShape::Normal { sd: ms(20) }
+    );
+    assert_eq!(
+        shape("--latency-dist 'lognormal sd=20'"),
+        LatencyShape::LogNormal { sd: ms(20) }
+    );
+    assert_eq!(
+        shape("--latency-dist normal --latency-sd 10"),
+        LatencyShape::Normal { sd: ms(10) }
+    );
+    assert_eq!(
+        shape("--latency-dist 'pareto(alpha=2.5)'"),
+        LatencyShape::Pareto { alpha: 2.5 }
+    );
+    assert_eq!(
+        shape("--latency-dist pareto --latency-alpha 4"),
+        LatencyShape::Pareto { alpha: 4.0 }
+    );
+    assert_eq!(
+        accepted("--client-latency '5ms exponential'").client_latency,
+        Latency::exponential(ms(5))
+    );
+}
+
+#[test]
+fn remaining_flags_set_their_options() {
+    let options = accepted(
+        "--nodes a,b,c --nemesis partition,kill --faults f.toml --strict --duplicates allow --wipe --store s \
+         --no-messages --queue-limit 64MiB --line-limit 1MB --journal-limit 5000 --spawn-limit 4 --log-stderr \
+         --log-net-send --log-net-recv --availability total --assert 'ops.ok > 3' --assert 'ops.fail < 1' --sim \
+         --storm-limit 77 --trace chrome",
+    );
+    assert_eq!(options.nodes, ["a", "b", "c"]);
+    assert_eq!(options.nemesis, ["partition", "kill"]);
+    assert_eq!(options.faults.as_ref().unwrap().path(), Path::new("f.toml"));
+    assert!(
+        options.strict
+            && options.allow_duplicates
+            && options.engine.wipe
+            && !options.journal_messages
+            && options.sim
+    );
+    assert_eq!(options.store, PathBuf::from("s"));
+    assert_eq!(
+        (
+            options.queue_limit,
+            options.line_limit,
+            options.journal_limit
+        ),
+        (64 << 20, 1_000_000, 5000)
+    );
+    assert_eq!(
+        (options.engine.spawn_limit, options.engine.storm_limit),
+        (4, 77)
+    );
+    assert_eq!(
+        options.trace,
+        Some(swelkie_drivers::trace::TraceFormat::Chrome)
+    );
+    assert!(options.log_stderr && options.log_net_send && options.log_net_recv);
+    assert_eq!(options.availability, Some(Availability::Total));
+    assert_eq!(options.assertions, ["ops.ok > 3", "ops.fail < 1"]);
+    assert_eq!(
+        accepted("--availability 99.9%").availability,
+        Some(Availability::AtLeast(0.999))
+    );
+    assert!(
+        matches!(accepted("--topology graph.json").topology, TopologyChoice::File(file) if file.path() == Path::new("graph.json"))
+    );
+    assert!(matches!(
+        accepted("--topology tree4").topology,
+        TopologyChoice::Shape(topology::Shape::Tree { branching: 4 })
+    ));
+}
+
+#[test]
+fn program_takes_arguments_environment_and_overrides() {
+    let line = "-w echo --bin ./node --bin n0=./old --node-count 2 --env A=b=c --cwd d --home --wrap 'strace -f' -- -x --seed 3";
+    let options = options(line).unwrap();
+    let Target::Binary(binary) = options.target else {
+        panic!("expected a program");
+    };
+    assert_eq!(binary.program, PathBuf::from("./node"));
+    assert_eq!(
+        binary.programs.into_iter().collect::<Vec<_>>(),
+        [("n0".to_owned(), PathBuf::from("./old"))]
+    );
+    assert_eq!(binary.args, words("-x --seed 3"));
+    assert_eq!(binary.env, [("A".into(), "b=c".into())]);
+    assert_eq!((binary.cwd, binary.home), (Some(PathBuf::from("d")), true));
+    assert_eq!(binary.wrap, words("strace -f"));
+}
+
+#[test]
+fn maelstrom_flags_are_accepted() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("nodes");
+    std::fs::write(&file, "a\n b \n\n").unwrap();
+    let file = file.display();
+    for (line, names) in [
+        ("-n a --node b".to_owned(), &["a", "b"][..]),
+        ("--nodes 'a, b'".to_owned(), &["a", "b"]),
+        (format!("--nodes-file {file} -n c"), &["a", "b", "c"]),
+    ] {
+        assert_eq!(accepted(&line).nodes, names, "{line}");
+    }
+    let repeated = accepted("--rate 5 --nemesis 'partition, kill' --rate 7");
+    assert_eq!(repeated.nemesis, ["partition", "kill"]);
+    assert_eq!(
+        repeated.rate,
+        Rate::PerSecond(7.0),
+        "the last value should win"
+    );
+    let missing = error_for("-w echo --bin ./x --nodes-file none");
+    assert!(missing.contains("one node name per line"), "{missing}");
+
+    let line = "-w echo --bin ./node serve --time-limit 3 fast -- -x";
+    let Target::Binary(binary) = options(line).unwrap().target else {
+        panic!("expected a program");
+    };
+    assert_eq!(binary.args, words("serve fast -x"));
+
+    let ignored = "test -w echo --username root --password s3cret --ssh-private-key k --no-ssh \
+                --strict-host-key-checking --leave-db-running --logging-json";
+    let line = words(&format!("swelkie {ignored}"));
+    let Command::Test(test) = Cli::try_parse_from(&line).unwrap().command else {
+        panic!("expected `swelkie test`");
+    };
+    assert_eq!(test.maelstrom.warnings.len(), 7);
+    assert_eq!(
+        test.maelstrom.warnings[1],
+        "--password is ignored: nodes run as local processes"
+    );
+    assert_eq!(reproduce_command(ignored), "swelkie test -w echo --seed 7");
+}
+
+#[test]
+fn labels_are_parsed_and_validated() {
+    let labels = accepted(
+        "--priorities urgent,bulk,bulk --sensitivities team,3,everyone --team-size 5 --branching 2",
+    )
+    .labels;
+    assert_eq!(
+        labels.priorities,
+        [Priority::Urgent, Priority::Bulk, Priority::Bulk]
+    );
+    assert_eq!(
+        labels.sensitivities,
+        [
+            Sensitivity::Team,
+            Sensitivity::Level(3),
+            Sensitivity::Everyone
+        ]
+    );
+    assert_eq!((labels.team_size, labels.branching), (Some(5), Some(2)));
+    for (line, expected) in [
+        ("--priorities loud", "expected urgent, normal or bulk"),
+        ("--sensitivities 0", "a level from 1 to 255"),
+        ("--team-size 0", "expected a positive integer"),
+    ] {
+        let text = error_for(&format!("-w broadcast --builtin flood {line}"));
+        assert!(text.contains(expected), "{text}");
+    }
+}
+
+#[test]
+fn per_node_programs_are_validated() {
+    let options = options("-w echo --nodes a,b --bin a=./x --bin b=/y=z").unwrap();
+    let Target::Binary(binary) = options.target else {
+        panic!("expected a program");
+    };
+    assert_eq!(binary.programs["b"], PathBuf::from("/y=z"));
+    insta::assert_snapshot!(error_for("-w echo --nodes a,b --bin a=./x"), @"
+    no program for node b
+    help: pass --bin b=PATH for this node, or --bin PATH for all remaining nodes
+    ");
+    insta::assert_snapshot!(error_for("-w echo --node-count 2 --bin ./x --bin n7=./y"), @"
+    --bin n7=./y: unknown node `n7` (expected one of: n0, n1)
+    help: if this is a file name, write ./n7=./y
+    ");
+    insta::assert_snapshot!(error_for("-w echo --bin ./x --bin ./y"), @"
+    --bin specifies two programs for all nodes: ./x and ./y
+    help: use NODE=PATH to set the program of one node
+    ");
+}
+
+#[test]
+fn missing_and_conflicting_options_are_rejected() {
+    insta::assert_snapshot!(error_for("--builtin flood"), @"
+    no workload specified; pass -w with one of echo, unique-ids, broadcast, g-set, g-counter, pn-counter, lin-kv, kafka, txn-list-append, txn-rw-register, none
+    help: `swelkie list workloads` describes them; Maelstrom's default is lin-kv
+    ");
+    insta::assert_snapshot!(error_for("-w broadcast"), @"
+    nothing to test
+    help: pass your program with --bin ./my-node, or a built-in node with --builtin (flood, flood-retry, shared-file, full-set, …; see `swelkie list strategies`)
+    ");
+    insta::assert_snapshot!(rejected("--bin ./x"), @"
+    --bin cannot be used with --builtin
+    help: to mix nodes, start the built-in node as a program: --bin n0=swelkie … -- node flood
+    ");
+    insta::assert_snapshot!(rejected("--wrap strace"), @"
+    --wrap cannot be used with --builtin, which takes its parameters in its spec (see `swelkie list nodes`)
+    help: start the built-in node as a program: --bin swelkie -- node flood
+    ");
+    insta::assert_snapshot!(rejected("--latency-sd 3"), @"--latency-sd applies only to normal and lognormal latency, but --latency-dist is constant");
+}
+
+#[test]
+fn invalid_values_are_rejected() {
+    let lines = [
+        "--node-count 0",
+        "--node-count -3",
+        "--rate -1",
+        "--concurrency 0",
+        "--time-limit 20x",
+        "--nemesis-interval 0",
+        "--latency-alpha 1",
+        "--queue-limit 1XiB",
+        "--seed x",
+        "--availability 2%0",
+        "--env A",
+        "--wrap \"strace '-f\"",
+    ];
+    insta::assert_snapshot!(lines.map(rejected).join("\n"), @r#"
+    invalid value '0' for '--node-count <N>': expected a number of nodes from 1 to 100000
+    invalid value '-3' for '--node-count <N>': expected a number of nodes from 1 to 100000
+    invalid value '-1' for '--rate <HZ>': expected operations per second, such as 10 or 0.5 (0 for only final reads), or `max` for no limit
+    invalid value '0' for '--concurrency <CLIENTS>': expected a positive number of clients, such as 10, or `2n` for two per node
+    invalid value '20x' for '--time-limit <TIME>': "x" in "20x" is not a unit of time; expected a duration such as "250ms", "1.5s" or "1m30s" (units: h, m, s, ms, us, ns)
+    invalid value '0' for '--nemesis-interval <TIME>': expected a positive duration
+    invalid value '1' for '--latency-alpha <ALPHA>': expected a tail index greater than 1, such as 2.5 (otherwise the mean is infinite)
+    invalid value '1XiB' for '--queue-limit <SIZE>': "1XiB" is not a size; expected a size above 0, such as "500B", "1KB" or "64KiB"
+    invalid value 'x' for '--seed <N>': expected an integer from 0 to 18446744073709551615
+    invalid value '2%0' for '--availability <FRACTION>': "2%0" is not a fraction; expected `total`, a fraction such as `0.999` or a percentage such as `99.9%`
+    invalid value 'A' for '--env <KEY=VALUE>': expected KEY=VALUE, such as RUST_LOG=debug
+    invalid value 'strace '-f' for '--wrap <COMMAND>': expected a shell command with balanced quotes, such as 'strace -f'
+    "#);
+}
+
+#[test]
+fn mistyped_names_get_suggestions() {
+    let lines = [
+        "-w brodcast --builtin flood",
+        "-w echo --builtin flod",
+        "-w broadcast --builtin flood --topology grdi",
+        "-w broadcast --builtin flood --nemesis partition,kil",
+        "-w broadcast --builtin flood --latency-dist expnential",
+    ];
+    insta::assert_snapshot!(lines.map(error_for).join("\n"), @r#"
+    invalid value 'brodcast' for '--workload <NAME>': unknown workload `brodcast`; did you mean `broadcast`? (expected one of: echo, unique-ids, broadcast, g-set, g-counter, pn-counter, lin-kv, kafka, txn-list-append, txn-rw-register, none)
+    invalid value 'flod' for '--builtin <SPEC>': unknown built-in node `flod`; did you mean `flood`? (expected one of: echo, unique-ids, g-counter, pn-counter, lin-kv-proxy, raft, kafka, txn, shared-file, full-set, set-hash, bloom, merkle, scuttlebutt, flood, flood-forever, own-file, flood-retry, g-set, sample, sample-rounds, gossip, views, rumor, leader, expiring, strangers, shared-with, hop-limit, visited, hub, hub-acked, plumtree)
+    invalid value 'grdi' for '--topology <SHAPE>': unknown topology `grdi`; did you mean `grid`? (expected one of: line, grid, tree, tree3, tree4, total, ring, star, random-regular(4), small-world(4,0.1), scale-free(2)); for a custom topology, pass a path that ends in .json
+    invalid value 'kil' for '--nemesis <KINDS>': unknown fault kind; did you mean `kill`? (expected one of: partition, one-way, hold, loss, duplicate, reorder, latency, slow, bandwidth, kill, stop, pause, restart, power, clock)
+    --latency-dist expnential: unknown distribution "expnential"; expected constant, uniform, exponential, normal, lognormal or pareto; did you mean "exponential"?
+    "#);
+    let error = options("-w broadcast --builtin flood --node-conut 3").unwrap_err();
+    assert!(error.to_string().contains("'--node-count'"), "{error}");
+}
+
+fn help(flag: &str) -> String {
+    let error = Cli::try_parse_from(["swelkie", "test", flag]).expect_err("help stops parsing");
+    error.to_string()
+}
+
+#[test]
+fn short_help_is_short_and_lists_faults() {
+    let help = help("-h");
+    let is_option = |line: &&str| line.starts_with("      --") || line.starts_with("  -");
+    assert!(help.lines().filter(is_option).count() <= 25, "{help}");
+    assert!(help.lines().count() <= 70, "{help}");
+    let words: Vec<&str> = help.split([' ', '\n', ',', ']']).collect();
+    for (kind, _) in super::lists::known_faults() {
+        assert!(words.contains(&kind), "{kind} is missing from\n{help}");
+    }
+}
+
+#[test]
+fn long_help_has_every_option_in_groups() {
+    let help = help("--help");
+    let headings: Vec<&str> = help
+        .lines()
+        .filter(|line| !line.starts_with(' '))
+        .filter_map(|line| line.strip_suffix(':'))
+        .collect();
+    assert_eq!(
+        headings,
+        [
+            "Options",
+            "Node under test",
+            "Nodes",
+            "Operations",
+            "Network",
+            "Faults",
+            "Verdict",
+            "Output",
+            "Sweeps",
+            "Limits",
+            "Examples"
+        ]
+    );
+    let definition = TestOptions::augment_args(clap::Command::new("test"));
+    let visible = definition
+        .get_arguments()
+        .filter(|option| !option.is_hide_set());
+    for long in visible.filter_map(clap::Arg::get_long) {
+        assert!(help.contains(&format!(" --{long}")), "{long} is missing");
+    }
+}
+
+#[test]
+fn documented_defaults_match_the_library() {
+    let defaults = format!("{:?}", accepted(""));
+    let definition = TestOptions::augment_args(clap::Command::new("test"));
+    let mut checked = 0;
+    for option in definition.get_arguments() {
+        let help = option
+            .get_help()
+            .expect("every option has help")
+            .to_string();
+        let default = help
+            .split_once("[default: ")
+            .and_then(|(_, rest)| rest.strip_suffix(']'));
+        // A default with spaces is a description, and the tail index applies only to `pareto`.
+        if let Some(default) = default.filter(|default| !default.contains(' '))
+            && option.get_id() != "latency_alpha"
+        {
+            let line = format!("--{} {default}", option.get_long().unwrap());
+            assert_eq!(format!("{:?}", accepted(&line)), defaults, "{line}");
+            checked += 1;
+        }
+    }
+    assert_eq!(checked, 22);
+}
+
+/// A test that uses every form of value, and the equivalent command line.
+const EVERY_FORM: [&str; 2] = [
+    r#"
+    [defaults]
+    builtin = "flood"
+    node-count = 9
+    strict = true
+    nemesis = "kill"
+    sensitivities = "team"
+    [[test]]
+    name = "a"
+    workload = "broadcast"
+    bin = { a = "./old", b = "./new" }
+    args = ["-x", 3]
+    nodes = "a,b"
+    env = { A = "b c" }
+    wrap = "strace -f"
+    strict = false
+    home = true
+    rate = 0.5
+    time-limit = 20
+    nemesis = ["partition", "pause"]
+    sensitivities = []
+    assert = "ops.ok > 1"
+    duplicates = "allow"
+    keep = "none"
+    "#,
+    "-w broadcast --bin a=./old --bin b=./new --nodes a,b --env 'A=b c' --home --wrap 'strace -f' \
+     --time-limit 20 --rate 0.5 --nemesis partition,pause --assert 'ops.ok > 1' --duplicates allow \
+     --seed 7 -- -x 3",
+];
+
+#[test]
+fn suite_keys_match_flags() {
+    let [text, line] = EVERY_FORM;
+    let file = SuiteFile::parse(&Source::new("ci.toml", text)).unwrap();
+    let (_, test) = file.tests().next().unwrap();
+    assert_eq!(
+        test.command("swelkie".as_ref())(7),
+        format!("swelkie test {line}")
+    );
+    assert_eq!(
+        format!("{:?}", test.resolve(7).unwrap()),
+        format!("{:?}", options(&format!("--keep none {line}")).unwrap())
+    );
+}
+
+#[test]
+fn schema_agrees_with_the_parser() {
+    let validator = jsonschema::validator_for(&schema()).expect("the schema is valid");
+    let check = |text: &str, is_valid: bool| {
+        let source = Source::new("ci.toml", text);
+        assert_eq!(SuiteFile::parse(&source).is_ok(), is_valid, "{text}");
+        let errors: Vec<String> = validator
+            .iter_errors(&source.parse_toml().unwrap())
+            .map(|error| error.to_string())
+            .collect();
+        assert_eq!(errors.is_empty(), is_valid, "{text}\n{errors:?}");
+    };
+    check(EVERY_FORM[0], true);
+    check(include_str!("../tests/suites/builtin.toml"), true);
+    for (_, text) in swelkie::suite::BUILTIN_SUITES {
+        check(text, true);
+    }
+    for text in [
+        "",
+        "test = []",
+        "[[test]]",
+        "[defaults]\nname = 'a'\n[[test]]\nname = 'a'",
+    ] {
+        check(text, false);
+    }
+    for key in [
+        "json = true",
+        "test-count = 3",
+        "log-stderr = true",
+        "nodes-file = 'nodes'",
+        "sim = 'yes'",
+        "builtin = ['flood', 'hub']",
+        "nemesis = { kind = 'kill' }",
+        "keep = 'some'",
+        "repeat = 0",
+        "seeds = []",
+        "seeds = [1, 1]",
+        "expect = { knd = 'lost' }",
+    ] {
+        check(&format!("[[test]]\nname = 'a'\n{key}"), false);
+    }
+}
+
+#[test]
+fn serve_defaults_to_maelstrom_port() {
+    let parse = |line| match Cli::try_parse_from(words(line)).ok()?.command {
+        Command::Serve(serve) => Some(serve.address().to_string()),
+        other => panic!("not a server: {other:?}"),
+    };
+    assert_eq!(parse("swelkie serve").unwrap(), "127.0.0.1:8080");
+    assert_eq!(parse("swelkie serve -p 9000").unwrap(), "127.0.0.1:9000");
+    assert_eq!(parse("swelkie serve --listen box:80").unwrap(), "box:80");
+    assert_eq!(parse("swelkie serve --listen box:80 --port 81"), None);
+}
