@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, Result};
 use clap::Args;
-use swelkie_checkers::Validity;
+use swelkie::ExitStatus;
 use swelkie_checkers::set::Duplicates;
 use swelkie_checkers::transactions::Model;
 use swelkie_report::{html, summary};
@@ -95,7 +95,7 @@ impl CheckArguments {
 }
 
 /// Checks the history and returns the exit status: 0 valid, 1 invalid, 2 unknown.
-pub(crate) fn run(arguments: &CheckArguments) -> Result<u8> {
+pub(crate) fn run(arguments: &CheckArguments) -> Result<ExitStatus> {
     let run = arguments.stored_run();
     let options = arguments.options(run.as_ref()).map_err(usage_error)?;
     let workload = registry::build(&arguments.workload, &options).map_err(usage_error)?;
@@ -150,9 +150,5 @@ pub(crate) fn run(arguments: &CheckArguments) -> Result<u8> {
             })
             .map_err(usage_error)?;
     }
-    Ok(match verdict.validity {
-        Validity::Valid => 0,
-        Validity::Invalid => 1,
-        Validity::Unknown => 2,
-    })
+    Ok(verdict.validity.into())
 }

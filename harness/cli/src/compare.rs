@@ -6,6 +6,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, Result};
 use clap::Args;
+use swelkie::ExitStatus;
 use swelkie_nodes::registry;
 
 use super::arguments::TestArguments;
@@ -62,7 +63,7 @@ pub(crate) struct CompareArguments {
 }
 
 /// Runs every node and prints the ranking. Returns the exit status.
-pub(crate) fn run(arguments: &CompareArguments, command: &[OsString]) -> Result<u8> {
+pub(crate) fn run(arguments: &CompareArguments, command: &[OsString]) -> Result<ExitStatus> {
     let flags = &arguments.test.runner;
     let suite = arguments.suite(&command[0])?;
     if flags.dry_run {

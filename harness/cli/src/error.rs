@@ -6,16 +6,11 @@
 use std::ffi::OsString;
 
 use itertools::Itertools as _;
+use swelkie::ExitStatus;
 use swelkie_report::shell::quote;
 
 use swelkie::options::UsageError;
 use swelkie::run::{self, RunError};
-
-/// The exit status for invalid arguments or input files, or a program that cannot be started.
-pub(crate) const EXIT_USAGE: u8 = 254;
-
-/// The exit status for a failure of Swelkie itself.
-pub const EXIT_INTERNAL: u8 = 255;
 
 /// A marker for an error that the user can fix.
 #[derive(Debug, thiserror::Error)]
@@ -36,13 +31,17 @@ macro_rules! bail_usage {
 pub(super) use bail_usage;
 
 /// Returns the exit status for `error`.
-pub(crate) fn exit_status(error: &anyhow::Error) -> u8 {
+pub(crate) fn exit_status(error: &anyhow::Error) -> ExitStatus {
     let is_usage = error.chain().any(|cause| {
         cause.is::<UserError>()
             || cause.is::<UsageError>()
             || matches!(cause.downcast_ref(), Some(RunError::Usage(_)))
     });
-    if is_usage { EXIT_USAGE } else { EXIT_INTERNAL }
+    if is_usage {
+        ExitStatus::Usage
+    } else {
+        ExitStatus::Internal
+    }
 }
 
 /// If `error` suggests a live run instead of `--sim`, bases the suggestion on the user's `arguments`.
@@ -84,18 +83,18 @@ mod tests {
             UsageError::NoNodes.into(),
             RunError::Usage(UsageError::NoNodes).into(),
         ] {
-            assert_eq!(exit_status(&error), EXIT_USAGE);
-            assert_eq!(exit_status(&error.context("context")), EXIT_USAGE);
+            assert_eq!(exit_status(&error), ExitStatus::Usage);
+            assert_eq!(exit_status(&error.context("context")), ExitStatus::Usage);
         }
     }
 
     #[test]
     fn other_errors_are_internal() {
         let disk_full = || io::Error::other("disk full");
-        assert_eq!(exit_status(&disk_full().into()), EXIT_INTERNAL);
+        assert_eq!(exit_status(&disk_full().into()), ExitStatus::Internal);
         assert_eq!(
             exit_status(&RunError::Failed(disk_full()).into()),
-            EXIT_INTERNAL
+            ExitStatus::Internal
         );
     }
 

@@ -5,6 +5,7 @@ use std::io;
 use anyhow::{Result, anyhow};
 use clap::{CommandFactory as _, Subcommand, ValueEnum};
 use clap_complete::Shell;
+use swelkie::ExitStatus;
 use swelkie_network::faults;
 
 use super::error::usage_error;
@@ -39,14 +40,14 @@ pub(crate) enum SchemaFile {
 }
 
 /// Prints the artifact to stdout.
-pub(crate) fn run(artifact: &Artifact) -> Result<u8> {
+pub(crate) fn run(artifact: &Artifact) -> Result<ExitStatus> {
     let output = match artifact {
         Artifact::Schema { file } => schema(*file).into_bytes(),
         Artifact::Completions { shell } => completions(*shell),
         Artifact::Man { command } => man_page(command.as_deref())?,
     };
     print_bytes(&output)?;
-    Ok(0)
+    Ok(ExitStatus::Success)
 }
 
 fn schema(file: SchemaFile) -> String {

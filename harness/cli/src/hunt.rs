@@ -13,6 +13,7 @@ use anyhow::{Result, anyhow};
 use clap::{Arg, Args};
 use itertools::Itertools as _;
 use serde_json::{Value, json};
+use swelkie::ExitStatus;
 use swelkie_drivers::traced;
 use swelkie_protocol::text::{counted, grouped};
 use swelkie_protocol::units::{exact_duration, short_duration};
@@ -141,7 +142,7 @@ fn hide_drawn_default(argument: Arg) -> Arg {
 }
 
 /// Runs a hunt. Returns the exit status.
-pub(crate) fn run(arguments: &HuntArguments, command: &[OsString]) -> Result<u8> {
+pub(crate) fn run(arguments: &HuntArguments, command: &[OsString]) -> Result<ExitStatus> {
     let arguments = &arguments.with_mode()?;
     let (flags, program) = (&arguments.runner, &command[0]);
     if arguments.options.no_store.is_some() || arguments.options.keep.is_some() {
@@ -157,7 +158,7 @@ pub(crate) fn run(arguments: &HuntArguments, command: &[OsString]) -> Result<u8>
         suite.tests.truncate(1);
         suite.dry_run()?;
         super::print("The other runs depend on the timers and messages of the node.\n")?;
-        return Ok(0);
+        return Ok(ExitStatus::Success);
     }
     let runner = Runner::new(&suite, flags)?;
     let profile = profile(&runner, arguments)?;
@@ -448,12 +449,13 @@ fn notes(finding: &Finding, needs_hazard: bool, avoids_hazards: bool) -> Vec<Str
 /// Converts the exit status of the runs into the exit status of the hunt.
 ///
 /// Unlike a suite, a hunt tolerates undecided runs as long as at least one run has a verdict.
-fn exit_status(hunt: &Hunt, runs_status: u8, is_budget_too_short: bool) -> u8 {
+fn exit_status(hunt: &Hunt, runs_status: ExitStatus, is_budget_too_short: bool) -> ExitStatus {
     let undecided = hunt.undecided.as_ref().map_or(0, |(runs, _)| *runs);
     match runs_status {
-        0..=2 if undecided == hunt.runs || is_budget_too_short => 2,
-        0..=2 => u8::from(!hunt.findings.is_empty()),
-        interrupted_or_error => interrupted_or_error,
+        ExitStatus::Usage | ExitStatus::Internal | ExitStatus::Interrupted { .. } => runs_status,
+        _ if undecided == hunt.runs || is_budget_too_short => ExitStatus::Inconclusive,
+        _ if hunt.findings.is_empty() => ExitStatus::Success,
+        _ => ExitStatus::Failure,
     }
 }
 
@@ -462,7 +464,7 @@ fn start_error(run: &RunResult) -> Option<anyhow::Error> {
     match &run.outcome {
         RunOutcome::Error {
             reason,
-            exit_status: 254,
+            exit_status: ExitStatus::Usage,
         } => Some(usage_error(anyhow!("{reason}"))),
         RunOutcome::Error { reason, .. } => Some(anyhow!("{reason}")),
         _ => None,
@@ -513,8 +515,8 @@ fn ci_cases(results: &Results, summary: HuntSummary) -> Vec<ci::Case> {
         name: results.name.to_owned(),
         outcome: ci::CaseOutcome::Aggregate {
             status: match results.exit_status {
-                0 => ci::Status::Passed,
-                1 => ci::Status::Failed,
+                ExitStatus::Success => ci::Status::Passed,
+                ExitStatus::Failure => ci::Status::Failed,
                 _ => ci::Status::Error,
             },
             headline: summary.headline,

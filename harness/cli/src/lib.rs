@@ -43,6 +43,7 @@ use anyhow::Result;
 use clap::builder::Styles;
 use clap::builder::styling::{AnsiColor, Effects};
 use clap::{ArgAction, Parser, Subcommand, ValueEnum};
+use swelkie::ExitStatus;
 
 use arguments::TestArguments;
 use check::CheckArguments;
@@ -59,7 +60,6 @@ use show::ShowArguments;
 use shrink::ShrinkArguments;
 use suite::SuiteArguments;
 
-pub use error::EXIT_INTERNAL;
 pub use signals::restore_default_sigint;
 
 const STYLES: Styles = Styles::styled()
@@ -159,9 +159,9 @@ pub fn main(arguments: Vec<OsString>) -> ExitCode {
             // Ignore a closed pipe, as in `swelkie --help | head`.
             let _ = error.print();
             return ExitCode::from(if error.use_stderr() {
-                error::EXIT_USAGE
+                ExitStatus::Usage
             } else {
-                0
+                ExitStatus::Success
             });
         }
     };
@@ -180,7 +180,7 @@ pub fn main(arguments: Vec<OsString>) -> ExitCode {
     }
 }
 
-fn dispatch(command: Command, arguments: &[OsString]) -> Result<u8> {
+fn dispatch(command: Command, arguments: &[OsString]) -> Result<ExitStatus> {
     match command {
         Command::Test(test) => test::run(&test, arguments),
         Command::Suite(suite) => suite::run(&suite, arguments),

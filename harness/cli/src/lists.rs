@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 
 use anyhow::{Result, bail};
 use clap::Subcommand;
+use swelkie::ExitStatus;
 use swelkie_network::faults::FaultKind;
 use swelkie_nodes::registry as nodes;
 use swelkie_protocol::text::hint;
@@ -36,7 +37,7 @@ pub(crate) enum Topic {
 }
 
 /// Prints the list to stdout.
-pub(crate) fn run(topic: &Topic) -> Result<u8> {
+pub(crate) fn run(topic: &Topic) -> Result<ExitStatus> {
     match topic {
         Topic::Nodes => print(&nodes()),
         Topic::Strategies => print(&strategies()),
@@ -44,7 +45,7 @@ pub(crate) fn run(topic: &Topic) -> Result<u8> {
         Topic::Services { name } => print(services(name.as_deref())),
         Topic::Faults => print(&faults()),
     }?;
-    Ok(0)
+    Ok(ExitStatus::Success)
 }
 
 /// Returns the name and summary of every workload.

@@ -12,6 +12,6 @@ fn main() -> ExitCode {
             "note: this is a bug in Swelkie, not in your node; please report the output above. \
              The partial records of the run are in `latest` in the store."
         );
-        ExitCode::from(swelkie_cli::EXIT_INTERNAL)
+        ExitCode::from(swelkie::ExitStatus::Internal)
     })
 }

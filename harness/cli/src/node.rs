@@ -1,6 +1,7 @@
 //! `swelkie node`: runs a built-in node on stdio, for any harness that speaks Maelstrom's protocol.
 
 use anyhow::Result;
+use swelkie::ExitStatus;
 use swelkie_nodes::{registry, stdio};
 
 use super::error::usage_error;
@@ -13,8 +14,8 @@ Swelkie sets the variable. For kill tests under Maelstrom, set it to a new direc
     --bin \"$(command -v swelkie)\" -- node flood-retry";
 
 /// Runs the node until stdin is closed.
-pub(crate) fn run(spec: &str) -> Result<u8> {
+pub(crate) fn run(spec: &str) -> Result<ExitStatus> {
     let node = registry::build(spec).map_err(usage_error)?;
     stdio::run(node)?;
-    Ok(0)
+    Ok(ExitStatus::Success)
 }

@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, anyhow};
 use clap::{Args, Parser as _};
 use serde::Deserialize;
+use swelkie::ExitStatus;
 use swelkie_drivers::programs::{DATA, SEED, node_seed};
 use swelkie_drivers::supervisor::{INCARNATION, NODE};
 use swelkie_protocol::NodeId;
@@ -56,7 +57,7 @@ pub(crate) struct ReplayArguments {
 }
 
 /// Replays the input of a node. Returns the exit status.
-pub(crate) fn run(arguments: &ReplayArguments) -> Result<u8> {
+pub(crate) fn run(arguments: &ReplayArguments) -> Result<ExitStatus> {
     let recording = read_recording(arguments)?;
     if recording.without_body > 0 {
         anstream::eprintln!(
@@ -72,7 +73,7 @@ pub(crate) fn run(arguments: &ReplayArguments) -> Result<u8> {
     if arguments.print {
         return match feed(&recording, io::stdout().lock(), arguments.timing) {
             Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(error.into()),
-            _ => Ok(0),
+            _ => Ok(ExitStatus::Success),
         };
     }
     let (mut command, is_recorded_command) = match arguments.command.split_first() {
@@ -151,7 +152,7 @@ fn run_node(
     recording: &RecordedInput,
     timing: bool,
     is_recorded_command: bool,
-) -> Result<u8> {
+) -> Result<ExitStatus> {
     let program = command.get_program().to_string_lossy().into_owned();
     let child = command.stdin(Stdio::piped()).spawn();
     let mut child = child
@@ -167,7 +168,7 @@ fn run_node(
 /// Waits for the node to exit. The recorded command is killed after [`EXIT_TIMEOUT`]. A command
 /// given by the user may be a debugger, so it has no timeout.
 #[expect(clippy::disallowed_methods, reason = "waits for a process")]
-fn wait_for_exit(child: &mut Child, is_recorded_command: bool) -> Result<u8> {
+fn wait_for_exit(child: &mut Child, is_recorded_command: bool) -> Result<ExitStatus> {
     let deadline = Instant::now() + EXIT_TIMEOUT;
     let status = loop {
         let status = if is_recorded_command {
@@ -184,14 +185,15 @@ fn wait_for_exit(child: &mut Child, is_recorded_command: bool) -> Result<u8> {
             anstream::eprintln!(
                 "killed the node, which was still running after the end of its input"
             );
-            return Ok(0);
+            return Ok(ExitStatus::Success);
         }
         thread::sleep(Duration::from_millis(10));
     };
     if !status.success() {
         anstream::eprintln!("the node failed with {status}");
+        return Ok(ExitStatus::Failure);
     }
-    Ok(u8::from(!status.success()))
+    Ok(ExitStatus::Success)
 }
 
 /// The fields of `results.json` that a replay needs.

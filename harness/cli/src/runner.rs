@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use itertools::Itertools as _;
 use serde_json::Value;
+use swelkie::ExitStatus;
 use swelkie_protocol::units::exact_duration;
 use swelkie_report::ci;
 use swelkie_report::summary::SummaryWriter;
@@ -47,7 +48,7 @@ impl Suite {
     }
 
     /// Prints the plan of each test, for `--dry-run`. Returns the exit status.
-    pub(crate) fn dry_run(&self) -> Result<u8> {
+    pub(crate) fn dry_run(&self) -> Result<ExitStatus> {
         let mut text = String::new();
         for test in self.tests.iter().filter(|test| !test.is_empty()) {
             let plan = test.options.plan()?;
@@ -67,7 +68,7 @@ impl Suite {
             text += &format!("budget: {}\n", exact_duration(budget));
         }
         print(&text)?;
-        Ok(0)
+        Ok(ExitStatus::Success)
     }
 }
 
@@ -202,7 +203,10 @@ impl<'a> Runner<'a> {
         results: &Results,
         write: impl FnOnce(&mut SummaryWriter, &Results),
     ) -> Result<()> {
-        if self.arguments.quiet && !self.arguments.json && results.exit_status == 0 {
+        if self.arguments.quiet
+            && !self.arguments.json
+            && results.exit_status == ExitStatus::Success
+        {
             terminal::warn_all(&results.warnings());
             return Ok(());
         }
@@ -211,7 +215,7 @@ impl<'a> Runner<'a> {
 
     /// Writes the CI reports with one case per run, then shrinks the first invalid run if
     /// requested. Returns the exit status.
-    pub(crate) fn finish(self, results: &Results) -> Result<u8> {
+    pub(crate) fn finish(self, results: &Results) -> Result<ExitStatus> {
         let cases = results
             .runs()
             .filter_map(|run| suite::ci_case(&self.suite.tests[run.test], run))
@@ -221,7 +225,8 @@ impl<'a> Runner<'a> {
         self.finish_with(cases);
 
         let mut runs = results.runs().filter_map(RunResult::summary);
-        let invalid = runs.find(|run| run.exit_status == 1 && run.mismatch.is_some());
+        let invalid =
+            runs.find(|run| run.exit_status == ExitStatus::Failure && run.mismatch.is_some());
         match invalid.and_then(|run| run.directory.as_deref()) {
             Some(directory) if should_shrink => {
                 shrink::shrink_after_run(directory, results.exit_status)

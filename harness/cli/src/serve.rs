@@ -8,6 +8,7 @@ use std::path::PathBuf;
 
 use anyhow::Result;
 use clap::Args;
+use swelkie::ExitStatus;
 use swelkie_report::serve::{Listen, Listening, Server};
 use tempfile::TempPath;
 
@@ -49,7 +50,7 @@ impl ServeArguments {
 }
 
 /// Serves the store until the process is terminated.
-pub(crate) fn run(arguments: &ServeArguments) -> Result<u8> {
+pub(crate) fn run(arguments: &ServeArguments) -> Result<ExitStatus> {
     let store = &arguments.store;
     if store.exists() && !store.is_dir() {
         bail_usage!(
@@ -65,7 +66,7 @@ pub(crate) fn run(arguments: &ServeArguments) -> Result<u8> {
         false => None,
     };
     server.run(redirect_file)?;
-    Ok(0)
+    Ok(ExitStatus::Success)
 }
 
 fn announce(arguments: &ServeArguments, listening: &Listening, url: &str) -> io::Result<()> {

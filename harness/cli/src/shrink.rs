@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use clap::{Args, Parser as _};
+use swelkie::ExitStatus;
 use swelkie_network::node_names;
 use swelkie_protocol::text::counted;
 use swelkie_protocol::units::exact_duration;
@@ -49,21 +50,21 @@ pub(crate) struct ShrinkArguments {
 }
 
 /// Shrinks the selected run. Returns the exit status.
-pub(crate) fn run(arguments: &ShrinkArguments) -> Result<u8> {
+pub(crate) fn run(arguments: &ShrinkArguments) -> Result<ExitStatus> {
     shrink(&arguments.selection.open()?, arguments.budget)
 }
 
 /// Shrinks a run that has just been shown. Returns `status` unless shrinking is interrupted.
-pub(crate) fn shrink_after_run(directory: &Path, status: u8) -> Result<u8> {
+pub(crate) fn shrink_after_run(directory: &Path, status: ExitStatus) -> Result<ExitStatus> {
     print("\n")?;
     match shrink(&runs::open_run(directory)?, None)? {
-        interrupted @ (130 | 143) => Ok(interrupted),
+        interrupted @ ExitStatus::Interrupted { .. } => Ok(interrupted),
         _ => Ok(status),
     }
 }
 
 /// Shrinks a run, then executes and prints the minimized run.
-fn shrink(archive: &Archive, budget: Option<Duration>) -> Result<u8> {
+fn shrink(archive: &Archive, budget: Option<Duration>) -> Result<ExitStatus> {
     let display = archive.directory.display();
     let Some(reason) = cause_keys(&archive.report).next() else {
         bail_usage!("cannot shrink {display}: the run is not invalid");

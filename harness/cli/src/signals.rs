@@ -8,6 +8,7 @@ use std::time::Instant;
 
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::{flag, low_level};
+use swelkie::ExitStatus;
 
 /// The milliseconds after the first signal within which another one counts as the same. For example,
 /// `timeout` signals both its child and the child's process group.
@@ -62,9 +63,9 @@ impl Signals {
         &self.is_received
     }
 
-    /// Returns 130 or 143 if a signal has arrived.
-    pub(crate) fn exit_status(&self) -> Option<u8> {
-        u8::try_from(128 + self.received()?).ok()
+    /// Returns the exit status of the command if a signal has arrived.
+    pub(crate) fn exit_status(&self) -> Option<ExitStatus> {
+        self.received().map(ExitStatus::interrupted)
     }
 
     /// Returns the number of the received signal, if any.

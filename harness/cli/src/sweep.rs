@@ -3,6 +3,7 @@
 use std::ffi::OsStr;
 
 use anyhow::Result;
+use swelkie::ExitStatus;
 use swelkie_store::store;
 
 use super::arguments::TestArguments;
@@ -13,7 +14,7 @@ use swelkie::options::Keep;
 use swelkie::suite::{self, RunResult, Seeds};
 
 /// Runs one test with many seeds. Returns the exit status.
-pub(crate) fn run(arguments: &TestArguments, seeds: Seeds, program: &OsStr) -> Result<u8> {
+pub(crate) fn run(arguments: &TestArguments, seeds: Seeds, program: &OsStr) -> Result<ExitStatus> {
     let name = arguments.options.workload_name();
     let (mut test, plan) = arguments.options.to_test(&name, seeds, program)?;
     if maelstrom::is_alias(program) {

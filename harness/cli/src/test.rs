@@ -4,6 +4,7 @@ use std::ffi::{OsStr, OsString};
 use std::hash::{BuildHasher as _, RandomState};
 
 use anyhow::Result;
+use swelkie::ExitStatus;
 use swelkie_report::ci::{self, Case};
 use swelkie_report::export::maelstrom::verdict_line;
 use swelkie_report::summary::wrapped_summary;
@@ -12,7 +13,7 @@ use swelkie_store::report::Report;
 use swelkie_store::store;
 
 use super::arguments::{TestArguments, default_store};
-use super::error::{EXIT_USAGE, error_message};
+use super::error::error_message;
 use super::progress::RunProgress;
 use super::reporter::Reporter;
 use super::signals::Signals;
@@ -30,7 +31,7 @@ Examples:
 Exit status: 0 valid, 1 invalid, 2 unknown, 254 usage error, 255 internal error, 130 or 143 interrupted.";
 
 /// Executes a single run or a sweep. Returns the exit status.
-pub(crate) fn run(arguments: &TestArguments, command: &[OsString]) -> Result<u8> {
+pub(crate) fn run(arguments: &TestArguments, command: &[OsString]) -> Result<ExitStatus> {
     let seed = arguments.runner.base_seed(value(&arguments.options.seed))?;
     arguments
         .maelstrom
@@ -43,14 +44,17 @@ pub(crate) fn run(arguments: &TestArguments, command: &[OsString]) -> Result<u8>
         None if arguments.runner.dry_run => {
             let plan = plan(&arguments.options, program, seed)?;
             print(&super::plan::format_plan(&plan))?;
-            Ok(0)
+            Ok(ExitStatus::Success)
         }
         None => run_once(arguments, program, seed),
     };
     let is_alias = maelstrom::is_alias(program) && !arguments.runner.dry_run;
     if is_alias
         && arguments.options.no_store.is_none()
-        && matches!(result, Err(_) | Ok(EXIT_USAGE..))
+        && matches!(
+            result,
+            Err(_) | Ok(ExitStatus::Usage | ExitStatus::Internal)
+        )
     {
         // A script must not read an earlier run's verdict as the verdict of this command.
         let root = value(&arguments.options.store).unwrap_or_else(|| default_store().into());
@@ -63,7 +67,7 @@ pub(crate) fn run(arguments: &TestArguments, command: &[OsString]) -> Result<u8>
     Ok(status)
 }
 
-fn run_once(arguments: &TestArguments, program: &OsStr, seed: u64) -> Result<u8> {
+fn run_once(arguments: &TestArguments, program: &OsStr, seed: u64) -> Result<ExitStatus> {
     let workload = &arguments.options.workload_name();
     let mut reporter = Reporter::new(&arguments.runner, workload)?;
     let mut directory = None;
@@ -85,8 +89,8 @@ fn run_once(arguments: &TestArguments, program: &OsStr, seed: u64) -> Result<u8>
         }
     };
     reporter.finish();
-    if let (Ok(1), Some(directory)) = (&status, &directory) {
-        return shrink::shrink_after_run(directory, 1);
+    if let (Ok(ExitStatus::Failure), Some(directory)) = (&status, &directory) {
+        return shrink::shrink_after_run(directory, ExitStatus::Failure);
     }
     status
 }
@@ -112,7 +116,7 @@ fn print_report(case: &Case, arguments: &TestArguments, reporter: &Reporter) -> 
     };
     let color = terminal::color_on_stdout();
     let width = terminal::stdout_width().unwrap_or(usize::MAX);
-    let is_valid = report.exit_status == 0;
+    let is_valid = report.exit_status == ExitStatus::Success;
     if arguments.runner.json {
         let json = serde_json::to_string_pretty(report)?;
         print(&format!("{}\n", ci::escape_json_for_log(&json)))?;

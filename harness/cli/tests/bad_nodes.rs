@@ -74,7 +74,7 @@ fn diagnose(mode: &str, validity: Validity, kind: &str, excerpts: &[&str]) -> St
             report_json(&report)
         );
         assert_eq!(
-            report.exit_status,
+            report.exit_status.code(),
             u8::from(validity == Validity::Invalid),
             "{mode}"
         );
@@ -145,7 +145,7 @@ fn unanswered_init_times_out() {
     let run = echo("ignore-init").with(|options| options.init_timeout = Duration::from_secs(3));
     let report = run.report();
     assert_eq!(
-        (report.validity, report.exit_status),
+        (report.validity, report.exit_status.code()),
         (Validity::Invalid, 1)
     );
     assert_snapshot!(description(&report, "init-timeout"));

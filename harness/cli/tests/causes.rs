@@ -148,7 +148,7 @@ fn wrong_sum_cites_stale_seq_kv_read() {
         let run = run.with(|options| options.recovery.fixed = true);
         simulate(run, seed, "")
     });
-    let report = reports.find(|report| report.exit_status != 0);
+    let report = reports.find(|report| report.exit_status.code() != 0);
     let report = report.expect("about half of the seeds should fail");
     assert_eq!(report.causes[0].key, "wrong-sum/stale-read");
     let text = &report.causes[0].text;

@@ -66,7 +66,7 @@ fn column(lines: &[Value], pointer: &str) -> Value {
 fn client_failure(report: &Report) -> &str {
     let kinds: Vec<&str> = report.anomalies.iter().map(|a| &*a.kind).collect();
     assert_eq!(kinds, ["client-failed"], "{}", report_json(report));
-    assert_eq!(report.exit_status, 2);
+    assert_eq!(report.exit_status.code(), 2);
     assert!(report.anomalies[0].node.is_none() && report.violations.is_empty());
     &report.anomalies[0].text
 }

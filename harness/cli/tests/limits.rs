@@ -101,7 +101,7 @@ fn large_simulation_is_interruptible_during_startup() {
     let mut watcher = StopImmediately::default();
     let plan = run.options.plan().expect("a plan");
     let report = plan.run(&mut watcher).expect("the run finishes");
-    assert_eq!(report.exit_status, 143);
+    assert_eq!(report.exit_status.code(), 143);
     assert!(watcher.updates[0].up < 20_000, "{:?}", watcher.updates[0]);
 }
 

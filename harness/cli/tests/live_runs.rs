@@ -54,7 +54,7 @@ fn assert_valid(run: &Run) -> (Report, RunFiles) {
         run.options,
         report_json(&report)
     );
-    assert_eq!(report.exit_status, 0);
+    assert_eq!(report.exit_status.code(), 0);
     (report, files)
 }
 
@@ -137,7 +137,7 @@ fn duplicated_retry_is_invalid() {
 /// Asserts that the run is invalid and returns its first `lost` anomaly.
 fn first_lost(report: &Report) -> &Anomaly {
     assert_eq!(
-        (report.validity, report.exit_status),
+        (report.validity, report.exit_status.code()),
         (Validity::Invalid, 1),
         "{}",
         report_json(report)
@@ -361,7 +361,7 @@ fn diagnoses_unflushed_stdout() {
             options.sim = sim;
         });
         let (report, _) = execute(&run);
-        assert_eq!(report.exit_status, 1, "{}", report_json(&report));
+        assert_eq!(report.exit_status.code(), 1, "{}", report_json(&report));
         let anomaly = &report.anomalies[0];
         assert_eq!(anomaly.kind, "init-timeout");
         // Only the simulated run has a deterministic explanation.

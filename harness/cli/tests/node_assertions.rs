@@ -51,7 +51,11 @@ fn assert_fails(report: &Report, slug: &str) {
     let cause = report.causes.first().map(|cause| &*cause.key);
     let expected = format!("node-assertion/{slug}");
     let json = report_json(report);
-    assert_eq!((report.exit_status, cause), (1, Some(&*expected)), "{json}");
+    assert_eq!(
+        (report.exit_status.code(), cause),
+        (1, Some(&*expected)),
+        "{json}"
+    );
 }
 
 #[test]

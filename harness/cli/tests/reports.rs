@@ -245,7 +245,7 @@ fn write_failure_does_not_change_verdict() {
     let run = run.with(|options| options.time_limit = Duration::from_secs(1));
     let report = run.report();
     assert_eq!(
-        report.exit_status,
+        report.exit_status.code(),
         0,
         "{}",
         crate::common::report_json(&report)
@@ -259,7 +259,7 @@ fn write_failure_does_not_change_verdict() {
     // The error is saved in `results.json` and shown in the summary.
     let saved = archive(&run).report;
     assert_eq!(
-        (saved.exit_status, saved.run.render_errors),
+        (saved.exit_status.code(), saved.run.render_errors),
         (0, report.run.render_errors.clone())
     );
     assert!(swelkie_report::summary::summary(&report, false).contains(&errors));
@@ -290,8 +290,8 @@ fn failed_rewrite_leaves_no_temporary_file() {
     assert!(leftovers.is_empty(), "{leftovers:?}");
     let saved = Archive::open(&directory).expect("a run").report;
     assert_eq!(
-        (saved.exit_status, saved.validity),
-        (original.exit_status, original.validity)
+        (saved.exit_status.code(), saved.validity),
+        (original.exit_status.code(), original.validity)
     );
 }
 

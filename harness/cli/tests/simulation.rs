@@ -263,7 +263,7 @@ fn run_without_operations_is_unknown() {
     let run = Run::sim("broadcast", "flood").with(|options| options.time_limit = Duration::ZERO);
     let report = run.report();
     assert_eq!(
-        (report.validity, report.exit_status),
+        (report.validity, report.exit_status.code()),
         (Validity::Unknown, 2),
         "{}",
         report_json(&report)

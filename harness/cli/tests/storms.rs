@@ -30,7 +30,7 @@ fn cluster(script: &str, delay_ms: &str) -> Run {
 /// Asserts that the run failed with a message storm, and returns the anomaly's text.
 fn assert_storm(report: &Report) -> &str {
     let text = report_json(report);
-    let verdict = (report.validity, report.exit_status);
+    let verdict = (report.validity, report.exit_status.code());
     assert_eq!(verdict, (Validity::Invalid, 1), "{text}");
     assert_eq!(report.anomalies[0].kind, "message-storm", "{text}");
     &report.anomalies[0].text

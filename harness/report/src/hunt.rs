@@ -7,6 +7,7 @@ use std::time::Duration;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use swelkie_protocol::text::grouped;
 use swelkie_protocol::units::short_duration;
+use swelkie_store::ExitStatus;
 use swelkie_store::causes::Cause;
 use swelkie_store::report::Report;
 
@@ -121,10 +122,10 @@ impl HuntFinding {
 
 impl HuntSummary {
     /// Writes the results of a hunt that took `duration` as terminal text.
-    pub fn write(&self, out: &mut SummaryWriter, exit_status: u8, duration: Duration) {
+    pub fn write(&self, out: &mut SummaryWriter, exit_status: ExitStatus, duration: Duration) {
         let verdict = match exit_status {
             _ if !self.causes.is_empty() => out.paint("FAILED", BAD),
-            0 => out.paint("Passed", GOOD),
+            ExitStatus::Success => out.paint("Passed", GOOD),
             _ => out.paint("INCOMPLETE", UNDECIDED),
         };
         let duration = short_duration(duration);

@@ -41,6 +41,7 @@ pub mod archive;
 mod catalog;
 pub mod causes;
 pub mod check;
+mod exit_status;
 pub mod histories;
 pub mod journal;
 pub mod propagation;
@@ -48,3 +49,4 @@ pub mod report;
 pub mod store;
 
 pub use catalog::metric_catalog;
+pub use exit_status::ExitStatus;

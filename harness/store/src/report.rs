@@ -9,6 +9,7 @@ use swelkie_checkers::{Anomaly, Metrics, Validity};
 use swelkie_engine::{FaultRecord, Milestones, ViolationKind};
 use swelkie_protocol::Time;
 
+use crate::ExitStatus;
 use crate::causes::{Cause, group_by_kind};
 use crate::metric_catalog;
 use crate::propagation::ValueSource;
@@ -41,9 +42,8 @@ pub struct Report {
     pub validity: Validity,
     /// A one-line summary of the verdict.
     pub headline: String,
-    /// The exit status: 0 if valid, 1 if invalid, 2 if unknown, 254 if the run failed before any
-    /// node started, and 130 or 143 if it was interrupted.
-    pub exit_status: u8,
+    /// The exit status. It differs from the verdict if no node started or the run was interrupted.
+    pub exit_status: ExitStatus,
     /// The configuration of the run.
     pub plan: PlanSummary,
     /// The anomalies, most informative first.
@@ -249,7 +249,7 @@ impl Report {
             validity: Validity::Unknown,
             headline: "the run has not finished: it is in progress, or Swelkie was killed"
                 .to_owned(),
-            exit_status: 2,
+            exit_status: ExitStatus::Inconclusive,
             plan,
             anomalies: Vec::new(),
             causes: Vec::new(),
@@ -304,7 +304,7 @@ impl Report {
     /// Panics if it is not. The message contains the headline, the causes and the report's path.
     #[track_caller]
     pub fn assert_valid(&self) {
-        if self.exit_status == 0 {
+        if self.exit_status == ExitStatus::Success {
             return;
         }
         let causes = self
@@ -320,6 +320,6 @@ impl Report {
     /// Returns `true` if the run finished with any verdict, and `false` for a placeholder report.
     #[must_use]
     pub fn is_finished(&self) -> bool {
-        self.milestones.end != Time::ZERO || self.exit_status != 2
+        self.milestones.end != Time::ZERO || self.exit_status != ExitStatus::Inconclusive
     }
 }

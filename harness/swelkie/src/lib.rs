@@ -87,7 +87,7 @@ mod timeouts;
 pub use input::InputFile;
 pub use options::Options;
 pub use swelkie_report::summary;
-pub use swelkie_store::report;
+pub use swelkie_store::{ExitStatus, report};
 
 /// Compiles the example in the guide as a doctest.
 #[cfg(doctest)]

@@ -12,6 +12,7 @@ use swelkie_checkers::availability::Availability;
 use swelkie_engine::{EngineOptions, Rate, Recovery};
 use swelkie_network::{Latency, node_names};
 use swelkie_protocol::{Priority, Seed, Sensitivity};
+use swelkie_store::ExitStatus;
 use swelkie_workloads::topology::Shape;
 use swelkie_workloads::{KeyConfig, registry};
 
@@ -151,10 +152,10 @@ pub enum Keep {
 impl Keep {
     /// Returns `true` if a run with this exit status keeps its records.
     #[must_use]
-    pub fn keeps(self, exit_status: u8) -> bool {
+    pub fn keeps(self, exit_status: ExitStatus) -> bool {
         match self {
             Keep::All => true,
-            Keep::Failed => exit_status != 0,
+            Keep::Failed => exit_status != ExitStatus::Success,
             Keep::None => false,
         }
     }

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Context as _, Result};
+use swelkie::ExitStatus;
 use swelkie_protocol::text::{excerpt, grouped};
 
 use crate::arguments::TestArguments;
@@ -37,7 +38,7 @@ help: remove that dependency, or get the time and random numbers from the operat
 type SyscallLogs = Vec<Vec<String>>;
 
 /// Simulates the same run twice, and compares the nodes' system calls and messages.
-pub(crate) fn run(arguments: &TestArguments) -> Result<u8> {
+pub(crate) fn run(arguments: &TestArguments) -> Result<ExitStatus> {
     let mut test = arguments.options.clone();
     test.sim = Some(true);
     if test.client.is_none() {
@@ -51,7 +52,7 @@ pub(crate) fn run(arguments: &TestArguments) -> Result<u8> {
         record_syscalls(&options)
     });
     if report_divergence(&options.nodes, &first?, &second?)? {
-        return Ok(1);
+        return Ok(ExitStatus::Failure);
     }
     let [first, second] =
         RUN_NAMES.map(|name| read_lines(&scratch.path().join(name).join("latest/messages.jsonl")));
@@ -60,12 +61,12 @@ pub(crate) fn run(arguments: &TestArguments) -> Result<u8> {
         print(
             "Deterministic: every node made the same system calls and sent the same messages in both runs.\n",
         )?;
-        return Ok(0);
+        return Ok(ExitStatus::Success);
     };
     print(&format!(
         "The nodes made the same system calls, but a message differs:\n{comparison}\n{DIVERGENT_MESSAGES_HELP}"
     ))?;
-    Ok(1)
+    Ok(ExitStatus::Failure)
 }
 
 /// Returns the index at which two logs first differ, and both lines formatted for display.

@@ -7,13 +7,14 @@ use std::time::Duration;
 use anyhow::Result;
 use clap::{Args, Subcommand};
 
+use swelkie::ExitStatus;
 use swelkie::options::{Binary, Options, Target};
 use swelkie::run::RunError;
 use swelkie_drivers::traced;
 use swelkie_store::report::Determinism;
 
 use super::arguments::TestArguments;
-use super::{EXIT_INTERNAL, print, terminal};
+use super::{print, terminal};
 
 /// The text at the end of `swelkie doctor --help`.
 pub(crate) const NOTES: &str = "\
@@ -66,10 +67,10 @@ enum DoctorCommand {
 }
 
 /// Runs the requested check. Returns the exit status.
-pub(crate) fn run(arguments: &DoctorArguments) -> Result<u8> {
+pub(crate) fn run(arguments: &DoctorArguments) -> Result<ExitStatus> {
     if !traced::is_available() {
         print(UNSUPPORTED)?;
-        return Ok(EXIT_INTERNAL);
+        return Ok(ExitStatus::Internal);
     }
     match &arguments.command {
         None => check_machine(),
@@ -78,7 +79,7 @@ pub(crate) fn run(arguments: &DoctorArguments) -> Result<u8> {
 }
 
 /// Simulates a node, and explains how to lift any restriction that it hits.
-fn check_machine() -> Result<u8> {
+fn check_machine() -> Result<ExitStatus> {
     let program = std::env::current_exe()?;
     let binary = Binary {
         program,
@@ -111,5 +112,9 @@ fn check_machine() -> Result<u8> {
         PARTLY_DETERMINISTIC
     };
     print(&format!("{text}\ndeterminism: {}\n", level.description()))?;
-    Ok(u8::from(!is_deterministic))
+    Ok(if is_deterministic {
+        ExitStatus::Success
+    } else {
+        ExitStatus::Failure
+    })
 }

@@ -6,6 +6,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Instant;
 
 use anyhow::Result;
+use swelkie::ExitStatus;
 use swelkie_lab::cell::CellError;
 use swelkie_lab::result::{self, CellResult};
 use swelkie_lab::runner::{self, Control};
@@ -21,11 +22,14 @@ use swelkie_lab::experiment::Experiment;
 use swelkie_lab::experiment::store::{Record, ResultStore};
 use swelkie_lab::experiment::table::Table;
 
-const INTERRUPTED: u8 = 130;
+/// The status of an interrupted experiment, whichever signal arrived.
+const INTERRUPTED: ExitStatus = ExitStatus::Interrupted {
+    signal: libc::SIGINT as u8,
+};
 
 /// Runs the experiments in sequence. Returns the exit status.
 #[expect(clippy::disallowed_methods, reason = "reports the wall time")]
-pub(crate) fn run_all(experiments: Vec<Experiment>, flags: &RunFlags) -> Result<u8> {
+pub(crate) fn run_all(experiments: Vec<Experiment>, flags: &RunFlags) -> Result<ExitStatus> {
     if flags.jobs == Some(0) {
         bail_usage!("--jobs 0: expected at least 1 thread");
     }
@@ -37,7 +41,7 @@ pub(crate) fn run_all(experiments: Vec<Experiment>, flags: &RunFlags) -> Result<
         rows: Vec::new(),
         text_columns: 1,
     };
-    let mut worst = 0;
+    let mut worst = ExitStatus::Success;
     for experiment in experiments {
         let (start, name) = (Instant::now(), experiment.name.clone());
         let (status, results) = run_experiment(experiment, flags, signals.flag())?;
@@ -45,7 +49,7 @@ pub(crate) fn run_all(experiments: Vec<Experiment>, flags: &RunFlags) -> Result<
         row.extend(results.counts().map(|count| count.to_string()));
         row.push(short_duration(start.elapsed()));
         summary.rows.push(row);
-        worst = more_severe(worst, status);
+        worst = worst.max(status);
         if status == INTERRUPTED {
             break;
         }
@@ -54,16 +58,6 @@ pub(crate) fn run_all(experiments: Vec<Experiment>, flags: &RunFlags) -> Result<
         print(&format!("\n{summary}\n"))?;
     }
     Ok(worst)
-}
-
-/// Returns the more severe exit status. The order is: done, inconclusive, mismatch, interrupted.
-pub(crate) fn more_severe(first: u8, second: u8) -> u8 {
-    let order = [0, 2, 1, INTERRUPTED];
-    let rank = |status: &u8| order.iter().position(|known| known == status);
-    [first, second]
-        .into_iter()
-        .max_by_key(rank)
-        .unwrap_or(first)
 }
 
 /// Applies `--seed` and `--full` to an experiment.
@@ -78,7 +72,7 @@ fn run_experiment(
     mut experiment: Experiment,
     flags: &RunFlags,
     stop: &AtomicBool,
-) -> Result<(u8, ExperimentResults)> {
+) -> Result<(ExitStatus, ExperimentResults)> {
     prepare(&mut experiment, &flags.common);
     let mut directory = flags.common.out.join(&experiment.name);
     if let Some(shard) = flags.shard {

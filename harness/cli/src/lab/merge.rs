@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use anyhow::Result;
+use swelkie::ExitStatus;
 use swelkie_lab::result::{self, CellResult};
 
 use super::results::{ExperimentResults, report_results};
@@ -13,22 +14,22 @@ use swelkie_lab::experiment::Experiment;
 use swelkie_lab::experiment::shard::Shard;
 use swelkie_lab::experiment::store::ResultStore;
 
-/// The exit status if cells are missing, in which case the results are inconclusive.
-const INCOMPLETE: u8 = 2;
-
 /// Merges the shards of each experiment. Returns the exit status.
-pub(crate) fn merge_all(experiments: Vec<Experiment>, flags: &ExperimentFlags) -> Result<u8> {
-    let mut worst = 0;
+pub(crate) fn merge_all(
+    experiments: Vec<Experiment>,
+    flags: &ExperimentFlags,
+) -> Result<ExitStatus> {
+    let mut worst = ExitStatus::Success;
     for mut experiment in experiments {
         execute::prepare(&mut experiment, flags);
         if !experiment.cells.is_empty() {
-            worst = execute::more_severe(worst, merge_experiment(&experiment, flags)?);
+            worst = worst.max(merge_experiment(&experiment, flags)?);
         }
     }
     Ok(worst)
 }
 
-fn merge_experiment(experiment: &Experiment, flags: &ExperimentFlags) -> Result<u8> {
+fn merge_experiment(experiment: &Experiment, flags: &ExperimentFlags) -> Result<ExitStatus> {
     let directory = flags.out.join(&experiment.name);
     let (mut shard_results, shard_count) = read_shards(&directory)?;
     let store = ResultStore::<CellResult>::open(&directory);
@@ -77,7 +78,7 @@ fn merge_experiment(experiment: &Experiment, flags: &ExperimentFlags) -> Result<
         total - done,
         missing.join(", ")
     );
-    Ok(execute::more_severe(status, INCOMPLETE))
+    Ok(execute::more_severe(status, ExitStatus::Inconclusive))
 }
 
 /// Returns the results of all shards in `directory` by key, and the total number of shards.

@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
 use clap::{Args, Subcommand};
+use swelkie::ExitStatus;
 use swelkie_lab::measure::Metric;
 
 use super::error::usage_error;
@@ -109,7 +110,7 @@ enum LabCommand {
 }
 
 /// Runs the requested subcommand. Returns the exit status.
-pub(crate) fn run(arguments: &LabArguments) -> Result<u8> {
+pub(crate) fn run(arguments: &LabArguments) -> Result<ExitStatus> {
     match &arguments.command {
         Some(LabCommand::Run { names, flags }) => execute::run_all(load_all(names)?, flags),
         Some(LabCommand::Merge { names, common }) => merge::merge_all(load_all(names)?, common),
@@ -117,7 +118,7 @@ pub(crate) fn run(arguments: &LabArguments) -> Result<u8> {
         Some(LabCommand::List) => {
             let line = |(name, title)| format!("{name:<14} {title}\n");
             print(&shipped::list().map(line).collect::<String>())?;
-            Ok(0)
+            Ok(ExitStatus::Success)
         }
         None => match &arguments.file {
             Some(file) => execute::run_all(vec![read(file)?], &arguments.flags),

@@ -5,6 +5,7 @@ use std::io::BufWriter;
 use std::path::Path;
 
 use anyhow::Result;
+use swelkie::ExitStatus;
 use swelkie_lab::estimate::Agreement;
 use swelkie_lab::result::CellResult;
 use swelkie_lab::threshold::Threshold;
@@ -44,7 +45,7 @@ pub(crate) fn report_results(
     results: &ExperimentResults,
     flags: &ExperimentFlags,
     directory: &Path,
-) -> Result<u8> {
+) -> Result<ExitStatus> {
     let ExperimentResults { cells, thresholds } = results;
     let file = |name: &str| File::create(directory.join(name)).map(BufWriter::new);
     if !cells.is_empty() {
@@ -61,15 +62,15 @@ pub(crate) fn report_results(
     let total = agree + disagree + inconclusive;
     let (status, verdict) = match (disagree, inconclusive) {
         (0, 0) => (
-            0,
+            ExitStatus::Success,
             format!("{agree} of {total} results agree with their expected values"),
         ),
         (0, _) => (
-            2,
+            ExitStatus::Inconclusive,
             format!("{inconclusive} of {total} results are inconclusive: too few trials"),
         ),
         _ => (
-            1,
+            ExitStatus::Failure,
             format!("{disagree} of {total} results disagree with their expected values"),
         ),
     };

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::Result;
 use clap::Args;
+use swelkie::ExitStatus;
 use swelkie_nodes::registry;
 
 use super::{ExperimentFlags, RunFlags, execute};
@@ -82,7 +83,7 @@ pub(crate) struct ThresholdArguments {
 }
 
 /// Runs the threshold search. Returns the exit status.
-pub(crate) fn run(arguments: &ThresholdArguments) -> Result<u8> {
+pub(crate) fn run(arguments: &ThresholdArguments) -> Result<ExitStatus> {
     let experiment = arguments.experiment()?;
     let flags = RunFlags {
         common: ExperimentFlags {

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, anyhow};
 use clap::Args;
+use swelkie::ExitStatus;
 use swelkie_protocol::units::{short_duration, short_size};
 use swelkie_report::html::{self, HtmlOptions};
 use swelkie_store::archive::{Archive, Window};
@@ -75,7 +76,7 @@ impl ReportArguments {
 }
 
 /// Writes the report or the trace. Returns the exit status.
-pub(crate) fn run(arguments: &ReportArguments) -> Result<u8> {
+pub(crate) fn run(arguments: &ReportArguments) -> Result<ExitStatus> {
     let window = arguments.window()?;
     let directory = arguments.selection.directory()?;
     let archive = runs::open_run(&directory)?;
@@ -98,7 +99,7 @@ fn write_html(
     archive: &Archive,
     window: Range<u64>,
     path: &Path,
-) -> Result<u8> {
+) -> Result<ExitStatus> {
     let start = Instant::now();
     let options = HtmlOptions {
         window: Window {
@@ -130,5 +131,5 @@ fn write_html(
     {
         anstream::eprintln!("{error:#}; open the file above manually");
     }
-    Ok(0)
+    Ok(ExitStatus::Success)
 }

@@ -6,6 +6,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
+use swelkie::ExitStatus;
 use swelkie_protocol::units::short_size;
 use tempfile::NamedTempFile;
 
@@ -46,7 +47,7 @@ impl Write for ExportWriter {
 pub(crate) fn write(
     path: Option<&Path>,
     export: impl FnOnce(&mut ExportWriter) -> io::Result<()>,
-) -> Result<u8> {
+) -> Result<ExitStatus> {
     let sink = Sink::new(path)?;
     let signals = match sink {
         Sink::TempFile { .. } => Some(Signals::install()?),
@@ -63,7 +64,7 @@ pub(crate) fn write(
     let (bytes, signal) = (output.bytes, output.signal());
     drop(output.inner.into_parts());
     if let (Err(_), Some(signal)) = (&written, signal) {
-        return Ok(128 + signal as u8);
+        return Ok(ExitStatus::interrupted(signal));
     }
     match written {
         Ok(()) => sink.commit(bytes)?,
@@ -76,7 +77,7 @@ pub(crate) fn write(
             return Err(error).with_context(|| format!("cannot write {}", sink.display_name()));
         }
     }
-    Ok(0)
+    Ok(ExitStatus::Success)
 }
 
 /// The destination of an export.

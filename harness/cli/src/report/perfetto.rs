@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
+use swelkie::ExitStatus;
 use swelkie_protocol::units::exact_duration;
 use swelkie_report::export::{ExportSource, perfetto};
 use swelkie_store::archive::{Archive, RunState};
@@ -16,7 +17,7 @@ use crate::terminal;
 const MANY_MESSAGES: usize = 300_000;
 
 /// Writes the trace of `window` to `path`, or to stdout if `path` is `-`. Returns the exit status.
-pub(crate) fn export(archive: &Archive, window: Range<u64>, path: &Path) -> Result<u8> {
+pub(crate) fn export(archive: &Archive, window: Range<u64>, path: &Path) -> Result<ExitStatus> {
     let run = archive.directory.display();
     let source = terminal::with_spinner("reading the run", || ExportSource::read(archive, window))
         .with_context(|| format!("cannot read the run in {run}"))?;

@@ -5,6 +5,7 @@ use std::time::SystemTime;
 
 use anyhow::{Context as _, Result};
 use clap::Args;
+use swelkie::ExitStatus;
 use swelkie_report::listing::{RunRow, table};
 use swelkie_report::show::{self, Terminal};
 use swelkie_store::archive::{self, RunState, StoredRun};
@@ -41,7 +42,7 @@ pub(crate) fn run(
     store: &Path,
     json: bool,
     display: &Terminal,
-) -> Result<u8> {
+) -> Result<ExitStatus> {
     if let Some(workload) = &arguments.workload
         && !store.join(workload).is_dir()
     {
@@ -87,5 +88,5 @@ pub(crate) fn run(
             false => text,
         })?;
     }
-    Ok(0)
+    Ok(ExitStatus::Success)
 }

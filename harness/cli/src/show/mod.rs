@@ -5,6 +5,7 @@ mod list;
 use anyhow::Result;
 use clap::Args;
 use serde::Serialize;
+use swelkie::ExitStatus;
 use swelkie_report::show::follow::{self, ValueTrace};
 use swelkie_report::show::{self, Terminal, metrics};
 use swelkie_store::archive::Archive;
@@ -57,7 +58,7 @@ pub(crate) struct ShowArguments {
 }
 
 /// Prints the requested view. Returns the exit status.
-pub(crate) fn run(arguments: &ShowArguments) -> Result<u8> {
+pub(crate) fn run(arguments: &ShowArguments) -> Result<ExitStatus> {
     let display = Terminal {
         width: terminal::stdout_width().unwrap_or(100),
         color: terminal::color_on_stdout(),
@@ -84,7 +85,11 @@ pub(crate) fn run(arguments: &ShowArguments) -> Result<u8> {
     };
     print(&output)?;
     let status = archive.report.exit_status;
-    Ok(if arguments.exit_status { status } else { 0 })
+    Ok(if arguments.exit_status {
+        status
+    } else {
+        ExitStatus::Success
+    })
 }
 
 fn format_metrics(

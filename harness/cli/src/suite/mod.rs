@@ -18,6 +18,7 @@ use super::arguments::RunnerArguments;
 use super::progress::SuiteProgress;
 use super::runner::Runner;
 use super::test_options::TestOptions;
+use swelkie::ExitStatus;
 use swelkie::suite;
 
 pub(crate) use file::{SuiteFile, hide_overridden_defaults, schema};
@@ -79,7 +80,7 @@ pub(crate) struct SuiteArguments {
 }
 
 /// Runs a suite. Returns the exit status.
-pub(crate) fn run(arguments: &SuiteArguments, command: &[OsString]) -> Result<u8> {
+pub(crate) fn run(arguments: &SuiteArguments, command: &[OsString]) -> Result<ExitStatus> {
     let suite = assemble(arguments, &command[0])?;
     if arguments.runner.dry_run {
         return suite.dry_run();

@@ -30,6 +30,7 @@ use std::path::{Component, Path, PathBuf};
 use std::time::Duration;
 
 use swelkie_checkers::Validity;
+use swelkie_store::ExitStatus;
 use swelkie_store::archive::Archive;
 use swelkie_store::report::Report;
 
@@ -160,10 +161,12 @@ impl Case {
         match &self.outcome {
             CaseOutcome::Checked(_) if self.expected == Expected::Met => Status::Passed,
             CaseOutcome::Checked(report) => match (report.exit_status, report.validity) {
-                (0, _) if self.expected != Expected::Valid => Status::Failed,
-                (0, Validity::Valid) => Status::Passed,
+                (ExitStatus::Success, _) if self.expected != Expected::Valid => Status::Failed,
+                (ExitStatus::Success, Validity::Valid) => Status::Passed,
                 // A violation that was found before an interrupt is still a failure.
-                (1 | 130 | 143, Validity::Invalid) => Status::Failed,
+                (ExitStatus::Failure | ExitStatus::Interrupted { .. }, Validity::Invalid) => {
+                    Status::Failed
+                }
                 _ => Status::Error,
             },
             CaseOutcome::NotRun(_) => Status::Error,
@@ -182,8 +185,8 @@ impl Case {
             (_, Status::Failed) => "INVALID",
             (_, Status::Skipped) => "skipped",
             (CaseOutcome::Checked(report), _) => match report.exit_status {
-                130 | 143 => "interrupted",
-                254 => "not run",
+                ExitStatus::Interrupted { .. } => "interrupted",
+                ExitStatus::Usage => "not run",
                 _ => "unknown",
             },
             (CaseOutcome::Aggregate { .. }, _) => "unknown",

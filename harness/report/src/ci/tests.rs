@@ -3,6 +3,7 @@ use std::collections::BTreeMap;
 use roxmltree::{Document, Node};
 use swelkie::options::{Options, Target};
 use swelkie_checkers::{Anomaly, Metric};
+use swelkie_store::ExitStatus;
 
 use super::*;
 
@@ -98,12 +99,13 @@ fn case_name_has_faults_and_seed() {
 #[test]
 fn invalid_is_failure_and_undecided_is_error() {
     let mut unknown = report(&[], 2);
-    (unknown.validity, unknown.exit_status) = (Validity::Unknown, 2);
+    (unknown.validity, unknown.exit_status) = (Validity::Unknown, ExitStatus::Inconclusive);
     let mut interrupted = report(&[], 3);
-    (interrupted.validity, interrupted.exit_status) = (Validity::Unknown, 130);
+    (interrupted.validity, interrupted.exit_status) =
+        (Validity::Unknown, ExitStatus::Interrupted { signal: 2 });
     // A violation that was found before the interrupt is still a failure.
     let mut terminated = report(&["partition"], 1);
-    terminated.exit_status = 143;
+    terminated.exit_status = ExitStatus::Interrupted { signal: 15 };
     let cases = vec![
         Case::from_report("a", report(&[], 1)),
         Case::from_report("a", report(&["partition"], 1)),

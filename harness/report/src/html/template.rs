@@ -9,6 +9,7 @@ use swelkie_engine::FaultRecord;
 use swelkie_protocol::Time;
 use swelkie_protocol::text::{excerpt, grouped, three_digits};
 use swelkie_protocol::units::{exact_duration, short_duration};
+use swelkie_store::ExitStatus;
 use swelkie_store::causes::{Cause, group_by_kind};
 use swelkie_store::report::{Report, ViolationReport};
 
@@ -169,7 +170,7 @@ fn split_sections(report: &Report) -> (&'static [Section], &'static [Section]) {
 /// Returns the label and CSS class of the verdict.
 fn verdict(report: &Report) -> (&'static str, &'static str) {
     match report.exit_status {
-        254 => ("Not run", "bad"),
+        ExitStatus::Usage => ("Not run", "bad"),
         _ => validity_label(report.validity),
     }
 }

@@ -7,6 +7,7 @@ use std::time::{Duration, SystemTime};
 use serde::Serialize;
 use swelkie_protocol::text::{excerpt, grouped, three_digits};
 use swelkie_protocol::units::short_duration;
+use swelkie_store::ExitStatus;
 use swelkie_store::archive::{RunState, StoredRun};
 
 use crate::summary::{BAD, FAINT, GOOD, HINT, SummaryWriter, safe};
@@ -23,7 +24,7 @@ pub struct RunRow {
     /// The verdict in one sentence, or the reason why the run is unreadable.
     pub headline: String,
     /// The exit status, or `None` if the run is unfinished.
-    pub exit_status: Option<u8>,
+    pub exit_status: Option<ExitStatus>,
     /// The start time in RFC 3339 format, in UTC.
     pub started: Option<String>,
     /// Seconds since the start.

@@ -2,6 +2,7 @@ use std::time::{Duration, SystemTime};
 
 use swelkie_checkers::Validity;
 use swelkie_protocol::Time;
+use swelkie_store::ExitStatus;
 use swelkie_store::archive::{Archive, ErrorKind};
 use swelkie_store::report::{PlanSummary, Report, RunInfo};
 
@@ -55,7 +56,7 @@ fn now() -> SystemTime {
 fn sample_rows() -> Vec<RunRow> {
     let invalid = report(|report| {
         report.validity = Validity::Invalid;
-        report.exit_status = 1;
+        report.exit_status = ExitStatus::Failure;
         report.milestones.end = Time(1);
         report.run.wall_s = 20.6;
         report.metrics.count("ops.ok", 1234);

@@ -15,6 +15,7 @@ use std::time::Duration;
 use swelkie_checkers::{Metric, Metrics, Validity, Verdict};
 use swelkie_protocol::text::{counted, grouped, three_digits};
 use swelkie_protocol::units::short_duration;
+use swelkie_store::ExitStatus;
 use swelkie_store::check;
 use swelkie_store::report::Report;
 
@@ -68,7 +69,7 @@ pub fn history_summary(workload: &str, verdict: &Verdict, color: bool, width: us
 /// Returns the label and style of a run's verdict.
 pub(crate) fn run_label(report: &Report) -> (&'static str, anstyle::Style) {
     match report.exit_status {
-        254 => ("NOT RUN", style::BAD),
+        ExitStatus::Usage => ("NOT RUN", style::BAD),
         _ => validity_label(report.validity),
     }
 }

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use swelkie_checkers::{Anomaly, Metric, Metrics, Validity};
 use swelkie_engine::{FaultRecord, Milestones};
 use swelkie_protocol::Time;
+use swelkie_store::ExitStatus;
 use swelkie_store::causes::group_by_kind;
 use swelkie_store::report::{PlanSummary, Report, RunInfo, ViolationReport};
 
@@ -43,7 +44,7 @@ fn valid() -> Report {
         version: swelkie_store::report::VERSION,
         validity: Validity::Valid,
         headline: "all 52 acknowledged values reached all 5 nodes".into(),
-        exit_status: 0,
+        exit_status: ExitStatus::Success,
         plan: PlanSummary {
             workload: "broadcast".into(),
             target: "./node".into(),
@@ -104,7 +105,7 @@ fn invalid() -> Report {
     let mut report = valid();
     report.validity = Validity::Invalid;
     report.headline = "lost ×7, crashed".into();
-    report.exit_status = 1;
+    report.exit_status = ExitStatus::Failure;
     let lost = |value: u32| Anomaly::new("lost", format!("value {value} is missing on n0"));
     report.anomalies = (0..7).map(lost).collect();
     report.anomalies.push(Anomaly::new(
@@ -215,7 +216,7 @@ fn unstarted_run_has_no_empty_tables() {
     let mut report = valid();
     report.metrics = Metrics::default();
     report.validity = Validity::Invalid;
-    report.exit_status = 254;
+    report.exit_status = ExitStatus::Usage;
     report.headline = "spawn-failed".into();
     report.plan.nodes.truncate(1);
     report.run.command.clear();

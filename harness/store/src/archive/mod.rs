@@ -27,6 +27,7 @@ use swelkie_checkers::{History, Nanos, NodeRecord, Validity, logs};
 use swelkie_engine::{FaultRecord, services};
 use swelkie_workloads::registry;
 
+use crate::ExitStatus;
 use crate::histories;
 use crate::propagation::{Propagation, Query, Selection};
 use crate::report::{ParseError, Report};
@@ -100,7 +101,7 @@ impl Archive {
         let state = match (report.exit_status, report.validity) {
             _ if !report.is_finished() && is_locked(&directory) => RunState::InProgress,
             _ if !report.is_finished() => RunState::Killed,
-            (254, _) => RunState::NotRun,
+            (ExitStatus::Usage, _) => RunState::NotRun,
             (_, Validity::Valid) => RunState::Valid,
             (_, Validity::Invalid) => RunState::Invalid,
             (_, Validity::Unknown) => RunState::Unknown,

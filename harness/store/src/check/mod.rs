@@ -27,6 +27,7 @@ use swelkie_network::faults::random_kind;
 use swelkie_protocol::text::{counted, printable};
 use swelkie_protocol::units::short_duration;
 
+use crate::ExitStatus;
 use crate::causes::requests::RequestAnalysis;
 use crate::causes::{Cause, Records, count_anomalies, find_causes, format_count};
 use crate::propagation::{Propagation, ValueSource};
@@ -63,7 +64,7 @@ pub struct CheckResult {
     /// A one-line summary of the verdict.
     pub headline: String,
     /// The exit status that the process should report.
-    pub exit_status: u8,
+    pub exit_status: ExitStatus,
     /// The non-fatal protocol violations.
     pub violations: Vec<ViolationReport>,
     /// Caveats about the verdict and the metrics.
@@ -373,17 +374,18 @@ fn check_termination(run: &FinishedRun) -> Verdict {
     verdict
 }
 
-fn exit_status(run: &FinishedRun, checker: Option<&CheckerOutput>, validity: Validity) -> u8 {
-    let interrupted = |signal: i32| 128 + u8::try_from(signal).unwrap_or(2);
+fn exit_status(
+    run: &FinishedRun,
+    checker: Option<&CheckerOutput>,
+    validity: Validity,
+) -> ExitStatus {
     if let Some(&CheckerEnd::Interrupted { signal }) = checker.map(|checker| &checker.end) {
-        return interrupted(signal);
+        return ExitStatus::interrupted(signal);
     }
-    match (&run.end_reason, validity) {
-        (EndReason::SpawnFailed { .. }, _) => 254,
-        (EndReason::Interrupted { signal }, _) => interrupted(*signal),
-        (_, Validity::Valid) => 0,
-        (_, Validity::Invalid) => 1,
-        (_, Validity::Unknown) => 2,
+    match run.end_reason {
+        EndReason::SpawnFailed { .. } => ExitStatus::Usage,
+        EndReason::Interrupted { signal } => ExitStatus::interrupted(signal),
+        _ => validity.into(),
     }
 }
 

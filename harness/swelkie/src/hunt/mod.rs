@@ -16,6 +16,7 @@ use swelkie_checkers::node_assertions::Kind;
 use swelkie_network::faults::FaultKind;
 use swelkie_protocol::Time;
 use swelkie_report::warnings::Warnings;
+use swelkie_store::ExitStatus;
 use swelkie_store::report::Report;
 
 use crate::options::Options;
@@ -168,7 +169,7 @@ impl<'a> Hunter<'a> {
     ) -> Result<(Report, Option<Hazard>), RunError> {
         let options = (self.scenario)(run).options;
         let report = run_trial(options.clone(), None, watcher)?;
-        if report.exit_status != 1 {
+        if report.exit_status != ExitStatus::Failure {
             return Ok((report, None));
         }
         let setup = Setup::from_plan(&options.plan()?);
@@ -178,9 +179,11 @@ impl<'a> Hunter<'a> {
                 let schedule = setup.schedule("");
                 let control = run_trial(setup.options, Some(&schedule), watcher)?;
                 match control.exit_status {
-                    0 | 2 => return Ok((failing.report, Some(hazard))),
+                    ExitStatus::Success | ExitStatus::Inconclusive => {
+                        return Ok((failing.report, Some(hazard)));
+                    }
                     // An unclassified failure would probably repeat an existing finding.
-                    130 | 143 if !lock(&self.hunt).findings.is_empty() => {
+                    ExitStatus::Interrupted { .. } if !lock(&self.hunt).findings.is_empty() => {
                         return Ok((control, None));
                     }
                     _ => {}
@@ -202,7 +205,7 @@ impl Executor for Hunter<'_> {
         let run = RunId { stage, seed };
         let (report, hazard) = (self.run(run, watcher))
             .inspect_err(|_| self.has_error.store(true, Ordering::Relaxed))?;
-        let is_interrupted = matches!(report.exit_status, 130 | 143);
+        let is_interrupted = report.exit_status.is_interrupted();
         if !is_interrupted {
             let mut hunt = lock(&self.hunt);
             let known_count = hunt.findings.len();
@@ -269,7 +272,7 @@ impl Hunt {
         // side effect of the faults in a run that is invalid for another reason.
         let Some(reason) = cause_keys(report).min_by_key(|reason| *reason == NEVER_SUCCEEDED)
         else {
-            if report.exit_status != 0 {
+            if report.exit_status != ExitStatus::Success {
                 let first = || (0, report.headline.clone());
                 self.undecided.get_or_insert_with(first).0 += 1;
             }

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use swelkie_engine::Recovery;
 use swelkie_protocol::Header;
+use swelkie_store::ExitStatus;
 use swelkie_store::journal::{Event, InFlight, Lines};
 use swelkie_workloads::registry as workloads;
 
@@ -84,7 +85,7 @@ impl Profile {
         options.disk_latency = (is_program && options.sim).then_some(Duration::ZERO);
         options.explore = false;
         let mut report = options.plan()?.run(watcher)?;
-        if report.exit_status == 2 && report.milestones.healed.is_some() {
+        if report.exit_status == ExitStatus::Inconclusive && report.milestones.healed.is_some() {
             options.time_limit *= 6;
             report = options.plan()?.run(watcher)?;
         }
@@ -96,7 +97,10 @@ impl Profile {
         };
         let has_data = |node| has_entries(&directory.join("nodes").join(node).join("data"));
         profile.is_diskless = is_program && !options.nodes.iter().any(has_data);
-        if needs_recovery_time && profile.has_peer_traffic && report.exit_status == 0 {
+        if needs_recovery_time
+            && profile.has_peer_traffic
+            && report.exit_status == ExitStatus::Success
+        {
             profile.recovery_time = measure_recovery(options, profile.time_scale, watcher)?;
         }
         Ok(profile)

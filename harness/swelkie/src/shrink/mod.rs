@@ -23,6 +23,7 @@ use swelkie_engine::Rate;
 use swelkie_network::faults::{self, FaultKind, Participants, to_toml};
 use swelkie_protocol::text::counted;
 use swelkie_protocol::units::exact_duration;
+use swelkie_store::ExitStatus;
 use swelkie_store::report::Report;
 
 use crate::input::InputFile;
@@ -186,13 +187,17 @@ fn exercises_workload(report: &Report) -> bool {
 /// Returns the keys of the causes of an invalid run, most important first. Runs that fail in the
 /// same way have the same keys.
 pub fn cause_keys(report: &Report) -> impl Iterator<Item = &str> {
-    let causes = report.causes.iter().filter(|_| report.exit_status == 1);
+    let causes = report
+        .causes
+        .iter()
+        .filter(|_| report.exit_status == ExitStatus::Failure);
     causes.map(|cause| &*cause.key)
 }
 
 /// Returns `true` if a run is invalid, and has the cause with the key `reason`.
 pub fn shows_cause(report: &Report, reason: &str) -> bool {
-    report.exit_status == 1 && report.causes.iter().any(|cause| cause.matches(reason))
+    report.exit_status == ExitStatus::Failure
+        && report.causes.iter().any(|cause| cause.matches(reason))
 }
 
 impl<'a> Shrinker<'a> {

@@ -11,6 +11,7 @@ use swelkie_checkers::Validity;
 use swelkie_nodes::registry::{self, Guarantees};
 use swelkie_protocol::text::three_digits;
 use swelkie_report::summary::{self, SummaryWriter};
+use swelkie_store::ExitStatus;
 
 use super::table::write_failures;
 use super::{Column, Counts, Results, RunResult, TestCase, TestResults, write_table};
@@ -57,9 +58,13 @@ impl<'a> Ranking<'a> {
         }
         let mut ranking = Ranking { results, survey };
         let all_passed = ranking.guaranteed().all(|node| node.counts().failed == 0);
-        if ranking.results.exit_status == 1 && all_passed {
+        if ranking.results.exit_status == ExitStatus::Failure && all_passed {
             let is_complete = Counts::from_runs(ranking.results.runs()).skipped == 0;
-            ranking.results.exit_status = if is_complete { 0 } else { 2 };
+            ranking.results.exit_status = if is_complete {
+                ExitStatus::Success
+            } else {
+                ExitStatus::Inconclusive
+            };
         }
         ranking
     }

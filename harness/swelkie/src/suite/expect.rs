@@ -4,6 +4,7 @@ use std::fmt;
 
 use serde::Serialize;
 use swelkie_checkers::Validity;
+use swelkie_store::ExitStatus;
 use swelkie_store::report::Report;
 
 /// The expected result of every run of a test.
@@ -28,8 +29,8 @@ impl Expectation {
     /// Describes how `report` differs from the expectation, or returns `None` if it matches.
     #[must_use]
     pub fn mismatch(&self, report: &Report) -> Option<String> {
-        // An anomaly found in an interrupted run (130 or 143) still counts.
-        if !matches!(report.exit_status, 0..=2 | 130 | 143) {
+        // An anomaly found in an interrupted run still counts.
+        if matches!(report.exit_status, ExitStatus::Usage | ExitStatus::Internal) {
             return Some(format!("expected {self}; {}", report.headline));
         }
         if report.validity != self.validity {

@@ -80,7 +80,7 @@ fn run_json(run: &RunResult) -> Value {
     });
     if let Some(summary) = run.summary() {
         entry["validity"] = json!(summary.validity);
-        entry["exit_status"] = summary.exit_status.into();
+        entry["exit_status"] = json!(summary.exit_status);
         entry["anomalies"] = json!(summary.anomalies);
         let metrics = summary.metrics.iter();
         let metrics = metrics.map(|(name, &metric)| (name.clone(), metric_json(metric)));

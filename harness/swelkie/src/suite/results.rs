@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use swelkie_lab::interval::Proportion;
+use swelkie_store::ExitStatus;
 
 use super::aggregate::merge_warnings;
 use super::{Counts, RunResult, TestCase, exit_status, named_warnings};
@@ -16,7 +17,7 @@ pub struct Results<'a> {
     /// The tests that have at least one run, in display order.
     pub tests: Vec<TestResults<'a>>,
     /// The exit status of the command.
-    pub exit_status: u8,
+    pub exit_status: ExitStatus,
     /// The elapsed wall time.
     pub wall: Duration,
 }

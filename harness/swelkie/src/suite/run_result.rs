@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use swelkie_checkers::{Metric, Validity};
 use swelkie_report::warnings::Warnings;
+use swelkie_store::ExitStatus;
 use swelkie_store::report::{Report, ViolationReport};
 
 use super::TestCase;
@@ -34,8 +35,8 @@ pub enum RunOutcome {
     Error {
         /// The error message.
         reason: String,
-        /// 254 for a usage error, 255 for a failure of the harness.
-        exit_status: u8,
+        /// [`ExitStatus::Usage`], or [`ExitStatus::Internal`] for a failure of the harness.
+        exit_status: ExitStatus,
     },
     /// The run was skipped or canceled, for the given reason.
     Skipped(String),
@@ -47,7 +48,7 @@ pub struct RunSummary {
     /// The verdict.
     pub validity: Validity,
     /// The run's exit status.
-    pub exit_status: u8,
+    pub exit_status: ExitStatus,
     /// The verdict in one sentence.
     pub headline: String,
     /// A description of the unmet expectation, or `None` if the run passed.

@@ -1,6 +1,7 @@
 //! Run counts and the exit status of a suite.
 
 use serde::Serialize;
+use swelkie_store::ExitStatus;
 
 use super::{RunOutcome, RunResult};
 
@@ -54,23 +55,26 @@ impl Counts {
 /// | 1 | a run was invalid, or an expected anomaly did not occur |
 /// | 2 | a verdict was unknown, a run was skipped, or there were no runs |
 /// | 0 | every run passed |
-pub fn exit_status<'c>(runs: impl IntoIterator<Item = &'c RunResult>, signal: Option<i32>) -> u8 {
+pub fn exit_status<'c>(
+    runs: impl IntoIterator<Item = &'c RunResult>,
+    signal: Option<i32>,
+) -> ExitStatus {
     if let Some(signal) = signal {
-        return u8::try_from(128 + signal).unwrap_or(255);
+        return ExitStatus::interrupted(signal);
     }
-    const BY_SEVERITY: [u8; 5] = [0, 2, 1, 254, 255];
-    let severity = |status: u8| BY_SEVERITY.iter().position(|&known| known == status);
-    let run_status = |run: &RunResult| match &run.outcome {
-        RunOutcome::Completed(summary) if summary.mismatch.is_none() => 0,
+    let most_severe = runs.into_iter().map(run_status).max();
+    most_severe.unwrap_or(ExitStatus::Inconclusive)
+}
+
+fn run_status(run: &RunResult) -> ExitStatus {
+    match &run.outcome {
+        RunOutcome::Completed(summary) if summary.mismatch.is_none() => ExitStatus::Success,
         RunOutcome::Completed(summary) => match summary.exit_status {
-            status @ (2 | 254 | 255) => status,
-            _ => 1,
+            // The expected anomaly did not occur, or an anomaly was found before an interrupt.
+            ExitStatus::Success | ExitStatus::Interrupted { .. } => ExitStatus::Failure,
+            status => status,
         },
         RunOutcome::Error { exit_status, .. } => *exit_status,
-        RunOutcome::Skipped(_) => 2,
-    };
-    runs.into_iter()
-        .map(run_status)
-        .max_by_key(|&status| severity(status))
-        .unwrap_or(2)
+        RunOutcome::Skipped(_) => ExitStatus::Inconclusive,
+    }
 }

@@ -12,6 +12,7 @@ use swelkie_protocol::text::{counted, excerpt, grouped};
 use swelkie_protocol::units::{percent, short_duration};
 use swelkie_report::summary::style::{BAD, GOOD, SummaryWriter, UNDECIDED, safe};
 use swelkie_report::summary::{self, format_metric};
+use swelkie_store::ExitStatus;
 
 use super::{
     Counts, Results, RunResult, TestCase, TestResults, format_seeds, group_anomalies, worst,
@@ -97,7 +98,7 @@ fn write_verdict(out: &mut SummaryWriter, results: &Results) {
         .filter(|test| test.failed == 0 && test.skipped > 0)
         .count();
     let verdict = match (results.exit_status, failed) {
-        (0, _) => out.paint("Passed", GOOD),
+        (ExitStatus::Success, _) => out.paint("Passed", GOOD),
         (_, 0) => out.paint("INCOMPLETE", UNDECIDED),
         _ => out.paint("FAILED", BAD),
     };
@@ -286,7 +287,7 @@ fn first_cause(run: &RunResult) -> Option<String> {
 #[must_use]
 pub fn format_run_line(test: &TestCase, run: &RunResult) -> String {
     let description = match run.summary() {
-        Some(summary) if run.passed() && summary.exit_status == 0 => {
+        Some(summary) if run.passed() && summary.exit_status == ExitStatus::Success => {
             let (ok, total) = summary.operations;
             format!("{} of {} operations ok", grouped(ok), grouped(total))
         }

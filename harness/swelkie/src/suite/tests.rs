@@ -7,6 +7,7 @@ use swelkie_checkers::Validity;
 use swelkie_lab::experiment::shard::Shard;
 use swelkie_report::ci;
 use swelkie_report::summary::SummaryWriter;
+use swelkie_store::ExitStatus;
 
 use super::*;
 use crate::options::{Keep, Target};
@@ -171,7 +172,7 @@ fn unmet_dependency_skips_the_test() {
     );
     assert_eq!(skip_reason(&runs[2]), "dependency `hard` failed");
     assert_eq!(skip_reason(&runs[3]), "dependency `harder` was skipped");
-    assert_eq!(exit_status(&runs, None), 1);
+    assert_eq!(exit_status(&runs, None).code(), 1);
 }
 
 #[test]
@@ -203,7 +204,11 @@ fn expectation_decides_whether_a_run_passes() {
         let mut test = test_case("one", builtin, &[1]);
         test.expect = expected;
         let runs = run_suite(std::slice::from_ref(&test), &limits(1), &mut ());
-        assert_eq!(exit_status(&runs, None), status, "{builtin}, {test:?}");
+        assert_eq!(
+            exit_status(&runs, None).code(),
+            status,
+            "{builtin}, {test:?}"
+        );
         let reported = ci_case(&test, &runs[0]);
         let failed = (reported.as_ref()).is_some_and(|run| run.status() == ci::Status::Failed);
         assert_eq!(failed, status == 1, "{reported:?}");
@@ -222,7 +227,7 @@ fn planning_error_fails_only_its_run() {
         outcomes(&tests, &runs),
         ["wrong 1 failed", "right 1 passed"]
     );
-    assert_eq!(exit_status(&runs, None), 254);
+    assert_eq!(exit_status(&runs, None).code(), 254);
     assert_eq!(group_anomalies(&runs)[0].kind, "not-run");
 }
 
@@ -233,18 +238,18 @@ fn exit_status_is_the_most_severe() {
         test_case("hard", "broken-never-gossip", &[1]),
     ];
     let mut runs = run_suite(&tests, &limits(1), &mut ());
-    assert_eq!(exit_status(&runs[..1], None), 0);
-    assert_eq!(exit_status(&runs, None), 1);
-    assert_eq!(exit_status(&runs, Some(2)), 130);
-    assert_eq!(exit_status(&[], None), 2);
+    assert_eq!(exit_status(&runs[..1], None).code(), 0);
+    assert_eq!(exit_status(&runs, None).code(), 1);
+    assert_eq!(exit_status(&runs, Some(2)).code(), 130);
+    assert_eq!(exit_status(&[], None).code(), 2);
     runs[0].outcome = RunOutcome::Skipped("the budget was exhausted".to_owned());
-    assert_eq!(exit_status(&runs[..1], None), 2);
-    assert_eq!(exit_status(&runs, None), 1);
+    assert_eq!(exit_status(&runs[..1], None).code(), 2);
+    assert_eq!(exit_status(&runs, None).code(), 1);
     runs[0].outcome = RunOutcome::Error {
         reason: "the disk is full".to_owned(),
-        exit_status: 255,
+        exit_status: ExitStatus::Internal,
     };
-    assert_eq!(exit_status(&runs, None), 255);
+    assert_eq!(exit_status(&runs, None).code(), 255);
 }
 
 #[test]
@@ -319,7 +324,7 @@ fn exhausted_budget_cancels_runs() {
     let reason = "`slow` exhausted its budget of 300ms";
     assert!(skip_reason(&runs[0]).starts_with(reason), "{runs:?}");
     assert_eq!(skip_reason(&runs[1]), reason);
-    assert_eq!(exit_status(&runs, None), 2);
+    assert_eq!(exit_status(&runs, None).code(), 2);
 
     let tests = [long("slow")];
     let limits = SuiteLimits {

@@ -11,6 +11,7 @@ use swelkie_engine::Progress;
 use swelkie_protocol::text::panic_message;
 use swelkie_protocol::units::short_duration;
 use swelkie_protocol::{Seed, Time};
+use swelkie_store::ExitStatus;
 use swelkie_store::report::Report;
 
 use super::cancellation::{Cancellation, budget_exhausted};
@@ -96,9 +97,12 @@ impl Worker<'_, '_> {
         let execute = || self.executor.execute(job.test, options, &mut watcher);
         let (reason, exit_status) = match catch_unwind(AssertUnwindSafe(execute)) {
             Ok(Ok(report)) => return self.summarize(report, job),
-            Ok(Err(RunError::Usage(error))) => (error.to_string(), 254),
-            Ok(Err(failed @ RunError::Failed(_))) => (failed.to_string(), 255),
-            Err(panic) => (format!("swelkie failed: {}", panic_message(&*panic)), 255),
+            Ok(Err(RunError::Usage(error))) => (error.to_string(), ExitStatus::Usage),
+            Ok(Err(failed @ RunError::Failed(_))) => (failed.to_string(), ExitStatus::Internal),
+            Err(panic) => (
+                format!("swelkie failed: {}", panic_message(&*panic)),
+                ExitStatus::Internal,
+            ),
         };
         RunOutcome::Error {
             reason,
@@ -108,7 +112,7 @@ impl Worker<'_, '_> {
 
     fn summarize(&self, report: Report, job: &Job) -> RunOutcome {
         let test = &self.tests[job.test];
-        let interrupted = matches!(report.exit_status, 130 | 143);
+        let interrupted = report.exit_status.is_interrupted();
         // An anomaly found in an interrupted run still counts, unless the result is not needed.
         if interrupted && (report.validity != Validity::Invalid || self.executor.is_finished()) {
             let elapsed = Duration::from_secs_f64(report.run.wall_s.max(0.0));

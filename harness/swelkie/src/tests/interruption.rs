@@ -40,7 +40,7 @@ fn run_interrupted(workload: &str, node: &str, after_ms: u64, assertions: &[&str
     let checked = check_run(&engine.into_outcome(), &plan.requirements, None, |_| {
         JournalAnalysis::default()
     });
-    assert_eq!(checked.exit_status, 143);
+    assert_eq!(checked.exit_status.code(), 143);
     checked
 }
 

@@ -115,7 +115,7 @@ fn storm_is_described_without_a_journal() {
         JournalAnalysis::default()
     });
     assert_eq!(
-        (checked.verdict.validity, checked.exit_status),
+        (checked.verdict.validity, checked.exit_status.code()),
         (Validity::Invalid, 1)
     );
     let kinds = checked

@@ -10,6 +10,7 @@ use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader, BufWriter, Write as _};
 
 use swelkie_checkers::{Metric, Validity};
+use swelkie_store::ExitStatus;
 use swelkie_store::archive::{Archive, HistoryLine};
 use swelkie_store::report::Report;
 
@@ -26,11 +27,13 @@ const QUANTILES: [(&str, &str); 5] = [
 
 /// Returns Maelstrom's final line for an exit status. Existing scripts search for these lines.
 #[must_use]
-pub fn verdict_line(status: u8) -> &'static str {
+pub fn verdict_line(status: ExitStatus) -> &'static str {
     match status {
-        0 => "\nEverything looks good! ヽ(‘ー`)ノ\n",
-        1 => "\nAnalysis invalid! (ﾉಥ益ಥ）ﾉ ┻━┻\n",
-        2 => "\nErrors occurred during analysis, but no anomalies found. ಠ~ಠ\n",
+        ExitStatus::Success => "\nEverything looks good! ヽ(‘ー`)ノ\n",
+        ExitStatus::Failure => "\nAnalysis invalid! (ﾉಥ益ಥ）ﾉ ┻━┻\n",
+        ExitStatus::Inconclusive => {
+            "\nErrors occurred during analysis, but no anomalies found. ಠ~ಠ\n"
+        }
         _ => "",
     }
 }
