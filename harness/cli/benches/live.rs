@@ -145,7 +145,7 @@ fn measure_relay() -> io::Result<Sample> {
 fn measure_harness(options: &Options, metric: &str) -> Sample {
     let before = cpu_seconds();
     let report = options.run().expect("the run completes");
-    assert_eq!(report.exit_status, 0, "{:?}", report.anomalies);
+    assert_eq!(report.exit_status.code(), 0, "{:?}", report.anomalies);
     let cpu = cpu_seconds() - before;
     let milestones = report.milestones;
     let start_ns = milestones.zero.expect("the workload started").nanos();

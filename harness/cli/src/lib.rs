@@ -58,6 +58,7 @@ use report::ReportArguments;
 use serve::ServeArguments;
 use show::ShowArguments;
 use shrink::ShrinkArguments;
+use signals::Signals;
 use suite::SuiteArguments;
 
 pub use signals::restore_default_sigint;

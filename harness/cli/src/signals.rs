@@ -59,7 +59,7 @@ impl Signals {
     }
 
     /// Returns a flag that the first signal sets.
-    pub fn flag(&self) -> &AtomicBool {
+    pub(crate) fn flag(&self) -> &AtomicBool {
         &self.is_received
     }
 

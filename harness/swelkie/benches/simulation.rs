@@ -32,7 +32,7 @@ fn measure(bencher: Bencher, mut options: Options, journal: Journal) {
     let mut run = |store: &mut TempDir| {
         options.store = store.path().to_owned();
         let report = options.run().expect("the run completes");
-        assert_eq!(report.exit_status, 0, "{:?}", report.anomalies);
+        assert_eq!(report.exit_status.code(), 0, "{:?}", report.anomalies);
         let messages = report.metrics.get("net.all.msgs").expect("a message count");
         messages.as_f64() as u64
     };

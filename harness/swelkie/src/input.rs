@@ -79,7 +79,7 @@ impl InputFile {
 }
 
 /// The store's copy of an input file.
-pub(crate) struct StoredInput<'a> {
+pub struct StoredInput<'a> {
     /// The option that names the input, without dashes.
     pub option: &'static str,
     /// The path `<store>/inputs/<digest>/<name>`. Runs with identical inputs share one copy.
@@ -112,7 +112,7 @@ impl StoredInput<'_> {
 
 impl Options {
     /// Lists the copies that a run saves. Skips unreadable inputs, which planning reports.
-    pub(crate) fn stored_inputs(&self) -> impl Iterator<Item = StoredInput<'_>> {
+    pub fn stored_inputs(&self) -> impl Iterator<Item = StoredInput<'_>> {
         let topology = match &self.topology {
             TopologyChoice::File(file) => Some(file),
             TopologyChoice::Shape(_) => None,

@@ -78,7 +78,7 @@ fn merge_experiment(experiment: &Experiment, flags: &ExperimentFlags) -> Result<
         total - done,
         missing.join(", ")
     );
-    Ok(execute::more_severe(status, ExitStatus::Inconclusive))
+    Ok(status.max(ExitStatus::Inconclusive))
 }
 
 /// Returns the results of all shards in `directory` by key, and the total number of shards.

@@ -78,7 +78,7 @@ pub(crate) fn report_results(
     if !flags.quiet {
         out += &format!("{}\n{}", experiment.title, format_tables(results, flags));
     }
-    if total > 0 && (!flags.quiet || status != 0) {
+    if total > 0 && (!flags.quiet || status != ExitStatus::Success) {
         out += &format!("\n{}: {verdict}\n", experiment.name);
     }
     if !flags.quiet {

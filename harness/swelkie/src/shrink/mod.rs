@@ -119,7 +119,7 @@ impl Setup {
 
 impl FailingRun {
     /// Returns the setup without its faults of these `kinds`, or `None` if it has no such fault.
-    pub(crate) fn without(&self, kinds: &[FaultKind]) -> Option<Setup> {
+    pub fn without(&self, kinds: &[FaultKind]) -> Option<Setup> {
         let all = &self.setup.faults.schedule.faults;
         let mut kept = all.clone();
         kept.retain(|fault| !kinds.iter().any(|kind| fault.scope.action == kind.name()));

@@ -23,6 +23,7 @@ use crate::run::{self, RunError};
 /// The maximum number of full reports of failed runs to keep, unless all reports are requested.
 const MAX_KEPT_REPORTS: u64 = 200;
 
+/// Locks `mutex`, even if a thread panicked while holding it.
 pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
