@@ -11,8 +11,10 @@ pub mod archive;
 mod catalog;
 mod cause;
 pub mod checker;
+mod exit_status;
 pub mod journal;
 pub mod report;
 pub mod store;
 
 pub use catalog::metric_catalog;
+pub use exit_status::ExitStatus;

@@ -69,9 +69,6 @@
 //! | [`swelkie_report`] | terminal summaries, HTML reports and CI output |
 //! | [`swelkie_lab`] | large simulated experiments; of the crates above, uses only the network |
 
-// The CLI is part of the library because a binary starts to compile only after all libraries.
-#[doc(hidden)]
-pub mod cli;
 mod error;
 pub mod hunt;
 mod input;
@@ -91,7 +88,7 @@ mod timeouts;
 pub use input::InputFile;
 pub use options::Options;
 pub use swelkie_report::summary;
-pub use swelkie_store::report;
+pub use swelkie_store::{ExitStatus, report};
 
 /// Compiles the example in the guide as a doctest.
 #[cfg(doctest)]

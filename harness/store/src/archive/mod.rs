@@ -25,6 +25,7 @@ use rustix::fs::FlockOperation;
 use swelkie_checkers::{Nanos, Validity};
 use swelkie_engine::FaultRecord;
 
+use crate::ExitStatus;
 use crate::report::{ParseError, Report};
 
 pub use bodies::Bodies;
@@ -96,7 +97,7 @@ impl Archive {
         let state = match (report.exit_status, report.validity) {
             _ if !report.is_finished() && is_locked(&directory) => RunState::InProgress,
             _ if !report.is_finished() => RunState::Killed,
-            (254, _) => RunState::NotRun,
+            (ExitStatus::Usage, _) => RunState::NotRun,
             (_, Validity::Valid) => RunState::Valid,
             (_, Validity::Invalid) => RunState::Invalid,
             (_, Validity::Unknown) => RunState::Unknown,

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use swelkie_engine::Recovery;
 use swelkie_protocol::Header;
+use swelkie_store::ExitStatus;
 use swelkie_store::journal::{Event, InFlight, Lines};
 use swelkie_workloads::registry as workloads;
 
@@ -20,7 +21,7 @@ const MAX_TYPES: usize = 64;
 /// The longest recovery that a profile waits for, in time scales.
 const MAX_RECOVERY_SCALES: u32 = 600;
 /// The same for a live run, whatever the time scale.
-pub(crate) const MAX_LIVE_RECOVERY: Duration = Duration::from_secs(120);
+pub const MAX_LIVE_RECOVERY: Duration = Duration::from_secs(120);
 /// The nanoseconds after a delivery within which a send counts as a reaction to the delivery.
 const REACTION_TIME: u64 = 2_000_000;
 /// The same for a live run, in which computing and syncing take time.
@@ -84,7 +85,7 @@ impl Profile {
         options.disk_latency = (is_program && options.sim).then_some(Duration::ZERO);
         options.explore = false;
         let mut report = options.plan()?.run(watcher)?;
-        if report.exit_status == 2 && report.milestones.healed.is_some() {
+        if report.exit_status == ExitStatus::Inconclusive && report.milestones.healed.is_some() {
             options.time_limit *= 6;
             report = options.plan()?.run(watcher)?;
         }
@@ -96,7 +97,10 @@ impl Profile {
         };
         let has_data = |node| has_entries(&directory.join("nodes").join(node).join("data"));
         profile.is_diskless = is_program && !options.nodes.iter().any(has_data);
-        if needs_recovery_time && profile.has_peer_traffic && report.exit_status == 0 {
+        if needs_recovery_time
+            && profile.has_peer_traffic
+            && report.exit_status == ExitStatus::Success
+        {
             profile.recovery_time = measure_recovery(options, profile.time_scale, watcher)?;
         }
         Ok(profile)

@@ -1,0 +1,303 @@
+//! Tests of simulated built-in nodes: determinism, and verdicts under faults.
+
+use std::time::Duration;
+
+use swelkie::options::Options;
+use swelkie_checkers::Validity;
+use swelkie_engine::Rate;
+use swelkie_network::{Latency, LatencyShape};
+use swelkie_protocol::{Seed, Sensitivity};
+use swelkie_store::report::{Report, ViolationReport};
+
+use crate::common::{Run, report_json};
+
+fn broadcast(spec: &str, seed: u64, nemesis: &[&str]) -> Run {
+    Run::sim("broadcast", spec).with(|options| {
+        options.seed = Seed(seed);
+        options.rate = Rate::PerSecond(20.0);
+        options.latency = Latency {
+            mean: Duration::from_millis(50),
+            shape: LatencyShape::Exponential,
+        };
+        options.nemesis = nemesis.iter().map(|&kind| kind.to_owned()).collect();
+        options.nemesis_interval = Duration::from_secs(2);
+    })
+}
+
+/// Returns the contents of the run's files, without the `run` object of `results.json`.
+fn deterministic_files(run: &Run) -> Vec<Vec<u8>> {
+    let results = run.bytes("results.json");
+    let mut results: serde_json::Value = serde_json::from_slice(&results).expect("JSON");
+    results.as_object_mut().expect("an object").remove("run");
+    let mut files = vec![serde_json::to_vec(&results).expect("JSON")];
+    files.extend(["history.jsonl", "messages.jsonl", "faults.toml"].map(|name| run.bytes(name)));
+    files
+}
+
+#[test]
+fn seed_determines_output() {
+    let kinds = [
+        "partition",
+        "kill",
+        "pause",
+        "loss",
+        "duplicate",
+        "latency",
+        "one-way",
+    ];
+    let run_with_seed = |seed| {
+        let run = broadcast("flood-retry", seed, &kinds);
+        run.report();
+        deterministic_files(&run)
+    };
+    let first = run_with_seed(7);
+    assert!(
+        first.iter().all(|file| file.len() > 100),
+        "the files should not be empty"
+    );
+    assert_eq!(first, run_with_seed(7));
+    assert_ne!(first, run_with_seed(8));
+}
+
+#[test]
+fn flood_retry_tolerates_every_fault() {
+    let kinds = [
+        "partition",
+        "kill",
+        "pause",
+        "loss",
+        "duplicate",
+        "latency",
+        "one-way",
+    ];
+    for (seed, kind) in (0..).zip(kinds.iter().cycle().take(28)) {
+        let run = broadcast("flood-retry", seed, &[kind]);
+        let report = run.report();
+        assert_eq!(
+            report.validity,
+            Validity::Valid,
+            "{kind}, seed {seed}: {}",
+            report_json(&report)
+        );
+    }
+}
+
+#[test]
+fn flood_loses_values_under_partitions() {
+    let mut invalid = 0;
+    for seed in 0..10 {
+        let run = broadcast("flood", seed, &["partition"]);
+        let report = run.report();
+        if report.validity != Validity::Invalid {
+            continue;
+        }
+        invalid += 1;
+        let lost = report
+            .anomalies
+            .iter()
+            .find(|anomaly| anomaly.kind == "lost");
+        let lost = lost.unwrap_or_else(|| panic!("seed {seed}: {}", report_json(&report)));
+        assert!(lost.value.is_some() && lost.node_name.is_some(), "{lost:?}");
+        assert!(
+            lost.text.contains("partition"),
+            "seed {seed}: {}",
+            lost.text
+        );
+    }
+    assert!(
+        invalid >= 8,
+        "only {invalid} of 10 partitioned runs were invalid"
+    );
+}
+
+#[test]
+fn flood_is_valid_on_every_topology() {
+    let shapes = [
+        "line",
+        "grid",
+        "tree2",
+        "tree3",
+        "tree4",
+        "total",
+        "ring",
+        "star",
+        "random-regular(4)",
+        "small-world(4,0.1)",
+        "scale-free(2)",
+    ];
+    for (seed, shape) in (0..).zip(shapes) {
+        let run = broadcast("flood", seed, &[]).nodes(25).with(|options| {
+            let shape = shape.parse().expect("a shape");
+            options.topology = swelkie::options::TopologyChoice::Shape(shape);
+        });
+        let report = run.report();
+        assert_eq!(
+            report.validity,
+            Validity::Valid,
+            "{shape}: {}",
+            report_json(&report)
+        );
+    }
+}
+
+/// Asserts that the nodes committed no protocol violation that Maelstrom would reject.
+fn assert_portable(report: &Report) {
+    let violations = ViolationReport::rejected_by_maelstrom(&report.violations);
+    assert!(violations.is_empty(), "{violations:?}");
+}
+
+#[test]
+fn builtin_nodes_pass_their_workloads() {
+    let nodes = swelkie_nodes::registry::entries();
+    for entry in nodes.filter(|entry| !entry.hidden && !entry.process_only) {
+        for &workload in entry.workloads {
+            let run = Run::sim(workload, entry.name).with(|options| {
+                options.rate = Rate::PerSecond(50.0);
+                options.time_limit = Duration::from_secs(8);
+                // With zero latency, messages that circulate forever would stop virtual time.
+                options.latency = Latency::constant(Duration::from_millis(20));
+            });
+            let report = run.report();
+            assert_portable(&report);
+            assert!(
+                report.validity == Validity::Valid || !entry.guarantees.reaches_all,
+                "{} on {workload}: {}",
+                entry.name,
+                report_json(&report)
+            );
+        }
+    }
+}
+
+#[test]
+fn every_seeded_bug_is_caught() {
+    // A forgotten vote shows only if the node is asked to vote twice. `registers` covers that.
+    let buggy_nodes = swelkie_nodes::registry::entries()
+        .filter(|entry| entry.name.starts_with("broken-") && !entry.name.ends_with("forgets-vote"));
+    for entry in buggy_nodes {
+        for &workload in entry.workloads {
+            let caught = (0..5).any(|seed| {
+                let run = Run::sim(workload, entry.name).with(|options| {
+                    options.seed = Seed(seed);
+                    options.rate = Rate::PerSecond(50.0);
+                    // With zero latency, operations never overlap.
+                    options.latency = Latency::constant(Duration::from_millis(20));
+                    options.nemesis = vec!["kill".to_owned()];
+                    options.nemesis_interval = Duration::from_secs(3);
+                    if entry.name == "broken-raft-stale-reads" {
+                        // A killed leader forgets that it was the leader, so it serves no stale reads.
+                        options.nemesis = vec!["partition".to_owned()];
+                    }
+                    if entry.name == "broken-leaks" {
+                        // Only restricted values can leak.
+                        options.labels.sensitivities = vec![Sensitivity::Team];
+                    }
+                });
+                let report = run.report();
+                assert_portable(&report);
+                report.validity == Validity::Invalid
+            });
+            assert!(caught, "{} was never invalid on {workload}", entry.name);
+        }
+    }
+}
+
+#[test]
+fn msgs_per_op_metrics_cover_different_windows() {
+    // `set-hash` keeps comparing sets with its peers, even after convergence.
+    let metrics = |change: fn(&mut Options)| {
+        let run = broadcast("set-hash", 1, &[]).with(|options| {
+            options.time_limit = Duration::from_secs(2);
+            options.agreement = None;
+            change(options);
+        });
+        let report = run.report();
+        assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
+        let metric = |name: &str| report.metrics.get(name).map(|metric| metric.as_f64());
+        ["net.until-recovery.msgs-per-op", "net.servers.msgs-per-op"].map(metric)
+    };
+    let [until_recovery, full_wait] = metrics(|_| {});
+    let fixed = metrics(|options| options.recovery.fixed = true);
+    assert_eq!(
+        fixed,
+        [full_wait, full_wait],
+        "a fixed recovery waits in full and reads once, as Maelstrom does"
+    );
+    assert!(
+        until_recovery > Some(0.0)
+            && full_wait > until_recovery.map(|until_recovery| 2.0 * until_recovery)
+    );
+    // If the run ends early, the assertion uses the metric up to the end of recovery.
+    let ended_early = metrics(|options| {
+        options.agreement = Some(Duration::ZERO);
+        options.assertions = vec!["net.servers.msgs-per-op > 0".to_owned()];
+    });
+    assert_eq!(ended_early, [until_recovery, None]);
+}
+
+#[test]
+fn msgs_per_op_is_always_assertable() {
+    let slow = broadcast("flood", 1, &[]).with(|options| {
+        options.latency = Latency::constant(Duration::from_secs(2));
+    });
+    // This workload has no final reads, but a node is probed once more after its pause.
+    let without_final_reads = Run::sim("unique-ids", "unique-ids").with(|options| {
+        options.seed = Seed(2);
+        options.rate = Rate::PerSecond(2.0);
+        options.time_limit = Duration::from_secs(30);
+        options.nemesis = vec!["pause".to_owned()];
+        options.nemesis_interval = Duration::from_secs(6);
+    });
+    for run in [slow, without_final_reads] {
+        let run = run.with(|options| {
+            options.agreement = None;
+            options.assertions = vec!["net.servers.msgs-per-op < 100".to_owned()];
+        });
+        let report = run.report();
+        assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
+    }
+}
+
+#[test]
+fn run_without_operations_is_unknown() {
+    let run = Run::sim("broadcast", "flood").with(|options| options.time_limit = Duration::ZERO);
+    let report = run.report();
+    assert_eq!(
+        (report.validity, report.exit_status.code()),
+        (Validity::Unknown, 2),
+        "{}",
+        report_json(&report)
+    );
+}
+
+#[test]
+fn simulates_a_thousand_nodes() {
+    let run = broadcast("flood", 1, &[]).nodes(1000).with(|options| {
+        options.time_limit = Duration::from_secs(2);
+        options.journal_messages = false;
+    });
+    assert_eq!(run.report().validity, Validity::Valid);
+}
+
+/// The nodes gossip in rounds of 100 ms. Latency is either one round or 1 ms longer.
+#[test]
+fn median_latency_is_continuous_at_round_length() {
+    let median = |spec, latency| {
+        let run = Run::sim("broadcast", spec).nodes(25).with(|options| {
+            options.rate = Rate::PerSecond(40.0);
+            options.time_limit = Duration::from_secs(5);
+            options.latency = Latency::constant(Duration::from_millis(latency));
+            options.journal_messages = false;
+        });
+        run.report().metrics.0["broadcast.stable-latency.p50"].as_f64()
+    };
+    for spec in ["shared-with", "full-set"] {
+        let [baseline, delayed] = [100, 101].map(|latency| median(spec, latency));
+        let change = delayed / baseline - 1.0;
+        println!("{spec}: {baseline} ms, then {delayed} ms: {change:+.3}");
+        assert!(
+            change.abs() < 0.08,
+            "{spec}: {baseline} ms, then {delayed} ms"
+        );
+    }
+}
