@@ -14,6 +14,9 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 use std::time::{Duration, Instant, SystemTime};
 
+use swelkie_analysis::causes::requests::RequestAnalysis;
+use swelkie_analysis::check::{self, JournalAnalysis, StormStats, check_run};
+use swelkie_analysis::propagation::{Propagation, Query, Selection};
 use swelkie_checkers::Verdict;
 use swelkie_drivers::checker::Checker;
 use swelkie_drivers::live;
@@ -29,10 +32,7 @@ use swelkie_protocol::units::exact_duration;
 use swelkie_protocol::{NodeId, Time};
 use swelkie_report::render;
 use swelkie_store::archive::Archive;
-use swelkie_store::causes::requests::RequestAnalysis;
-use swelkie_store::check::external::CheckerOutput;
-use swelkie_store::check::{self, JournalAnalysis, StormStats, check_run};
-use swelkie_store::propagation::{Propagation, Query, Selection};
+use swelkie_store::checker::CheckerOutput;
 use swelkie_store::report::{MergedTrace, Report, RunInfo, VirtualTime};
 use swelkie_store::store::{RunPath, Store};
 use tracing::{info, info_span};
@@ -287,7 +287,7 @@ impl Plan {
 
 /// Calls `work`, and logs the wall time that this step took.
 #[expect(clippy::disallowed_methods, reason = "the time is only logged")]
-pub(crate) fn timed<T>(step: &str, work: impl FnOnce() -> T) -> T {
+pub fn timed<T>(step: &str, work: impl FnOnce() -> T) -> T {
     let start = Instant::now();
     let result = work();
     info!(elapsed = ?start.elapsed(), "{step} finished");
@@ -316,7 +316,7 @@ fn run_checker(
 }
 
 /// Returns `command` without the flags and random faults that require simulation.
-pub(crate) fn live_command(command: &str) -> Option<String> {
+pub fn live_command(command: &str) -> Option<String> {
     let mut words = shlex::split(command)?.into_iter();
     let mut live = vec![words.next()?];
     while let Some(word) = words.next() {

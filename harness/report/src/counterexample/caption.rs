@@ -43,7 +43,7 @@ pub(super) fn heading(
     offender: &RegisterOperation,
     cluster: Cluster,
 ) -> String {
-    let violation = violation_name(&register.reason, &offender.action);
+    let violation = violation_name(register, &offender.action);
     let Some(node) = &offender.origin.node else {
         return violation.to_owned();
     };
@@ -58,18 +58,19 @@ pub(super) fn heading(
     }
 }
 
-fn violation_name(reason: &Reason, action: &Action) -> &'static str {
-    let is_stale = matches!(
-        reason,
-        Reason::Stale { .. }
-            | Reason::Conflict {
-                overwritten: true,
-                ..
-            }
-    );
-    match (reason, action) {
+fn violation_name(register: &Register, action: &Action) -> &'static str {
+    let is_stale = match register.reason {
+        Reason::Stale { .. } => true,
+        Reason::Conflict { overwritten, .. } => overwritten,
+        Reason::Unwritten => false,
+    };
+
+    match (&register.reason, action) {
         (_, Action::Read { .. }) if is_stale => "Stale read",
         _ if is_stale => "Cas from a stale value",
+        (Reason::Unwritten, Action::Read { .. }) if register.failed_write.is_some() => {
+            "Read of a failed write"
+        }
         (Reason::Unwritten, Action::Read { .. }) => "Read of an unwritten value",
         (Reason::Unwritten, _) => "Cas from an unwritten value",
         (_, Action::Read { .. }) => "Non-linearizable read",
@@ -209,7 +210,10 @@ pub(super) fn explanation(register: &Register, offender: &RegisterOperation) -> 
         (key) @if rejected { " not" } " to be " (observed) ". "
         @match &register.reason {
             Reason::Stale { source, newer } => (explain_stale(register, offender, *source, *newer)),
-            Reason::Unwritten => "No operation can have set that value by then.",
+            Reason::Unwritten => @match register.failed_write {
+                Some(_) => "Only an operation that failed had tried to set that value by then.",
+                None => "No operation can have set that value by then.",
+            },
             Reason::Conflict { possible, overwritten, only_node } => {
                 @if *overwritten {
                     "That is an older value, which an acknowledged write had replaced. "
@@ -229,6 +233,10 @@ pub(super) fn explanation(register: &Register, offender: &RegisterOperation) -> 
                 }
             }
         }
+        @if let Some(failed) = &register.failed_write {
+            " " code { (label(failed)) } " (" (describe_origin(&failed.origin)) ") would account "
+            "for the value, but a failed operation must never take effect."
+        }
     }
 }
 
@@ -246,7 +254,7 @@ fn explain_stale(
         }
         @if let Some(newer) = find(register, newer) {
             @match &newer.action {
-                Action::Read { .. } => { ", but " (mention(newer)) " saw a newer one " }
+                Action::Read { .. } => { ", but " (mention(newer)) " saw another one " }
                 _ => { ", but " (mention(newer)) " set a newer one " }
             }
             (lead(&newer.origin, &offender.origin)) "before this operation began"

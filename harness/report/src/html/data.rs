@@ -308,7 +308,7 @@ fn read_journal(
 
 /// Adds the time from each kafka send until a poll returned its record, if one did.
 fn add_lags(columns: &mut Columns, archive: &Archive) {
-    let lags = archive.lags().unwrap_or_default();
+    let lags = swelkie_analysis::histories::lags(archive).unwrap_or_default();
     columns.add_plain("lag.operation", lags.iter().map(|&(send, _)| send as u64));
     columns.add_optional("lag.duration", lags.iter().map(|&(_, lag)| lag));
 }

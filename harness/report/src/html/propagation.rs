@@ -7,10 +7,10 @@ use std::io;
 use std::ops::Range;
 
 use serde::Serialize;
+use swelkie_analysis::propagation::{AddedValues, Manifest, Propagation, Selection, added_history};
 use swelkie_checkers::{History, ValueId};
 use swelkie_engine::services;
 use swelkie_store::archive::{Archive, Completion, Operations};
-use swelkie_store::propagation::{AddedValues, Manifest, Propagation, Selection};
 
 use super::columns::{Columns, encode_optional};
 use super::index::{Endpoints, RowIndex};
@@ -52,7 +52,7 @@ impl ValuePaths {
     /// Tracks as many values as the memory limit allows, starting with those in anomalies. A
     /// journal larger than `limit` bytes is not analyzed.
     pub(super) fn read(archive: &Archive, operations: &Operations, limit: u64) -> ValuePaths {
-        let history = archive.history(operations);
+        let history = added_history(archive, operations);
         let added = AddedValues::from_history(&history);
         let endpoint_count = history.nodes.len() + services::all().len();
         let max_values = MAX_CELLS / endpoint_count.max(1);
@@ -70,7 +70,7 @@ impl ValuePaths {
         let tracked = count.min(max_values);
         selected.extend((0..tracked as ValueId).map(|value| history.values.text(value)));
 
-        let propagation = archive.propagation(operations, Selection::Detailed(&selected), limit);
+        let propagation = Propagation::from_archive(archive, operations, Selection::Detailed(&selected), limit);
         ValuePaths {
             tracked,
             propagation,

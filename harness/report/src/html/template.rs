@@ -4,13 +4,14 @@ use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
+use swelkie_analysis::causes::group_by_kind;
 use swelkie_checkers::{Anomaly, Metrics, Validity, Verdict};
 use swelkie_engine::FaultRecord;
 use swelkie_protocol::Time;
 use swelkie_protocol::text::{counted, excerpt, grouped, three_digits};
 use swelkie_protocol::units::exact_duration;
-use swelkie_store::causes::{Cause, group_by_kind};
-use swelkie_store::report::{Report, ViolationReport};
+use swelkie_store::ExitStatus;
+use swelkie_store::report::{Cause, Report, ViolationReport};
 
 use super::assets::ASSETS;
 use super::data::ReportData;
@@ -86,7 +87,7 @@ struct Badge {
 impl Badge {
     fn for_run(report: &Report) -> Badge {
         match report.exit_status {
-            254 => Badge {
+            ExitStatus::Usage => Badge {
                 label: "Not run",
                 ..Badge::for_validity(Validity::Invalid)
             },
@@ -164,7 +165,7 @@ pub(super) fn render_history(
             (head(&format!("{}: {workload} {source}", badge.label)))
             body class=(badge.class) {
                 header {
-                    (headline(badge, &swelkie_store::check::headline(workload, verdict)))
+                    (headline(badge, &swelkie_analysis::check::headline(workload, verdict)))
                     dl.facts { (fact("workload", workload)) (fact("history", source)) }
                 }
                 main #main {

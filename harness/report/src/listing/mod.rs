@@ -8,6 +8,7 @@ use serde::Serialize;
 use swelkie_checkers::Metric;
 use swelkie_protocol::text::{self, excerpt, grouped, three_digits};
 use swelkie_protocol::units::short_duration;
+use swelkie_store::ExitStatus;
 use swelkie_store::archive::{RunState, StoredRun};
 use swelkie_store::report::Report;
 
@@ -29,7 +30,7 @@ pub struct RunRow {
     /// The verdict in one sentence, or the reason why the run is unreadable.
     pub headline: String,
     /// The exit status, or `None` if the run is unfinished.
-    pub exit_status: Option<u8>,
+    pub exit_status: Option<ExitStatus>,
     /// The start time in RFC 3339 format, in UTC.
     pub started: Option<String>,
     /// Seconds since the start.

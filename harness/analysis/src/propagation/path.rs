@@ -1,0 +1,170 @@
+//! The path of a value through the cluster, for explanations, HTML reports and exports.
+
+use serde::Serialize;
+use swelkie_checkers::{Nanos, ValueId};
+use swelkie_protocol::NodeId;
+
+use super::Propagation;
+use super::trace::{Attempts, DropGroup, Loss, ValueTrace};
+
+/// The arrivals of one value, and its final state at each node and service.
+#[derive(Clone, Debug, Serialize)]
+pub struct Path {
+    /// The value, as JSON text.
+    pub value: String,
+    /// The value's id in the history.
+    #[serde(skip)]
+    pub value_id: ValueId,
+    /// `false` if the contents of messages were inferred.
+    pub exact: bool,
+    /// The arrivals, in chronological order.
+    pub arrivals: Vec<Arrival>,
+    /// The final state at each node, followed by that at each service.
+    pub endpoints: Vec<EndpointState>,
+    /// Every dropped message that contained the value. Empty unless details were requested.
+    #[serde(skip)]
+    pub losses: Vec<Loss>,
+}
+
+/// The first delivery of a value to one incarnation of a node or service.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Arrival {
+    /// The actual sender, regardless of the `src` it claims.
+    pub from: NodeId,
+    /// The recipient.
+    pub to: NodeId,
+    /// The recipient's index in [`Path::endpoints`].
+    pub endpoint: usize,
+    /// The delivery time, in nanoseconds since the start of the run.
+    pub at_ns: Nanos,
+    /// The message's id in the journal.
+    pub message: u64,
+    /// The recipient's incarnation, starting at 1, or 0 if the journal has no `init` for it.
+    pub incarnation: usize,
+    /// The number of nodes and services that forwarded the value: 0 if a client sent it.
+    pub hops: usize,
+    /// The index of the arrival that gave the sender the value, or `None` if there is none.
+    pub parent: Option<usize>,
+    /// The dropped messages that carried the value to this recipient since the last delivery.
+    pub dropped_before: Vec<DropGroup>,
+}
+
+/// The final state of a value at a node or service.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct EndpointState {
+    /// The name of the node or service.
+    pub name: NodeId,
+    /// `true` for a service.
+    pub service: bool,
+    /// The index of the latest arrival here, or `None` if the value never arrived.
+    pub latest: Option<usize>,
+    /// The times at which the node restarted after that arrival.
+    pub restarts_ns: Vec<Nanos>,
+    /// The number of deliveries to an incarnation that already had the value.
+    pub redundant_deliveries: u64,
+    /// The messages with the value to this endpoint that were dropped since the last delivery.
+    pub dropped: Vec<DropGroup>,
+    /// The same messages, by sender.
+    #[serde(skip)]
+    pub attempts: Vec<Attempts>,
+    /// The number of messages with the value that were in flight to here when recording ended.
+    pub in_flight: u64,
+}
+
+impl EndpointState {
+    /// Returns `true` if the last incarnation received the value.
+    #[must_use]
+    pub fn has_value(&self) -> bool {
+        self.latest.is_some() && self.restarts_ns.is_empty()
+    }
+
+    /// Returns `true` if messages with the value are in flight to this endpoint or were dropped.
+    #[must_use]
+    pub fn has_undelivered(&self) -> bool {
+        self.in_flight > 0 || !self.dropped.is_empty()
+    }
+}
+
+impl Path {
+    /// Returns the chain of arrivals from the origin to the arrival with index `last`.
+    ///
+    /// # Panics
+    /// Panics if `last` is out of bounds.
+    #[must_use]
+    pub fn chain(&self, last: usize) -> Vec<&Arrival> {
+        let parents = |&arrival: &usize| self.arrivals[arrival].parent;
+        let chain = std::iter::successors(Some(last), parents);
+        let mut chain: Vec<&Arrival> = chain.map(|arrival| &self.arrivals[arrival]).collect();
+        chain.reverse();
+        chain
+    }
+
+    /// Returns the index of the first arrival at an endpoint.
+    #[must_use]
+    pub fn first_arrival(&self, endpoint: usize) -> Option<usize> {
+        let mut arrivals = self.arrivals.iter();
+        arrivals.position(|arrival| arrival.endpoint == endpoint)
+    }
+}
+
+impl Propagation {
+    /// Returns the paths of the traced values in query order, or none if the analysis was skipped.
+    pub fn paths(&self) -> impl Iterator<Item = Path> {
+        self.traces
+            .iter()
+            .filter_map(|trace| self.path(trace.value))
+    }
+
+    /// Returns the path of a value, or `None` if it was not traced.
+    #[must_use]
+    pub fn path(&self, value: ValueId) -> Option<Path> {
+        let &trace = self.trace_index.get(value as usize)?;
+        let trace = self.traces.get(trace as usize)?;
+        (!self.skipped).then(|| self.build_path(trace))
+    }
+
+    fn build_path(&self, trace: &ValueTrace) -> Path {
+        let endpoint_table = &self.endpoints;
+        let mut arrivals: Vec<Arrival> = Vec::with_capacity(trace.arrivals.len());
+        for arrival in &trace.arrivals {
+            let parent_hops = arrival.parent.map_or(0, |parent| arrivals[parent].hops);
+            // A sender that never received the value counts as its origin.
+            let is_client = endpoint_table.index_of(arrival.from.as_str()).is_none();
+            arrivals.push(Arrival {
+                from: arrival.from.clone(),
+                to: endpoint_table.names[arrival.endpoint as usize].clone(),
+                endpoint: arrival.endpoint as usize,
+                at_ns: arrival.time,
+                message: arrival.message,
+                incarnation: arrival.incarnation as usize,
+                hops: if is_client { 0 } else { parent_hops + 1 },
+                parent: arrival.parent,
+                dropped_before: arrival.dropped_before.clone(),
+            });
+        }
+        let endpoints = trace.inbound.iter().enumerate().map(|(endpoint, inbound)| {
+            let latest = trace.latest[endpoint];
+            let incarnation = latest.map(|arrival| trace.arrivals[arrival].incarnation as usize);
+            EndpointState {
+                name: endpoint_table.names[endpoint].clone(),
+                service: endpoint >= endpoint_table.nodes,
+                latest,
+                restarts_ns: incarnation.map_or_else(Vec::new, |incarnation| {
+                    endpoint_table.incarnations[endpoint][incarnation..].to_vec()
+                }),
+                redundant_deliveries: inbound.redundant_deliveries,
+                dropped: inbound.drops.clone(),
+                attempts: inbound.attempts.clone(),
+                in_flight: inbound.in_flight,
+            }
+        });
+        Path {
+            value: trace.text.clone(),
+            value_id: trace.value,
+            exact: self.exact,
+            endpoints: endpoints.collect(),
+            arrivals,
+            losses: trace.losses.clone(),
+        }
+    }
+}

@@ -1,0 +1,159 @@
+//! Runs that hit a resource limit. Each must terminate and report which limit it hit.
+
+use std::path::Path;
+use std::process::{Command, Output};
+use std::time::Duration;
+
+use swelkie::run::Watcher;
+use swelkie_checkers::Validity;
+use swelkie_engine::{Progress, Rate};
+use swelkie_protocol::Seed;
+use swelkie_store::report::Report;
+
+use crate::common::{Run, report_json, with_timeout};
+
+/// `ulimit` arguments that cap files at 100 or 200 kB, depending on the shell's block size.
+const SMALL_DISK: &str = "-f 200";
+
+/// Runs `swelkie test` under `ulimit {limit}`.
+fn run_with_ulimit(directory: &Path, limit: &str, line: &str) -> Output {
+    let script =
+        format!("ulimit {limit}; trap '' XFSZ; exec \"$0\" test -w broadcast --no-report $*");
+    let mut command = with_timeout(Command::new("sh"));
+    command.args(["-c", &script, env!("CARGO_BIN_EXE_swelkie")]);
+    command.args(line.split(' ')).current_dir(directory);
+    command.env("TMPDIR", directory);
+    command.output().expect("spawn swelkie")
+}
+
+fn last_line(path: &Path) -> String {
+    let text = std::fs::read_to_string(path).expect("read the file");
+    text.lines().last().unwrap_or_default().to_owned()
+}
+
+#[test]
+fn live_run_survives_full_disk() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let output = run_with_ulimit(
+        directory.path(),
+        SMALL_DISK,
+        "--builtin flood-retry --rate 400 --time-limit 1 --seed 1",
+    );
+    let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    assert_eq!(output.status.code(), Some(0), "{printed}");
+    assert!(printed.contains("the stored records end at"), "{printed}");
+    let latest = directory.path().join("store/latest");
+    let results = std::fs::read(latest.join("results.json")).expect("read results.json");
+    let report = Report::from_json(&results).expect("a report");
+    assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
+    let last = last_line(&latest.join("messages.jsonl"));
+    assert!(last.contains("\"what\":\"everything\""), "{last}");
+}
+
+#[test]
+fn simulation_fails_on_full_disk() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let output = run_with_ulimit(
+        directory.path(),
+        SMALL_DISK,
+        "--builtin flood-retry --sim --rate 100 --time-limit 40000 --seed 1",
+    );
+    let printed = String::from_utf8_lossy(&output.stderr).into_owned();
+    assert_eq!(output.status.code(), Some(255), "{printed}");
+    assert!(
+        printed.contains("cannot write") && printed.contains(".jsonl"),
+        "{printed}"
+    );
+}
+
+#[test]
+fn descriptor_exhaustion_leaves_no_temporary_files() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let output = run_with_ulimit(directory.path(), "-n 9", "--builtin flood --no-store");
+    let printed = String::from_utf8_lossy(&output.stderr).into_owned();
+    assert_eq!(output.status.code(), Some(255), "{printed}");
+    assert!(printed.contains("Too many open files"), "{printed}");
+    let leftover_files = std::fs::read_dir(directory.path())
+        .expect("list the directory")
+        .count();
+    assert_eq!(leftover_files, 0, "{printed}");
+}
+
+/// A watcher that requests termination (SIGTERM) at the first poll.
+#[derive(Default)]
+struct StopImmediately {
+    updates: Vec<Progress>,
+}
+
+impl Watcher for StopImmediately {
+    fn progress(&mut self, progress: &Progress) {
+        self.updates.push(progress.clone());
+    }
+
+    fn stop(&mut self) -> Option<i32> {
+        Some(15)
+    }
+}
+
+#[test]
+fn large_simulation_is_interruptible_during_startup() {
+    let run = Run::sim("broadcast", "flood").nodes(20_000);
+    let mut watcher = StopImmediately::default();
+    let plan = run.options.plan().expect("a plan");
+    let report = plan.run(&mut watcher).expect("the run finishes");
+    assert_eq!(report.exit_status.code(), 143);
+    assert!(watcher.updates[0].up < 20_000, "{:?}", watcher.updates[0]);
+}
+
+#[test]
+fn operation_limit_ends_run_early() {
+    let run = Run::sim("echo", "echo").with(|options| {
+        options.sim = false;
+        options.rate = Rate::Max;
+        options.engine.max_operations = 200;
+        options.time_limit = Duration::from_secs(1000);
+    });
+    let report = run.report();
+    assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
+    // The run is live, so the time in the warning varies.
+    let warnings = (report.warnings.iter()).filter(|text| text.contains("at most 200 operations"));
+    assert_eq!(warnings.count(), 1, "{:?}", report.warnings);
+}
+
+#[test]
+fn full_journal_keeps_first_arrivals_and_drops() {
+    let simulate = |limit| {
+        let run = Run::sim("broadcast", "flood-retry").with(|options| {
+            options.seed = Seed(3);
+            options.rate = Rate::PerSecond(50.0);
+            options.nemesis = vec!["partition".to_owned()];
+            options.nemesis_interval = Duration::from_secs(2);
+            options.journal_limit = limit;
+        });
+        let report = run.report_unchecked();
+        let journal = String::from_utf8(run.bytes("messages.jsonl")).expect("UTF-8");
+        (report, journal)
+    };
+    let (full_report, full_journal) = simulate(1 << 30);
+    let (report, truncated_journal) = simulate(50_000);
+    assert!(
+        truncated_journal.len() < full_journal.len() / 3,
+        "{} of {}",
+        truncated_journal.len(),
+        full_journal.len()
+    );
+    let drops = |journal: &str| journal.matches("\"reason\":\"partition\"").count();
+    assert_eq!(drops(&truncated_journal), drops(&full_journal));
+    assert!(truncated_journal.contains("\"what\":\"messages\""));
+    // Every metric that can still be computed is unchanged.
+    let (mut missing, mut different) = (Vec::new(), Vec::new());
+    for (name, metric) in &full_report.metrics.0 {
+        match report.metrics.0.get(name) {
+            None => missing.push(name.to_string()),
+            Some(other) if other != metric => different.push(name.to_string()),
+            Some(_) => {}
+        }
+    }
+    assert_eq!(missing, ["broadcast.propagation.redundant-deliveries"]);
+    assert_eq!(different, [""; 0]);
+}
