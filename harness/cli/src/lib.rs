@@ -126,7 +126,7 @@ enum Command {
     /// Show a stored run or the path of one value, or list the stored runs
     #[command(after_help = show::EXAMPLES)]
     Show(Box<ShowArguments>),
-    /// Write the HTML report or the Perfetto trace of a run
+    /// Write the HTML report of a run
     #[command(after_help = report::EXAMPLES)]
     Report(ReportArguments),
     /// Browse stored and running tests on a local web server

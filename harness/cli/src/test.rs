@@ -7,7 +7,7 @@ use anyhow::Result;
 use swelkie::ExitStatus;
 use swelkie_report::ci::{self, Case};
 use swelkie_report::export::maelstrom::verdict_line;
-use swelkie_report::summary::wrapped_summary;
+use swelkie_report::summary::{Detail, wrapped_summary};
 use swelkie_report::warnings::Warnings;
 use swelkie_store::report::Report;
 use swelkie_store::store;
@@ -123,7 +123,10 @@ fn print_report(case: &Case, arguments: &TestArguments, reporter: &Reporter) -> 
     } else if is_valid && arguments.runner.quiet {
         terminal::warn_all(&Warnings::from_report(report).lines());
     } else {
-        print(&reporter.fold_output(case, &wrapped_summary(report, color, width, false)))?;
+        print(&reporter.fold_output(
+            case,
+            &wrapped_summary(report, color, width, Detail::Abridged),
+        ))?;
     }
     Ok(())
 }

@@ -8,6 +8,7 @@ use serde::Serialize;
 use swelkie::ExitStatus;
 use swelkie_report::show::follow::{self, ValueTrace};
 use swelkie_report::show::{self, Terminal, metrics};
+use swelkie_report::summary::Detail;
 use swelkie_store::archive::Archive;
 
 use super::error::{bail_usage, usage_error};
@@ -80,8 +81,12 @@ pub(crate) fn run(arguments: &ShowArguments) -> Result<ExitStatus> {
     } else if arguments.json {
         json(&archive.report)?
     } else {
-        let read = || show::run(&archive, &display, arguments.all);
-        terminal::with_spinner("reading messages", read)
+        let detail = if arguments.all {
+            Detail::Full
+        } else {
+            Detail::Abridged
+        };
+        terminal::with_spinner("reading messages", || show::run(&archive, &display, detail))
     };
     print(&output)?;
     let status = archive.report.exit_status;

@@ -70,7 +70,8 @@ impl ValuePaths {
         let tracked = count.min(max_values);
         selected.extend((0..tracked as ValueId).map(|value| history.values.text(value)));
 
-        let propagation = Propagation::from_archive(archive, operations, Selection::Detailed(&selected), limit);
+        let propagation =
+            Propagation::from_archive(archive, operations, Selection::Detailed(&selected), limit);
         ValuePaths {
             tracked,
             propagation,

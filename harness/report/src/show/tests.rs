@@ -16,6 +16,7 @@ use swelkie_store::report::{PlanSummary, Report, RunInfo};
 
 use super::follow::{Error, ValueTrace};
 use super::{Terminal, follow, progress};
+use crate::summary::Detail;
 
 const TERMINAL: Terminal = Terminal {
     width: 80,
@@ -146,7 +147,7 @@ fn assert_lines_eq(text: &str, expected: &str) {
 fn progress_is_counted_from_recorded_files() {
     let (_directory, archive) = store_run(false, MESSAGES);
     assert_lines_eq(
-        &progress::render(&archive, &TERMINAL, false).expect("read"),
+        &progress::render(&archive, &TERMINAL, Detail::Abridged).expect("read"),
         "
 recorded      up to 4.010 s
 operations    5 invoked, 4 ok
@@ -239,7 +240,7 @@ fn color_and_ascii_modes_preserve_the_text() {
     let trace = ValueTrace::read(&archive, "7", None).expect("the value exists");
     let render_all = |terminal: &Terminal| {
         [
-            progress::render(&archive, terminal, false).expect("read"),
+            progress::render(&archive, terminal, Detail::Abridged).expect("read"),
             follow::render(&trace, terminal, false),
         ]
     };

@@ -1,10 +1,6 @@
-//! `swelkie report`: writes the HTML report or the Perfetto trace of a stored run.
+//! `swelkie report`: writes the HTML report of a stored run.
 
-mod output;
-mod perfetto;
-
-use std::ops::Range;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, anyhow};
@@ -12,7 +8,8 @@ use clap::Args;
 use swelkie::ExitStatus;
 use swelkie_protocol::units::{short_duration, short_size};
 use swelkie_report::html::{self, HtmlOptions};
-use swelkie_store::archive::{Archive, Window};
+use swelkie_report::render::REPORT;
+use swelkie_store::archive::Window;
 
 use super::error::{bail_usage, usage_error};
 use super::runs::{self, RunSelector};
@@ -24,7 +21,6 @@ Examples:
   swelkie report --open                      open the latest run's report.html in a browser
   swelkie report --from 5s --to 8s --out part.html
   swelkie report store/broadcast/latest --limit 100000
-  swelkie report --perfetto                  write a trace for https://ui.perfetto.dev
 
 Every stored run gets a report.html when it ends. Use this command if the run had --no-report,
 was killed, or is too long for one report.
@@ -38,11 +34,7 @@ A run's history and journal are JSON lines, which jq and DuckDB read directly:
 pub(crate) struct ReportArguments {
     #[command(flatten)]
     selection: RunSelector,
-    /// Write a Perfetto trace instead of HTML: a process per node, an arrow per message
-    #[arg(long, conflicts_with_all = ["limit", "open"])]
-    perfetto: bool,
-    /// Write to this file; with --perfetto, - is stdout [default: report.html or perfetto.json
-    /// in the run's directory]
+    /// Write to this file [default: report.html in the run's directory]
     #[arg(short, long, value_name = "FILE")]
     out: Option<PathBuf>,
     /// Omit messages sent before this time
@@ -51,20 +43,23 @@ pub(crate) struct ReportArguments {
     /// Omit messages sent at this time or later
     #[arg(long, value_name = "TIME", allow_negative_numbers = true, value_parser = values::seconds)]
     to: Option<Duration>,
-    /// Include only the first N messages in the HTML report
+    /// Include only the first N messages
     #[arg(long, value_name = "N", default_value = "1500000", allow_negative_numbers = true, value_parser = values::count)]
     limit: usize,
-    /// Open the HTML report in a browser
+    /// Open the report in a browser
     #[arg(long)]
     open: bool,
 }
 
 impl ReportArguments {
-    /// Returns the range of `--from` and `--to` in nanoseconds.
-    fn window(&self) -> Result<Range<u64>> {
-        let nanos = |time: Duration| u64::try_from(time.as_nanos()).unwrap_or(u64::MAX);
-        let window = nanos(self.from)..self.to.map_or(u64::MAX, nanos);
-        if window.is_empty() {
+    /// Returns the messages that `--from`, `--to` and `--limit` select.
+    fn window(&self) -> Result<Window> {
+        let window = Window {
+            from: saturating_nanos(self.from),
+            to: self.to.map_or(u64::MAX, saturating_nanos),
+            limit: self.limit,
+        };
+        if window.from >= window.to {
             bail_usage!(
                 "the time range is empty: --from {} is not before --to {}",
                 short_duration(self.from),
@@ -75,47 +70,33 @@ impl ReportArguments {
     }
 }
 
-/// Writes the report or the trace. Returns the exit status.
-pub(crate) fn run(arguments: &ReportArguments) -> Result<ExitStatus> {
-    let window = arguments.window()?;
-    let directory = arguments.selection.directory()?;
-    let archive = runs::open_run(&directory)?;
-    let out_or = |name| {
-        arguments
-            .out
-            .clone()
-            .unwrap_or_else(|| directory.join(name))
-    };
-    if arguments.perfetto {
-        perfetto::export(&archive, window, &out_or("perfetto.json"))
-    } else {
-        write_html(arguments, &archive, window, &out_or("report.html"))
-    }
+fn saturating_nanos(time: Duration) -> u64 {
+    u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)
 }
 
+/// Writes the report. Returns the exit status.
 #[expect(clippy::disallowed_methods, reason = "prints the elapsed time")]
-fn write_html(
-    arguments: &ReportArguments,
-    archive: &Archive,
-    window: Range<u64>,
-    path: &Path,
-) -> Result<ExitStatus> {
-    let start = Instant::now();
+pub(crate) fn run(arguments: &ReportArguments) -> Result<ExitStatus> {
     let options = HtmlOptions {
-        window: Window {
-            from: window.start,
-            to: window.end,
-            limit: arguments.limit,
-        },
+        window: arguments.window()?,
         ..HtmlOptions::default()
     };
+    let directory = arguments.selection.directory()?;
+    let archive = runs::open_run(&directory)?;
+    let path = arguments
+        .out
+        .clone()
+        .unwrap_or_else(|| directory.join(REPORT));
+
+    let start = Instant::now();
     let (report, written) = terminal::with_spinner("rendering the report", || {
-        let report = html::render(archive, &options);
-        let written = html::write(&report, path);
+        let report = html::render(&archive, &options);
+        let written = html::write(&report, &path);
         (report, written)
     });
     written
         .map_err(|error| usage_error(anyhow!("{error}\nhelp: choose another path with --out")))?;
+
     for note in &report.omissions {
         anstream::eprintln!("note: {}", swelkie_protocol::text::printable(note));
     }
@@ -126,8 +107,9 @@ fn write_html(
         report.messages,
         short_duration(start.elapsed())
     ))?;
+
     if arguments.open
-        && let Err(error) = terminal::open_in_browser(path)
+        && let Err(error) = terminal::open_in_browser(&path)
     {
         anstream::eprintln!("{error:#}; open the file above manually");
     }
