@@ -111,6 +111,35 @@ pub fn check(history: &History, role: impl Fn(&Operation) -> Role) -> Verdict {
     verdict
 }
 
+/// Checks that a write and a read succeeded. Unlike [`check`], tolerates a kind of operation that
+/// never succeeded.
+#[must_use]
+pub fn check_written_and_read(history: &History, role: impl Fn(&Operation) -> Role) -> Verdict {
+    let mut written = false;
+    let mut read = false;
+    for operation in &history.operations {
+        let role = role(operation);
+        let is_answered = operation.outcome == Outcome::Ok || role == Role::NegativeRead;
+        if is_answered
+            && matches!(
+                operation.phase,
+                Phase::Main | Phase::Recovery | Phase::Final
+            )
+        {
+            written |= role.writes();
+            read |= role.reads();
+        }
+    }
+
+    let mut verdict = Verdict::valid();
+    if !(written && read) {
+        let missing = if written { "read" } else { "written" };
+        let text = format!("nothing was {missing}, so the history tests nothing");
+        verdict.add_anomaly(Validity::Unknown, Anomaly::new("no-operations", text));
+    }
+    verdict
+}
+
 /// Checks that at least one operation succeeded. Use this if the operations have no known roles.
 #[must_use]
 pub fn check_any_succeeded(history: &History) -> Verdict {

@@ -53,6 +53,10 @@ pub struct Anomaly {
     /// If set, this entry is a placeholder for that many anomalies that are not listed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub omitted: Option<u64>,
+    /// `true` if the anomaly makes a verdict unknown, but not invalid. Set by
+    /// [`Verdict::add_anomaly`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub inconclusive: bool,
     /// `true` if the anomaly might have resolved in a longer run. See
     /// [`Verdict::split_provisional`].
     #[serde(skip)]
@@ -74,6 +78,7 @@ impl Anomaly {
             assertion: None,
             counterexample: None,
             omitted: None,
+            inconclusive: false,
             provisional: false,
         }
     }
@@ -342,7 +347,8 @@ impl Verdict {
     }
 
     /// Adds an anomaly and lowers the verdict to at most `validity`.
-    pub fn add_anomaly(&mut self, validity: Validity, anomaly: Anomaly) {
+    pub fn add_anomaly(&mut self, validity: Validity, mut anomaly: Anomaly) {
+        anomaly.inconclusive = validity == Validity::Unknown;
         self.validity = self.validity.min(validity);
         if !anomaly.provisional {
             self.definite_validity = self.definite_validity.min(validity);
@@ -382,6 +388,7 @@ impl Verdict {
         if let Some(last) = self.anomalies.last().filter(|_| count > 0) {
             self.anomalies.push(Anomaly {
                 omitted: Some(count as u64),
+                inconclusive: last.inconclusive,
                 provisional: last.provisional,
                 ..Anomaly::new(last.kind.clone(), format!("and {count} more of this kind"))
             });

@@ -302,7 +302,9 @@ impl Workload for Transactions {
         match (has_step("r"), has_step(self.data.write_name())) {
             (true, true) => Role::ReadWrite,
             (false, true) => Role::Write,
-            (_, false) => Role::Read,
+            (true, false) => Role::Read,
+            // Only a recorded history can have an empty transaction, which observes nothing.
+            (false, false) => Role::Auxiliary,
         }
     }
 

@@ -10,10 +10,13 @@
 //!   {"antithesis_assert": {"assert_type": "always", "message": "…", "hit": true, …}}
 //! ```
 //!
-//! [`NodeAssertions`] evaluates each line as it arrives, in bounded memory. If a bound keeps it
-//! from checking a report that could have failed, the verdict is [`Validity::Unknown`].
+//! [`NodeAssertions`] evaluates each line as it arrives, in bounded memory. If a bound or a
+//! syntax error keeps it from checking a report that could have failed, the verdict is
+//! [`Validity::Unknown`].
 
+mod malformed;
 mod parse;
+mod scan;
 #[cfg(test)]
 mod tests;
 
@@ -27,6 +30,7 @@ use swelkie_protocol::{NodeId, Time};
 
 use crate::{Anomaly, MAX_EXAMPLES, Metric, Nanos, Validity, Verdict};
 use parse::{Claim, Report};
+use scan::Found;
 
 /// A substring of every line that reports an assertion. Other lines need not be recorded.
 pub const MARKER: &str = "assert";
@@ -236,7 +240,10 @@ pub struct NodeAssertions {
     /// The number of failed assertions that were added although the table was full.
     extra_entries: usize,
     evaluated: u64,
+    /// Malformed reports that cannot have failed.
     malformed: Occurrences,
+    /// Malformed reports that might have failed.
+    unreadable: Occurrences,
     /// Reports that might have failed, but were not checked.
     unchecked: Occurrences,
     /// Reports that cannot change the verdict, and whose names did not fit into the table.
@@ -251,6 +258,7 @@ impl Default for NodeAssertions {
             extra_entries: 0,
             evaluated: 0,
             malformed: Occurrences::default(),
+            unreadable: Occurrences::default(),
             unchecked: Occurrences::default(),
             unlisted: Occurrences::default(),
         }
@@ -258,16 +266,30 @@ impl Default for NodeAssertions {
 }
 
 impl NodeAssertions {
-    /// Evaluates the assertions in a line that a node wrote. Ordinary log lines are ignored, and a
-    /// malformed assertion becomes a warning.
+    /// Evaluates the assertions in a line that a node wrote. Ordinary log lines are ignored.
+    ///
+    /// A malformed assertion makes the verdict unknown if it may have failed, and otherwise
+    /// becomes a warning.
     pub fn record(&mut self, origin: &Origin, line: &[u8]) {
         let text = String::from_utf8_lossy(line);
-        parse::for_each_report(&text, |report| match report {
-            Ok(report) => self.evaluate(origin, report),
-            Err(problem) => self.malformed.add(|| {
-                let (node, time, line) = (&origin.node, origin.time, excerpt(line, 120));
-                format!("ignored `{line}` from {node} at {time}: {problem}")
-            }),
+        scan::for_each_assertion(&text, &mut |found| match found {
+            Found::Report(report) => self.evaluate(origin, report),
+            Found::Malformed {
+                problem,
+                may_have_failed,
+            } => {
+                let Origin { node, time, .. } = origin;
+                let source = || format!("`{}` from {node} at {time}", excerpt(line, 120));
+                if may_have_failed {
+                    self.unreadable.add(|| {
+                        let source = source();
+                        format!("{source} may be a failed assertion, but cannot be read: {problem}")
+                    });
+                } else {
+                    self.malformed
+                        .add(|| format!("ignored {}: {problem}", source()));
+                }
+            }
         });
     }
 
@@ -401,8 +423,10 @@ impl NodeAssertions {
             1 => format!("`{}` failed", first.name),
             _ => format!("`{}` failed first", first.name),
         });
-        if let Some(text) = self.unchecked.describe() {
-            verdict.add_anomaly(Validity::Unknown, Anomaly::new(UNCHECKED, text));
+        for occurrences in [&self.unreadable, &self.unchecked] {
+            if let Some(text) = occurrences.describe() {
+                verdict.add_anomaly(Validity::Unknown, Anomaly::new(UNCHECKED, text));
+            }
         }
         if let Some(text) = self.malformed.describe() {
             verdict.warn("malformed-assertion", text);

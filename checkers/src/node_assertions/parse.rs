@@ -3,16 +3,17 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 use swelkie_protocol::json::Str;
 use swelkie_protocol::text::short;
 
-use super::{Kind, MARKER};
+use super::Kind;
 use crate::canonicalize;
 
-const OWN_KEY: &str = "assert";
-const ANTITHESIS_KEY: &str = "antithesis_assert";
+pub(super) const OWN_KEY: &str = "assert";
+pub(super) const ANTITHESIS_KEY: &str = "antithesis_assert";
 /// An assertion that the Go SDK fails by itself, about a requirement of the Antithesis platform.
 const GO_SDK_CHECK: &str = "Go application under test compiled with CGO enabled";
 
@@ -23,6 +24,13 @@ pub(super) struct Report<'a> {
     pub claim: Claim<'a>,
     /// JSON text for the user, which does not affect the outcome.
     pub details: Option<&'a str>,
+}
+
+impl Report<'_> {
+    /// Returns `true` if the report is about the Antithesis platform instead of the node.
+    pub(super) fn is_go_sdk_check(&self) -> bool {
+        self.name == GO_SDK_CHECK
+    }
 }
 
 /// The statement that a report makes.
@@ -39,9 +47,31 @@ pub(super) enum Claim<'a> {
 }
 
 /// The fields of a JSON object.
-struct Fields<'a>(BTreeMap<Str<'a>, &'a RawValue>);
+#[derive(Deserialize)]
+#[serde(transparent)]
+pub(super) struct Fields<'a>(#[serde(borrow)] BTreeMap<Str<'a>, &'a RawValue>);
 
 impl<'a> Fields<'a> {
+    pub(super) fn values(&self) -> impl Iterator<Item = &'a RawValue> {
+        self.0.values().copied()
+    }
+
+    /// Returns `true` if `assert` names a kind of assertion.
+    pub(super) fn has_known_kind(&self) -> bool {
+        let kind = self.string(OWN_KEY);
+        matches!(kind.as_deref(), Ok("always" | "agree" | "sometimes"))
+    }
+
+    /// Returns `true` if the object has more of an assertion than the key `assert`.
+    pub(super) fn has_assertion_fields(&self) -> bool {
+        let has = |name| self.raw(name).is_ok();
+        if self.has_known_kind() {
+            has("name") || has("ok") || has("key")
+        } else {
+            has(ANTITHESIS_KEY) || (has("name") && has("ok"))
+        }
+    }
+
     fn raw(&self, name: &str) -> Result<&'a str, String> {
         let value = self.0.get(name).map(|&value| value.get());
         value.ok_or_else(|| format!("missing field `{name}`"))
@@ -71,65 +101,13 @@ impl<'a> Fields<'a> {
     }
 }
 
-/// Calls `visit` with each assertion in `line`, or with the reason why it is malformed.
-///
-/// A line can hold several objects, or other text before them, because threads may write a text and
-/// its newline separately.
-pub(super) fn for_each_report<'a>(
-    line: &'a str,
-    mut visit: impl FnMut(Result<Report<'a>, String>),
-) {
-    if !line.contains(MARKER) {
-        return;
+/// Parses an object as an assertion, or returns the reason why it is malformed. Returns `None` if
+/// the object has the key of neither format.
+pub(super) fn report<'a>(fields: &Fields<'a>) -> Option<Result<Report<'a>, String>> {
+    if fields.0.contains_key(OWN_KEY) {
+        return Some(own_report(fields));
     }
-    let mut objects = serde_json::Deserializer::from_str(line).into_iter();
-    loop {
-        let rest = &line[objects.byte_offset()..];
-        match objects.next().map(|object| object.map(Fields)) {
-            Some(Ok(fields)) if fields.0.contains_key(OWN_KEY) => visit(own_report(&fields)),
-            Some(Ok(fields)) => match fields.raw(ANTITHESIS_KEY).map(antithesis_report) {
-                Ok(Ok(report)) if report.name == GO_SDK_CHECK => {}
-                Ok(report) => visit(report),
-                Err(_missing) => {}
-            },
-            Some(Err(error)) if has_assertion_key(rest) => {
-                if let Some(objects) = trailing_objects(rest) {
-                    return for_each_report(objects, visit);
-                }
-                return visit(Err(match rest.trim_start().starts_with('{') {
-                    true => format!("invalid JSON ({error})"),
-                    false => "expected a JSON object at the end of the line".to_owned(),
-                }));
-            }
-            Some(Err(_)) | None => return,
-        }
-    }
-}
-
-/// Returns the longest suffix of `text` that consists of JSON objects and has an assertion key.
-///
-/// Source code that a stack trace quotes does not qualify, because it ends in other characters.
-fn trailing_objects(text: &str) -> Option<&str> {
-    /// Bounds the time that a line full of braces takes.
-    const MAX_ATTEMPTS: usize = 64;
-    let starts = text.match_indices("{\"").take(MAX_ATTEMPTS);
-    starts.map(|(start, _)| &text[start..]).find(|suffix| {
-        let mut objects = serde_json::Deserializer::from_str(suffix).into_iter();
-        objects.all(|object| object.map(Fields).is_ok()) && has_assertion_key(suffix)
-    })
-}
-
-/// Returns `true` if `text`, which is not valid JSON, was probably meant to be an assertion.
-fn has_assertion_key(text: &str) -> bool {
-    const QUOTES: [char; 2] = ['"', '\''];
-    let mut found = [OWN_KEY, ANTITHESIS_KEY]
-        .into_iter()
-        .flat_map(|key| text.match_indices(key));
-    found.any(|(start, key)| {
-        let after = text[start + key.len()..].strip_prefix(QUOTES);
-        text[..start].ends_with(QUOTES)
-            && after.is_some_and(|after| after.trim_start().starts_with(':'))
-    })
+    fields.raw(ANTITHESIS_KEY).ok().map(antithesis_report)
 }
 
 fn own_report<'a>(fields: &Fields<'a>) -> Result<Report<'a>, String> {
@@ -157,7 +135,7 @@ fn own_report<'a>(fields: &Fields<'a>) -> Result<Report<'a>, String> {
 
 /// Parses the object under `antithesis_assert`, as defined by version 1 of the SDK protocol.
 fn antithesis_report(record: &str) -> Result<Report<'_>, String> {
-    let fields = serde_json::from_str(record).map(Fields);
+    let fields = serde_json::from_str::<Fields>(record);
     let fields = fields.map_err(|_| format!("expected an object for `{ANTITHESIS_KEY}`"))?;
     let kind = match (&*fields.string("assert_type")?, fields.boolean("must_hit")?) {
         ("always", true) => Kind::Always,

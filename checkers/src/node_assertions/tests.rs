@@ -117,24 +117,134 @@ fn full_name_table_hides_no_failure() {
     assert_eq!(assertions.outcomes().count(), MAX_ASSERTIONS + MAX_EXAMPLES);
 }
 
+/// Returns the ways in which loggers present `json` without making it ambiguous.
+fn logged(json: &str) -> Vec<String> {
+    let string = |text: &str| serde_json::to_string(text).unwrap();
+    let record = |field: &str| format!(r#"{{"level":"info","msg":{field},"line":7}}"#);
+    let with_details = |details: &str| format!(r#"{{"details": {details}, {}"#, &json[1..]);
+    vec![
+        format!("\x1b[31m{json}\x1b[0m"),
+        format!("\x1b[38:5:1m\x1b[K{json}\x1b(B\x1b[m\r"),
+        json.replace(": ", "\x1b[0m: \x1b[1;32m"),
+        format!("12:00 [n1] {{main}} \"INFO {json} (node.go:12)"),
+        format!("{} {json}", "{".repeat(1_000)),
+        with_details("NaN"),
+        with_details(r#"{"a":[-Infinity,inf],"b":"x, NaN, y"}"#),
+        record(json),
+        record(&format!("[1, [{json}]]")),
+        record(&string(json)),
+        record(&string(&format!("checked: \x1b[31m{json}\x1b[0m\n"))),
+        record(&string(&record(&string(&with_details("NaN"))))),
+        format!("\x1b[2mINFO\x1b[0m {}", record(json)),
+        format!(r#"{{"assert": {json}}}"#),
+        format!(r#"{{"load": NaN, "fields": {json}, "line": 7}}"#),
+        format!("level=info msg={} line=7", string(json)),
+        string(json),
+    ]
+}
+
 #[test]
-fn malformed_assertions_warn() {
+fn loggers_do_not_hide_assertions() {
+    for (json, expected) in [
+        (always("a", false), Validity::Invalid),
+        (always("a", true), Validity::Valid),
+        (agree("1", "1"), Validity::Valid),
+        (antithesis("always", true, true, false), Validity::Invalid),
+        (antithesis("always", true, true, true), Validity::Valid),
+    ] {
+        for line in logged(&json) {
+            let verdict = recorded([&line]).check();
+            assert_eq!(verdict.validity, expected, "{line}");
+            assert_eq!(verdict.warnings, [], "{line}");
+            let evaluated = verdict.metrics.get(EVALUATED);
+            assert_eq!(evaluated, Some(Metric::Count(1)), "{line}");
+        }
+    }
+}
+
+#[test]
+fn unreadable_failures_are_unknown() {
+    let deep = r#"{"a":"#.repeat(100) + &always("a", false) + &"}".repeat(100);
+    for line in [
+        r#"{"assert": "always", "name": "a"}"#,
+        r#"{"assert": "always", "ok": false}"#,
+        r#"{"assert": "always", "name": "a", "ok": 0}"#,
+        r#"{"assert": "always", "name": "a", "ok": "false"}"#,
+        r#"{"assert": "always", "name": "a", "ok": null}"#,
+        r#"{"assert": "always", "name": "a", "ok": flase}"#,
+        r#"{"assert": "always", "name": "a "b"", "ok": false}"#,
+        r#"{"assert": "always", "name": "a", "ok": false,}"#,
+        r#"{"assert": "always", "details": {"ok": true}, "name": "a", "ok": false,}"#,
+        r#"{"assert": "always", "details": {'ok': True}, "name": "a", "ok": false}"#,
+        r#"{"assert": "allways", "name": "a", "ok": false}"#,
+        r#"{"assert": "agree", "name": "a", "key": 1}"#,
+        r#"{"fields": {"assert": "always", "name": "a", "ok": "false"}}"#,
+        r#"{"msg": "{\"assert\": \"always\", \"name\": \"a\", \"ok\": fal"#,
+        r#"{"msg": "{'assert': 'always', 'name': 'a', 'ok': False}"}"#,
+        r#"  "assert": "always","#,
+        "{'assert': 'always', 'ok': False}",
+        "{ assert: 'always', name: 'a', ok: false }",
+        r#"{:assert "always", :name "a", :ok false}"#,
+        r#"{"assert"=>"always", "name"=>"a", "ok"=>false}"#,
+        "level=ERROR assert=always name=a ok=false",
+        r#"log('{"assert": "always", "name": "a", "ok": false}')"#,
+        r#"puts("{\"assert\": \"always\", \"name\": \"a\", \"ok\": false}");"#,
+        r#"{"antithesis_assert": {"assert_type": "always", "condition": false}}"#,
+        &deep,
+    ] {
+        let verdict = recorded([line]).check();
+        assert_eq!(verdict.validity, Validity::Unknown, "{line}");
+        assert_eq!(verdict.anomalies[0].kind, UNCHECKED, "{line}");
+    }
+}
+
+#[test]
+fn truncated_failures_are_never_valid() {
+    for json in [
+        always("a", false),
+        agree("1", "1"),
+        antithesis("always", true, true, false),
+    ] {
+        let after_key = json.find(MARKER).unwrap() + MARKER.len();
+        for end in after_key..json.len() {
+            let line = &json[..end];
+            let validity = recorded([line]).check().validity;
+            assert_eq!(validity, Validity::Unknown, "{line}");
+        }
+    }
+}
+
+#[test]
+fn malformed_assertions_that_did_not_fail_warn() {
     for (line, problem) in [
-        (r#"{"assert": "always", "name": "a"}"#, "missing field `ok`"),
         (
             r#"{"assert": "always", "ok": true}"#,
             "missing field `name`",
         ),
-        (r#"{"assert": "always", "name": "a", "ok": 0}"#, "found `0`"),
-        (r#"{"assert": "agree", "name": "a", "key": 1}"#, "`value`"),
-        (r#"{"assert": "never", "name": "a"}"#, "found `never`"),
-        (r#"{"assert": "always", "name": "a", "ok": fa"#, "invalid"),
-        ("{'assert': 'always', 'ok': False}", "invalid JSON"),
+        (r#"{"assert": "always", "name": "a", "ok": 1}"#, "found `1`"),
         (
-            r#"log('{"assert": "always", "name": "a", "ok": false}')"#,
+            r#"{"assert": "sometimes", "name": "a", "ok": 0}"#,
+            "found `0`",
+        ),
+        (r#"{"assert": "never", "name": "a"}"#, "found `never`"),
+        (
+            r#"{"assert": "always", "name": "a", "ok": tr"#,
+            "invalid JSON",
+        ),
+        ("{'assert': 'always', 'ok': True}", "invalid JSON"),
+        (
+            r#"    log({"assert": "always", "name": name, "ok": a < b})"#,
+            "end of the line",
+        ),
+        (
+            r#"    log({"assert": "agree", "name": "a", "key": term,"#,
             "end of the line",
         ),
         (r#"{"antithesis_assert": 1}"#, "expected an object"),
+        (
+            r#"{"antithesis_assert": {"condition": true, "hit"#,
+            "invalid JSON",
+        ),
     ] {
         let verdict = recorded([line]).check();
         assert_eq!(verdict.validity, Validity::Valid, "{line}");
@@ -145,13 +255,20 @@ fn malformed_assertions_warn() {
 
 #[test]
 fn log_lines_are_ignored() {
-    let assertions = recorded([
+    for line in [
         "assertion failed: x > 0",
         "    assert x, 'assert'",
+        "    assert ok == False",
+        "assert: always check the term",
+        "debug_assert=always name=a ok=false",
+        "started with assert=off ok=false",
+        "node:assert:399",
         r#"{"level": "info", "message": "assert", "body": {"assert": "always"}}"#,
+        r#"{"level": "info", "message": "assert failed", "name": "a", "ok": false}"#,
         r#"{"antithesis_sdk": {"language": {"name": "assert"}}}"#,
-    ]);
-    assert_eq!(assertions.check(), Verdict::valid());
+    ] {
+        assert_eq!(recorded([line]).check(), Verdict::valid(), "{line}");
+    }
 }
 
 #[test]

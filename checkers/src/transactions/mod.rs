@@ -94,6 +94,12 @@ impl Analysis<'_> {
         models::ruled_out(self.anomalies.0.keys().copied()).contains(&model)
     }
 
+    /// Returns `true` if any read returned something other than null or an empty list.
+    fn has_read_value(&self) -> bool {
+        let log = self.log;
+        (0..log.steps.len()).any(|step| !log.steps[step].is_write && !log.values(step).is_empty())
+    }
+
     /// Returns `true` if any transaction read a value that another transaction wrote.
     fn has_foreign_read(&self) -> bool {
         let (log, versions) = (self.log, &self.versions);
@@ -175,8 +181,15 @@ fn check_with_budget(
         (log.transactions.iter()).filter(|transaction| transaction.outcome == Outcome::Ok);
     let committed = committed.count();
     if !violated && committed > 0 && !analysis.has_foreign_read() {
-        let text = "no transaction read another transaction's write, so isolation was not tested; \
-                    a node that stores nothing behaves the same way";
+        let observation = if analysis.has_read_value() {
+            "no transaction read another transaction's write"
+        } else {
+            "no read ever returned a value"
+        };
+        let text = format!(
+            "{observation}, so isolation was not tested; a node that stores nothing behaves the \
+             same way"
+        );
         verdict.warn("no-read-dependencies", text);
     }
     verdict.metrics.count("txn.committed", committed);

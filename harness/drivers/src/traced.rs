@@ -23,6 +23,7 @@ use rand::Rng as _;
 use swelkie_engine::{ASSERTION_MARKER, Engine, Exit, Input, Output};
 use swelkie_protocol::text::{counted, list};
 use swelkie_protocol::{CrashPoint, Rng, Time};
+use swelkie_store::regular_file;
 use swelkie_store::report::{Determinism, VirtualTime};
 use swelkie_tracer::{DiskSettings, Halt, RandomSource, Tracee, Tracer, Watch};
 
@@ -707,7 +708,8 @@ impl Driver<'_> {
                 .path()
                 .with_extension("")
                 .with_extension("calls.log");
-            let file = fs::OpenOptions::new().create(true).append(true).open(&path);
+            let file =
+                regular_file::open_with(fs::File::options().create(true).append(true), &path);
             let written = file.and_then(|mut file| writeln!(file, "{}", calls.join("\n")));
             if let Err(error) = written {
                 let message = Error::with_path("failed to write", &path, error).to_string();

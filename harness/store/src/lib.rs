@@ -1,7 +1,7 @@
 //! Storage, checking and analysis of Swelkie test runs.
 //!
-//! - [`store`] writes a run's files, and [`archive`] reads them back. No other module accesses the
-//!   file system, and no other crate parses these files.
+//! - [`store`] writes a run's files, and [`archive`] reads them back. No other crate parses these
+//!   files. [`regular_file`] opens them without blocking on a FIFO that a node left in their place.
 //! - [`journal`] parses the message journal, `messages.jsonl`.
 //! - [`check`] turns a finished run into a verdict, and [`report`] defines `results.json`.
 //! - [`propagation`] traces the paths of values, and [`causes`] groups anomalies by root cause.
@@ -44,6 +44,7 @@ pub mod check;
 pub mod histories;
 pub mod journal;
 pub mod propagation;
+pub mod regular_file;
 pub mod report;
 pub mod store;
 

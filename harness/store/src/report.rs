@@ -10,6 +10,7 @@ use swelkie_engine::{FaultRecord, Milestones, ViolationKind};
 use swelkie_protocol::Time;
 
 use crate::causes::{Cause, group_by_kind};
+use crate::check::WorkloadVerdict;
 use crate::metric_catalog;
 use crate::propagation::ValueSource;
 
@@ -44,6 +45,9 @@ pub struct Report {
     /// The exit status: 0 if valid, 1 if invalid, 2 if unknown, 254 if the run failed before any
     /// node started, and 130 or 143 if it was interrupted.
     pub exit_status: u8,
+    /// The verdict of the workload's checker alone, or `None` if the workload did not start.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub workload_verdict: Option<WorkloadVerdict>,
     /// The configuration of the run.
     pub plan: PlanSummary,
     /// The anomalies, most informative first.
@@ -250,6 +254,7 @@ impl Report {
             headline: "the run has not finished: it is in progress, or Swelkie was killed"
                 .to_owned(),
             exit_status: 2,
+            workload_verdict: None,
             plan,
             anomalies: Vec::new(),
             causes: Vec::new(),
@@ -315,6 +320,22 @@ impl Report {
         let location = location.map(|path| format!("\n  report: {}", path.display()));
         let details: String = causes.chain(location).collect();
         panic!("{:?}: {}{details}", self.validity, self.headline);
+    }
+
+    /// Returns the causes that make the run invalid, most important first.
+    ///
+    /// An invalid run can also have causes that alone would only make it unknown.
+    pub fn invalidating_causes(&self) -> impl Iterator<Item = &Cause> {
+        self.causes.iter().filter(|cause| {
+            let mut listed = cause
+                .anomalies
+                .iter()
+                .filter_map(|&index| self.anomalies.get(index));
+            // A cause without listed anomalies explains missing values beyond the first few.
+            let is_conclusive =
+                cause.anomalies.is_empty() || listed.any(|anomaly| !anomaly.inconclusive);
+            self.exit_status == 1 && is_conclusive
+        })
     }
 
     /// Returns `true` if the run finished with any verdict, and `false` for a placeholder report.

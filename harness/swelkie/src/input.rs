@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock};
 
 use swelkie_protocol::Seed;
+use swelkie_store::regular_file;
 
 use crate::options::{Options, TopologyChoice};
 use crate::suite::lock;
@@ -90,7 +91,7 @@ pub(crate) struct StoredInput<'a> {
 impl StoredInput<'_> {
     /// Writes the copy unless it is already intact. Concurrent runs never see a partial file.
     pub(crate) fn save(&self) -> io::Result<()> {
-        if fs::read_to_string(&self.path).is_ok_and(|stored| stored == self.text) {
+        if regular_file::read_to_string(&self.path).is_ok_and(|stored| stored == self.text) {
             return Ok(());
         }
         let directory = self.path.parent().expect("the path is inside the store");

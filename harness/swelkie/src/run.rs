@@ -229,6 +229,7 @@ impl Plan {
             validity: checked.verdict.validity,
             headline: checked.headline,
             exit_status: checked.exit_status,
+            workload_verdict: checked.workload_verdict,
             anomalies: checked.verdict.anomalies,
             causes: checked.causes,
             propagation: checked.propagation,

@@ -6,7 +6,7 @@ use crate::common::{nodes_directory, require_tracer, swelkie, text};
 
 /// The challenges, as (test name prefix, suitable built-in node, official command line without the
 /// node program).
-const CHALLENGES: [(&str, &str, &str); 15] = [
+const CHALLENGES: [(&str, &str, &str); 17] = [
     ("1", "echo", "echo --node-count 1 --time-limit 10"),
     (
         "2",
@@ -29,14 +29,24 @@ const CHALLENGES: [(&str, &str, &str); 15] = [
         "broadcast --node-count 5 --time-limit 20 --rate 10 --nemesis partition",
     ),
     (
-        "3d",
+        "3d efficient",
         "flood",
         "broadcast --node-count 25 --time-limit 20 --rate 100 --latency 100",
     ),
     (
-        "3e",
+        "3d under",
+        "flood",
+        "broadcast --node-count 25 --time-limit 20 --rate 100 --latency 100 --nemesis partition",
+    ),
+    (
+        "3e more",
         "flood",
         "broadcast --node-count 25 --time-limit 20 --rate 100 --latency 100",
+    ),
+    (
+        "3e under",
+        "flood",
+        "broadcast --node-count 25 --time-limit 20 --rate 100 --latency 100 --nemesis partition",
     ),
     (
         "4",
@@ -102,6 +112,41 @@ fn tests_match_official_challenge_commands() {
         let test: Vec<&str> = test.lines().map(str::trim).collect();
         assert!(test.len() > 5, "{test:?}");
         assert_eq!(plan[..test.len()], test[..], "{challenge}");
+    }
+}
+
+#[test]
+fn efficient_broadcast_must_survive_partitions() {
+    let directory = tempfile::tempdir().unwrap();
+    for challenge in ["glomers/3d under", "glomers/3e under"] {
+        for (node, status) in [("hub", 1), ("hub-acked", 0)] {
+            let mut arguments = vec!["suite", challenge, "--builtin", node];
+            arguments.extend("--sim --seed 1 --rate 5 --no-store".split(' '));
+            let output = swelkie(directory.path(), &arguments);
+            assert_eq!(
+                output.status.code(),
+                Some(status),
+                "{}",
+                text(&output.stdout)
+            );
+        }
+    }
+}
+
+#[test]
+fn intended_solutions_need_no_messages_between_nodes() {
+    require_tracer!();
+    let directory = tempfile::tempdir().unwrap();
+    let counter = nodes_directory().join("service_counter.py");
+    for (challenge, flag, node) in [
+        ("glomers/2", "--builtin", "unique-ids"),
+        ("glomers/4", "--bin", counter.to_str().unwrap()),
+    ] {
+        let mut arguments = vec!["suite", challenge, flag, node];
+        arguments.extend("--sim --seed 1 --rate 5 --no-store".split(' '));
+        let stdout = text(&swelkie(directory.path(), &arguments).stdout);
+        assert!(stdout.starts_with("Passed"), "{stdout}");
+        assert!(!stdout.contains("tested nothing"), "{stdout}");
     }
 }
 

@@ -286,20 +286,56 @@ fn checks_external_history_formats() {
 }
 
 #[test]
-fn unknown_only_without_ok_operation_or_write() {
+fn register_history_needs_a_write_and_a_read() {
     for (expected, operations) in [
         (Unknown, "fault"),
         (Unknown, "read nil -> fail nil"),
         (Unknown, "write 1 -> info 1; read nil -> ok nil"),
         (Invalid, "write 1 -> fail 1; read nil -> ok 1"),
-        (Valid, "read nil -> ok nil"),
-        (Valid, "write 1 -> ok 1; cas [2 3] -> fail nil"),
+        (Unknown, "read nil -> ok nil"),
+        (Unknown, "write 1 -> ok 1; cas [2 3] -> fail nil"),
+        (
+            Valid,
+            "write 1 -> ok 1; cas [2 3] -> fail nil :error :precondition-failed",
+        ),
+        (
+            Valid,
+            "write 1 -> ok 1; cas [2 3] -> fail nil; read nil -> ok 1",
+        ),
+        (Valid, "cas [nil 1] -> ok nil"),
     ] {
         assert_eq!(
             verdict("lin-kv", &edn(operations)).validity,
             expected,
             "{operations}"
         );
+    }
+}
+
+#[test]
+fn history_that_exercises_nothing_is_unknown() {
+    #[rustfmt::skip]
+    let cases = [
+        ("echo", "echo 1 -> info nil"),
+        ("unique-ids", "generate nil -> fail nil"),
+        ("broadcast", "read nil :final true -> ok []"),
+        ("broadcast", "broadcast 1 -> ok 1"),
+        ("g-set", "read nil -> ok []"),
+        ("g-counter", "read nil :final true -> ok 0"),
+        ("pn-counter", "read nil -> ok 0"),
+        ("lin-kv", "write 1 -> ok 1"),
+        ("kafka", "poll [[:poll]] -> ok [[:poll {}]]"),
+        ("kafka", "assign [9] -> ok [9]"),
+        ("kafka", "send [[:send 9 1]] -> ok [[:send 9 [0 1]]]"),
+        ("txn-list-append", "txn [[:r 1 nil]] -> ok [[:r 1 []]]"),
+        ("txn-list-append", "txn [[:append 1 1]] -> ok [[:append 1 1]]; txn [] -> ok []"),
+        ("txn-rw-register", "txn [[:r 1 nil]] -> ok [[:r 1 nil]]"),
+        ("txn-rw-register", "txn [[:w 1 1]] -> ok [[:w 1 1]]"),
+    ];
+    assert!(registry::checked_names().all(|name| cases.iter().any(|case| case.0 == name)));
+    for (workload, operations) in cases {
+        let validity = verdict(workload, &edn(operations)).validity;
+        assert_eq!(validity, Unknown, "{workload}: {operations}");
     }
 }
 
@@ -447,6 +483,16 @@ fn warns_without_read_dependencies() {
 }
 
 #[test]
+fn warns_if_no_read_returned_a_value() {
+    let history = edn("txn [[:r 1 nil] [:w 1 1]] -> ok [[:r 1 nil] [:w 1 1]]");
+    let warning = &verdict("txn-rw-register", &history).warnings[0].text;
+    assert!(
+        warning.starts_with("no read ever returned a value"),
+        "{warning}"
+    );
+}
+
+#[test]
 fn linearizable_is_accepted_only_with_lin_kv() {
     let directory = tempfile::tempdir().unwrap();
     let stale = edn("write 1 -> ok 1; read nil -> ok nil");
@@ -473,10 +519,10 @@ fn registers_start_with_the_initial_value() {
     let cases = [
         (0, kv, "0", "read nil -> ok 0; write 1 -> ok 1; write 0 -> ok 0; read nil -> ok 0"),
         (0, kv, "0", "cas [7 [0 1]] -> ok nil; read [8 nil] -> ok [8 0]"),
-        (0, kv, r#""""#, r#"read nil :key :a -> ok """#),
-        (0, kv, r#"{"a": [1]}"#, "read nil -> ok {:a [1]}"),
-        (0, kv, ":empty", "read nil -> ok :empty"),
-        (0, kv, "nil", "read nil -> ok nil"),
+        (0, kv, r#""""#, r#"read nil :key :a -> ok ""; write 1 :key :a -> ok 1"#),
+        (0, kv, r#"{"a": [1]}"#, "read nil -> ok {:a [1]}; write 1 -> ok 1"),
+        (0, kv, ":empty", "read nil -> ok :empty; write 1 -> ok 1"),
+        (0, kv, "nil", "read nil -> ok nil; write 1 -> ok 1"),
         (1, kv, "0", "read nil -> ok nil"),
         (1, kv, "0", "write 1 -> ok 1; read nil -> ok 0"),
         (1, kv, "0", "cas [0 1] -> fail nil :error :precondition-failed"),

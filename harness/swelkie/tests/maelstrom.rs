@@ -60,18 +60,30 @@ fn results_have_maelstrom_layout() {
 }
 
 #[test]
-fn results_have_the_verdict() {
-    for (flags, status, verdict) in [
+fn results_have_the_verdicts_of_workload_and_run() {
+    for (flags, status, workload, run) in [
         // Maelstrom's own rule accepts this run, because it pools the final reads.
-        ("--builtin broken-skips-n0", 1, "false"),
-        ("--builtin flood --assert ops.ok<1", 1, "false"),
-        ("--builtin flood --rate 0", 2, ":unknown"),
+        ("--builtin broken-skips-n0", 1, "false", "false"),
+        ("--builtin flood --assert ops.ok<1", 1, "true", "false"),
+        ("--builtin flood --checker false", 2, "true", ":unknown"),
+        ("--builtin flood --rate 0", 2, ":unknown", ":unknown"),
+        ("--bin false", 1, ":unknown", "false"),
     ] {
-        let flags = format!("-w broadcast --sim --time-limit 3 {flags}");
+        let mode = if flags.contains("--bin") { "" } else { "--sim" };
+        let flags = format!("-w broadcast {mode} --time-limit 3 {flags}");
         let results = read(&maelstrom(&flags, status), "results.edn");
-        assert!(results.contains(&format!(":workload {{:valid? {verdict},")));
-        assert!(results.ends_with(&format!("\n :valid? {verdict}}}\n")));
+        let expected = format!(":workload {{:valid? {workload}");
+        assert!(results.contains(&expected), "{flags}: {results}");
+        assert!(results.ends_with(&format!("\n :valid? {run}}}\n")));
     }
+}
+
+#[test]
+fn unsupported_operation_leaves_workload_valid() {
+    let flags =
+        "-w lin-kv --bin nodes/errors.py --node-count 1 --time-limit 1 --rate 100 -- cas 10";
+    let results = read(&maelstrom(flags, 1), "results.edn");
+    assert!(results.contains(":workload {:valid? true}"), "{results}");
 }
 
 #[test]

@@ -42,6 +42,7 @@ mod show;
 mod shrink;
 mod simulation;
 mod simulator_limits;
+mod special_files;
 mod spelling;
 mod storms;
 mod strategies;

@@ -1,6 +1,8 @@
 //! Tests of the search of `swelkie hunt` and of its findings. Seed counts limit the searches, so
 //! the results do not depend on the speed of the machine.
 
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
 use serde_json::{Value, json};
@@ -19,6 +21,22 @@ fn only_finding(results: &Value) -> &Value {
     let findings = results["findings"].as_array().expect("a list");
     assert_eq!(findings.len(), 1, "{findings:#?}");
     &findings[0]
+}
+
+/// Returns the causes of the findings of a hunt.
+fn causes(results: &Value) -> Vec<&str> {
+    let findings = results["findings"].as_array().expect("a list");
+    findings
+        .iter()
+        .map(|finding| finding["cause"].as_str().expect("a key"))
+        .collect()
+}
+
+/// Writes a shell script named `check` to `directory`.
+fn write_checker(directory: &Path, body: &str) {
+    let path = directory.join("check");
+    fs::write(&path, format!("#!/bin/sh\n{body}\n")).unwrap();
+    fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
 }
 
 /// Runs the reproduce command of a finding on the built-in `node`. Returns the exit status.
@@ -84,6 +102,53 @@ fn hunt_without_time_for_faults_is_undecided() {
     let directory = tempfile::tempdir().unwrap();
     let flags = "-w broadcast --builtin flood --budget 1us --jobs 1";
     assert_eq!(hunt(directory.path(), flags)["exit_status"], 2);
+}
+
+#[test]
+fn hunt_needs_verdicts_for_half_of_the_runs_with_faults() {
+    let directory = tempfile::tempdir().unwrap();
+    // After the run without faults, four runs have faults.
+    let flags = "-w echo --builtin echo --nemesis kill --stress-count 3 --time-limit 2 --rate 20 \
+                 --jobs 1 --checker ./check";
+    for (undecided, status) in [(2, 0), (3, 2)] {
+        let body = format!(
+            "grep -q nemesis \"$1/history.jsonl\" || exit 0\n\
+             echo >> count{undecided}\n\
+             [ $(wc -l < count{undecided}) -gt {undecided} ] || exit 2"
+        );
+        write_checker(directory.path(), &body);
+
+        let results = hunt(directory.path(), flags);
+        let coverage = &results["coverage"];
+        assert_eq!(coverage["runs_with_faults"], 4);
+        assert_eq!(coverage["undecided_with_faults"], undecided);
+        assert_eq!(results["exit_status"], status);
+    }
+}
+
+#[test]
+fn permanent_failure_hides_no_safety_violation() {
+    let directory = tempfile::tempdir().unwrap();
+    write_checker(directory.path(), "echo rejected; exit 1");
+    for (flags, permanent) in [
+        ("--assert ops.count<0", "assertion"),
+        ("--checker ./check", "rejected"),
+    ] {
+        let flags = format!(
+            "-w broadcast --builtin flood --nemesis partition --node-count 2 --stress-count 1 {flags}"
+        );
+        let results = hunt(directory.path(), &flags);
+        assert_eq!(causes(&results), [permanent, "lost/not-retried"]);
+    }
+}
+
+#[test]
+fn inconclusive_anomaly_is_no_finding() {
+    let directory = tempfile::tempdir().unwrap();
+    write_checker(directory.path(), "echo unsure; exit 2");
+    let flags = "-w echo --builtin broken-echo-garbles --nemesis pause --stress-count 1 \
+                 --checker ./check";
+    assert_eq!(causes(&hunt(directory.path(), flags)), ["mismatch"]);
 }
 
 #[test]

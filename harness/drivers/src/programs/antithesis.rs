@@ -6,10 +6,11 @@
 
 use std::fs::{self, File};
 use std::io;
-use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
 use swelkie_engine::Input;
+use swelkie_store::regular_file;
 
 use super::NodeCommand;
 use super::logs::{LogLines, Stream};
@@ -97,7 +98,12 @@ impl AntithesisFile {
 
     /// Reads up to [`MAX_BYTES`] new bytes. Returns the number of further bytes, which are skipped.
     fn read_into(&mut self, chunk: &mut Vec<u8>) -> io::Result<u64> {
-        let len = fs::metadata(&self.path)?.len();
+        let metadata = fs::symlink_metadata(&self.path)?;
+        if !metadata.is_file() {
+            // Records that are written to a FIFO or a device are lost.
+            return Err(io::Error::other("not a regular file"));
+        }
+        let len = metadata.len();
         if len < self.offset {
             // Another process of the node has opened and truncated the file.
             *self = AntithesisFile::new(std::mem::take(&mut self.path));
@@ -105,12 +111,7 @@ impl AntithesisFile {
         if len == self.offset {
             return Ok(0);
         }
-        let mut options = File::options();
-        options
-            .read(true)
-            .write(true)
-            .custom_flags(libc::O_NOFOLLOW);
-        let file = options.open(&self.path)?;
+        let file = regular_file::open_with(File::options().read(true).write(true), &self.path)?;
         let unread = len - self.offset;
         chunk.resize(unread.min(MAX_BYTES) as usize, 0);
         let read = file

@@ -79,8 +79,9 @@ impl LogBatch {
         results.filter_map(move |line| {
             let line = match line {
                 Ok(line) => line,
-                // The `assert` key may be in the part of the line that was discarded.
-                Err(Fragment { prefix, .. }) if prefix.trim_ascii_start().starts_with(b"{") => {
+                // The `assert` key may be in the part of the line that was discarded. Colors
+                // or a logger's prefix may precede the object.
+                Err(Fragment { prefix, .. }) if prefix.contains(&b'{') => {
                     let limit = MAX_LINE_LEN >> 20;
                     return Some(Input::AssertionsLost {
                         node,

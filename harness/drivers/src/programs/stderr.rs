@@ -1,10 +1,11 @@
 //! Logs a node's stderr to a file, and keeps its tail in memory for crash reports.
 
-use std::fs::{File, OpenOptions};
+use std::fs::File;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use swelkie_protocol::text::strip_colors;
+use swelkie_store::regular_file;
 
 use super::excerpt::{excerpt, truncate_log};
 use super::logs::{LogBatch, LogLines, Stream};
@@ -62,7 +63,7 @@ impl StderrLog {
         if self.remaining == 0 {
             return Ok(());
         }
-        let mut file = OpenOptions::new().append(true).open(&self.path)?;
+        let mut file = regular_file::open_with(File::options().append(true), &self.path)?;
         file.write_all(chunk)?;
         self.remaining = self.remaining.saturating_sub(chunk.len() as u64);
         if self.remaining == 0 {

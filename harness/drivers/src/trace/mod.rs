@@ -21,6 +21,7 @@ use std::time::Duration;
 
 use swelkie_nodes::stdio::trace::{MAX_FILE_SIZE, VARIABLE, monotonic_time};
 use swelkie_protocol::NodeId;
+use swelkie_store::regular_file;
 use swelkie_store::report::MergedTrace;
 
 /// The output format of a profile.
@@ -127,7 +128,8 @@ impl Trace {
             let Some((node, incarnation)) = self.parse_file_name(&path, names) else {
                 continue;
             };
-            let text = fs::read_to_string(&path).map_err(|error| with_path(&path, &error))?;
+            let text =
+                regular_file::read_to_string(&path).map_err(|error| with_path(&path, &error))?;
             recordings.push(Recording {
                 node,
                 incarnation,
@@ -150,7 +152,7 @@ impl Trace {
 
     fn write(&self, run_dir: &Path, name: &str, content: &[u8]) -> io::Result<PathBuf> {
         let path = run_dir.join(name);
-        fs::write(&path, content).map_err(|error| with_path(&path, &error))?;
+        regular_file::write(&path, content).map_err(|error| with_path(&path, &error))?;
         Ok(path)
     }
 }

@@ -54,19 +54,27 @@ pub fn printable(text: &str) -> String {
     out
 }
 
-/// Removes ANSI color sequences.
+/// Removes the ANSI escape sequences that color text: control sequences such as `ESC [ 31 m` and
+/// `ESC [ K`, and the `ESC ( B` of `tput sgr0`.
 #[must_use]
 pub fn strip_colors(text: &str) -> String {
-    let mut parts = text.split("\x1b[");
+    let mut parts = text.split('\x1b');
     let mut out = parts.next().unwrap_or_default().to_owned();
     for part in parts {
-        let rest = part.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';');
-        match rest.strip_prefix('m') {
+        match after_control_sequence(part).or_else(|| part.strip_prefix("(B")) {
             Some(rest) => out.push_str(rest),
-            None => out.extend(["\x1b[", part]),
+            None => out.extend(["\x1b", part]),
         }
     }
     out
+}
+
+/// Returns the text after the control sequence (ECMA-48, 5.4) that follows an escape character.
+fn after_control_sequence(text: &str) -> Option<&str> {
+    let parameters = text.strip_prefix('[')?;
+    parameters
+        .trim_start_matches(|c| matches!(c, '0'..='?'))
+        .strip_prefix(|c: char| c.is_ascii_alphabetic())
 }
 
 /// Appends `line` with all control characters escaped, including newlines.

@@ -1,8 +1,10 @@
 //! Attachments of a test case, read from the run directory: stderr excerpts and the HTML report.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io::{self, Read as _, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
+
+use swelkie_store::regular_file;
 
 use super::{Case, Status};
 
@@ -78,7 +80,7 @@ fn read_tails(directory: &Path) -> io::Result<Vec<StderrTail>> {
 }
 
 fn read_tail(node: String, path: &Path) -> io::Result<StderrTail> {
-    let mut file = File::open(path)?;
+    let mut file = regular_file::open(path)?;
     let len = file.metadata()?.len();
     file.seek(SeekFrom::Start(len.saturating_sub(MAX_TAIL_BYTES)))?;
     let mut text = Vec::new();

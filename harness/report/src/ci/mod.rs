@@ -24,13 +24,13 @@ mod tests;
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
-use std::fs;
 use std::io;
 use std::path::{Component, Path, PathBuf};
 use std::time::Duration;
 
 use swelkie_checkers::Validity;
 use swelkie_store::archive::Archive;
+use swelkie_store::regular_file;
 use swelkie_store::report::Report;
 
 use crate::warnings::Warnings;
@@ -294,7 +294,7 @@ pub fn write_junit(archive: &Archive) -> io::Result<()> {
         cases: vec![Case::from_report(workload, report)],
     };
     let path = archive.directory.join("junit.xml");
-    fs::write(path, junit(&results, &Attachments::for_case))
+    regular_file::write(&path, junit(&results, &Attachments::for_case))
 }
 
 /// Returns the JUnit class name for a workload and target, such as `broadcast.my_node_py`.

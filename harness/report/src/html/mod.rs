@@ -32,6 +32,7 @@ use std::path::Path;
 
 use swelkie_checkers::Verdict;
 use swelkie_store::archive::{Archive, Window};
+use swelkie_store::regular_file;
 use swelkie_store::report::Report;
 
 use crate::counterexample::Cluster;
@@ -107,7 +108,8 @@ pub fn render_history(
 pub fn write(report: &HtmlReport, path: &Path) -> io::Result<()> {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let temp_path = path.with_file_name(format!(".{name}.{}", std::process::id()));
-    let written = fs::write(&temp_path, &report.html).and_then(|()| fs::rename(&temp_path, path));
+    let written =
+        regular_file::write(&temp_path, &report.html).and_then(|()| fs::rename(&temp_path, path));
     written.map_err(|error| {
         let _ = fs::remove_file(&temp_path);
         let text = format!("cannot write {}: {error}", path.display());

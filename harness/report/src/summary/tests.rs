@@ -44,6 +44,7 @@ fn valid() -> Report {
         validity: Validity::Valid,
         headline: "all 52 acknowledged values reached all 5 nodes".into(),
         exit_status: 0,
+        workload_verdict: None,
         plan: PlanSummary {
             workload: "broadcast".into(),
             target: "./node".into(),

@@ -17,7 +17,7 @@ mod messages;
 mod operations;
 mod runs;
 
-use std::fs::{self, File};
+use std::fs;
 use std::io::{self, BufReader};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -29,6 +29,7 @@ use swelkie_workloads::registry;
 
 use crate::histories;
 use crate::propagation::{Propagation, Query, Selection};
+use crate::regular_file;
 use crate::report::{ParseError, Report};
 
 pub use bodies::Bodies;
@@ -85,7 +86,8 @@ impl Archive {
             path: path.clone(),
             reason,
         };
-        let json = fs::read(&path).map_err(|error| fail(ErrorKind::Read(error.into())))?;
+        let json =
+            regular_file::read(&path).map_err(|error| fail(ErrorKind::Read(error.into())))?;
         let report =
             Report::from_json(&json).map_err(|error| fail(ErrorKind::Parse(error.into())))?;
         // Resolve links now, so that the archive is unaffected when `latest` changes.
@@ -127,7 +129,7 @@ impl Archive {
         if self.report.is_finished() {
             return Ok(self.report.faults.clone());
         }
-        match fs::read(self.directory.join("history.jsonl")) {
+        match regular_file::read(&self.directory.join("history.jsonl")) {
             Ok(history) => Ok(faults::from_history(&history)),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
             Err(error) => Err(error),
@@ -141,7 +143,7 @@ impl Archive {
     pub fn lags(&self) -> Option<Vec<(usize, Option<Nanos>)>> {
         self.report.metrics.get("kafka.sent")?;
         let workload = registry::build(&self.report.plan.workload, &Default::default()).ok()?;
-        let text = fs::read(self.directory.join("history.jsonl")).ok()?;
+        let text = regular_file::read(&self.directory.join("history.jsonl")).ok()?;
         Some(logs::lags(&histories::read(&mut &*text, &*workload).ok()?))
     }
 
@@ -150,7 +152,7 @@ impl Archive {
     /// # Errors
     /// Returns an error if the history cannot be read.
     pub fn operations(&self) -> io::Result<Operations> {
-        match fs::read(self.directory.join("history.jsonl")) {
+        match regular_file::read(&self.directory.join("history.jsonl")) {
             Ok(text) => Ok(Operations::read(text)),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Operations::default()),
             Err(error) => Err(error),
@@ -163,7 +165,7 @@ impl Archive {
     /// Returns an error if the journal cannot be read.
     pub fn messages(&self, window: &Window) -> io::Result<Messages> {
         let nodes = &self.report.plan.nodes;
-        match File::open(self.directory.join("messages.jsonl")) {
+        match regular_file::open(&self.directory.join("messages.jsonl")) {
             Ok(file) => Messages::read(file, nodes, window),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Messages::empty(nodes)),
             Err(error) => Err(error),
@@ -204,7 +206,7 @@ impl Archive {
         };
         let path = self.directory.join("messages.jsonl");
         Propagation::read(&query, &|| {
-            let file = File::open(&path)?;
+            let file = regular_file::open(&path)?;
             Ok(Box::new(BufReader::with_capacity(1 << 18, file)))
         })
     }
@@ -230,7 +232,7 @@ impl Archive {
 
 /// Returns `true` if a process is still writing the run. See [`store`](crate::store).
 fn is_locked(directory: &Path) -> bool {
-    File::open(directory.join("history.jsonl")).is_ok_and(|history| {
+    regular_file::open(&directory.join("history.jsonl")).is_ok_and(|history| {
         let locked = rustix::fs::flock(&history, FlockOperation::NonBlockingLockShared);
         locked == Err(rustix::io::Errno::WOULDBLOCK)
     })

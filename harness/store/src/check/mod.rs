@@ -9,6 +9,7 @@ pub(crate) mod headline;
 mod storm;
 mod storm_stats;
 mod unfired;
+mod workload_verdict;
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -23,9 +24,10 @@ use swelkie_checkers::{
 };
 use swelkie_engine::{EndReason, FinishedRun, Suspension, Violation};
 use swelkie_network::Role;
-use swelkie_network::faults::random_kind;
+use swelkie_network::faults::{FaultKind, random_kind};
 use swelkie_protocol::text::{counted, printable};
 use swelkie_protocol::units::short_duration;
+use swelkie_workloads::recorded::Schema;
 
 use crate::causes::requests::RequestAnalysis;
 use crate::causes::{Cause, Records, count_anomalies, find_causes, format_count};
@@ -35,6 +37,7 @@ use crate::report::{LinkReport, ViolationReport};
 use external::{CheckerEnd, CheckerOutput};
 use headline::FinalReads;
 pub use storm_stats::StormStats;
+pub use workload_verdict::WorkloadVerdict;
 
 /// The kind of anomaly that reports a message storm.
 const STORM: &str = "message-storm";
@@ -60,6 +63,8 @@ pub struct Requirements {
 pub struct CheckResult {
     /// The validity, anomalies and metrics.
     pub verdict: Verdict,
+    /// The verdict of the workload's checker alone, or `None` if the workload did not start.
+    pub workload_verdict: Option<WorkloadVerdict>,
     /// A one-line summary of the verdict.
     pub headline: String,
     /// The exit status that the process should report.
@@ -110,8 +115,10 @@ pub fn check_run(
         .merge(check_termination(run));
     let mut provisional = Vec::new();
     let has_builtin_checks = run.workload.schema().is_checked();
+    let mut workload_summary = None;
     if workload_started {
         let mut workload_verdict = run.workload.check(&run.history);
+        workload_summary = Some(WorkloadVerdict::new(run, &workload_verdict));
         workload_verdict =
             workload_verdict.merge(availability::check(&run.history, requirements.availability));
         if has_builtin_checks {
@@ -248,6 +255,7 @@ pub fn check_run(
         let _ = write!(remark, "; {} accepted the run", checker.subject());
     }
     CheckResult {
+        workload_verdict: workload_summary,
         headline: headline(run.workload.name(), &verdict),
         exit_status: exit_status(run, checker, verdict.validity),
         violations: non_fatal_violations(run),
@@ -568,7 +576,11 @@ fn fault_warnings(run: &FinishedRun, warnings: &mut Vec<String>) {
     let started = || faults().filter(|fault| fault.start.is_some());
     let on_links: Vec<_> = started().filter(|fault| fault.on_links).collect();
     let is_required = on_links.iter().any(|fault| !fault.optional);
-    if is_required && on_links.iter().all(|fault| fault.affected == 0) {
+    let only_partitions = on_links
+        .iter()
+        .all(|fault| fault.scope.action == FaultKind::Partition.name());
+    let is_expected = only_partitions && avoids_partitions_by_design(run);
+    if is_required && !is_expected && on_links.iter().all(|fault| fault.affected == 0) {
         let is_node = |endpoint| run.directory.role(endpoint) == Role::Node;
         let between_nodes = |(src, dest, _)| src != dest && is_node(src) && is_node(dest);
         let hint = if run.traffic.links().any(between_nodes) {
@@ -587,6 +599,26 @@ fn fault_warnings(run: &FinishedRun, warnings: &mut Vec<String>) {
         warnings.push(format!(
             "{faults} never started because the run ended first"
         ));
+    }
+}
+
+/// Returns `true` if the nodes tolerate partitions in the way that the workload intends, which is
+/// not to talk to each other: they generate IDs without coordination, or keep a counter in a
+/// service.
+fn avoids_partitions_by_design(run: &FinishedRun) -> bool {
+    let is_node = |endpoint| run.directory.role(endpoint) == Role::Node;
+    let mut uses_service = false;
+    for (src, dest, _) in run.traffic.links() {
+        if !is_node(src) || !is_node(dest) {
+            uses_service = true;
+        } else if src != dest {
+            return false;
+        }
+    }
+    match run.workload.schema() {
+        Schema::UniqueIds => !uses_service,
+        Schema::Counter => uses_service,
+        _ => false,
     }
 }
 

@@ -10,7 +10,7 @@ use rustc_hash::FxHashSet;
 use swelkie_checkers::linearizable::keys;
 use swelkie_checkers::set::{self, Audiences, Rules};
 use swelkie_checkers::{
-    Anomaly, Metric, Operation, Outcome, Phase, Validity, Value, Verdict, stats,
+    Anomaly, Metric, Operation, Outcome, Phase, Validity, Value, Verdict, coverage, stats,
 };
 use swelkie_protocol::text::list;
 use swelkie_workloads::recorded::Schema;
@@ -119,7 +119,7 @@ impl Reader<'_> {
         }
     }
 
-    /// Returns UNKNOWN if no operation is `ok`, or writes were attempted and none is `ok`.
+    /// Returns UNKNOWN unless a write and a read succeeded.
     fn coverage(&self) -> Verdict {
         let schema = self.workload.schema();
         let all = self.history.operations.iter();
@@ -135,7 +135,9 @@ impl Reader<'_> {
         } else if writes.peek().is_some() && !writes.any(is_ok) {
             unknown("never-succeeded", "writes were attempted, but none is ok")
         } else {
-            Verdict::valid()
+            coverage::check_written_and_read(&self.history, |operation| {
+                self.workload.role(operation)
+            })
         }
     }
 

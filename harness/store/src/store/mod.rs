@@ -36,6 +36,7 @@ use rustix::fs::FlockOperation;
 use swelkie_engine::{Journal, Omitted};
 use swelkie_protocol::{NodeId, Time};
 
+use crate::regular_file;
 use crate::report::Report;
 
 /// The number of bytes to leave free on the disk, capped at a sixteenth of its size.
@@ -182,7 +183,7 @@ impl Store {
             Files::Disabled | Files::Bare(_) => Err(io::ErrorKind::NotFound.into()),
             Files::Buffered(buffered) => Ok(Box::new(Cursor::new(&buffered.messages))),
             Files::Streams(streams) => {
-                let file = File::open(streams.directory.join("messages.jsonl"))?;
+                let file = regular_file::open(&streams.directory.join("messages.jsonl"))?;
                 Ok(Box::new(BufReader::with_capacity(1 << 18, file)))
             }
         }
@@ -253,7 +254,7 @@ impl Store {
         let mut text = serde_json::to_vec_pretty(report)?;
         text.push(b'\n');
         let (temporary, name) = (directory.join(".results.json"), "results.json");
-        let written = fs::write(&temporary, &text)
+        let written = regular_file::write(&temporary, &text)
             .and_then(|()| fs::rename(&temporary, directory.join(name)));
         written.map_err(|error| {
             let _ = fs::remove_file(&temporary);
@@ -263,9 +264,8 @@ impl Store {
 
     fn write(&self, name: &str, content: &[u8]) -> io::Result<()> {
         match self.directory() {
-            Some(directory) => {
-                fs::write(directory.join(name), content).map_err(write_error_at(directory, name))
-            }
+            Some(directory) => regular_file::write(&directory.join(name), content)
+                .map_err(write_error_at(directory, name)),
             None => Ok(()),
         }
     }
@@ -320,7 +320,7 @@ impl Streams {
     fn truncate_journal(&self, now: Time) {
         let path = self.directory.join("messages.jsonl");
         let truncate = || -> io::Result<()> {
-            let file = File::options().read(true).write(true).open(path)?;
+            let file = regular_file::open_with(File::options().read(true).write(true), &path)?;
             let length = file.metadata()?.len();
             let mut end = length - (length / 2).min(DISK_RESERVE);
             let mut before = vec![0; end.min(1 << 20) as usize];
@@ -383,19 +383,18 @@ pub fn unlink(root: &Path, workload: &str) {
 
 /// Removes the history, the journal and the nodes' files.
 fn remove_records(directory: &Path) -> io::Result<()> {
-    let ignore_not_found = |result: io::Result<()>, name| match result {
-        Err(err) if err.kind() != io::ErrorKind::NotFound => {
-            let path = directory.join(name);
-            let text = format!("cannot remove {}: {err}", path.display());
-            Err(io::Error::new(err.kind(), text))
-        }
-        _ => Ok(()),
-    };
-    for name in ["history.jsonl", "messages.jsonl"] {
-        ignore_not_found(fs::remove_file(directory.join(name)), name)?;
-    }
-    for name in ["nodes", "node-logs", "shared"] {
-        ignore_not_found(remove_tree(&directory.join(name)), name)?;
+    for name in [
+        "history.jsonl",
+        "messages.jsonl",
+        "nodes",
+        "node-logs",
+        "shared",
+    ] {
+        let path = directory.join(name);
+        regular_file::remove(&path).map_err(|error| {
+            let text = format!("cannot remove {}: {error}", path.display());
+            io::Error::new(error.kind(), text)
+        })?;
     }
     Ok(())
 }

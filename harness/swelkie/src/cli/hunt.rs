@@ -46,8 +46,8 @@ Runs a few simple cases, and then draws the faults, load and latency of each run
 until the budget is exhausted. The options of `swelkie test` apply to every run. --nemesis limits
 the kinds of fault, and --stress-count the number of seeds.
 
-Exit status: 0 no failure was found, 1 a failure was found, 2 no run was valid or the budget
-was too short for any fault, 130 or 143 interrupted.";
+Exit status: 0 no failure was found, 1 a failure was found, 2 most runs with faults had no
+verdict or the budget was too short for any fault, 130 or 143 interrupted.";
 
 /// The options whose defaults a hunt replaces.
 const DRAWN_OPTIONS: [&str; 11] = [
@@ -208,7 +208,7 @@ pub(crate) fn run(arguments: &HuntArguments, command: &[OsString]) -> Result<u8>
         causes.push(HuntFinding {
             key: finding.reason.clone(),
             found_after: finding.time,
-            runs: finding.runs,
+            runs: finding.runs.len() as u64,
             sizes: [&shrunk.original, &shrunk.minimized].map(FailingRun::to_string),
             shrink_command: unfinished
                 .map(|run| format!("{} shrink {}", quote(program), quote(run))),
@@ -232,6 +232,12 @@ pub(crate) fn run(arguments: &HuntArguments, command: &[OsString]) -> Result<u8>
     let caveat = match runner.signal() {
         Some(_) => " (interrupted)",
         None if is_budget_too_short => "; no run with faults finished, so raise --budget",
+        None if causes.is_empty()
+            && hunt.undecided_with_faults > 0
+            && hunt.is_mostly_undecided() =>
+        {
+            "; most runs with faults had no verdict"
+        }
         None => "",
     };
     let summary = HuntSummary {
@@ -447,12 +453,12 @@ fn notes(finding: &Finding, needs_hazard: bool, avoids_hazards: bool) -> Vec<Str
 
 /// Converts the exit status of the runs into the exit status of the hunt.
 ///
-/// Unlike a suite, a hunt tolerates undecided runs as long as at least one run has a verdict.
+/// Unlike a suite, a hunt tolerates [some](Hunt::is_mostly_undecided) undecided runs.
 fn exit_status(hunt: &Hunt, runs_status: u8, is_budget_too_short: bool) -> u8 {
-    let undecided = hunt.undecided.as_ref().map_or(0, |(runs, _)| *runs);
     match runs_status {
-        0..=2 if undecided == hunt.runs || is_budget_too_short => 2,
-        0..=2 => u8::from(!hunt.findings.is_empty()),
+        0..=2 if !hunt.findings.is_empty() => 1,
+        0..=2 if hunt.runs == 0 || hunt.is_mostly_undecided() || is_budget_too_short => 2,
+        0..=2 => 0,
         interrupted_or_error => interrupted_or_error,
     }
 }
@@ -493,6 +499,8 @@ fn json(results: &Results, hunt: &Hunt, summary: &HuntSummary, html: Option<&Pat
     json["coverage"] = json!({
         "runs": hunt.runs,
         "undecided": hunt.undecided.as_ref().map_or(0, |(runs, _)| *runs),
+        "runs_with_faults": hunt.runs_with_faults,
+        "undecided_with_faults": hunt.undecided_with_faults,
         "run_time_s": hunt.run_time.as_secs_f64(),
         "faults": hunt.faults,
         "sometimes": hunt.sometimes,

@@ -1,7 +1,7 @@
 //! `swelkie replay`: feeds one node the input that it received in a stored run.
 
 use std::ffi::OsString;
-use std::fs::{self, File};
+use std::fs;
 use std::io::{self, BufReader, Write};
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
@@ -15,6 +15,7 @@ use swelkie_drivers::programs::{DATA, SEED, node_seed};
 use swelkie_drivers::supervisor::{INCARNATION, NODE};
 use swelkie_protocol::NodeId;
 use swelkie_protocol::text::excerpt;
+use swelkie_store::regular_file;
 
 use super::error::{bail_usage, usage_error};
 use super::{Cli, terminal};
@@ -95,7 +96,7 @@ fn read_recording(arguments: &ReplayArguments) -> Result<RecordedInput> {
     let path = arguments.run.join("messages.jsonl");
     let display = path.display();
     let node = excerpt(arguments.node.as_bytes(), 40);
-    let file = File::open(&path).map_err(|error| {
+    let file = regular_file::open(&path).map_err(|error| {
         usage_error(anyhow!(
             "cannot read {display}: {error}\n\
              help: pass the directory of a run that recorded its messages; --no-store and \
@@ -220,7 +221,7 @@ fn recorded_command(arguments: &ReplayArguments) -> Result<Command> {
             path.display()
         ))
     };
-    let text = fs::read(&path).map_err(|error| no_command(error.to_string()))?;
+    let text = regular_file::read(&path).map_err(|error| no_command(error.to_string()))?;
     let results: StoredResults =
         serde_json::from_slice(&text).map_err(|error| no_command(error.to_string()))?;
     let options = recorded_options(&results)

@@ -2,7 +2,6 @@
 
 use std::ffi::OsString;
 use std::fmt;
-use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
@@ -12,6 +11,7 @@ use swelkie_network::node_names;
 use swelkie_protocol::text::counted;
 use swelkie_protocol::units::exact_duration;
 use swelkie_store::archive::Archive;
+use swelkie_store::regular_file;
 
 use super::error::bail_usage;
 use super::progress::ProgressLine;
@@ -83,7 +83,11 @@ fn shrink(archive: &Archive, budget: Option<Duration>) -> Result<u8> {
     let given = test.options;
     let mut options = given.resolve(archive.report.plan.seed)?;
     // Use the faults that actually occurred, whether they were scheduled or random.
-    options.faults = Some(InputFile::new(archive.directory.join("faults.toml")));
+    let faults = archive.directory.join("faults.toml");
+    match regular_file::read_to_string(&faults) {
+        Ok(text) => options.faults = Some(InputFile::from_text(faults, text)),
+        Err(error) => bail_usage!("cannot shrink {display}: cannot read faults.toml: {error}"),
+    }
     options.nemesis.clear();
     options.command.clone_from(&archive.report.run.command);
     let current_dir = std::env::current_dir()?;
@@ -213,7 +217,7 @@ impl ShrinkResult {
                 false => "a run",
             };
             let header = format!("{run} that fails with {reason}");
-            fs::write(schedule, setup.schedule(&header))?;
+            regular_file::write(schedule, setup.schedule(&header))?;
         }
         reduced_options(setup, original, schedule).map_err(anyhow::Error::from_boxed)
     }

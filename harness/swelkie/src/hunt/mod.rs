@@ -4,6 +4,7 @@
 //! the time budget is exhausted. The caller supplies the [`Scenario`] of each run, usually based on
 //! the [`Profile`] of the node.
 
+mod failure;
 mod profile;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,7 +12,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use swelkie_checkers::coverage::NEVER_SUCCEEDED;
 use swelkie_checkers::node_assertions::Kind;
 use swelkie_network::faults::FaultKind;
 use swelkie_protocol::Time;
@@ -20,9 +20,10 @@ use swelkie_store::report::Report;
 
 use crate::options::Options;
 use crate::run::{RunError, Watcher};
-use crate::shrink::{FailingRun, Setup, cause_keys, run_trial};
+use crate::shrink::{FailingRun, Setup, run_trial};
 use crate::suite::{Executor, lock};
 
+use failure::Failure;
 pub(crate) use profile::MAX_LIVE_RECOVERY;
 pub use profile::Profile;
 
@@ -45,7 +46,7 @@ pub struct Scenario {
 
 /// A fault that a node may not be designed to tolerate.
 ///
-/// Failures that need such a fault are one finding, after which the hunt avoids that fault.
+/// After a finding that needs such a fault, the hunt avoids that fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Hazard {
     /// A crash of a node that does not use its data directory.
@@ -77,14 +78,14 @@ pub struct Finding {
     pub report: Report,
     /// The time until any run showed this cause.
     pub time: Duration,
-    /// The number of runs with this cause.
-    pub runs: u64,
+    /// The runs with this cause.
+    pub runs: BTreeSet<RunId>,
     /// The hazard without which the run does not fail, if any.
     pub hazard: Option<Hazard>,
     /// The keys of the findings that were merged into this one.
     pub symptoms: BTreeSet<String>,
-    /// The [families](family) of all causes that appeared in the runs of this finding.
-    companions: BTreeSet<String>,
+    /// The failure in the first run.
+    failure: Failure,
 }
 
 /// The findings and statistics of a hunt.
@@ -92,8 +93,10 @@ pub struct Finding {
 pub struct Hunt {
     /// The number of completed runs.
     pub runs: u64,
-    /// The number of completed runs that injected a fault.
+    /// The number of completed runs that injected a fault, or that were undecided before they could.
     pub runs_with_faults: u64,
+    /// The number of runs with faults that were neither valid nor a finding.
+    pub undecided_with_faults: u64,
     /// The number of runs that were neither valid nor a finding, and the headline of the first.
     pub undecided: Option<(u64, String)>,
     /// The total length of all runs, in virtual time unless they were live.
@@ -160,34 +163,48 @@ impl<'a> Hunter<'a> {
         hunt
     }
 
-    /// Executes a run. If it fails, also returns the hazard without which it does not fail.
+    /// Executes a run. Returns its report and its failures.
+    ///
+    /// A failing run is repeated without each hazard, to find the failures that need the hazard.
     fn run(
         &self,
         run: RunId,
         watcher: &mut dyn Watcher,
-    ) -> Result<(Report, Option<Hazard>), RunError> {
+    ) -> Result<(Report, Vec<Failure>), RunError> {
         let options = (self.scenario)(run).options;
         let report = run_trial(options.clone(), None, watcher)?;
-        if report.exit_status != 1 {
-            return Ok((report, None));
+        let mut failures = Failure::reportable(&report);
+        if failures.is_empty() {
+            return Ok((report, failures));
         }
+
         let setup = Setup::from_plan(&options.plan()?);
         let failing = FailingRun { setup, report };
         for &hazard in &self.hazards {
-            if let Some(setup) = failing.without(hazard.kinds()) {
-                let schedule = setup.schedule("");
-                let control = run_trial(setup.options, Some(&schedule), watcher)?;
-                match control.exit_status {
-                    0 | 2 => return Ok((failing.report, Some(hazard))),
-                    // An unclassified failure would probably repeat an existing finding.
-                    130 | 143 if !lock(&self.hunt).findings.is_empty() => {
-                        return Ok((control, None));
+            if failures.iter().all(|failure| failure.hazard.is_some()) {
+                break;
+            }
+            let Some(setup) = failing.without(hazard.kinds()) else {
+                continue;
+            };
+            let schedule = setup.schedule("");
+            let control = run_trial(setup.options, Some(&schedule), watcher)?;
+            match control.exit_status {
+                0..=2 => {
+                    for failure in &mut failures {
+                        if !failure.occurs_in(&control) {
+                            failure.hazard.get_or_insert(hazard);
+                        }
                     }
-                    _ => {}
                 }
+                // An unclassified failure would probably repeat an existing finding.
+                130 | 143 if !lock(&self.hunt).findings.is_empty() => {
+                    return Ok((control, Vec::new()));
+                }
+                _ => {}
             }
         }
-        Ok((failing.report, None))
+        Ok((failing.report, failures))
     }
 }
 
@@ -200,14 +217,14 @@ impl Executor for Hunter<'_> {
     ) -> Result<Report, RunError> {
         let seed = options.seed.0;
         let run = RunId { stage, seed };
-        let (report, hazard) = (self.run(run, watcher))
+        let (report, failures) = (self.run(run, watcher))
             .inspect_err(|_| self.has_error.store(true, Ordering::Relaxed))?;
         let is_interrupted = matches!(report.exit_status, 130 | 143);
         if !is_interrupted {
             let mut hunt = lock(&self.hunt);
             let known_count = hunt.findings.len();
             hunt.record_coverage(&report);
-            hunt.record_verdict(run, &report, hazard, self.start.elapsed());
+            hunt.record_verdict(run, &report, failures, self.start.elapsed());
             (self.on_run)(&hunt, &hunt.findings[known_count..]);
         }
         Ok(report)
@@ -238,9 +255,27 @@ impl Executor for Hunter<'_> {
 }
 
 impl Hunt {
+    /// Returns `true` if too few runs had a verdict for the absence of findings to mean much.
+    ///
+    /// At least half of the runs with faults need one or, if there are none, half of all runs.
+    #[must_use]
+    pub fn is_mostly_undecided(&self) -> bool {
+        if self.runs_with_faults > 0 {
+            return 2 * self.undecided_with_faults > self.runs_with_faults;
+        }
+        let undecided = self.undecided.as_ref().map_or(0, |(runs, _)| *runs);
+        2 * undecided > self.runs
+    }
+
     fn record_coverage(&mut self, report: &Report) {
         self.runs += 1;
-        self.runs_with_faults += u64::from(!report.faults.is_empty());
+        let has_started_fault = report.faults.iter().any(|fault| fault.start.is_some());
+        if is_undecided(report) && !report.faults.is_empty() {
+            self.runs_with_faults += 1;
+            self.undecided_with_faults += 1;
+        } else if has_started_fault {
+            self.runs_with_faults += 1;
+        }
         self.run_time += report.milestones.end - Time::ZERO;
         self.warnings.merge(&Warnings::from_report(report));
         for fault in report.faults.iter().filter(|fault| fault.affected > 0) {
@@ -262,114 +297,81 @@ impl Hunt {
         &mut self,
         run: RunId,
         report: &Report,
-        hazard: Option<Hazard>,
+        failures: Vec<Failure>,
         time: Duration,
     ) {
-        // The first cause represents the run. `never-succeeded` comes last, because it may be a
-        // side effect of the faults in a run that is invalid for another reason.
-        let Some(reason) = cause_keys(report).min_by_key(|reason| *reason == NEVER_SUCCEEDED)
-        else {
-            if report.exit_status != 0 {
-                let first = || (0, report.headline.clone());
-                self.undecided.get_or_insert_with(first).0 += 1;
-            }
-            return;
-        };
-        // Each failed assertion is a finding, or one that always fails would hide the later ones.
-        let assertions = report
-            .causes
-            .iter()
-            .filter(|cause| cause.is_node_assertion());
-        let others = assertions
-            .map(|cause| &*cause.key)
-            .filter(|key| *key != reason);
-        let others = others.filter(|_| hazard.is_none());
-        for reason in [reason].into_iter().chain(others) {
-            let is_same = |finding: &Finding| {
-                finding.hazard == hazard && (hazard.is_some() || finding.reason == reason)
+        if is_undecided(report) {
+            let first = || (0, report.headline.clone());
+            self.undecided.get_or_insert_with(first).0 += 1;
+        }
+
+        for failure in failures {
+            let mut findings = self.findings.iter_mut();
+            let Some(finding) = findings.find(|known| known.failure.is_same_finding(&failure))
+            else {
+                self.findings.push(Finding::new(failure, run, report, time));
+                continue;
             };
-            let index = self.findings.iter().position(is_same).unwrap_or_else(|| {
-                self.findings.push(Finding {
-                    reason: reason.to_owned(),
-                    report: report.clone(),
-                    run,
-                    time,
-                    runs: 0,
-                    hazard,
-                    symptoms: BTreeSet::new(),
-                    companions: BTreeSet::new(),
-                });
-                self.findings.len() - 1
-            });
-            let finding = &mut self.findings[index];
-            finding.runs += 1;
-            (finding.companions).extend(cause_keys(report).map(|key| family(key).to_owned()));
+            finding.runs.insert(run);
             // Completion order depends on scheduling, so report the earliest run by id.
             if run < finding.run {
-                (finding.run, finding.report) = (run, report.clone());
-                reason.clone_into(&mut finding.reason);
+                *finding = Finding {
+                    runs: std::mem::take(&mut finding.runs),
+                    ..Finding::new(failure, run, report, finding.time)
+                };
             }
         }
     }
 
-    /// Merges each finding that has no proved cause into a finding with which it shared a run, or
-    /// that explains the same anomaly. For example, one lost update shows as many different cycles
-    /// of transactions.
+    /// Merges each finding into the finding of which it is a [symptom](Failure::is_symptom_of).
     fn merge_symptoms(&mut self) {
-        let findings = &mut self.findings;
+        let mut findings = std::mem::take(&mut self.findings);
+        // The best description of a bug comes first, so that it absorbs the others.
         findings.sort_by_key(|finding| {
             (
                 finding.hazard.is_some(),
-                !finding.is_explained(),
+                !finding.failure.is_explained,
                 finding.run,
+                finding.failure.rank,
             )
         });
-        let mergeable = |findings: &[Finding]| {
-            let mut pairs = (0..findings.len()).flat_map(|to| (0..to).map(move |from| (from, to)));
-            pairs.find(|&(cause, symptom)| findings[symptom].is_symptom_of(&findings[cause]))
-        };
-        while let Some((cause, symptom)) = mergeable(findings) {
-            let symptom = findings.remove(symptom);
-            let cause = &mut findings[cause];
-            cause.runs += symptom.runs;
-            cause.time = cause.time.min(symptom.time);
-            cause.companions.extend(symptom.companions);
-            cause.symptoms.extend(symptom.symptoms);
-            cause.symptoms.insert(symptom.reason);
-            cause.symptoms.remove(&cause.reason);
+
+        for finding in findings {
+            let mut kept = self.findings.iter_mut();
+            match kept.find(|cause| finding.failure.is_symptom_of(&cause.failure)) {
+                Some(cause) => cause.absorb(finding),
+                None => self.findings.push(finding),
+            }
         }
-        findings.sort_by_key(|finding| finding.run);
+        self.findings
+            .sort_by_key(|finding| (finding.run, finding.failure.rank));
     }
 }
 
-/// Returns one name for the anomalies that rarely tell two bugs apart: Adya's phenomena (`G0`,
-/// `G1c`, `G-single`, …), and the violations of linearizability. Any other `key` is its own family.
-fn family(key: &str) -> &str {
-    match key.get(..2) {
-        Some("G0" | "G1" | "G2" | "G-") => "G",
-        _ if key == "wrongly-rejected" => "not-linearizable",
-        _ => key,
-    }
+/// Returns `true` if a completed run is neither valid nor invalid.
+fn is_undecided(report: &Report) -> bool {
+    !matches!(report.exit_status, 0 | 1)
 }
 
 impl Finding {
-    /// Returns `true` if the cause was proved, and is not only a kind of anomaly.
-    fn is_explained(&self) -> bool {
-        let mut causes = self.report.causes.iter();
-        causes.any(|cause| {
-            cause.key == self.reason && (!cause.text.is_empty() || cause.is_node_assertion())
-        })
+    fn new(failure: Failure, run: RunId, report: &Report, time: Duration) -> Finding {
+        Finding {
+            reason: failure.key.clone(),
+            run,
+            report: report.clone(),
+            time,
+            runs: BTreeSet::from([run]),
+            hazard: failure.hazard,
+            symptoms: BTreeSet::new(),
+            failure,
+        }
     }
 
-    fn is_symptom_of(&self, other: &Finding) -> bool {
-        // Removing duplicates changes the course of a run, which can hide any rare failure. If the
-        // same failure also occurred without duplicates, they were probably a coincidence.
-        if (self.hazard, other.hazard) == (Some(Hazard::Duplication), None) {
-            return family(&self.reason) == family(&other.reason);
+    fn absorb(&mut self, symptom: Finding) {
+        self.runs.extend(symptom.runs);
+        self.time = self.time.min(symptom.time);
+        if symptom.reason != self.reason {
+            self.symptoms.insert(symptom.reason);
         }
-        !self.is_explained()
-            && self.hazard == other.hazard
-            && (!self.companions.is_disjoint(&other.companions)
-                || other.reason.split('/').next() == Some(&*self.reason))
     }
 }

@@ -1,7 +1,7 @@
 //! The profile of a node: its timers, message types, disk use and speed of recovery.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
+use std::fs;
 use std::io::{self, BufRead, BufReader};
 use std::path::Path;
 use std::time::Duration;
@@ -9,6 +9,7 @@ use std::time::Duration;
 use swelkie_engine::Recovery;
 use swelkie_protocol::Header;
 use swelkie_store::journal::{Event, InFlight, Lines};
+use swelkie_store::regular_file;
 use swelkie_workloads::registry as workloads;
 
 use crate::options::{Keep, Options, Target};
@@ -89,10 +90,10 @@ impl Profile {
             report = options.plan()?.run(watcher)?;
         }
         let directory = report.run.directory.as_deref().unwrap_or(scratch.path());
-        let mut profile = match File::open(directory.join("messages.jsonl")) {
+        let mut profile = match regular_file::open(&directory.join("messages.jsonl")) {
             Ok(journal) => Profile::read(BufReader::new(journal), &options)?,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Profile::default(),
-            Err(error) => return Err(error.into()),
+            // The run recorded no messages, or a node or checker has replaced the journal.
+            Err(_) => Profile::default(),
         };
         let has_data = |node| has_entries(&directory.join("nodes").join(node).join("data"));
         profile.is_diskless = is_program && !options.nodes.iter().any(has_data);

@@ -186,13 +186,14 @@ fn exercises_workload(report: &Report) -> bool {
 /// Returns the keys of the causes of an invalid run, most important first. Runs that fail in the
 /// same way have the same keys.
 pub fn cause_keys(report: &Report) -> impl Iterator<Item = &str> {
-    let causes = report.causes.iter().filter(|_| report.exit_status == 1);
-    causes.map(|cause| &*cause.key)
+    report.invalidating_causes().map(|cause| &*cause.key)
 }
 
 /// Returns `true` if a run is invalid, and has the cause with the key `reason`.
 pub(crate) fn shows_cause(report: &Report, reason: &str) -> bool {
-    report.exit_status == 1 && report.causes.iter().any(|cause| cause.matches(reason))
+    report
+        .invalidating_causes()
+        .any(|cause| cause.matches(reason))
 }
 
 impl<'a> Shrinker<'a> {

@@ -155,8 +155,10 @@ def edn(check, run):
     """Compares the EDN files with the JSON files."""
     results = from_edn(edn_format.loads((run / "results.edn").read_text()))
     report = json.loads((run / "results.json").read_text())
-    metrics, verdict = report["metrics"], {"valid": True, "invalid": False, "unknown": "unknown"}[report["validity"]]
-    check.equal([results["valid?"], results["workload"]["valid?"]], [verdict, verdict], "results.edn: verdict")
+    metrics, verdicts = report["metrics"], {"valid": True, "invalid": False, "unknown": "unknown"}
+    check.equal(results["valid?"], verdicts[report["validity"]], "results.edn: verdict")
+    workload = report.get("workload_verdict", {"validity": "unknown"})
+    check.equal(results["workload"]["valid?"], verdicts[workload["validity"]], "results.edn: workload")
     check.equal(results["stats"]["ok-count"], metrics["ops.ok"], "results.edn: operations")
     check.equal(results["net"]["all"]["msg-count"], metrics["net.all.msgs"], "results.edn: messages")
     if "net.servers.msgs-per-op" in metrics:

@@ -6,11 +6,11 @@
 mod edn;
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader, BufWriter, Write as _};
 
 use swelkie_checkers::{Metric, Validity};
 use swelkie_store::archive::{Archive, HistoryLine};
+use swelkie_store::regular_file;
 use swelkie_store::report::Report;
 
 use edn::{Map, keyword};
@@ -42,9 +42,9 @@ pub fn verdict_line(status: u8) -> &'static str {
 /// Returns an error if a file cannot be written.
 pub fn write_results(archive: &Archive) -> io::Result<()> {
     let text = results(&archive.report).pretty();
-    fs::write(archive.directory.join("results.edn"), &text)?;
+    regular_file::write(&archive.directory.join("results.edn"), &text)?;
     let log = text + verdict_line(archive.report.exit_status);
-    fs::write(archive.directory.join("jepsen.log"), log)
+    regular_file::write(&archive.directory.join("jepsen.log"), log)
 }
 
 fn results(report: &Report) -> Map {
@@ -55,7 +55,10 @@ fn results(report: &Report) -> Map {
         .with_map(":latency-graph", valid())
         .with_map(":rate-graph", valid())
         .with(":valid?", true);
-    let is_available = (report.anomalies.iter()).all(|anomaly| anomaly.kind != "unavailable");
+    let is_available = report
+        .anomalies
+        .iter()
+        .all(|anomaly| anomaly.kind != "unavailable" || anomaly.inconclusive);
     let ok_fraction = report.metrics.get("availability").map(Metric::as_f64);
     let availability = Map::default()
         .with(":valid?", is_available)
@@ -134,10 +137,7 @@ fn net(report: &Report) -> Map {
         .with(":valid?", true)
 }
 
-/// Returns the checker's results.
-///
-/// `:valid?` is the verdict of the whole run, so a script that reads only this map cannot miss a
-/// crash or a protocol violation.
+/// Returns the results of the workload's checker alone.
 fn workload(report: &Report) -> Map {
     let workload = &report.plan.workload;
     let metric = |name: &str| integer(report, &format!("{workload}.{name}"));
@@ -146,7 +146,9 @@ fn workload(report: &Report) -> Map {
         "unique-ids" => &["attempted", "acknowledged", "duplicated"],
         _ => &[],
     };
-    let mut map = Map::default().with(":valid?", validity(report.validity));
+    let verdict = report.workload_verdict.as_ref();
+    let outcome = verdict.map_or(Validity::Unknown, |verdict| verdict.validity);
+    let mut map = Map::default().with(":valid?", validity(outcome));
     for name in counts {
         map = map.with_some(&format!(":{name}-count"), metric(&format!("{name}-count")));
     }
@@ -162,10 +164,11 @@ fn workload(report: &Report) -> Map {
         }
         map = map.with_some(":attempt-count", metric("attempt-count"));
     }
-    let anomalies = report.anomalies.iter();
-    let mut kinds: Vec<String> = anomalies.map(|anomaly| keyword(&anomaly.kind)).collect();
-    kinds.sort_unstable();
-    kinds.dedup();
+    let kinds: Vec<String> = verdict
+        .iter()
+        .flat_map(|verdict| &verdict.anomaly_kinds)
+        .map(|kind| keyword(kind))
+        .collect();
     let kinds = (!kinds.is_empty()).then(|| format!("({})", kinds.join(" ")));
     map.with_some(":anomaly-types", kinds)
 }
@@ -187,7 +190,9 @@ pub fn write_history(archive: &Archive) -> io::Result<()> {
     let actions: BTreeMap<&str, &str> = faults
         .map(|fault| (&*fault.name, &*fault.scope.action))
         .collect();
-    let mut out = BufWriter::new(File::create(archive.directory.join("history.edn"))?);
+    let mut out = BufWriter::new(regular_file::create(
+        &archive.directory.join("history.edn"),
+    )?);
     let mut index = 0_u64;
     for_each_line(archive, |line| {
         let event = Map::default()
@@ -217,7 +222,7 @@ fn for_each_line(
     archive: &Archive,
     mut visit: impl FnMut(&HistoryLine) -> io::Result<()>,
 ) -> io::Result<()> {
-    let file = File::open(archive.directory.join("history.jsonl"))?;
+    let file = regular_file::open(&archive.directory.join("history.jsonl"))?;
     for line in BufReader::new(file).split(b'\n') {
         // The last line is truncated if the disk filled up.
         if let Some(line) = HistoryLine::parse(&line?) {

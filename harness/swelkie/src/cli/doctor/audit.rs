@@ -1,10 +1,10 @@
 //! `swelkie doctor audit`: checks that a program is deterministic in simulation.
 
-use std::fs;
 use std::path::Path;
 
 use anyhow::{Context as _, Result};
 use swelkie_protocol::text::{excerpt, grouped};
+use swelkie_store::regular_file;
 
 use crate::cli::arguments::TestArguments;
 use crate::cli::test_options::{Setting, value};
@@ -98,7 +98,8 @@ fn record_syscalls(options: &Options) -> Result<SyscallLogs> {
 }
 
 fn read_lines(path: &Path) -> Result<Vec<String>> {
-    let text = fs::read(path).with_context(|| format!("cannot read {}", path.display()))?;
+    let text =
+        regular_file::read(path).with_context(|| format!("cannot read {}", path.display()))?;
     Ok(String::from_utf8_lossy(&text)
         .lines()
         .map(str::to_owned)

@@ -1,0 +1,159 @@
+//! Judges text that resembles an assertion but cannot be parsed.
+//!
+//! The text may be truncated JSON, the debug format of some language (`{'ok': False}`,
+//! `{ ok: false }`, `{:ok false}`) or a logger's `key=value` pairs. This module finds fields in all
+//! of these without understanding their structure. Its guesses can make a run unknown, but never
+//! invalid.
+
+use super::parse::{ANTITHESIS_KEY, OWN_KEY};
+
+/// The characters that can surround a key or value. A nested string has escaped quotes.
+const QUOTES: [char; 3] = ['"', '\'', '\\'];
+
+/// An occurrence of a key, and the start of its value.
+#[derive(Clone, Copy)]
+struct Field<'a> {
+    /// The text before the key.
+    before: &'a str,
+    has_quoted_key: bool,
+    has_quoted_value: bool,
+    /// The letters and digits with which the value starts.
+    word: &'a str,
+    /// The text after `word`.
+    after: &'a str,
+}
+
+impl Field<'_> {
+    /// Returns `true` if the value is `expected`, or if the text ends in the middle of `expected`.
+    fn is(self, expected: &str) -> bool {
+        let is_truncated = self.after.trim().is_empty() && !self.word.is_empty();
+        match expected.get(..self.word.len()) {
+            Some(start) if is_truncated => start.eq_ignore_ascii_case(self.word),
+            _ => expected.eq_ignore_ascii_case(self.word),
+        }
+    }
+
+    /// Returns `true` if the text ends before the value.
+    fn is_cut_off(self) -> bool {
+        self.word.is_empty() && self.after.trim().is_empty()
+    }
+
+    fn is_true(self) -> bool {
+        self.is("true") || self.word == "1"
+    }
+
+    /// Returns `true` if the value is a variable or a placeholder of a format string.
+    fn is_expression(self) -> bool {
+        const LITERALS: [&str; 5] = ["true", "false", "null", "none", "nil"];
+        let is_name = self.word.starts_with(char::is_alphabetic)
+            && !LITERALS.iter().any(|literal| self.is(literal));
+        let is_placeholder = self.word.is_empty() && self.after.starts_with(['%', '$', '(', '!']);
+        !self.has_quoted_value && (is_name || is_placeholder)
+    }
+}
+
+/// Returns the occurrences of `key` that a separator such as `:` or `=` follows.
+fn fields<'a>(text: &'a str, key: &'a str) -> impl Iterator<Item = Field<'a>> {
+    text.match_indices(key)
+        .filter_map(move |(start, _)| field(&text[..start], &text[start + key.len()..]))
+}
+
+/// Reads a field, given the text before and after its key.
+fn field<'a>(before: &'a str, after_key: &'a str) -> Option<Field<'a>> {
+    if before.ends_with(is_word_character) {
+        return None;
+    }
+    let has_quoted_key = before.ends_with(QUOTES) && after_key.starts_with(QUOTES);
+    let is_edn_keyword = before.ends_with(':') && after_key.starts_with(' ');
+
+    let separator = after_key.trim_start_matches(QUOTES).trim_start();
+    let value = separator.trim_start_matches([':', '=', '>']);
+    let has_separator = separator.starts_with([':', '=']);
+    let ends_after_key = separator.is_empty() && before.trim_end_matches(QUOTES).ends_with('{');
+    if !(has_separator || is_edn_keyword || ends_after_key) {
+        return None;
+    }
+
+    let value = value.trim_start().trim_start_matches(':');
+    let unquoted = value.trim_start_matches(QUOTES);
+    let after = unquoted.trim_start_matches(is_word_character);
+    Some(Field {
+        before,
+        has_quoted_key,
+        has_quoted_value: value.starts_with(QUOTES),
+        word: &unquoted[..unquoted.len() - after.len()],
+        after,
+    })
+}
+
+fn is_word_character(character: char) -> bool {
+    character.is_alphanumeric() || character == '_'
+}
+
+/// Returns the `assert` fields of `text`, without prose such as `assert: always check the term`.
+fn kinds(text: &str) -> impl Iterator<Item = Field<'_>> {
+    let has_other_field = fields(text, "name").chain(fields(text, "ok")).count() > 0;
+    fields(text, OWN_KEY).filter(move |kind| {
+        let is_known = kind.is("always") || kind.is("agree") || kind.is("sometimes");
+        kind.has_quoted_key || (is_known && (kind.has_quoted_value || has_other_field))
+    })
+}
+
+/// Returns `true` if `text` was probably meant to be an assertion.
+pub(super) fn resembles_assertion(text: &str) -> bool {
+    let mut records = fields(text, ANTITHESIS_KEY);
+    kinds(text).next().is_some() || records.any(|record| record.has_quoted_key)
+}
+
+/// Returns `true` if `text` may report the failure of an invariant.
+pub(super) fn may_have_failed(text: &str) -> bool {
+    own_may_have_failed(text) || antithesis_may_have_failed(text)
+}
+
+fn own_may_have_failed(text: &str) -> bool {
+    let kinds: Vec<Field> = kinds(text).collect();
+    if kinds.is_empty() || is_source_code(text, kinds[0]) {
+        return false;
+    }
+    // Only the comparison with other reports tells whether an `agree` holds.
+    if kinds.iter().any(|kind| kind.is("agree")) {
+        return true;
+    }
+
+    // The order of fields is arbitrary, so conditions can only be matched with kinds by counting.
+    let always = kinds
+        .iter()
+        .filter(|kind| kind.is("always") || kind.is_cut_off())
+        .count();
+    let sometimes = kinds.iter().filter(|kind| kind.is("sometimes")).count();
+    let held = fields(text, "ok").filter(|ok| ok.is_true()).count();
+    let not_held = fields(text, "ok").count() - held;
+    let lacks_condition = always > 0 && held < always + sometimes;
+    // A false condition counts even if the kind is misspelled.
+    lacks_condition || not_held > sometimes
+}
+
+/// Returns `true` if `text` is the code that writes an assertion, as quoted by a stack trace.
+fn is_source_code(text: &str, kind: Field) -> bool {
+    let is_statement = kind.before.contains('(') || text.starts_with("  ");
+    let mut computed = ["ok", "key", "value"]
+        .into_iter()
+        .flat_map(|key| fields(text, key));
+    let has_expression = computed.any(Field::is_expression);
+    let is_false = fields(text, "ok").any(|ok| ok.is("false"));
+    is_statement && kind.before.contains('{') && has_expression && !is_false
+}
+
+fn antithesis_may_have_failed(text: &str) -> bool {
+    let is_record = |record: Field| record.is_cut_off() || record.after.starts_with('{');
+    if !fields(text, ANTITHESIS_KEY).any(is_record) {
+        return false;
+    }
+
+    let has = |key, value| fields(text, key).any(|field| field.is(value));
+    let is_declaration = has("hit", "false");
+    let is_coverage = has("assert_type", "sometimes")
+        || (has("assert_type", "reachability") && has("must_hit", "true"));
+    let held = has("condition", "true") && !has("assert_type", "reachability");
+    !(is_declaration || is_coverage || held)
+}

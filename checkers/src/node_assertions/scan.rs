@@ -1,0 +1,233 @@
+//! Finds the assertions in a line of a log.
+//!
+//! Loggers color an assertion, put text around it, and nest it in a record of their own, as an
+//! object or as a string. Text that resembles an assertion but cannot be parsed is left to
+//! [`malformed`].
+
+use serde_json::value::RawValue;
+use swelkie_protocol::text::strip_colors;
+
+use super::parse::{self, Fields, Report};
+use super::{MARKER, malformed};
+
+/// The maximum depth of nested objects, arrays and strings that are parsed.
+const MAX_DEPTH: usize = 16;
+/// The maximum number of failed attempts to parse JSON in one text. Each takes linear time.
+const MAX_FAILED_ATTEMPTS: usize = 64;
+
+/// A part of a line that is, or resembles, an assertion.
+pub(super) enum Found<'a> {
+    /// A well-formed assertion.
+    Report(Report<'a>),
+    /// An assertion that cannot be read.
+    Malformed {
+        /// The reason, for the user.
+        problem: String,
+        /// `false` if the legible part shows that the assertion cannot make the run invalid.
+        may_have_failed: bool,
+    },
+}
+
+/// Calls `visit` with each assertion in `line`.
+///
+/// A line can hold several, because threads may write a text and its newline separately.
+pub(super) fn for_each_assertion(line: &str, visit: &mut dyn FnMut(Found)) {
+    Scanner { visit, found: 0 }.scan_text(line, 0);
+}
+
+/// A JSON value within other text.
+enum Embedded<'a> {
+    Object(Fields<'a>),
+    String(String),
+}
+
+struct Scanner<'v> {
+    visit: &'v mut dyn FnMut(Found),
+    /// The number of calls of `visit`.
+    found: usize,
+}
+
+impl Scanner<'_> {
+    fn emit(&mut self, found: Found) {
+        self.found += 1;
+        (self.visit)(found);
+    }
+
+    fn emit_malformed(&mut self, text: &str, problem: String) {
+        self.emit(Found::Malformed {
+            problem,
+            may_have_failed: malformed::may_have_failed(text),
+        });
+    }
+
+    /// Scans a line, or the contents of a string in it.
+    fn scan_text(&mut self, text: &str, depth: usize) {
+        if !text.contains(MARKER) {
+            return;
+        }
+        // Nearly all assertions are a plain object on a line of its own.
+        if let Ok(fields) = serde_json::from_str(text) {
+            return self.scan_object(&fields, text, depth);
+        }
+
+        let text = quote_non_finite_numbers(&strip_colors(text));
+        let unparsed = self.scan_embedded(&text, depth);
+        if malformed::resembles_assertion(&unparsed) {
+            self.emit_malformed(&unparsed, syntax_problem(&unparsed));
+        }
+    }
+
+    /// Scans the JSON objects and strings in `text`. Returns the text that remains without them.
+    fn scan_embedded(&mut self, text: &str, depth: usize) -> String {
+        let mut unparsed = String::new();
+        let mut parsed_until = 0;
+        let mut failed_attempts = 0;
+        for (brace, _) in text.match_indices('{') {
+            if brace < parsed_until {
+                continue;
+            }
+            let rest = &text[parsed_until..];
+            let Some(start) = start_of_value(rest, brace - parsed_until) else {
+                continue;
+            };
+            let (before, candidate) = rest.split_at(start);
+            let Some((value, len)) = parse_embedded(before, candidate) else {
+                failed_attempts += 1;
+                if failed_attempts == MAX_FAILED_ATTEMPTS {
+                    break;
+                }
+                continue;
+            };
+
+            match value {
+                Embedded::Object(fields) => self.scan_object(&fields, &candidate[..len], depth),
+                Embedded::String(contents) => self.scan_text(&contents, depth + 1),
+            }
+            unparsed.push_str(before);
+            parsed_until += start + len;
+        }
+        unparsed + &text[parsed_until..]
+    }
+
+    /// Scans an object, whose JSON is `text`.
+    fn scan_object(&mut self, fields: &Fields, text: &str, depth: usize) {
+        let problem = match parse::report(fields) {
+            Some(Ok(report)) if report.is_go_sdk_check() => return,
+            Some(Ok(report)) => return self.emit(Found::Report(report)),
+            Some(Err(problem)) => Some(problem),
+            None => None,
+        };
+
+        // The object may be a log record, even if the logger has named a field `assert`.
+        let found_before = self.found;
+        if !fields.has_known_kind() {
+            for value in fields.values() {
+                self.scan_value(value.get(), depth + 1);
+            }
+        }
+
+        // A nested `assert` key alone is more likely to be the node's data than an assertion.
+        if let Some(problem) = problem
+            && self.found == found_before
+            && (depth == 0 || fields.has_assertion_fields())
+        {
+            self.emit_malformed(text, problem);
+        }
+    }
+
+    /// Scans a field or an element of a log record.
+    fn scan_value(&mut self, json: &str, depth: usize) {
+        if !json.contains(MARKER) {
+            return;
+        }
+        if depth > MAX_DEPTH {
+            if malformed::resembles_assertion(json) {
+                self.emit_malformed(json, "the JSON is nested too deeply".to_owned());
+            }
+        } else if let Ok(contents) = serde_json::from_str::<String>(json) {
+            for line in contents.lines() {
+                self.scan_text(line, depth);
+            }
+        } else if let Ok(elements) = serde_json::from_str::<Vec<&RawValue>>(json) {
+            for element in elements {
+                self.scan_value(element.get(), depth + 1);
+            }
+        } else {
+            self.scan_text(json, depth);
+        }
+    }
+}
+
+/// Returns the offset of the JSON value that the `{` at offset `brace` may belong to: an object
+/// that starts there or, if the quotes after the brace are escaped, the string around it.
+fn start_of_value(text: &str, brace: usize) -> Option<usize> {
+    let after = text[brace + 1..].trim_start();
+    if after.starts_with('"') {
+        return Some(brace);
+    }
+    if !after.starts_with("\\\"") {
+        return None;
+    }
+    let mut quotes = text[..brace].rmatch_indices('"').map(|(offset, _)| offset);
+    // Without a quote, the attempt to parse fails, which bounds the number of these searches.
+    let opening = quotes.find(|&offset| !text[..offset].ends_with('\\'));
+    Some(opening.unwrap_or(brace))
+}
+
+/// Parses the object or string at the start of `text`. Also returns its length in bytes.
+///
+/// Returns `None` for what looks like an argument in source code, such as `log('{…}')`. A stack
+/// trace may quote such a line, which does not prove that the assertion was evaluated.
+fn parse_embedded<'a>(before: &str, text: &'a str) -> Option<(Embedded<'a>, usize)> {
+    let mut values = serde_json::Deserializer::from_str(text).into_iter::<&RawValue>();
+    let json = values.next()?.ok()?.get();
+    let after = &text[json.len()..];
+
+    let is_string = json.starts_with('"');
+    let ends_argument =
+        after.starts_with(['\'', '"', '`', ')', ';']) || (is_string && after.starts_with(','));
+    if ends_argument && !before.is_empty() {
+        return None;
+    }
+
+    let value = if is_string {
+        Embedded::String(serde_json::from_str(json).ok()?)
+    } else {
+        Embedded::Object(serde_json::from_str(json).ok()?)
+    };
+    Some((value, json.len()))
+}
+
+/// Turns `NaN` and the infinities into strings. JSON lacks them, but many encoders write them.
+fn quote_non_finite_numbers(text: &str) -> String {
+    let mut quoted = String::with_capacity(text.len());
+    let mut in_string = false;
+    let mut is_escaped = false;
+    // A number is a whole piece, apart from whitespace and the delimiter that ends the piece.
+    for piece in text.split_inclusive([':', ',', '[', ']', '}']) {
+        let value = piece.trim_end_matches([',', ']', '}']);
+        let name = value.trim().trim_start_matches(['-', '+']);
+        let is_non_finite = ["nan", "inf", "infinity"]
+            .iter()
+            .any(|known| name.eq_ignore_ascii_case(known));
+        if is_non_finite && !in_string {
+            quoted.extend(["\"", value.trim(), "\"", &piece[value.len()..]]);
+            continue;
+        }
+
+        quoted.push_str(piece);
+        for byte in piece.bytes() {
+            in_string ^= byte == b'"' && !is_escaped;
+            is_escaped = byte == b'\\' && !is_escaped;
+        }
+    }
+    quoted
+}
+
+/// Explains why `text`, which resembles an assertion, was not parsed.
+fn syntax_problem(text: &str) -> String {
+    match serde_json::from_str::<&RawValue>(text) {
+        Err(error) if text.trim_start().starts_with('{') => format!("invalid JSON ({error})"),
+        _ => "expected a JSON object at the end of the line".to_owned(),
+    }
+}
