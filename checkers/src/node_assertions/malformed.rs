@@ -63,13 +63,14 @@ fn field<'a>(before: &'a str, after_key: &'a str) -> Option<Field<'a>> {
     if before.ends_with(is_word_character) {
         return None;
     }
-    let has_quoted_key = before.ends_with(QUOTES) && after_key.starts_with(QUOTES);
+    let has_quoted_key =
+        before.ends_with(QUOTES) && (after_key.starts_with(QUOTES) || after_key.is_empty());
     let is_edn_keyword = before.ends_with(':') && after_key.starts_with(' ');
 
     let separator = after_key.trim_start_matches(QUOTES).trim_start();
     let value = separator.trim_start_matches([':', '=', '>']);
     let has_separator = separator.starts_with([':', '=']);
-    let ends_after_key = separator.is_empty() && before.trim_end_matches(QUOTES).ends_with('{');
+    let ends_after_key = separator.is_empty() && has_quoted_key && before.contains('{');
     if !(has_separator || is_edn_keyword || ends_after_key) {
         return None;
     }

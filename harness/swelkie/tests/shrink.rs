@@ -122,7 +122,8 @@ fn hunt_does_not_count_undecided_runs_as_failed() {
         &flags.split_whitespace().collect::<Vec<_>>(),
     );
     let stdout = text(&run.stdout);
-    assert_eq!(run.status.code(), Some(0), "{stdout}");
+    assert_eq!(run.status.code(), Some(2), "{stdout}");
+    assert!(stdout.starts_with("INCOMPLETE: no failures"), "{stdout}");
     assert!(stdout.contains(" undecided ("), "{stdout}");
 }
 

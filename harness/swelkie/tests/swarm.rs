@@ -90,7 +90,7 @@ fn explained_and_unexplained_runs_are_one_finding() {
 #[test]
 fn unfinished_shrinking_is_labeled() {
     let directory = tempfile::tempdir().unwrap();
-    let flags = "-w broadcast --builtin broken-never-gossip --budget 1us";
+    let flags = "-w broadcast --builtin broken-never-gossip --budget 1us --jobs 1";
     let results = hunt(directory.path(), flags);
     let command = only_finding(&results)["shrink_command"].as_str().unwrap();
     let arguments = Vec::from_iter(command.split(' ').skip(1));
