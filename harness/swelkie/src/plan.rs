@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use swelkie_analysis::check::Requirements;
 use swelkie_checkers::assertion::Assertion;
 use swelkie_checkers::set::Duplicates;
 use swelkie_drivers::builtin;
@@ -20,7 +21,6 @@ use swelkie_network::faults::{self, Participants};
 use swelkie_nodes::registry as nodes;
 use swelkie_protocol::diagnostic::Diagnostic;
 use swelkie_protocol::{Body, NodeId};
-use swelkie_store::check::Requirements;
 use swelkie_store::metric_catalog;
 use swelkie_store::report::{CheckerOptions, PlanSummary};
 use swelkie_workloads::topology::Topology;
@@ -53,7 +53,8 @@ pub struct Plan {
     pub(crate) checker: Option<Checker>,
     pub(crate) nodes: Nodes,
     pub(crate) client: Option<NodeCommand>,
-    pub(crate) fault_plan: faults::Plan,
+    /// The resolved faults.
+    pub fault_plan: faults::Plan,
     pub(crate) cluster: Participants,
     pub(crate) header: String,
 }

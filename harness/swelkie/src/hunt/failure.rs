@@ -6,8 +6,7 @@
 
 use swelkie_checkers::counterexample::Counterexample;
 use swelkie_checkers::coverage::NEVER_SUCCEEDED;
-use swelkie_store::causes::Cause;
-use swelkie_store::report::Report;
+use swelkie_store::report::{Cause, Report};
 
 use super::Hazard;
 

@@ -16,6 +16,7 @@ use swelkie_checkers::node_assertions::Kind;
 use swelkie_network::faults::FaultKind;
 use swelkie_protocol::Time;
 use swelkie_report::warnings::Warnings;
+use swelkie_store::ExitStatus;
 use swelkie_store::report::Report;
 
 use crate::options::Options;
@@ -24,7 +25,7 @@ use crate::shrink::{FailingRun, Setup, run_trial};
 use crate::suite::{Executor, lock};
 
 use failure::Failure;
-pub(crate) use profile::MAX_LIVE_RECOVERY;
+pub use profile::MAX_LIVE_RECOVERY;
 pub use profile::Profile;
 
 /// The position of a run in a hunt. Runs are ordered by stage, then by seed.
@@ -190,7 +191,7 @@ impl<'a> Hunter<'a> {
             let schedule = setup.schedule("");
             let control = run_trial(setup.options, Some(&schedule), watcher)?;
             match control.exit_status {
-                0..=2 => {
+                ExitStatus::Success | ExitStatus::Failure | ExitStatus::Inconclusive => {
                     for failure in &mut failures {
                         if !failure.occurs_in(&control) {
                             failure.hazard.get_or_insert(hazard);
@@ -198,7 +199,7 @@ impl<'a> Hunter<'a> {
                     }
                 }
                 // An unclassified failure would probably repeat an existing finding.
-                130 | 143 if !lock(&self.hunt).findings.is_empty() => {
+                ExitStatus::Interrupted { .. } if !lock(&self.hunt).findings.is_empty() => {
                     return Ok((control, Vec::new()));
                 }
                 _ => {}
@@ -219,7 +220,7 @@ impl Executor for Hunter<'_> {
         let run = RunId { stage, seed };
         let (report, failures) = (self.run(run, watcher))
             .inspect_err(|_| self.has_error.store(true, Ordering::Relaxed))?;
-        let is_interrupted = matches!(report.exit_status, 130 | 143);
+        let is_interrupted = report.exit_status.is_interrupted();
         if !is_interrupted {
             let mut hunt = lock(&self.hunt);
             let known_count = hunt.findings.len();
@@ -350,7 +351,10 @@ impl Hunt {
 
 /// Returns `true` if a completed run is neither valid nor invalid.
 fn is_undecided(report: &Report) -> bool {
-    !matches!(report.exit_status, 0 | 1)
+    !matches!(
+        report.exit_status,
+        ExitStatus::Success | ExitStatus::Failure
+    )
 }
 
 impl Finding {

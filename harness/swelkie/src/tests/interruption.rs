@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use swelkie_analysis::check::{CheckResult, JournalAnalysis, check_run};
 use swelkie_checkers::Validity;
 use swelkie_drivers::sim::{Limits, Simulation};
 use swelkie_engine::{Engine, Input};
 use swelkie_network::Latency;
 use swelkie_nodes::registry;
 use swelkie_protocol::{NodeId, Time};
-use swelkie_store::check::{CheckResult, JournalAnalysis, check_run};
 
 use crate::options::{Options, Target};
 
@@ -40,7 +40,7 @@ fn run_interrupted(workload: &str, node: &str, after_ms: u64, assertions: &[&str
     let checked = check_run(&engine.into_outcome(), &plan.requirements, None, |_| {
         JournalAnalysis::default()
     });
-    assert_eq!(checked.exit_status, 143);
+    assert_eq!(checked.exit_status.code(), 143);
     checked
 }
 

@@ -1,0 +1,123 @@
+//! `swelkie serve`: a local web interface to the store.
+//!
+//! Only the URL is printed to stdout. The server writes nothing to the store, so SIGINT and SIGTERM
+//! terminate it immediately.
+
+use std::io::{self, Write as _};
+use std::path::PathBuf;
+
+use anyhow::Result;
+use clap::Args;
+use swelkie::ExitStatus;
+use swelkie_report::serve::{Listen, Listening, Server};
+use tempfile::TempPath;
+
+use super::error::{bail_usage, usage_error};
+use super::terminal;
+
+/// The text at the end of `swelkie serve --help`.
+pub(crate) const EXAMPLES: &str = "\
+Examples:
+  swelkie serve --open
+  swelkie serve --store /shared/store --port 8000
+
+The server listens on localhost unless --listen is given, and never writes to the store.
+The URL contains an access token. Requests without it are rejected, even from this machine.";
+
+/// The arguments of `swelkie serve`.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct ServeArguments {
+    /// Serve the runs in this directory, which need not exist yet
+    #[arg(long, value_name = "DIR", default_value = super::arguments::default_store())]
+    store: PathBuf,
+    /// Listen on this port of localhost; 0 picks a free port
+    #[arg(short, long, default_value_t = 8080, conflicts_with = "listen")]
+    port: u16,
+    /// Listen on this address and port instead, such as 0.0.0.0:8000. A non-loopback address
+    /// exposes the entire store to anyone who has the token
+    #[arg(long, value_name = "ADDRESS")]
+    listen: Option<Listen>,
+    /// Open the URL in a browser
+    #[arg(long)]
+    open: bool,
+}
+
+impl ServeArguments {
+    /// Returns the address that `--listen` or `--port` selects.
+    pub(super) fn address(&self) -> Listen {
+        (self.listen.clone()).unwrap_or_else(|| Listen::loopback(self.port))
+    }
+}
+
+/// Serves the store until the process is terminated.
+pub(crate) fn run(arguments: &ServeArguments) -> Result<ExitStatus> {
+    let store = &arguments.store;
+    if store.exists() && !store.is_dir() {
+        bail_usage!(
+            "--store {} is not a directory; expected a directory of stored runs, such as `store`",
+            store.display()
+        );
+    }
+    let server = Server::bind(store.clone(), &arguments.address()).map_err(usage_error)?;
+    let url = server.url();
+    announce(arguments, server.listening(), &url)?;
+    let redirect_file = match arguments.open {
+        true => open(&url),
+        false => None,
+    };
+    server.run(redirect_file)?;
+    Ok(ExitStatus::Success)
+}
+
+fn announce(arguments: &ServeArguments, listening: &Listening, url: &str) -> io::Result<()> {
+    let store = arguments.store.display().to_string();
+    let empty_note = if arguments.store.exists() {
+        ""
+    } else {
+        " (no runs yet)"
+    };
+    anstream::eprintln!(
+        "Serving {}{empty_note} at the URL below. Press Ctrl-C to stop.",
+        terminal::display_name(&store)
+    );
+    if !listening.is_loopback() {
+        anstream::eprintln!(
+            "warning: anyone who can reach {} and has the token can read the entire store: \
+             messages, node logs and the commands of runs. Traffic is not encrypted, including the \
+             token. Omit --listen to accept only local connections.",
+            listening.address
+        );
+    }
+    let mut out = io::stdout().lock();
+    match writeln!(out, "{url}").and_then(|()| out.flush()) {
+        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
+        result => result,
+    }
+}
+
+/// Opens `url` in a browser, or prints a hint if that fails. Returns the redirect file.
+///
+/// Command lines are visible to all users, so the browser is passed a private file that redirects
+/// to the URL, rather than the URL with its token.
+fn open(url: &str) -> Option<TempPath> {
+    let opened = redirect_in_browser(url);
+    match &opened {
+        // A browser installed as a snap has a private `/tmp`.
+        Ok(_) => anstream::eprintln!(
+            "If the browser reports a missing file, open the URL above manually."
+        ),
+        Err(error) => anstream::eprintln!("{error:#}; open the URL above manually"),
+    }
+    opened.ok()
+}
+
+/// Opens a private temporary file that redirects to `url`. Returns the file.
+fn redirect_in_browser(url: &str) -> Result<TempPath> {
+    let mut file = tempfile::Builder::new()
+        .prefix("swelkie-serve-")
+        .suffix(".html")
+        .tempfile()?;
+    write!(file, "<meta http-equiv=refresh content=\"0; url={url}\">")?;
+    terminal::open_in_browser(file.path())?;
+    Ok(file.into_temp_path())
+}

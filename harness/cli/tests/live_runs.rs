@@ -1,0 +1,479 @@
+//! End-to-end runs of real processes, mostly node programs like those that users write.
+//!
+//! Timing assertions use the run's own milestones and wide margins, because the machine may be
+//! busy.
+
+use std::time::Duration;
+
+use swelkie::options::{Options, Target, TopologyChoice};
+use swelkie_checkers::{Anomaly, Validity};
+use swelkie_engine::Rate;
+use swelkie_network::Latency;
+use swelkie_protocol::Seed;
+use swelkie_store::report::Report;
+
+use crate::common::files::{CONTROL, RunFiles};
+use crate::common::{Run, command, nodes_directory, redact, report_json, require_tracer, text};
+
+/// Returns a live run of a program in `tests/nodes`: 2 s at 20 operations per second.
+fn script(workload: &str, script: &str) -> Run {
+    Run::script(workload, script, &[]).with(default_options)
+}
+
+/// Returns a live run of a built-in node.
+fn builtin(workload: &str, spec: &str) -> Run {
+    Run::new(workload, Target::Builtin(spec.to_owned())).with(default_options)
+}
+
+fn default_options(options: &mut Options) {
+    options.seed = Seed(3);
+    options.time_limit = Duration::from_secs(2);
+    options.rate = Rate::PerSecond(20.0);
+    options.latency = Latency::constant(Duration::from_millis(5));
+}
+
+fn with_nemesis(run: Run, kinds: &[&str]) -> Run {
+    run.with(|options| {
+        options.time_limit = Duration::from_secs(3);
+        options.nemesis = kinds.iter().map(|&kind| kind.to_owned()).collect();
+        options.nemesis_interval = Duration::from_millis(400);
+    })
+}
+
+fn execute(run: &Run) -> (Report, RunFiles) {
+    (run.report(), run.files())
+}
+
+/// Executes `run` and asserts that it is valid.
+fn assert_valid(run: &Run) -> (Report, RunFiles) {
+    let (report, files) = execute(run);
+    assert_eq!(
+        report.validity,
+        Validity::Valid,
+        "{:?}: {}",
+        run.options,
+        report_json(&report)
+    );
+    assert_eq!(report.exit_status.code(), 0);
+    (report, files)
+}
+
+/// Returns the startup record that each incarnation of `persistent.py` on n0 wrote to stderr.
+fn incarnations(run: &Run) -> Vec<serde_json::Value> {
+    let log = String::from_utf8(run.bytes("nodes/n0.stderr.log")).expect("UTF-8");
+    let records = log
+        .lines()
+        .filter_map(|line| serde_json::from_str(line).ok());
+    records.collect()
+}
+
+#[test]
+fn python_gossip_survives_partitions() {
+    let (report, files) = assert_valid(&with_nemesis(
+        script("broadcast", "gossip.py"),
+        &["partition"],
+    ));
+    assert!(
+        report.faults.iter().any(|fault| fault.affected > 0),
+        "{:?}",
+        report.faults
+    );
+    assert!(files.metric("net.dropped.partition") > 0.0);
+}
+
+#[test]
+#[cfg_attr(not(feature = "external-tools"), ignore = "needs Node.js")]
+fn javascript_seq_kv_counter_is_valid() {
+    let (report, _) = assert_valid(&script("g-counter", "counter.js").nodes(3));
+    assert!(report.violations.is_empty(), "{:?}", report.violations);
+}
+
+/// Returns a run whose operations end before the node's first retry, and whose recovery phase
+/// lasts 2 s, long enough for the retries to arrive.
+fn short_run(workload: &str, program: &str) -> Run {
+    script(workload, program).nodes(3).with(|options| {
+        options.time_limit = Duration::from_millis(500);
+        options.rate = Rate::PerSecond(40.0);
+        options.agreement = None;
+        options.recovery.timeout = Duration::from_secs(2);
+    })
+}
+
+#[test]
+#[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
+fn double_counted_retry_is_invalid() {
+    let (report, _) = execute(&short_run("g-counter", "double_count.pl"));
+    assert_eq!(
+        report.validity,
+        Validity::Invalid,
+        "{}",
+        report_json(&report)
+    );
+    let is_wrong_sum = |anomaly: &Anomaly| anomaly.kind == "wrong-sum";
+    assert!(
+        report.anomalies.iter().all(is_wrong_sum),
+        "{}",
+        report_json(&report)
+    );
+}
+
+#[test]
+fn duplicated_retry_is_invalid() {
+    let (report, _) = execute(&short_run("broadcast", "duplicate_values.py"));
+    assert_eq!(
+        report.validity,
+        Validity::Invalid,
+        "{}",
+        report_json(&report)
+    );
+    let is_duplicate = |anomaly: &Anomaly| anomaly.kind == "duplicate";
+    assert!(
+        report.anomalies.iter().all(is_duplicate),
+        "{}",
+        report_json(&report)
+    );
+}
+
+/// Asserts that the run is invalid and returns its first `lost` anomaly.
+fn first_lost(report: &Report) -> &Anomaly {
+    assert_eq!(
+        (report.validity, report.exit_status.code()),
+        (Validity::Invalid, 1),
+        "{}",
+        report_json(report)
+    );
+    let mut lost = report
+        .anomalies
+        .iter()
+        .filter(|anomaly| anomaly.kind == "lost");
+    lost.next()
+        .unwrap_or_else(|| panic!("{}", report_json(report)))
+}
+
+#[test]
+#[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
+fn lost_value_names_the_partition() {
+    let schedule = "[[fault]]\nname = \"isolate-n0\"\nkind = \"partition\"\nat = \"300ms\"\nfor = \"1.2s\"\ntargets = \"n0\"\n";
+    let run = script("broadcast", "flood.pl")
+        .schedule(schedule)
+        .with(|options| options.recovery.timeout = Duration::from_millis(500));
+    let (report, _) = execute(&run);
+    let lost = first_lost(&report);
+    assert!(lost.text.contains("isolate-n0"), "{}", lost.text);
+}
+
+#[test]
+fn lost_value_names_the_nodes() {
+    let run = script("broadcast", "local_set.py")
+        .nodes(3)
+        .with(|options| options.recovery.timeout = Duration::from_millis(300));
+    let (report, files) = execute(&run);
+    let lost = first_lost(&report);
+    let lost_value = lost.value.as_deref().expect("the lost value");
+    let value: serde_json::Value = serde_json::from_str(lost_value).expect("JSON");
+    let acknowledgment = files
+        .history
+        .iter()
+        .find(|line| line.kind == "ok" && line.f == "broadcast" && line.value == value);
+    let origin = acknowledgment
+        .and_then(|line| line.node.as_deref())
+        .expect("the value was acknowledged");
+    let missing_on = lost.node_name.as_deref().expect("a node");
+    assert_ne!(missing_on, origin, "{}", lost.text);
+    for word in [lost_value, missing_on, origin] {
+        assert!(
+            lost.text.contains(word),
+            "`{word}` is not in: {}",
+            lost.text
+        );
+    }
+    assert_eq!(files.metric("net.servers.msgs"), 0.0);
+}
+
+#[test]
+fn flood_retry_survives_live_faults() {
+    let (report, files) = assert_valid(&with_nemesis(
+        builtin("broadcast", "flood-retry"),
+        &["kill", "partition", "pause"],
+    ));
+    let affected = |kind: &str| {
+        report
+            .faults
+            .iter()
+            .filter(|fault| fault.name.contains(kind))
+            .map(|fault| fault.affected)
+            .sum::<u64>()
+    };
+    for kind in ["kill", "partition", "pause"] {
+        assert!(affected(kind) > 0, "{kind}: {:?}", report.faults);
+    }
+    assert!(files.metric("nodes.restarts") > 0.0);
+}
+
+#[test]
+fn services_are_available_during_init() {
+    let (_, files) = assert_valid(&script("unique-ids", "id_blocks.py").nodes(3));
+    for node in &files.nodes {
+        let sent = files
+            .messages
+            .values()
+            .filter(|message| message.src == *node);
+        let before: Vec<&str> = sent
+            .take_while(|message| message.dest != CONTROL)
+            .map(|message| &*message.dest)
+            .collect();
+        assert!(
+            before.len() >= 5 && before.ends_with(&["seq-kv", "seq-kv", "lin-tso"]),
+            "{node}: {before:?}"
+        );
+    }
+    // Each node claims its own block of one million IDs.
+    let ids = files
+        .history
+        .iter()
+        .filter(|line| line.kind == "ok")
+        .filter_map(|line| line.value.as_u64());
+    let blocks: std::collections::BTreeSet<u64> = ids.map(|id| id / 1_000_000).collect();
+    assert_eq!(blocks, [0, 1, 2].into());
+}
+
+const KILL_ONCE: &str =
+    "[[fault]]\nkind = \"kill\"\nat = \"600ms\"\nfor = \"200ms\"\ntargets = \"n0\"\n";
+
+#[test]
+fn data_directory_survives_restart() {
+    let run = script("broadcast", "persistent.py")
+        .nodes(1)
+        .schedule(KILL_ONCE);
+    assert_valid(&run);
+    let records = incarnations(&run);
+    assert_eq!(records.len(), 2, "{records:?}");
+    assert_eq!(records[0]["found"], 0);
+    assert!(records[1]["found"].as_u64() > Some(0), "{records:?}");
+    assert!(run.file("nodes/n0/data/values.jsonl").exists());
+}
+
+#[test]
+fn wipe_loses_acknowledged_values() {
+    let run = script("broadcast", "persistent.py")
+        .nodes(1)
+        .schedule(KILL_ONCE)
+        .with(|options| {
+            options.engine.wipe = true;
+            options.recovery.timeout = Duration::from_millis(300);
+        });
+    let (report, _) = execute(&run);
+    let records = incarnations(&run);
+    assert_eq!(
+        (records.len(), &records[1]["found"]),
+        (2, &0.into()),
+        "{records:?}"
+    );
+    assert_eq!(
+        report.validity,
+        Validity::Invalid,
+        "{}",
+        report_json(&report)
+    );
+    assert!(
+        report
+            .anomalies
+            .iter()
+            .any(|anomaly| anomaly.kind == "lost"),
+        "{}",
+        report_json(&report)
+    );
+}
+
+#[test]
+fn node_receives_environment_and_arguments() {
+    let run = script("broadcast", "persistent.py")
+        .nodes(1)
+        .schedule(KILL_ONCE)
+        .with(|options| {
+            let Target::Binary(binary) = &mut options.target else {
+                unreachable!("a script")
+            };
+            binary.env = vec![("COLOR".into(), "blue ü".into())];
+            binary.args = vec!["--verbose".into(), "two words".into()];
+            binary.home = true;
+        });
+    assert_valid(&run);
+    let data = std::fs::canonicalize(run.file("nodes/n0/data")).expect("a directory");
+    let records = incarnations(&run);
+    assert_eq!(records.len(), 2);
+    for record in &records {
+        for name in ["cwd", "SWELKIE_DATA", "HOME"] {
+            let path = std::fs::canonicalize(record[name].as_str().expect(name)).expect(name);
+            assert_eq!(path, data, "{name}");
+        }
+        assert_eq!(
+            (&record["COLOR"], &record["args"]),
+            (
+                &"blue ü".into(),
+                &serde_json::json!(["--verbose", "two words"])
+            )
+        );
+        assert!(
+            record["SWELKIE_SEED"]
+                .as_str()
+                .is_some_and(|seed| seed.parse::<u64>().is_ok()),
+            "{record}"
+        );
+    }
+    assert_ne!(records[0]["SWELKIE_SEED"], records[1]["SWELKIE_SEED"]);
+}
+
+#[test]
+#[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
+fn cluster_can_mix_programs() {
+    let run = script("broadcast", "flood.py").nodes(4).with(|options| {
+        let Target::Binary(binary) = &mut options.target else {
+            unreachable!("a script")
+        };
+        for node in ["n1", "n3"] {
+            binary
+                .programs
+                .insert(node.to_owned(), nodes_directory().join("flood.pl"));
+        }
+    });
+    let (_, files) = assert_valid(&run);
+    for record in files.records.iter().filter(|record| record.event == "send") {
+        let node = record.src.as_deref().expect("a sender");
+        let body = record.body.as_ref().expect("a body").get();
+        // Python puts a space after each colon, Perl does not.
+        match node {
+            "n0" | "n2" => assert!(body.contains(": "), "{node} runs flood.py: {body}"),
+            "n1" | "n3" => assert!(!body.contains(": "), "{node} runs flood.pl: {body}"),
+            _ => {}
+        }
+    }
+}
+
+#[test]
+fn diagnoses_unflushed_stdout() {
+    for sim in [false, true] {
+        if sim {
+            require_tracer!();
+        }
+        let run = script("echo", "buffered.py").nodes(2).with(|options| {
+            options.init_timeout = Duration::from_secs(2);
+            options.sim = sim;
+        });
+        let (report, _) = execute(&run);
+        assert_eq!(report.exit_status.code(), 1, "{}", report_json(&report));
+        let anomaly = &report.anomalies[0];
+        assert_eq!(anomaly.kind, "init-timeout");
+        // Only the simulated run has a deterministic explanation.
+        assert!(anomaly.text.contains("flush"), "{}", anomaly.text);
+        if sim {
+            insta::assert_snapshot!(anomaly.text);
+        }
+    }
+}
+
+#[test]
+fn hundred_processes_flood_random_regular_graph() {
+    let run = builtin("broadcast", "flood").nodes(100).with(|options| {
+        let shape = "random-regular(4)".parse().expect("a shape");
+        options.topology = TopologyChoice::Shape(shape);
+        options.init_timeout = Duration::from_secs(30);
+        // High enough that every node's client gets an operation.
+        options.rate = Rate::PerSecond(50.0);
+    });
+    let (report, files) = assert_valid(&run);
+    assert_eq!(files.nodes.len(), 100);
+    assert!(report.violations.is_empty(), "{:?}", report.violations);
+    // Each node forwards a value to its 4 neighbors, except for the one that sent it.
+    let broadcasts = files
+        .history
+        .iter()
+        .filter(|line| line.kind == "ok" && line.f == "broadcast")
+        .count() as f64;
+    assert_eq!(
+        files.metric("net.servers.msgs"),
+        broadcasts * (100.0 * 3.0 + 1.0)
+    );
+}
+
+#[test]
+fn valid_run_ends_soon_after_time_limit() {
+    let runs = [
+        script("broadcast", "gossip.py").nodes(3),
+        builtin("broadcast", "flood"),
+        builtin("g-counter", "g-counter"),
+        builtin("echo", "echo"),
+    ];
+    for run in runs {
+        let (report, _) = assert_valid(&run);
+        assert!(report.violations.is_empty(), "{:?}", report.violations);
+        let start = report.milestones.zero.expect("operations started");
+        let elapsed = report.milestones.end - start;
+        let limit = run.options.time_limit;
+        assert!(
+            limit <= elapsed && elapsed < limit + Duration::from_millis(1500),
+            "{:?} took {elapsed:?} of {limit:?}",
+            run.options.target
+        );
+    }
+}
+
+#[test]
+fn ignored_sigterm_does_not_hang_run() {
+    let schedule = "[[fault]]\nkind = \"stop\"\nat = \"300ms\"\nforever = true\ntargets = \"n0\"\n";
+    let run = Run::script("echo", "bad.py", &["ignore-sigterm"])
+        .nodes(2)
+        .with(default_options)
+        .schedule(schedule);
+    let (report, _) = assert_valid(&run);
+    assert_eq!(report.faults[0].affected, 1);
+}
+
+#[test]
+fn kill_terminates_node_that_ignores_sigterm() {
+    let schedule = r#"
+        [[fault]]
+        kind = "stop"
+        at = "300ms"
+        for = "300ms"
+        targets = "n0"
+
+        [[fault]]
+        kind = "kill"
+        at = "400ms"
+        for = "400ms"
+        targets = "n0"
+    "#;
+    let run = Run::script("echo", "bad.py", &["ignore-sigterm"])
+        .nodes(2)
+        .with(default_options)
+        .schedule(schedule);
+    let (report, files) = assert_valid(&run);
+    let affected: Vec<u64> = report.faults.iter().map(|fault| fault.affected).collect();
+    assert_eq!(affected, [1, 1], "{:?}", report.faults);
+    assert_eq!(files.metric("nodes.restarts"), 1.0);
+}
+
+#[test]
+fn missing_tracer_suggests_live_command() {
+    let directory = tempfile::tempdir().unwrap();
+    std::fs::write(
+        directory.path().join("suite.toml"),
+        "[[test]]\nname = 'a'\nworkload = 'echo'\nbin = 'cat'\nsim = true\nseed = 1\n",
+    )
+    .unwrap();
+    let transcript = [
+        "test -w echo --bin cat --sim --explore --nemesis kill,power --seed 1 -- -u",
+        "test -w echo --bin cat --sim --stress-count 5 --junit junit.xml",
+        "suite suite.toml",
+        "doctor",
+    ]
+    .map(|line| {
+        let mut command = command(directory.path(), &line.split(' ').collect::<Vec<_>>());
+        let output = command.env("SWELKIE_PORTABLE", "1").output().unwrap();
+        let printed = text(&[output.stdout, output.stderr].concat());
+        format!("$ swelkie {line}\n{printed}{}\n", output.status)
+    });
+    insta::assert_snapshot!(redact(&transcript.join("\n")));
+    assert!(!directory.path().join("store").exists());
+}

@@ -1,0 +1,143 @@
+//! Tests of message storm detection, using external programs that never become idle.
+
+use std::time::Duration;
+
+use swelkie::options::TopologyChoice;
+use swelkie_checkers::Validity;
+use swelkie_engine::Rate;
+use swelkie_engine::storm::DEFAULT_LIMIT;
+use swelkie_network::Latency;
+use swelkie_protocol::Seed;
+use swelkie_store::report::Report;
+
+use crate::common::{Run, report_json, require_tracer};
+
+/// Returns a run of three nodes that take `delay_ms` milliseconds to handle each message.
+///
+/// Fast nodes exceed one of the detector's two thresholds, and slow nodes exceed the other.
+fn cluster(script: &str, delay_ms: &str) -> Run {
+    Run::script("broadcast", script, &[delay_ms])
+        .nodes(3)
+        .with(|options| {
+            options.topology = TopologyChoice::Shape("total".parse().expect("a topology"));
+            options.rate = Rate::PerSecond(20.0);
+            options.rpc_timeout = Some(Duration::from_secs(1));
+            options.recovery.timeout = Duration::from_secs(2);
+            options.engine.storm_limit = 500;
+        })
+}
+
+/// Asserts that the run failed with a message storm, and returns the anomaly's text.
+fn assert_storm(report: &Report) -> &str {
+    let text = report_json(report);
+    let verdict = (report.validity, report.exit_status.code());
+    assert_eq!(verdict, (Validity::Invalid, 1), "{text}");
+    assert_eq!(report.anomalies[0].kind, "message-storm", "{text}");
+    &report.anomalies[0].text
+}
+
+#[test]
+fn detects_storms_of_slow_nodes() {
+    for delay_ms in ["2", "20"] {
+        let report = cluster("storm.py", delay_ms).report();
+        assert_storm(&report);
+        assert!(
+            report.anomalies[0].value.is_some(),
+            "{}",
+            report_json(&report)
+        );
+    }
+}
+
+#[test]
+#[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
+fn steady_traffic_is_not_a_storm() {
+    for delay_ms in ["0", "2"] {
+        let report = cluster("never_idle.pl", delay_ms).report();
+        assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
+    }
+}
+
+#[test]
+#[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
+fn simulation_handles_endless_traffic_deterministically() {
+    require_tracer!();
+    let simulated = |script: &str| {
+        cluster(script, "0").with(|options| {
+            options.sim = true;
+            options.seed = Seed(1);
+            options.rate = Rate::PerSecond(5.0);
+            options.time_limit = Duration::from_secs(5);
+            options.engine.storm_limit = DEFAULT_LIMIT;
+        })
+    };
+    let runs = [0, 1].map(|_| {
+        let run = simulated("storm.py");
+        (
+            assert_storm(&run.report()).to_owned(),
+            run.bytes("messages.jsonl"),
+        )
+    });
+    assert!(runs[0] == runs[1], "the two runs differ");
+    // Counts and times depend on the system calls of the installed Python version.
+    let numbers = regex_lite::Regex::new(r"\(10 after [^)]*\)|\d[\d,.]*\b( [mµ]?s\b)?").unwrap();
+    insta::assert_snapshot!("simulated_storm", numbers.replace_all(&runs[0].0, "#"));
+    let report = simulated("never_idle.pl").report();
+    assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
+    insta::assert_snapshot!("never_idle_warning", report.warnings.join("\n"));
+}
+
+#[test]
+fn storm_aborts_run_and_reports_growth() {
+    let run = cluster("storm.py", "0").with(|options| {
+        options.time_limit = Duration::from_secs(60);
+        options.latency = Latency::constant(Duration::from_millis(50));
+    });
+    let report = run.report();
+    let text = assert_storm(&report);
+    // The timing of a live run varies, so this cannot be a snapshot.
+    for copies in ["10 after ", "1,000 after "] {
+        assert!(text.contains(copies), "{copies}: {text}");
+    }
+    let zero = report
+        .milestones
+        .zero
+        .expect("operations should have started");
+    let end = report.milestones.end.since(zero);
+    assert!(end < Duration::from_secs(30), "{text}");
+    let journal = run.bytes("messages.jsonl").len();
+    assert!(journal < 200 << 20, "{journal} bytes");
+}
+
+#[test]
+fn run_terminates_without_storm_limit() {
+    let run = Run::script("broadcast", "storm.py", &["0"]).with(|options| {
+        options.engine.storm_limit = u64::MAX;
+        options.time_limit = Duration::from_secs(2);
+        options.rate = Rate::PerSecond(20.0);
+        options.rpc_timeout = Some(Duration::from_millis(500));
+        options.recovery.timeout = Duration::from_millis(500);
+        options.journal_messages = false;
+    });
+    let report = run.report();
+    let count = |name: &str| {
+        report
+            .metrics
+            .get(name)
+            .map_or(0.0, |metric| metric.as_f64())
+    };
+    assert!(count("ops.count") >= 10.0, "{}", report_json(&report));
+    assert_eq!(count("ops.pending"), 0.0, "{}", report_json(&report));
+    assert_ne!(
+        report.anomalies.first().map(|anomaly| &*anomaly.kind),
+        Some("message-storm")
+    );
+    assert!(
+        report.milestones.end.since(
+            report
+                .milestones
+                .zero
+                .expect("operations should have started")
+        ) < Duration::from_secs(20)
+    );
+}
