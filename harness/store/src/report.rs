@@ -1,6 +1,7 @@
 //! The report of a run: the contents of `results.json` and the source of the terminal summary.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
@@ -43,6 +44,9 @@ pub struct Report {
     pub headline: String,
     /// The exit status. It differs from the verdict if no node started or the run was interrupted.
     pub exit_status: ExitStatus,
+    /// The verdict of the workload's checker alone, or `None` if the workload did not start.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub workload_verdict: Option<WorkloadVerdict>,
     /// The configuration of the run.
     pub plan: PlanSummary,
     /// The anomalies, most informative first.
@@ -69,6 +73,18 @@ pub struct Report {
     pub links: Vec<LinkReport>,
     /// Details of this execution, such as the host, wall-clock times and paths.
     pub run: RunInfo,
+}
+
+/// The verdict on the property of a workload, such as linearizability.
+///
+/// As in Maelstrom, it disregards liveness, availability, protocol violations, assertions and the
+/// user's checker. It is unknown if the run ended early, or if nothing was written or read.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WorkloadVerdict {
+    /// The outcome.
+    pub validity: Validity,
+    /// The kinds of the anomalies that the workload's checker reported.
+    pub anomaly_kinds: BTreeSet<String>,
 }
 
 /// The resolved configuration of a run.
@@ -257,6 +273,7 @@ impl Report {
             headline: "the run has not finished: it is in progress, or Swelkie was killed"
                 .to_owned(),
             exit_status: ExitStatus::Inconclusive,
+            workload_verdict: None,
             plan,
             anomalies: Vec::new(),
             causes: Vec::new(),
@@ -319,6 +336,22 @@ impl Report {
         let location = location.map(|path| format!("\n  report: {}", path.display()));
         let details: String = causes.chain(location).collect();
         panic!("{:?}: {}{details}", self.validity, self.headline);
+    }
+
+    /// Returns the causes that make the run invalid, most important first.
+    ///
+    /// An invalid run can also have causes that alone would only make it unknown.
+    pub fn invalidating_causes(&self) -> impl Iterator<Item = &Cause> {
+        self.causes.iter().filter(|cause| {
+            let mut listed = cause
+                .anomalies
+                .iter()
+                .filter_map(|&index| self.anomalies.get(index));
+            // A cause without listed anomalies explains missing values beyond the first few.
+            let is_conclusive =
+                cause.anomalies.is_empty() || listed.any(|anomaly| !anomaly.inconclusive);
+            self.exit_status == ExitStatus::Failure && is_conclusive
+        })
     }
 
     /// Returns `true` if the run finished with any verdict, and `false` for a placeholder report.

@@ -26,6 +26,7 @@ use swelkie_checkers::{Nanos, Validity};
 use swelkie_engine::FaultRecord;
 
 use crate::ExitStatus;
+use crate::regular_file;
 use crate::report::{ParseError, Report};
 
 pub use bodies::Bodies;
@@ -82,7 +83,8 @@ impl Archive {
             path: path.clone(),
             reason,
         };
-        let json = fs::read(&path).map_err(|error| fail(ErrorKind::Read(error.into())))?;
+        let json =
+            regular_file::read(&path).map_err(|error| fail(ErrorKind::Read(error.into())))?;
         let report =
             Report::from_json(&json).map_err(|error| fail(ErrorKind::Parse(error.into())))?;
         // Resolve links now, so that the archive is unaffected when `latest` changes.
@@ -124,7 +126,7 @@ impl Archive {
         if self.report.is_finished() {
             return Ok(self.report.faults.clone());
         }
-        match fs::read(self.directory.join("history.jsonl")) {
+        match regular_file::read(&self.directory.join("history.jsonl")) {
             Ok(history) => Ok(faults::from_history(&history)),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
             Err(error) => Err(error),
@@ -136,7 +138,7 @@ impl Archive {
     /// # Errors
     /// Returns an error if the history cannot be read.
     pub fn operations(&self) -> io::Result<Operations> {
-        match fs::read(self.directory.join("history.jsonl")) {
+        match regular_file::read(&self.directory.join("history.jsonl")) {
             Ok(text) => Ok(Operations::read(text)),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Operations::default()),
             Err(error) => Err(error),
@@ -149,7 +151,7 @@ impl Archive {
     /// Returns an error if the journal cannot be read.
     pub fn messages(&self, window: &Window) -> io::Result<Messages> {
         let nodes = &self.report.plan.nodes;
-        match File::open(self.directory.join("messages.jsonl")) {
+        match regular_file::open(&self.directory.join("messages.jsonl")) {
             Ok(file) => Messages::read(file, nodes, window),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Messages::empty(nodes)),
             Err(error) => Err(error),
@@ -161,7 +163,7 @@ impl Archive {
     /// # Errors
     /// Returns an error if the journal is missing or cannot be opened.
     pub fn journal(&self) -> io::Result<Box<dyn BufRead>> {
-        let file = File::open(self.directory.join("messages.jsonl"))?;
+        let file = regular_file::open(&self.directory.join("messages.jsonl"))?;
         Ok(Box::new(BufReader::with_capacity(1 << 18, file)))
     }
 
@@ -170,7 +172,7 @@ impl Archive {
     /// # Errors
     /// Returns an error if the history is missing or cannot be opened.
     pub fn history_file(&self) -> io::Result<File> {
-        File::open(self.directory.join("history.jsonl"))
+        regular_file::open(&self.directory.join("history.jsonl"))
     }
 
     /// Returns the time at which the run ended, or that of the last event of an unfinished run.
@@ -188,7 +190,7 @@ impl Archive {
 
 /// Returns `true` if a process is still writing the run. See [`store`](crate::store).
 fn is_locked(directory: &Path) -> bool {
-    File::open(directory.join("history.jsonl")).is_ok_and(|history| {
+    regular_file::open(&directory.join("history.jsonl")).is_ok_and(|history| {
         let locked = rustix::fs::flock(&history, FlockOperation::NonBlockingLockShared);
         locked == Err(rustix::io::Errno::WOULDBLOCK)
     })
