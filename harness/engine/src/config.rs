@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use swelkie_network::faults::Schedule;
+use swelkie_faults::Schedule;
 use swelkie_network::{Latency, LinkFault, Links};
 use swelkie_protocol::{Body, NodeId, Seed};
 use swelkie_workloads::Workload;

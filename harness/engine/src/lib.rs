@@ -91,7 +91,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use swelkie_checkers::node_assertions::NodeAssertions;
 use swelkie_checkers::{History, NodeRecord};
-use swelkie_network::faults::Participants;
+use swelkie_faults::Participants;
 use swelkie_network::{NetworkSettings, Packet};
 use swelkie_protocol::units::short_size;
 use swelkie_protocol::{Body, NodeId, Rng, Time};

@@ -10,7 +10,7 @@ use swelkie_engine::{
     Config, Engine, EngineOptions, Exit, FinishedRun, Input, JournalConfig, NetworkConfig, Output,
     Rate, Recovery, services,
 };
-use swelkie_network::faults::{Participants, Plan};
+use swelkie_faults::{Participants, Plan};
 use swelkie_network::{Latency, node_names};
 use swelkie_protocol::{Body, NodeId, Seed, Time};
 use swelkie_store::causes::requests::RequestAnalysis;

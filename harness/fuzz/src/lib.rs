@@ -11,7 +11,7 @@ mod words;
 
 use bytes::Bytes;
 use swelkie_checkers::{Validity, Verdict};
-use swelkie_network::faults::{self, Plan};
+use swelkie_faults::{self as faults, Plan};
 use swelkie_protocol::Seed;
 use swelkie_store::{check, histories};
 use swelkie_workloads::{Workload, registry};

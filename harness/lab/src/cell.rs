@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rand::seq::SliceRandom as _;
-use swelkie_network::faults::{
-    self, Action, Fault, Participants, ProcessFault, ScheduleSpec, Scope,
+use swelkie_faults::{
+    self as faults, Action, Fault, Participants, ProcessFault, ScheduleSpec, Scope,
 };
 use swelkie_network::{Latency, node_names};
 use swelkie_nodes::registry::{self, SpecError};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use swelkie_network::faults::{Action, Fault, Plan, ProcessFault};
+use swelkie_faults::{Action, Fault, Plan, ProcessFault};
 use swelkie_network::{Latency, LinkFault};
 use swelkie_protocol::Peer;
 

@@ -1,5 +1,5 @@
 //! A simulated network with latency, loss, duplication, reordering, bandwidth limits, partitions
-//! and holds. The [`faults`] module parses and resolves fault schedules.
+//! and holds.
 //!
 //! [`Network`] performs no I/O and is deterministic. The caller passes in the time, all randomness
 //! derives from one seed, and the payload is opaque.
@@ -57,7 +57,6 @@
 //! costs two emptiness checks.
 
 mod delivery;
-pub mod faults;
 mod latency;
 mod links;
 mod queue;

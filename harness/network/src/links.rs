@@ -87,7 +87,7 @@ impl EndpointSet {
     }
 
     /// Adds the endpoints of `other`, which must have the same layout.
-    pub(crate) fn insert_all(&mut self, other: &EndpointSet) {
+    pub fn insert_all(&mut self, other: &EndpointSet) {
         for (word, other) in self.words.iter_mut().zip(&other.words) {
             *word |= other;
         }
@@ -95,7 +95,7 @@ impl EndpointSet {
     }
 
     /// Removes the endpoints of `other`, which must have the same layout.
-    pub(crate) fn remove_all(&mut self, other: &EndpointSet) {
+    pub fn remove_all(&mut self, other: &EndpointSet) {
         for (word, other) in self.words.iter_mut().zip(&other.words) {
             *word &= !other;
         }
@@ -103,7 +103,7 @@ impl EndpointSet {
     }
 
     /// Adds all clients.
-    pub(crate) fn insert_clients(&mut self) {
+    pub fn insert_clients(&mut self) {
         self.clients = true;
     }
 
@@ -155,7 +155,7 @@ pub enum Links {
 
 impl Links {
     /// The side of an endpoint that is not part of a [`Links::Sides`] partition.
-    pub(crate) const NO_SIDE: u16 = u16::MAX;
+    pub const NO_SIDE: u16 = u16::MAX;
 
     /// Returns `true` if the set includes links from or to `endpoint`.
     #[must_use]

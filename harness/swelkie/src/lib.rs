@@ -61,12 +61,13 @@
 //!
 //! | crate | contents |
 //! |---|---|
-//! | [`swelkie_network`] | the virtual network, faults and fault schedules |
+//! | [`swelkie_network`] | the virtual network |
+//! | [`swelkie_faults`] | fault schedules and random faults |
 //! | [`swelkie_engine`] | the sans-I/O state machine of a run |
 //! | [`swelkie_store`] | the files, verdict and report of a run |
 //! | [`swelkie_drivers`] | the live and simulation drivers |
 //! | [`swelkie_report`] | terminal summaries, HTML reports and CI output |
-//! | [`swelkie_lab`] | large simulated experiments; of the crates above, uses only the network |
+//! | [`swelkie_lab`] | large simulated experiments; of the crates above, uses only the network and the faults |
 
 // The CLI is part of the library because a binary starts to compile only after all libraries.
 #[doc(hidden)]

@@ -16,7 +16,7 @@ use swelkie_drivers::programs::{
 use swelkie_drivers::traced;
 use swelkie_engine::services::{self, Service};
 use swelkie_engine::{Config, JournalConfig, NetworkConfig, Rate};
-use swelkie_network::faults::{self, Participants};
+use swelkie_faults::{self as faults, Participants};
 use swelkie_nodes::registry as nodes;
 use swelkie_protocol::diagnostic::Diagnostic;
 use swelkie_protocol::{Body, NodeId};
@@ -463,7 +463,7 @@ impl Options {
     }
 
     fn faults(&self, cluster: &Participants) -> Result<faults::Plan, UsageError> {
-        let mut file = faults::ScheduleSpec::empty();
+        let mut file = faults::ScheduleSpec::default();
         let mut empty_warning = None;
         if let Some(input) = &self.faults {
             let name = input.path().display().to_string();
@@ -475,13 +475,15 @@ impl Options {
                 .is_empty()
                 .then(|| format!("--faults {name}: the schedule is empty and injects no faults"));
         }
-        file.add_nemesis(&self.nemesis.join(","), self.nemesis_interval)
+        let nemesis = faults::Nemesis::parse_kinds(&self.nemesis.join(","))
+            .and_then(|kinds| faults::Nemesis::new(kinds, self.nemesis_interval))
             .map_err(UsageError::unresolved)?;
-        file.set_operation_gap(self.rate.max_interval());
-        if self.is_simulated_program() {
-            file.prefer_crash_points();
-        }
-        let mut plan = faults::resolve(&file, cluster, self.seed.child("faults"))
+        let random = faults::RandomOptions {
+            nemesis,
+            operation_gap: self.rate.max_interval(),
+            prefer_crash_points: self.is_simulated_program(),
+        };
+        let mut plan = faults::resolve_with(&file, &random, cluster, self.seed.child("faults"))
             .map_err(UsageError::unresolved)?;
         plan.warnings.extend(empty_warning.map(Diagnostic::warning));
         Ok(plan)

@@ -22,7 +22,7 @@ use swelkie_drivers::sim::{Limits, Simulation};
 use swelkie_drivers::trace::Trace;
 use swelkie_drivers::traced;
 use swelkie_engine::{EndReason, Engine, FaultRecord, FinishedRun, Input, Progress, services};
-use swelkie_network::faults::to_toml;
+use swelkie_faults::to_toml;
 use swelkie_nodes::registry;
 use swelkie_protocol::text::{excerpt, short};
 use swelkie_protocol::units::exact_duration;

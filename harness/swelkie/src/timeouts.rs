@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use swelkie_engine::Recovery;
-use swelkie_network::faults::NetworkPlan;
+use swelkie_faults::NetworkPlan;
 use swelkie_network::{Latency, LatencyShape, LinkFault};
 use swelkie_protocol::units::exact_duration;
 use swelkie_workloads::Workload;

@@ -24,8 +24,8 @@ use std::sync::Mutex;
 use regex_lite::Regex;
 use serde_json::{Value, json};
 use swelkie_engine::services;
+use swelkie_faults::FaultKind;
 use swelkie_network::Endpoint;
-use swelkie_network::faults::FaultKind;
 use swelkie_protocol::{Body, Seed};
 use swelkie_workloads::registry;
 

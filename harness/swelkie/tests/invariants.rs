@@ -8,7 +8,7 @@ use proptest::test_runner::{TestCaseError, TestRunner};
 use swelkie::options::Concurrency;
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
-use swelkie_network::faults::FaultKind;
+use swelkie_faults::FaultKind;
 use swelkie_network::{Latency, LatencyShape};
 use swelkie_nodes::registry;
 use swelkie_protocol::Seed;

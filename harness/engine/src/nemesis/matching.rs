@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rustc_hash::FxHashMap;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
-use swelkie_network::faults::{MessageFilter, Pattern};
+use swelkie_faults::{MessageFilter, Pattern};
 use swelkie_network::{FaultId, Filter, Packet};
 use swelkie_protocol::Body;
 use swelkie_protocol::text::excerpt;

@@ -28,7 +28,7 @@ mod triggers;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use swelkie_network::faults::{Action, Fault, Participants, ProcessFault, Schedule, Scope};
+use swelkie_faults::{Action, Fault, Participants, ProcessFault, Schedule, Scope};
 use swelkie_network::{Endpoint, EndpointSet, FaultId, LinkFault, Links};
 use swelkie_protocol::Time;
 use swelkie_protocol::text::counted;

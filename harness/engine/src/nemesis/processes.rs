@@ -2,7 +2,7 @@
 //!
 //! In this module, `index` is the index of an activation.
 
-use swelkie_network::faults::{Action, ProcessFault};
+use swelkie_faults::{Action, ProcessFault};
 use swelkie_protocol::Time;
 use swelkie_protocol::text::counted;
 

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use swelkie_network::faults::{Pattern, Reference, Schedule};
+use swelkie_faults::{Pattern, Reference, Schedule};
 use swelkie_network::{Endpoint, EndpointSet};
 use swelkie_protocol::Time;
 

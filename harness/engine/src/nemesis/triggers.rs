@@ -4,7 +4,7 @@
 //! A trigger that fires only queues a step for the current instant. The engine executes the step
 //! when it has finished with the event, and before it delivers another message.
 
-use swelkie_network::faults::{Event, Members, Schedule, Trigger};
+use swelkie_faults::{Event, Members, Schedule, Trigger};
 use swelkie_network::{Endpoint, Packet, Role};
 use swelkie_protocol::text::{counted, excerpt};
 use swelkie_protocol::{CrashPoint, Time};

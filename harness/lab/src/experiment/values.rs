@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use swelkie_network::{Latency, faults};
+use swelkie_faults as faults;
+use swelkie_network::Latency;
 use swelkie_protocol::diagnostic::{Diagnostic, Span, did_you_mean};
 use swelkie_protocol::units::{
     Unit, UnitError, parse_duration, parse_fraction, parse_rate, parse_size,

@@ -7,7 +7,7 @@
 
 use std::collections::VecDeque;
 
-use swelkie_network::faults::{Action, FaultEdge, Plan, ProcessFault};
+use swelkie_faults::{Action, FaultEdge, Plan, ProcessFault};
 use swelkie_network::{
     Arrival, Endpoint, EndpointSet, FaultId, Latency, Layout, LinkFault, Links, Network,
     NetworkSettings, Packet, SendOutcome,

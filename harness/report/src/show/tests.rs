@@ -9,7 +9,7 @@
 use std::fs;
 
 use swelkie_engine::FaultRecord;
-use swelkie_network::faults::Scope;
+use swelkie_faults::Scope;
 use swelkie_protocol::Time;
 use swelkie_store::archive::Archive;
 use swelkie_store::report::{PlanSummary, Report, RunInfo};

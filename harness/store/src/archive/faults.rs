@@ -1,7 +1,7 @@
 //! Recovers the faults of an unfinished run from `history.jsonl`.
 
 use swelkie_engine::FaultRecord;
-use swelkie_network::faults::Scope;
+use swelkie_faults::Scope;
 use swelkie_protocol::Time;
 
 use super::HistoryLine;

@@ -22,8 +22,8 @@ use swelkie_checkers::{
     stats,
 };
 use swelkie_engine::{EndReason, FinishedRun, Suspension, Violation};
+use swelkie_faults::random_kind;
 use swelkie_network::Role;
-use swelkie_network::faults::random_kind;
 use swelkie_protocol::text::{counted, printable};
 use swelkie_protocol::units::short_duration;
 

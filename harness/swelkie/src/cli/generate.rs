@@ -5,7 +5,7 @@ use std::io;
 use anyhow::{Result, anyhow};
 use clap::{CommandFactory as _, Subcommand, ValueEnum};
 use clap_complete::Shell;
-use swelkie_network::faults;
+use swelkie_faults as faults;
 
 use super::error::usage_error;
 use super::{Cli, print_bytes, suite};

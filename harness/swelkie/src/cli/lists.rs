@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use anyhow::{Result, bail};
 use clap::Subcommand;
-use swelkie_network::faults::FaultKind;
+use swelkie_faults::FaultKind;
 use swelkie_nodes::registry as nodes;
 use swelkie_protocol::text::hint;
 use swelkie_workloads::registry as workloads;

@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 use swelkie_checkers::coverage::NEVER_SUCCEEDED;
 use swelkie_checkers::node_assertions::Kind;
-use swelkie_network::faults::FaultKind;
+use swelkie_faults::FaultKind;
 use swelkie_protocol::Time;
 use swelkie_report::warnings::Warnings;
 use swelkie_store::report::Report;

@@ -20,7 +20,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use swelkie_engine::Rate;
-use swelkie_network::faults::{self, FaultKind, Participants, to_toml};
+use swelkie_faults::{self as faults, FaultKind, Participants, to_toml};
 use swelkie_protocol::text::counted;
 use swelkie_protocol::units::exact_duration;
 use swelkie_store::report::Report;

@@ -6,8 +6,8 @@ use std::time::Duration;
 use itertools::Itertools as _;
 use swelkie_checkers::coverage::NEVER_SUCCEEDED;
 use swelkie_engine::{FaultRecord, Rate};
+use swelkie_faults::{Fault, Participants, Reactive, Schedule};
 use swelkie_network::Latency;
-use swelkie_network::faults::{Fault, Participants, Reactive, Schedule};
 use swelkie_store::report::Report;
 
 use super::{FailingRun, Setup, expected_operations, two_digits};

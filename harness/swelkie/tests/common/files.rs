@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
-use swelkie_network::faults::{self, Participants, Schedule};
+use swelkie_faults::{self as faults, Participants, Schedule};
 use swelkie_protocol::{NodeId, Seed};
 
 /// The client that sends `init` and `topology`.

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use swelkie_network::faults::{Action, Fault, ProcessFault};
+use swelkie_faults::{Action, Fault, ProcessFault};
 
 use super::files::{CONTROL, HistoryEntry, Message, RunFiles, is_client};
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use swelkie_checkers::Validity;
 use swelkie_engine::FaultRecord;
-use swelkie_network::faults::FaultKind;
+use swelkie_faults::FaultKind;
 use swelkie_store::report::Report;
 
 use super::{LATENCY, execute, simulated};

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use swelkie_checkers::Anomaly;
 use swelkie_engine::FaultRecord;
-use swelkie_network::faults::Scope;
+use swelkie_faults::Scope;
 use swelkie_protocol::Time;
 
 use super::{Run, lost, ms};

@@ -6,7 +6,7 @@
 use itertools::Itertools as _;
 use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
-use swelkie_network::faults::FaultKind::{
+use swelkie_faults::FaultKind::{
     self, Bandwidth, Clock, Duplicate, Hold, Kill, Latency, Loss, OneWay, Partition, Pause, Power,
     Reorder, Restart, Slow, Stop,
 };

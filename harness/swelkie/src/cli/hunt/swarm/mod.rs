@@ -24,7 +24,7 @@ use anyhow::Result;
 use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 use swelkie_engine::Rate;
-use swelkie_network::faults::FaultKind::{self, Bandwidth, Clock, Kill, Latency, Partition, Stop};
+use swelkie_faults::FaultKind::{self, Bandwidth, Clock, Kill, Latency, Partition, Stop};
 use swelkie_network::node_names;
 use swelkie_protocol::units::exact_duration;
 use swelkie_protocol::{Rng, Seed};

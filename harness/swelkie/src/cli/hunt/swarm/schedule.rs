@@ -8,7 +8,7 @@ use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 use serde::Serialize;
 use serde_json::{Value, json};
-use swelkie_network::faults::FaultKind::{
+use swelkie_faults::FaultKind::{
     self, Bandwidth, Clock, Duplicate, Kill, Latency, Loss, OneWay, Partition, Power, Reorder,
     Restart, Slow, Stop,
 };

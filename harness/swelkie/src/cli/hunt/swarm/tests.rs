@@ -1,7 +1,7 @@
 use std::collections::BTreeSet;
 
 use clap::Parser as _;
-use swelkie_network::faults::{Action, ProcessFault};
+use swelkie_faults::{Action, ProcessFault};
 
 use super::*;
 use crate::cli::{Cli, Command};

@@ -1,0 +1,189 @@
+//! Random target selection for Jepsen's keywords.
+//!
+//! | keyword | nodes chosen out of n |
+//! |---|---|
+//! | `one` | 1 |
+//! | `minority-third` | ⌊(n−1)/3⌋: fewer than a third; none if n < 4 |
+//! | `minority` | ⌊(n−1)/2⌋: the complement of a majority; none if n < 3 |
+//! | `majority` | ⌊n/2⌋+1 |
+//! | `all` | n |
+//! | `random` | a uniformly random number from 1 to n |
+//!
+//! A partition needs nodes on both sides. For partitions, `majority` is a random bisection and
+//! `random` excludes at least one node. With `majorities-ring`, every node receives from a
+//! different majority.
+
+use rand::RngExt as _;
+use rand::seq::SliceRandom;
+use swelkie_protocol::Rng;
+
+use super::entries::Keyword;
+
+/// Chooses nodes from `0..n` for `keyword`, in ascending order. The ring selects all nodes.
+pub(crate) fn choose(keyword: Keyword, n: usize, rng: &mut Rng) -> Vec<usize> {
+    let size = match keyword {
+        Keyword::One => 1,
+        Keyword::Minority => n.saturating_sub(1) / 2,
+        Keyword::MinorityThird => n.saturating_sub(1) / 3,
+        Keyword::Majority => n / 2 + 1,
+        Keyword::MajoritiesRing | Keyword::All => n,
+        Keyword::Random if n == 0 => 0,
+        Keyword::Random => rng.random_range(1..=n),
+    };
+    sample(size.min(n), n, rng)
+}
+
+/// Chooses one side of a partition, in ascending order. The other nodes form the other side.
+pub(crate) fn choose_side(keyword: Keyword, n: usize, rng: &mut Rng) -> Vec<usize> {
+    match keyword {
+        Keyword::Majority => sample(n / 2, n, rng),
+        Keyword::Random if n < 2 => Vec::new(),
+        Keyword::Random => sample(rng.random_range(1..n), n, rng),
+        Keyword::One if n < 2 => Vec::new(),
+        keyword => choose(keyword, n, rng),
+    }
+}
+
+fn sample(size: usize, n: usize, rng: &mut Rng) -> Vec<usize> {
+    let mut nodes = shuffled(n, rng);
+    nodes.truncate(size);
+    nodes.sort_unstable();
+    nodes
+}
+
+fn shuffled(n: usize, rng: &mut Rng) -> Vec<usize> {
+    let mut nodes: Vec<usize> = (0..n).collect();
+    nodes.shuffle(rng);
+    nodes
+}
+
+/// Chooses a random ring in which each node receives only from the ⌊n/2⌋+1 nodes around it,
+/// including itself. Returns, for each node, the senders that are blocked.
+pub(crate) fn majorities_ring(n: usize, rng: &mut Rng) -> Vec<Vec<usize>> {
+    let ring = shuffled(n, rng);
+    let majority = n / 2 + 1;
+    let mut grudge = vec![Vec::new(); n];
+    for start in 0..n {
+        // The node in the middle of the window receives from the whole window.
+        let middle = ring[(start + majority / 2) % n];
+        let mut blocked: Vec<usize> = (majority..n).map(|step| ring[(start + step) % n]).collect();
+        blocked.sort_unstable();
+        grudge[middle] = blocked;
+    }
+    grudge
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use swelkie_protocol::Seed;
+
+    /// Returns the distinct sizes of the selections over many seeds, in ascending order.
+    fn sizes(n: usize, draw: impl Fn(&mut Rng) -> Vec<usize>) -> Vec<usize> {
+        let mut sizes: Vec<usize> = (0..200)
+            .map(|seed| {
+                let nodes = draw(&mut Seed(seed).rng());
+                assert!(
+                    nodes.is_sorted_by(|a, b| a < b),
+                    "not strictly ascending: {nodes:?}"
+                );
+                assert!(nodes.iter().all(|&node| node < n));
+                nodes.len()
+            })
+            .collect();
+        sizes.sort_unstable();
+        sizes.dedup();
+        sizes
+    }
+
+    #[test]
+    fn keywords_select_expected_sizes() {
+        let keywords = [
+            Keyword::One,
+            Keyword::MinorityThird,
+            Keyword::Minority,
+            Keyword::Majority,
+            Keyword::All,
+        ];
+        let expected = [
+            [1, 0, 0, 1, 1],
+            [1, 0, 0, 2, 2],
+            [1, 0, 1, 2, 3],
+            [1, 1, 1, 3, 4],
+            [1, 1, 2, 3, 5],
+            [1, 1, 2, 4, 6],
+            [1, 2, 3, 4, 7],
+            [1, 2, 3, 5, 8],
+            [1, 2, 4, 5, 9],
+        ];
+        for (n, row) in (1..=9).zip(expected) {
+            for (keyword, size) in keywords.into_iter().zip(row) {
+                assert_eq!(
+                    sizes(n, |rng| choose(keyword, n, rng)),
+                    [size],
+                    "{} of {n}",
+                    keyword.name()
+                );
+            }
+            let all_sizes: Vec<usize> = (1..=n).collect();
+            assert_eq!(sizes(n, |rng| choose(Keyword::Random, n, rng)), all_sizes);
+        }
+    }
+
+    #[test]
+    fn partition_side_never_contains_all_nodes() {
+        for n in 1..=9 {
+            assert_eq!(
+                sizes(n, |rng| choose_side(Keyword::Majority, n, rng)),
+                [n / 2],
+                "bisection of {n}"
+            );
+            assert_eq!(
+                sizes(n, |rng| choose_side(Keyword::One, n, rng)),
+                [usize::from(n > 1)]
+            );
+            let proper: Vec<usize> = if n == 1 { vec![0] } else { (1..n).collect() };
+            assert_eq!(sizes(n, |rng| choose_side(Keyword::Random, n, rng)), proper);
+        }
+    }
+
+    #[test]
+    fn nodes_are_chosen_uniformly() {
+        let mut drawn = [0u32; 5];
+        for seed in 0..5000 {
+            drawn[choose(Keyword::One, 5, &mut Seed(seed).rng())[0]] += 1;
+        }
+        // The expected count is 1000 with a standard deviation of 28. Allow 5 sigma.
+        assert!(
+            drawn.iter().all(|count| (860..1140).contains(count)),
+            "{drawn:?}"
+        );
+    }
+
+    #[test]
+    fn ring_gives_each_node_distinct_majority() {
+        for n in 1..=9 {
+            for seed in 0..50 {
+                let grudge = majorities_ring(n, &mut Seed(seed).rng());
+                let mut reachable: Vec<Vec<usize>> = (0..n)
+                    .map(|node| {
+                        (0..n)
+                            .filter(|other| !grudge[node].contains(other))
+                            .collect()
+                    })
+                    .collect();
+                for (node, reachable) in reachable.iter().enumerate() {
+                    assert_eq!(reachable.len(), n / 2 + 1, "{n} nodes, seed {seed}");
+                    assert!(reachable.contains(&node), "a node must receive from itself");
+                }
+                reachable.sort();
+                reachable.dedup();
+                assert_eq!(
+                    reachable.len(),
+                    if n < 3 { 1 } else { n },
+                    "{n} nodes, seed {seed}"
+                );
+            }
+        }
+    }
+}

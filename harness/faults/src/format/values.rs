@@ -1,0 +1,167 @@
+//! Generic wrappers for the values in a schedule file.
+
+use std::borrow::Cow;
+use std::fmt;
+use std::marker::PhantomData;
+
+use schemars::{JsonSchema, Schema, SchemaGenerator};
+use serde::de::value::{MapAccessDeserializer, SeqAccessDeserializer};
+use serde::de::{self, IntoDeserializer as _, MapAccess, SeqAccess, Visitor};
+use serde::{Deserialize, Deserializer, Serialize};
+use swelkie_protocol::diagnostic::Span;
+
+use super::DynamicGroupTable;
+
+/// A value with its location in the file: a [`toml::Spanned`] that implements [`JsonSchema`].
+///
+/// Create one with [`From`]. Comparisons ignore the location.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct Spanned<T>(toml::Spanned<T>);
+
+impl<T> Spanned<T> {
+    pub(crate) fn new(span: Span, value: T) -> Spanned<T> {
+        Spanned(toml::Spanned::new(span, value))
+    }
+
+    pub(crate) fn span(&self) -> Span {
+        self.0.span()
+    }
+
+    /// Returns the value.
+    pub fn get_ref(&self) -> &T {
+        self.0.get_ref()
+    }
+
+    pub(crate) fn into_inner(self) -> T {
+        self.0.into_inner()
+    }
+
+    /// Converts the value and keeps its location.
+    pub(crate) fn map<U>(self, convert: impl FnOnce(T) -> U) -> Spanned<U> {
+        Spanned::new(self.span(), convert(self.into_inner()))
+    }
+}
+
+/// Wraps a value that was not read from a file, and so has no location.
+impl<T> From<T> for Spanned<T> {
+    fn from(value: T) -> Spanned<T> {
+        Spanned::new(0..0, value)
+    }
+}
+
+impl<T: JsonSchema> JsonSchema for Spanned<T> {
+    fn inline_schema() -> bool {
+        true
+    }
+
+    fn schema_name() -> Cow<'static, str> {
+        T::schema_name()
+    }
+
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        generator.subschema_for::<T>()
+    }
+}
+
+/// A single string, or an array of strings.
+#[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
+#[serde(untagged)]
+#[schemars(inline)]
+pub enum OneOrMany<T> {
+    /// A single value.
+    One(T),
+    /// An array of values.
+    List(Vec<Spanned<T>>),
+}
+
+/// Converts a single name, or a keyword.
+impl From<&str> for OneOrMany<String> {
+    fn from(name: &str) -> OneOrMany<String> {
+        OneOrMany::One(name.to_owned())
+    }
+}
+
+/// Converts a list of names.
+impl<S: Into<String>> From<Vec<S>> for OneOrMany<String> {
+    fn from(names: Vec<S>) -> OneOrMany<String> {
+        let names = names.into_iter().map(|name| Spanned::from(name.into()));
+        OneOrMany::List(names.collect())
+    }
+}
+
+/// Converts a list of names.
+impl<S: Into<String>, const N: usize> From<[S; N]> for OneOrMany<String> {
+    fn from(names: [S; N]) -> OneOrMany<String> {
+        OneOrMany::from(Vec::from(names))
+    }
+}
+
+impl<T: Clone> Spanned<OneOrMany<T>> {
+    /// Returns the elements with their locations.
+    pub(crate) fn to_list(&self) -> Vec<Spanned<T>> {
+        match self.get_ref() {
+            OneOrMany::One(value) => vec![Spanned::new(self.span(), value.clone())],
+            OneOrMany::List(values) => values.clone(),
+        }
+    }
+}
+
+// Deriving this for an untagged enum would lose the locations and the errors of the elements.
+impl<'de, T: Deserialize<'de>> Deserialize<'de> for OneOrMany<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_any(OneOrManyVisitor(PhantomData))
+    }
+}
+
+struct OneOrManyVisitor<T>(PhantomData<T>);
+
+impl<'de, T: Deserialize<'de>> Visitor<'de> for OneOrManyVisitor<T> {
+    type Value = OneOrMany<T>;
+
+    fn expecting(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        f.write_str("a string or an array of strings")
+    }
+
+    fn visit_str<E: de::Error>(self, text: &str) -> Result<Self::Value, E> {
+        T::deserialize(text.into_deserializer()).map(OneOrMany::One)
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, elements: A) -> Result<Self::Value, A::Error> {
+        Vec::deserialize(SeqAccessDeserializer::new(elements)).map(OneOrMany::List)
+    }
+}
+
+/// The members of a group: a list of names, or a rule that is evaluated during the run.
+#[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
+#[serde(untagged)]
+pub enum GroupValue {
+    /// A list of names.
+    List(Vec<Spanned<String>>),
+    /// A rule that selects a node during the run.
+    Dynamic(DynamicGroupTable),
+}
+
+impl<'de> Deserialize<'de> for GroupValue {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_any(GroupVisitor)
+    }
+}
+
+struct GroupVisitor;
+
+impl<'de> Visitor<'de> for GroupVisitor {
+    type Value = GroupValue;
+
+    fn expecting(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        f.write_str(r#"an array of names, or a table such as { last-sent = { type = "ping" } }"#)
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, elements: A) -> Result<GroupValue, A::Error> {
+        Vec::deserialize(SeqAccessDeserializer::new(elements)).map(GroupValue::List)
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, fields: A) -> Result<GroupValue, A::Error> {
+        DynamicGroupTable::deserialize(MapAccessDeserializer::new(fields)).map(GroupValue::Dynamic)
+    }
+}

@@ -1,0 +1,247 @@
+//! The parts of a fault that depend on the course of a run: triggers, message filters and the order
+//! of faults. This module only describes them. The engine evaluates them.
+
+use std::borrow::Cow;
+use std::fmt;
+use std::time::Duration;
+
+use regex_lite::Regex;
+use rustc_hash::FxHashSet;
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+use swelkie_protocol::CrashPoint;
+
+use super::dynamic::{DynamicTargets, Members, Reference};
+use super::{Fault, Schedule};
+
+/// The parts of a [`Fault`] that depend on the course of a run. The default is a fault that depends
+/// only on the clock.
+///
+/// ```text
+///   time zero, or the end of `after` ─ at ─► armed ─ on ─► active ─ for | until | count ─► ended
+/// ```
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Reactive {
+    /// The name of the fault from whose end [`Fault::at`] counts.
+    pub after: Option<String>,
+    /// The event that starts the fault once it is armed. Without one, it starts immediately.
+    pub on: Option<Trigger>,
+    /// The event that ends the fault. Its `times` is always 1.
+    pub until: Option<Trigger>,
+    /// The messages to which a link fault is limited.
+    pub filter: Option<MessageFilter>,
+    /// The targets, if they are resolved when the fault starts. See [`Fault::bind`].
+    pub targets: Option<DynamicTargets>,
+    /// `true` if a run can be valid even though the fault never fired.
+    pub optional: bool,
+}
+
+impl Reactive {
+    /// Returns `true` if the fault depends on nothing but the clock.
+    #[must_use]
+    pub fn is_static(&self) -> bool {
+        self.after.is_none()
+            && self.filter.is_none()
+            && self.targets.is_none()
+            && self.triggers().next().is_none()
+    }
+
+    /// Returns the maximum number of activations of the fault.
+    #[must_use]
+    pub fn times(&self) -> u32 {
+        self.on.as_ref().map_or(1, |trigger| trigger.times)
+    }
+
+    /// Iterates over `on` and `until`.
+    pub fn triggers(&self) -> impl Iterator<Item = &Trigger> {
+        self.on.iter().chain(&self.until)
+    }
+
+    /// Iterates over the dynamic names in the targets and triggers.
+    pub fn references(&self) -> impl Iterator<Item = &Reference> {
+        let targets = self.targets.iter().flat_map(DynamicTargets::sets);
+        let ends = (self.triggers()).flat_map(|trigger| trigger.from.iter().chain(&trigger.to));
+        targets.chain(ends).flat_map(|members| &members.dynamic)
+    }
+
+    /// Iterates over the names of the faults on which this fault depends.
+    fn dependencies(&self) -> impl Iterator<Item = &String> {
+        let targeted = self.references().filter_map(|reference| match reference {
+            Reference::Fault(name) => Some(name),
+            _ => None,
+        });
+        self.after.iter().chain(targeted)
+    }
+}
+
+impl Schedule {
+    /// Removes the faults that depend, directly or not, on a fault that is not in the schedule.
+    pub fn remove_orphans(&mut self) {
+        loop {
+            let names = self.faults.iter().map(|fault| fault.name.clone());
+            let names: FxHashSet<String> = names.collect();
+            let is_complete =
+                |fault: &Fault| (fault.reactive.dependencies()).all(|name| names.contains(name));
+            let before = self.faults.len();
+            self.faults.retain(is_complete);
+            if self.faults.len() == before {
+                return;
+            }
+        }
+    }
+}
+
+/// The `match`, `skip` and `count` of a link fault. Each activation counts over all of its links.
+#[derive(Clone, Debug, PartialEq)]
+pub struct MessageFilter {
+    /// The pattern that a message must match.
+    pub pattern: Pattern,
+    /// The number of matching messages that pass before the fault applies.
+    pub skip: u64,
+    /// The number of matching messages to which the fault applies. `None` is unlimited.
+    pub count: Option<u64>,
+}
+
+/// A condition that starts or ends a fault.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Trigger {
+    /// The event to wait for.
+    pub event: Event,
+    /// The endpoints that may send the message, write the log line or reach the crash point. `None`
+    /// allows all.
+    pub from: Option<Members>,
+    /// The endpoints that may receive the message. `None` allows all.
+    pub to: Option<Members>,
+    /// The number of matching events to ignore first.
+    pub skip: u64,
+    /// The maximum number of times that the trigger fires. At least 1.
+    pub times: u32,
+    /// The longest wait for an [`Event::Disk`], after which the fault starts anyway. There is no
+    /// wait at all if none of the nodes in `from` has made a disk call yet.
+    pub within: Option<Duration>,
+}
+
+/// An event in a run that a [`Trigger`] can wait for.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Event {
+    /// A matching message is sent, whether or not it arrives.
+    Sent(Pattern),
+    /// A matching message is handed to its recipient.
+    Delivered(Pattern),
+    /// A node writes a matching line to stderr.
+    Log(LogPattern),
+    /// A simulated program reaches a crash point of this kind.
+    Disk(CrashPoint),
+}
+
+impl Event {
+    /// Returns the pattern of a message event.
+    #[must_use]
+    pub fn pattern(&self) -> Option<&Pattern> {
+        match self {
+            Event::Sent(pattern) | Event::Delivered(pattern) => Some(pattern),
+            Event::Log(_) | Event::Disk(_) => None,
+        }
+    }
+}
+
+/// Formats the event, such as `sent { type = "add_ok" }` or `log /became leader/`.
+impl fmt::Display for Event {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        match self {
+            Event::Sent(pattern) => write!(f, "sent {pattern}"),
+            Event::Delivered(pattern) => write!(f, "delivered {pattern}"),
+            Event::Log(pattern) => write!(f, "log /{}/", pattern.as_str()),
+            Event::Disk(point) => write!(f, "disk {point}"),
+        }
+    }
+}
+
+/// A subset of a message body. The empty pattern matches every message.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(try_from = "toml::Table")]
+pub struct Pattern(Map<String, Value>);
+
+impl Pattern {
+    /// Creates the pattern that matches the messages with this `type`.
+    #[must_use]
+    pub fn of_type(message_type: &str) -> Pattern {
+        Pattern(Map::from_iter([("type".to_owned(), message_type.into())]))
+    }
+
+    /// Returns the fields that a body must have.
+    #[must_use]
+    pub fn fields(&self) -> &Map<String, Value> {
+        &self.0
+    }
+}
+
+impl TryFrom<toml::Table> for Pattern {
+    type Error = String;
+
+    fn try_from(table: toml::Table) -> Result<Pattern, String> {
+        let field = |(key, value)| Ok((key, to_json(value)?));
+        let fields: Result<_, String> = table.into_iter().map(field).collect();
+        fields.map(Pattern)
+    }
+}
+
+fn to_json(value: toml::Value) -> Result<Value, String> {
+    Ok(match value {
+        toml::Value::String(text) => text.into(),
+        toml::Value::Integer(number) => number.into(),
+        toml::Value::Float(number) if number.is_finite() => number.into(),
+        toml::Value::Boolean(flag) => flag.into(),
+        toml::Value::Array(items) => items.into_iter().map(to_json).collect::<Result<_, _>>()?,
+        toml::Value::Table(table) => Pattern::try_from(table)?.0.into(),
+        toml::Value::Float(_) | toml::Value::Datetime(_) => {
+            return Err(format!("`{value}` cannot occur in a JSON message"));
+        }
+    })
+}
+
+/// Formats the pattern as an inline TOML table.
+impl fmt::Display for Pattern {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        f.write_str(&super::write::inline(self))
+    }
+}
+
+impl JsonSchema for Pattern {
+    fn schema_name() -> Cow<'static, str> {
+        "Pattern".into()
+    }
+
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        json_schema!({
+            "description": "A subset of a message body. Nested tables are subsets too.",
+            "type": "object",
+            "examples": [{ "type": "append_entries" }],
+        })
+    }
+}
+
+/// A regular expression that is searched for in a line of stderr.
+#[derive(Clone, Debug)]
+pub struct LogPattern(pub(crate) Regex);
+
+impl LogPattern {
+    /// Returns `true` if any part of `line` matches.
+    #[must_use]
+    pub fn is_match(&self, line: &str) -> bool {
+        self.0.is_match(line)
+    }
+
+    /// Returns the source of the regular expression.
+    #[must_use]
+    pub fn as_str(&self) -> &str {
+        self.0.as_str()
+    }
+}
+
+impl PartialEq for LogPattern {
+    fn eq(&self, other: &LogPattern) -> bool {
+        self.as_str() == other.as_str()
+    }
+}
