@@ -23,6 +23,7 @@ use swelkie_engine::Rate;
 use swelkie_faults::{self as faults, FaultKind, Participants, to_toml};
 use swelkie_protocol::text::counted;
 use swelkie_protocol::units::exact_duration;
+use swelkie_store::ExitStatus;
 use swelkie_store::report::Report;
 
 use crate::input::InputFile;
@@ -118,7 +119,7 @@ impl Setup {
 
 impl FailingRun {
     /// Returns the setup without its faults of these `kinds`, or `None` if it has no such fault.
-    pub(crate) fn without(&self, kinds: &[FaultKind]) -> Option<Setup> {
+    pub fn without(&self, kinds: &[FaultKind]) -> Option<Setup> {
         let all = &self.setup.faults.schedule.faults;
         let mut kept = all.clone();
         kept.retain(|fault| !kinds.iter().any(|kind| fault.scope.action == kind.name()));
@@ -186,13 +187,17 @@ fn exercises_workload(report: &Report) -> bool {
 /// Returns the keys of the causes of an invalid run, most important first. Runs that fail in the
 /// same way have the same keys.
 pub fn cause_keys(report: &Report) -> impl Iterator<Item = &str> {
-    let causes = report.causes.iter().filter(|_| report.exit_status == 1);
+    let causes = report
+        .causes
+        .iter()
+        .filter(|_| report.exit_status == ExitStatus::Failure);
     causes.map(|cause| &*cause.key)
 }
 
 /// Returns `true` if a run is invalid, and has the cause with the key `reason`.
-pub(crate) fn shows_cause(report: &Report, reason: &str) -> bool {
-    report.exit_status == 1 && report.causes.iter().any(|cause| cause.matches(reason))
+pub fn shows_cause(report: &Report, reason: &str) -> bool {
+    report.exit_status == ExitStatus::Failure
+        && report.causes.iter().any(|cause| cause.matches(reason))
 }
 
 impl<'a> Shrinker<'a> {
@@ -340,7 +345,7 @@ pub(crate) fn run_trial(
 }
 
 /// Calls `work` with 0, 1, 2, … on `jobs` threads. A thread stops when `work` returns `false`.
-pub(crate) fn run_parallel(jobs: usize, work: &(dyn Fn(usize) -> bool + Sync)) {
+pub fn run_parallel(jobs: usize, work: &(dyn Fn(usize) -> bool + Sync)) {
     let next = AtomicUsize::new(0);
     std::thread::scope(|scope| {
         for _ in 0..jobs {
@@ -367,6 +372,6 @@ fn expected_operations(options: &Options) -> f64 {
 }
 
 /// Rounds a positive number to two significant digits, so that it prints without noise.
-pub(crate) fn two_digits(number: f64) -> f64 {
+pub fn two_digits(number: f64) -> f64 {
     format!("{number:.1e}").parse().expect("a number")
 }
