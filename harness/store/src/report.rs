@@ -1,6 +1,7 @@
 //! The report of a run: the contents of `results.json` and the source of the terminal summary.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
@@ -10,9 +11,8 @@ use swelkie_engine::{FaultRecord, Milestones, ViolationKind};
 use swelkie_protocol::Time;
 
 use crate::ExitStatus;
-use crate::causes::{Cause, group_by_kind};
+pub use crate::cause::{Cause, format_count};
 use crate::metric_catalog;
-use crate::propagation::ValueSource;
 
 /// The format version of `results.json` that this crate writes and reads.
 pub const VERSION: u32 = 2;
@@ -44,12 +44,14 @@ pub struct Report {
     pub headline: String,
     /// The exit status. It differs from the verdict if no node started or the run was interrupted.
     pub exit_status: ExitStatus,
+    /// The verdict of the workload's checker alone, or `None` if the workload did not start.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub workload_verdict: Option<WorkloadVerdict>,
     /// The configuration of the run.
     pub plan: PlanSummary,
     /// The anomalies, most informative first.
     pub anomalies: Vec<Anomaly>,
     /// The anomalies, grouped by root cause.
-    #[serde(default)]
     pub causes: Vec<Cause>,
     /// The message fields that the `propagation` metrics are based on, or `None` if the journal
     /// was not analyzed.
@@ -71,6 +73,18 @@ pub struct Report {
     pub links: Vec<LinkReport>,
     /// Details of this execution, such as the host, wall-clock times and paths.
     pub run: RunInfo,
+}
+
+/// The verdict on the property of a workload, such as linearizability.
+///
+/// As in Maelstrom, it disregards liveness, availability, protocol violations, assertions and the
+/// user's checker. It is unknown if the run ended early, or if nothing was written or read.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WorkloadVerdict {
+    /// The outcome.
+    pub validity: Validity,
+    /// The kinds of the anomalies that the workload's checker reported.
+    pub anomaly_kinds: BTreeSet<String>,
 }
 
 /// The resolved configuration of a run.
@@ -119,6 +133,15 @@ pub struct CheckerOptions {
     pub consistency_models: Vec<String>,
     /// `true` if a read may list a value more than once.
     pub allow_duplicates: bool,
+}
+
+/// The message fields that a propagation analysis extracted values from.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ValueSource {
+    /// `true` if the fields are known, and `false` if they were inferred.
+    pub exact: bool,
+    /// The message type and key path of each field, such as `gossip.messages[]`.
+    pub carriers: Vec<String>,
 }
 
 /// The protocol violations of one kind by one node.
@@ -250,6 +273,7 @@ impl Report {
             headline: "the run has not finished: it is in progress, or Swelkie was killed"
                 .to_owned(),
             exit_status: ExitStatus::Inconclusive,
+            workload_verdict: None,
             plan,
             anomalies: Vec::new(),
             causes: Vec::new(),
@@ -287,9 +311,6 @@ impl Report {
             return Err(ParseError::UnsupportedVersion(version));
         }
         let mut report = parsed?;
-        if report.causes.is_empty() {
-            report.causes = group_by_kind(Vec::new(), &report.anomalies, &report.metrics);
-        }
         if let Ok(workload) =
             swelkie_workloads::registry::build(&report.plan.workload, &Default::default())
         {
@@ -315,6 +336,22 @@ impl Report {
         let location = location.map(|path| format!("\n  report: {}", path.display()));
         let details: String = causes.chain(location).collect();
         panic!("{:?}: {}{details}", self.validity, self.headline);
+    }
+
+    /// Returns the causes that make the run invalid, most important first.
+    ///
+    /// An invalid run can also have causes that alone would only make it unknown.
+    pub fn invalidating_causes(&self) -> impl Iterator<Item = &Cause> {
+        self.causes.iter().filter(|cause| {
+            let mut listed = cause
+                .anomalies
+                .iter()
+                .filter_map(|&index| self.anomalies.get(index));
+            // A cause without listed anomalies explains missing values beyond the first few.
+            let is_conclusive =
+                cause.anomalies.is_empty() || listed.any(|anomaly| !anomaly.inconclusive);
+            self.exit_status == ExitStatus::Failure && is_conclusive
+        })
     }
 
     /// Returns `true` if the run finished with any verdict, and `false` for a placeholder report.

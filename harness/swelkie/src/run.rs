@@ -14,6 +14,9 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 use std::time::{Duration, Instant, SystemTime};
 
+use swelkie_analysis::causes::requests::RequestAnalysis;
+use swelkie_analysis::check::{self, JournalAnalysis, StormStats, check_run};
+use swelkie_analysis::propagation::{Propagation, Query, Selection};
 use swelkie_checkers::Verdict;
 use swelkie_drivers::checker::Checker;
 use swelkie_drivers::live;
@@ -29,10 +32,7 @@ use swelkie_protocol::units::exact_duration;
 use swelkie_protocol::{NodeId, Time};
 use swelkie_report::render;
 use swelkie_store::archive::Archive;
-use swelkie_store::causes::requests::RequestAnalysis;
-use swelkie_store::check::external::CheckerOutput;
-use swelkie_store::check::{self, JournalAnalysis, StormStats, check_run};
-use swelkie_store::propagation::{Propagation, Query, Selection};
+use swelkie_store::checker::CheckerOutput;
 use swelkie_store::report::{MergedTrace, Report, RunInfo, VirtualTime};
 use swelkie_store::store::{RunPath, Store};
 use tracing::{info, info_span};
@@ -229,6 +229,7 @@ impl Plan {
             validity: checked.verdict.validity,
             headline: checked.headline,
             exit_status: checked.exit_status,
+            workload_verdict: checked.workload_verdict,
             anomalies: checked.verdict.anomalies,
             causes: checked.causes,
             propagation: checked.propagation,

@@ -2,11 +2,11 @@
 
 use std::path::PathBuf;
 
+use swelkie_analysis::causes::group_by_kind;
 use swelkie_checkers::{Anomaly, Metric, Metrics, Validity};
 use swelkie_engine::{FaultRecord, Milestones};
 use swelkie_protocol::Time;
 use swelkie_store::ExitStatus;
-use swelkie_store::causes::group_by_kind;
 use swelkie_store::report::{PlanSummary, Report, RunInfo, ViolationReport};
 
 use super::{summary, wrapped_summary};
@@ -45,6 +45,7 @@ fn valid() -> Report {
         validity: Validity::Valid,
         headline: "all 52 acknowledged values reached all 5 nodes".into(),
         exit_status: ExitStatus::Success,
+        workload_verdict: None,
         plan: PlanSummary {
             workload: "broadcast".into(),
             target: "./node".into(),

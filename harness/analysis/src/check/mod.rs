@@ -4,12 +4,13 @@
 //! assertions, and computes the run's metrics. It performs no I/O. Nothing that is rendered later
 //! changes its verdict.
 
-pub mod external;
+mod external;
 pub(crate) mod headline;
 mod stalls;
 mod storm;
 mod storm_stats;
 mod unfired;
+mod workload_verdict;
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -23,18 +24,21 @@ use swelkie_checkers::{
     stats,
 };
 use swelkie_engine::{EndReason, FinishedRun, Suspension, Violation};
-use swelkie_faults::random_kind;
+use swelkie_faults::{FaultKind, random_kind};
 use swelkie_network::Role;
 use swelkie_protocol::text::{counted, printable};
 use swelkie_protocol::units::short_duration;
+use swelkie_store::checker::{CheckerEnd, CheckerOutput};
+use swelkie_store::report::{
+    Cause, LinkReport, ValueSource, ViolationReport, WorkloadVerdict, format_count,
+};
+use swelkie_workloads::recorded::Schema;
 
-use crate::ExitStatus;
 use crate::causes::requests::RequestAnalysis;
-use crate::causes::{Cause, Records, count_anomalies, find_causes, format_count};
-use crate::propagation::{Propagation, ValueSource};
-use crate::report::{LinkReport, ViolationReport};
+use crate::causes::{Records, count_anomalies, find_causes};
+use crate::propagation::Propagation;
+use swelkie_store::ExitStatus;
 
-use external::{CheckerEnd, CheckerOutput};
 use headline::FinalReads;
 pub use storm_stats::StormStats;
 
@@ -62,6 +66,8 @@ pub struct Requirements {
 pub struct CheckResult {
     /// The validity, anomalies and metrics.
     pub verdict: Verdict,
+    /// The verdict of the workload's checker alone, or `None` if the workload did not start.
+    pub workload_verdict: Option<WorkloadVerdict>,
     /// A one-line summary of the verdict.
     pub headline: String,
     /// The exit status that the process should report.
@@ -112,8 +118,10 @@ pub fn check_run(
         .merge(check_termination(run));
     let mut provisional = Vec::new();
     let has_builtin_checks = run.workload.schema().is_checked();
+    let mut workload_summary = None;
     if workload_started {
         let mut workload_verdict = run.workload.check(&run.history);
+        workload_summary = Some(workload_verdict::summarize(run, &workload_verdict));
         workload_verdict =
             workload_verdict.merge(availability::check(&run.history, requirements.availability));
         if has_builtin_checks {
@@ -214,7 +222,7 @@ pub fn check_run(
         propagation,
         requests: &analysis.requests,
     };
-    let finding = checker.and_then(|checker| checker.finding(&run.nodes));
+    let finding = checker.and_then(|checker| external::finding(checker, &run.nodes));
     if !matches!(finding, Some((Validity::Invalid, _))) {
         unfired::check(run, &mut verdict);
     }
@@ -253,9 +261,10 @@ pub fn check_run(
     if let (Validity::Valid, Some(remark), Some(checker)) =
         (verdict.validity, &mut verdict.remark, checker)
     {
-        let _ = write!(remark, "; {} accepted the run", checker.subject());
+        let _ = write!(remark, "; {} accepted the run", external::subject(checker));
     }
     CheckResult {
+        workload_verdict: workload_summary,
         headline: headline(run.workload.name(), &verdict),
         exit_status: exit_status(run, checker, verdict.validity),
         violations: non_fatal_violations(run),
@@ -577,7 +586,11 @@ fn fault_warnings(run: &FinishedRun, warnings: &mut Vec<String>) {
     let started = || faults().filter(|fault| fault.start.is_some());
     let on_links: Vec<_> = started().filter(|fault| fault.on_links).collect();
     let is_required = on_links.iter().any(|fault| !fault.optional);
-    if is_required && on_links.iter().all(|fault| fault.affected == 0) {
+    let only_partitions = on_links
+        .iter()
+        .all(|fault| fault.scope.action == FaultKind::Partition.name());
+    let is_expected = only_partitions && avoids_partitions_by_design(run);
+    if is_required && !is_expected && on_links.iter().all(|fault| fault.affected == 0) {
         let is_node = |endpoint| run.directory.role(endpoint) == Role::Node;
         let between_nodes = |(src, dest, _)| src != dest && is_node(src) && is_node(dest);
         let hint = if run.traffic.links().any(between_nodes) {
@@ -596,6 +609,26 @@ fn fault_warnings(run: &FinishedRun, warnings: &mut Vec<String>) {
         warnings.push(format!(
             "{faults} never started because the run ended first"
         ));
+    }
+}
+
+/// Returns `true` if the nodes tolerate partitions in the way that the workload intends, which is
+/// not to talk to each other: they generate IDs without coordination, or keep a counter in a
+/// service.
+fn avoids_partitions_by_design(run: &FinishedRun) -> bool {
+    let is_node = |endpoint| run.directory.role(endpoint) == Role::Node;
+    let mut uses_service = false;
+    for (src, dest, _) in run.traffic.links() {
+        if !is_node(src) || !is_node(dest) {
+            uses_service = true;
+        } else if src != dest {
+            return false;
+        }
+    }
+    match run.workload.schema() {
+        Schema::UniqueIds => !uses_service,
+        Schema::Counter => uses_service,
+        _ => false,
     }
 }
 
