@@ -13,7 +13,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use swelkie_checkers::node_assertions::Kind;
-use swelkie_network::faults::FaultKind;
+use swelkie_faults::FaultKind;
 use swelkie_protocol::Time;
 use swelkie_report::warnings::Warnings;
 use swelkie_store::ExitStatus;
