@@ -6,6 +6,7 @@ mod bad_nodes;
 mod buggy_raft;
 mod causes;
 mod ci;
+mod ci_formats;
 mod client_programs;
 mod command_line;
 mod common;

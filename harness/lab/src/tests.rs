@@ -157,21 +157,28 @@ fn names_match_broadcast_workload() {
 
 #[test]
 fn round_phases_are_random_unless_synchronized() {
-    let mean = |synchronized, latency| {
-        let mut conditions = Conditions::new(25, Latency::constant(latency * MS));
-        conditions.synchronized = synchronized;
-        let mut cluster = cluster("shared-with", &conditions);
-        let last = |seed| {
+    // With synchronized rounds, a 99 ms message arrives just before the next round. At 100 ms it is
+    // late.
+    let [unsynchronized, synchronized] = [false, true].map(|synchronized| {
+        total_spread_time(synchronized, 100 * MS) / total_spread_time(synchronized, 99 * MS)
+    });
+    assert!((unsynchronized - 1.0).abs() < 0.05, "{unsynchronized}");
+    assert!(synchronized > 1.25, "{synchronized}");
+}
+
+/// Returns the seconds until the last delivery of a round-based strategy, summed over many trials.
+fn total_spread_time(synchronized: bool, latency: Duration) -> f64 {
+    let is_full_size = std::env::var_os("SWELKIE_FULL_TESTS").is_some();
+    let trials = if is_full_size { 300 } else { 40 };
+
+    let mut conditions = Conditions::new(25, Latency::constant(latency));
+    conditions.synchronized = synchronized;
+    let mut cluster = cluster("shared-with", &conditions);
+    (0..trials)
+        .map(|seed| {
             cluster.run(Seed(seed)).rumors[0]
                 .last_delivery
                 .as_secs_f64()
-        };
-        (0..300).map(last).sum::<f64>()
-    };
-    // With synchronized rounds, a 99 ms message arrives just before the next round. At 100 ms it is
-    // late.
-    let [unsynchronized, synchronized_ratio] =
-        [false, true].map(|synchronized| mean(synchronized, 100) / mean(synchronized, 99));
-    assert!((unsynchronized - 1.0).abs() < 0.05, "{unsynchronized}");
-    assert!(synchronized_ratio > 1.25, "{synchronized_ratio}");
+        })
+        .sum()
 }

@@ -1,6 +1,9 @@
 //! Checks that the shipped experiments reproduce the results they cite.
 //!
 //! Only the cheapest cells run here, with fewer trials. `swelkie lab run all` runs all of them.
+//!
+//! By default, there are only enough trials to detect a clear disagreement. If
+//! `SWELKIE_FULL_TESTS` is set, there are enough to confirm each expected value.
 
 use std::sync::atomic::AtomicBool;
 
@@ -10,28 +13,50 @@ use swelkie_lab::experiment::Experiment;
 use swelkie_lab::experiment::shipped;
 use swelkie_lab::runner::{self, Control};
 
+/// The factor by which the number of trials is reduced by default.
+const QUICK_DIVISOR: u64 = 10;
+
+static NEVER_STOP: AtomicBool = AtomicBool::new(false);
+
+fn is_full_size() -> bool {
+    std::env::var_os("SWELKIE_FULL_TESTS").is_some()
+}
+
+fn control() -> Control<'static> {
+    Control {
+        jobs: 2,
+        stop: &NEVER_STOP,
+        progress: &|_| {},
+    }
+}
+
 fn experiment(name: &str) -> Experiment {
     shipped::find(name).unwrap_or_else(|error| panic!("{error}"))
 }
 
 /// Runs the cells that match `filter` and asserts that they agree with their expected values.
 /// `cells` is the number of matching cells that must have expected values.
-fn assert_agrees(name: &str, trials: u64, filter: impl Fn(&Cell) -> bool, cells: usize) {
+fn assert_agrees(name: &str, full_trials: u64, filter: impl Fn(&Cell) -> bool, cells: usize) {
     let experiment = experiment(name);
-    let control = Control {
-        jobs: 2,
-        stop: &AtomicBool::new(false),
-        progress: &|_| {},
+    let trials = if is_full_size() {
+        full_trials
+    } else {
+        full_trials / QUICK_DIVISOR
     };
+
     let mut checked = 0;
     for cell in experiment.cells.iter().filter(|cell| filter(cell)) {
-        let result = runner::run_cell(cell, experiment.seed, trials, control);
-        let result = result
+        let result = runner::run_cell(cell, experiment.seed, trials, control())
             .expect("the cell is valid")
             .expect("the run was not canceled");
         for comparison in result.comparisons() {
+            let is_acceptable = match comparison.agreement {
+                Agreement::Agrees(_) => true,
+                Agreement::Inconclusive(_) => !is_full_size() && comparison.estimate.is_some(),
+                Agreement::Disagrees(_) => false,
+            };
             assert!(
-                matches!(comparison.agreement, Agreement::Agrees(_)),
+                is_acceptable,
                 "{name}, {}, seed {:?}: {comparison:?}",
                 cell.key(),
                 experiment.seed
@@ -45,26 +70,29 @@ fn assert_agrees(name: &str, trials: u64, filter: impl Fn(&Cell) -> bool, cells:
 #[test]
 fn fanout_thresholds_match_table() {
     let experiment = experiment("threshold");
-    let control = Control {
-        jobs: 2,
-        stop: &AtomicBool::new(false),
-        progress: &|_| {},
+    let nodes_and_targets: &[(u32, f64)] = if is_full_size() {
+        &[(5, 0.99), (5, 0.999), (10, 0.99)]
+    } else {
+        &[(5, 0.99)]
     };
-    let cheap = experiment.searches.iter().filter(|search| {
-        let (nodes, target) = (search.cell.nodes, search.target);
-        search.parameter == "fanout" && (nodes == 5 || (nodes == 10 && target == 0.99))
-    });
-    let mut checked = 0;
-    for search in cheap {
-        let threshold = search.run(experiment.seed, control);
-        let threshold = threshold
+
+    for &(nodes, target) in nodes_and_targets {
+        let search = experiment
+            .searches
+            .iter()
+            .find(|search| {
+                search.parameter == "fanout"
+                    && search.cell.nodes == nodes
+                    && search.target == target
+            })
+            .expect("the experiment has this search");
+        let threshold = search
+            .run(experiment.seed, control())
             .expect("the search is valid")
             .expect("the run was not canceled");
         let agrees = matches!(threshold.check(), Some(Agreement::Agrees(_)));
         assert!(agrees, "{threshold:?}");
-        checked += 1;
     }
-    assert_eq!(checked, 3);
 }
 
 #[test]

@@ -8,10 +8,9 @@ use maud::{DOCTYPE, Markup, PreEscaped, html};
 use swelkie_protocol::text::grouped;
 use swelkie_protocol::units::short_duration;
 use swelkie_store::ExitStatus;
-use swelkie_store::report::Cause;
-use swelkie_store::report::Report;
+use swelkie_store::report::{Cause, Report};
 
-use crate::counterexample;
+use crate::counterexample::{self, Cluster};
 use crate::summary::{BAD, GOOD, SummaryWriter, UNDECIDED, safe, warnings};
 
 /// The results of a finished hunt.
@@ -61,6 +60,7 @@ impl HuntFinding {
         ]
     }
 
+    /// Returns the cause in the minimized run, or `None` if that run does not have it.
     fn cause(&self) -> Option<&Cause> {
         self.report
             .causes
@@ -75,26 +75,39 @@ impl HuntFinding {
                 "The failure did not reproduce when the run was repeated; see `swelkie doctor audit`.".into(),
             ];
         };
-        let lines = cause.description(&self.report.anomalies).lines().map(safe);
+
+        let mut lines: Vec<String> = cause
+            .description(&self.report.anomalies)
+            .lines()
+            .map(safe)
+            .collect();
+        if let Some(advice) = cause.advice() {
+            lines.push(format!("likely cause: {advice}"));
+        }
         lines
-            .chain(
-                cause
-                    .advice()
-                    .map(|advice| format!("likely cause: {advice}")),
-            )
-            .collect()
     }
 
-    /// Renders the description and the first counterexample. A counterexample includes the text of
-    /// its anomaly, so that text is not repeated.
+    /// Draws the counterexample of the first anomaly, if it has one.
+    fn figure(&self) -> Option<Markup> {
+        let index = *self.cause()?.anomalies.first()?;
+        let anomaly = self.report.anomalies.get(index)?;
+        counterexample::figure(anomaly, Cluster::from(&self.report))
+    }
+
+    /// Renders the description and the first counterexample.
     fn evidence(&self) -> Markup {
-        let cause = self.cause();
-        let first = cause.and_then(|cause| self.report.anomalies.get(*cause.anomalies.first()?));
-        let figure = first.and_then(|first| counterexample::figure(first, (&self.report).into()));
-        let is_repeated = figure.is_some() && cause.is_some_and(|cause| cause.text.is_empty());
-        let description = self.description();
+        let figure = self.figure();
+
+        // Without a diagnosis, the description is the text of the anomaly, which a figure includes.
+        let has_diagnosis = self.cause().is_some_and(|cause| !cause.text.is_empty());
+        let description = if has_diagnosis || figure.is_none() {
+            self.description()
+        } else {
+            Vec::new()
+        };
+
         html! {
-            @if let Some((first, rest)) = description.split_first().filter(|_| !is_repeated) {
+            @if let Some((first, rest)) = description.split_first() {
                 p { (first) }
                 // The further lines can be a diagram, whose columns must stay aligned.
                 @if !rest.is_empty() { pre.evidence { (rest.join("\n")) } }
@@ -104,32 +117,95 @@ impl HuntFinding {
     }
 
     fn frequency(&self) -> Option<String> {
-        (self.reproduced).map(|(failed, runs)| format!("in {failed} of {runs} live runs"))
+        let (failed, runs) = self.reproduced?;
+        Some(format!("in {failed} of {runs} live runs"))
     }
 
-    /// Returns the label of the size reduction.
-    fn size_label(&self) -> &'static str {
-        self.shrink_command.as_ref().map_or("minimized", |_| "size")
+    /// Returns `true` if shrinking finished.
+    fn is_minimized(&self) -> bool {
+        self.shrink_command.is_none()
     }
 
+    /// Describes the size of the run before and after shrinking.
     fn size_reduction(&self) -> String {
-        let mut sizes = self.sizes.to_vec();
-        sizes.dedup();
-        let caveat = self.shrink_command.as_ref();
-        safe(&sizes.join(" → ")) + caveat.map_or("", |_| " (shrinking stopped early)")
+        let [original, shrunk] = &self.sizes;
+        let mut text = safe(original);
+        if shrunk != original {
+            text.push_str(" → ");
+            text.push_str(&safe(shrunk));
+        }
+        if !self.is_minimized() {
+            text.push_str(" (shrinking stopped early)");
+        }
+        text
+    }
+
+    fn write(&self, out: &mut SummaryWriter) {
+        out.line(&out.paint(&safe(&self.key), BAD));
+        for line in self.description() {
+            out.wrapped(&format!("  {line}"), 4);
+        }
+        for note in &self.notes {
+            out.wrapped(&format!("  note: {}", safe(note)), 4);
+        }
+
+        let size_label = if self.is_minimized() {
+            "minimized"
+        } else {
+            "size"
+        };
+        out.fact(size_label, &self.size_reduction());
+        if let Some(command) = &self.shrink_command {
+            out.fact_unwrapped("shrink", &safe(command));
+        }
+
+        out.fact_unwrapped("reproduce", &safe(&self.report.run.command));
+        if let Some(frequency) = self.frequency() {
+            out.fact("reproduced", &frequency);
+        }
+        if let Some(file) = &self.report.run.report {
+            out.fact_unwrapped("report", &safe(&file.display().to_string()));
+        }
+    }
+
+    /// Returns the URL of the run's report, relative to another run directory of `store`.
+    fn report_url(&self, store: &Path) -> Option<String> {
+        let file = self.report.run.report.as_ref()?;
+        let in_store = file.strip_prefix(store).ok()?;
+        Some(format!("../../{}", in_store.display()))
+    }
+
+    fn html(&self, store: &Path) -> Markup {
+        let link_text = if self.is_minimized() {
+            "Minimized run"
+        } else {
+            "Run"
+        };
+        html! {
+            h2.state.invalid { (safe(&self.key)) }
+            (self.evidence())
+            @for note in &self.notes { p { "Note: " (safe(note)) } }
+            p { a href=[self.report_url(store)] { (link_text) } ": " (self.size_reduction()) }
+            @if let Some(command) = &self.shrink_command { p { code { (safe(command)) } } }
+            p { code { (safe(&self.report.run.command)) } }
+            @if let Some(frequency) = self.frequency() { p { "Reproduced " (frequency) "." } }
+        }
     }
 }
 
 impl HuntSummary {
     /// Writes the results of a hunt that took `duration` as terminal text.
     pub fn write(&self, out: &mut SummaryWriter, exit_status: ExitStatus, duration: Duration) {
-        let verdict = match exit_status {
-            _ if !self.causes.is_empty() => out.paint("FAILED", BAD),
-            ExitStatus::Success => out.paint("Passed", GOOD),
-            _ => out.paint("INCOMPLETE", UNDECIDED),
+        let verdict = if !self.causes.is_empty() {
+            out.paint("FAILED", BAD)
+        } else if exit_status == ExitStatus::Success {
+            out.paint("Passed", GOOD)
+        } else {
+            out.paint("INCOMPLETE", UNDECIDED)
         };
         let duration = short_duration(duration);
         out.line(&format!("{verdict}: {} ({duration})", self.headline));
+
         if !self.causes.is_empty() {
             let mut rows = vec![COLUMNS.map(String::from).to_vec()];
             rows.extend(self.causes.iter().map(|finding| finding.row().to_vec()));
@@ -138,26 +214,10 @@ impl HuntSummary {
         }
         for finding in &self.causes {
             out.blank_line();
-            out.line(&out.paint(&safe(&finding.key), BAD));
-            for line in finding.description() {
-                out.wrapped(&format!("  {line}"), 4);
-            }
-            for note in &finding.notes {
-                out.wrapped(&format!("  note: {}", safe(note)), 4);
-            }
-            out.fact(finding.size_label(), &finding.size_reduction());
-            if let Some(command) = &finding.shrink_command {
-                out.fact_unwrapped("shrink", &safe(command));
-            }
-            out.fact_unwrapped("reproduce", &safe(&finding.report.run.command));
-            if let Some(frequency) = finding.frequency() {
-                out.fact("reproduced", &frequency);
-            }
-            if let Some(file) = &finding.report.run.report {
-                out.fact_unwrapped("report", &safe(&file.display().to_string()));
-            }
+            finding.write(out);
         }
         warnings(out, &self.warnings);
+
         out.blank_line();
         out.fact("coverage", &self.coverage);
         if let Some(advice) = self.advice {
@@ -170,16 +230,6 @@ impl HuntSummary {
     /// links are relative, so the page must be saved at the same depth in `store` as those reports.
     #[must_use]
     pub fn html(&self, store: &Path) -> String {
-        let link = |finding: &HuntFinding| {
-            let file = finding
-                .report
-                .run
-                .report
-                .as_ref()?
-                .strip_prefix(store)
-                .ok()?;
-            Some(format!("../../{}", file.display()))
-        };
         let page = html! {
             (DOCTYPE)
             html lang="en" {
@@ -198,15 +248,7 @@ impl HuntSummary {
                         @for finding in &self.causes { tr { @for cell in finding.row() { td { (cell) } } } }
                     }
                     @for finding in &self.causes {
-                        h2.state.invalid { (safe(&finding.key)) }
-                        (finding.evidence())
-                        @for note in &finding.notes { p { "Note: " (safe(note)) } }
-                        @let shrink = finding.shrink_command.as_ref();
-                        @let run = shrink.map_or("Minimized run", |_| "Run");
-                        p { a href=[link(finding)] { (run) } ": " (finding.size_reduction()) }
-                        @if let Some(command) = shrink { p { code { (safe(command)) } } }
-                        p { code { (safe(&finding.report.run.command)) } }
-                        @if let Some(frequency) = finding.frequency() { p { "Reproduced " (frequency) "." } }
+                        (finding.html(store))
                     }
                 } }
             }

@@ -40,56 +40,117 @@ impl Coverage {
     }
 
     /// Returns the escaped lists of the assertions that were `never true` and `never reached`.
-    pub(crate) fn gaps(&self) -> impl Iterator<Item = (&'static str, String)> {
-        let labels = [("never true", true), ("never reached", false)];
-        labels.into_iter().filter_map(|(label, is_sometimes)| {
-            let names: Vec<String> = (self.0.iter())
-                .filter(|&((kind, _), covered)| {
-                    !covered && (*kind == Kind::Sometimes) == is_sometimes
-                })
-                .map(|((_, name), _)| format!("`{}`", safe(name)))
-                .collect();
-            (!names.is_empty()).then(|| (label, list(&names, Self::MAX_NAMES)))
-        })
+    pub(crate) fn gaps(&self) -> Vec<(&'static str, String)> {
+        let mut never_true = Vec::new();
+        let mut never_reached = Vec::new();
+        for ((kind, name), &covered) in &self.0 {
+            if covered {
+                continue;
+            }
+            let quoted = format!("`{}`", safe(name));
+            if *kind == Kind::Sometimes {
+                never_true.push(quoted);
+            } else {
+                never_reached.push(quoted);
+            }
+        }
+
+        [("never true", never_true), ("never reached", never_reached)]
+            .into_iter()
+            .filter(|(_, names)| !names.is_empty())
+            .map(|(label, names)| (label, list(&names, Self::MAX_NAMES)))
+            .collect()
     }
 }
 
-/// A pattern, and an ordinal that keeps similar warnings of the same run apart.
-type GroupKey = (String, usize);
+/// The identity of a warning across runs.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct GroupKey {
+    /// The [`pattern`] of a warning, or the kind of a protocol violation.
+    pattern: String,
+    /// The number of earlier warnings with this pattern in the same run, which keeps them apart.
+    ordinal: usize,
+}
 
+impl GroupKey {
+    fn first(pattern: String) -> GroupKey {
+        GroupKey {
+            pattern,
+            ordinal: 0,
+        }
+    }
+}
+
+/// The occurrences of one warning.
 #[derive(Clone, Debug)]
 struct Group {
     runs: u64,
-    /// The lowest seed with this warning, and its text in that run.
-    example: (u64, String),
+    /// The lowest seed with this warning.
+    seed: u64,
+    /// The text of the warning in that run.
+    text: String,
+}
+
+impl Group {
+    fn new(seed: u64, text: String) -> Group {
+        Group {
+            runs: 1,
+            seed,
+            text,
+        }
+    }
+
+    fn merge(&mut self, other: &Group) {
+        self.runs += other.runs;
+        if (other.seed, &other.text) < (self.seed, &self.text) {
+            self.seed = other.seed;
+            self.text.clone_from(&other.text);
+        }
+    }
+
+    /// Formats the warning with its frequency among `total` runs.
+    fn line(&self, total: u64) -> String {
+        if total == 1 {
+            return self.text.clone();
+        }
+        format!(
+            "{} ({} of {} runs, first with seed {})",
+            self.text,
+            grouped(self.runs),
+            grouped(total),
+            self.seed
+        )
+    }
 }
 
 impl Warnings {
     /// Collects a run's warnings, including protocol violations that left the verdict unchanged.
     #[must_use]
     pub fn from_report(report: &Report) -> Warnings {
-        let group = |text| Group {
-            runs: 1,
-            example: (report.plan.seed, text),
-        };
+        let seed = report.plan.seed;
         let mut groups = BTreeMap::new();
+
         for text in report.warnings.iter().chain(&report.run.render_errors) {
-            let mut key = (pattern(text), 0);
+            let mut key = GroupKey::first(pattern(text));
             while groups.contains_key(&key) {
-                key.1 += 1;
+                key.ordinal += 1;
             }
-            groups.insert(key, group(text.clone()));
+            groups.insert(key, Group::new(seed, text.clone()));
         }
+
         for violation in &report.violations {
             let kind = &violation.kind;
             let is_anomaly = report.anomalies.iter().any(|anomaly| anomaly.kind == *kind);
             // A late reply may be the network's fault.
             if !is_anomaly && kind != ViolationKind::LateReply.as_str() {
                 groups
-                    .entry((kind.to_string(), 0))
-                    .or_insert_with(|| group(format!("{kind}: {}", violation.description)));
+                    .entry(GroupKey::first(kind.to_string()))
+                    .or_insert_with(|| {
+                        Group::new(seed, format!("{kind}: {}", violation.description))
+                    });
             }
         }
+
         Warnings {
             runs: 1,
             groups,
@@ -102,15 +163,9 @@ impl Warnings {
         self.runs += other.runs;
         self.coverage.merge(&other.coverage);
         for (key, other_group) in &other.groups {
-            let merge = |group: &mut Group| {
-                group.runs += other_group.runs;
-                if other_group.example < group.example {
-                    group.example.clone_from(&other_group.example);
-                }
-            };
-            let entry = self.groups.entry(key.clone());
-            entry
-                .and_modify(merge)
+            self.groups
+                .entry(key.clone())
+                .and_modify(|group| group.merge(other_group))
                 .or_insert_with(|| other_group.clone());
         }
     }
@@ -126,29 +181,26 @@ impl Warnings {
     #[must_use]
     pub fn coverage_lines(&self) -> Vec<String> {
         let runs = counted(self.runs, "run", "runs");
-        let line = |(label, names)| format!("assertions {label} in {runs}: {names}");
-        self.coverage.gaps().map(line).collect()
+        self.coverage
+            .gaps()
+            .into_iter()
+            .map(|(label, names)| format!("assertions {label} in {runs}: {names}"))
+            .collect()
     }
 
     /// Returns one line per group. The lines may contain unescaped text from nodes.
     #[must_use]
     pub fn group_lines(&self) -> Vec<String> {
-        let line = |group: &Group| {
-            let (seed, text) = &group.example;
-            if self.runs == 1 {
-                return text.clone();
-            }
-            let (runs, total) = (grouped(group.runs), grouped(self.runs));
-            format!("{text} ({runs} of {total} runs, first with seed {seed})")
-        };
-        self.groups.values().map(line).collect()
+        self.groups
+            .values()
+            .map(|group| group.line(self.runs))
+            .collect()
     }
 }
 
 /// Removes the numbers from a text, along with units of time, which vary with the magnitude.
 fn pattern(text: &str) -> String {
-    let words = text.split(|c: char| !c.is_alphabetic());
-    words
+    text.split(|c: char| !c.is_alphabetic())
         .filter(|word| !["ns", "µs", "ms", "s"].contains(word))
         .collect()
 }

@@ -58,6 +58,16 @@ pub(crate) struct ShowArguments {
     listing: ListArguments,
 }
 
+impl ShowArguments {
+    fn detail(&self) -> Detail {
+        if self.all {
+            Detail::Full
+        } else {
+            Detail::Abridged
+        }
+    }
+}
+
 /// Prints the requested view. Returns the exit status.
 pub(crate) fn run(arguments: &ShowArguments) -> Result<ExitStatus> {
     let display = Terminal {
@@ -81,11 +91,7 @@ pub(crate) fn run(arguments: &ShowArguments) -> Result<ExitStatus> {
     } else if arguments.json {
         json(&archive.report)?
     } else {
-        let detail = if arguments.all {
-            Detail::Full
-        } else {
-            Detail::Abridged
-        };
+        let detail = arguments.detail();
         terminal::with_spinner("reading messages", || show::run(&archive, &display, detail))
     };
     print(&output)?;
@@ -140,7 +146,7 @@ fn format_value_path(
     })?;
     match arguments.json {
         true => json(&path),
-        false => Ok(follow::render(&path, display, arguments.all)),
+        false => Ok(follow::render(&path, display, arguments.detail())),
     }
 }
 

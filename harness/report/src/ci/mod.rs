@@ -19,8 +19,6 @@ mod github;
 mod gitlab;
 mod junit;
 mod markdown;
-#[cfg(test)]
-mod tests;
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -462,4 +460,22 @@ fn truncate_chars(text: &str, max_chars: usize) -> String {
 #[must_use]
 pub fn escape_json_for_log(json: &str) -> String {
     json.replace("##", "#\\u0023")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn generated_parts_of_fault_names_are_stripped() {
+        for (name, expected) in [
+            ("nemesis-one-way-12", "one-way"),
+            ("random-duplicate-1", "duplicate"),
+            ("kill-1.2", "kill"),
+            ("slow-disk", "slow-disk"),
+            ("-1", "-1"),
+        ] {
+            assert_eq!(base_fault_name(name), expected);
+        }
+    }
 }

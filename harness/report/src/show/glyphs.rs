@@ -1,12 +1,27 @@
 //! Characters for drawing trees, and their ASCII fallbacks.
 
-/// Returns the prefixes of a tree's lines: a branch, the last branch, and a continuing trunk.
-pub(super) const fn tree(ascii: bool) -> [&'static str; 3] {
-    if ascii {
-        ["+- ", "`- ", "|  "]
-    } else {
-        ["├─ ", "└─ ", "│  "]
-    }
+/// The prefixes of the lines of a tree. All have the same width.
+#[derive(Clone, Copy)]
+pub(super) struct TreeGlyphs {
+    /// The connector of a child that has further siblings.
+    pub branch: &'static str,
+    /// The connector of the last child.
+    pub last_branch: &'static str,
+    /// The vertical line that leads to further siblings.
+    pub trunk: &'static str,
+}
+
+impl TreeGlyphs {
+    pub(super) const UNICODE: TreeGlyphs = TreeGlyphs {
+        branch: "├─ ",
+        last_branch: "└─ ",
+        trunk: "│  ",
+    };
+    pub(super) const ASCII: TreeGlyphs = TreeGlyphs {
+        branch: "+- ",
+        last_branch: "`- ",
+        trunk: "|  ",
+    };
 }
 
 /// Converts `text` to ASCII. The symbols that Swelkie prints are transliterated, and all other

@@ -163,7 +163,7 @@ fn trace_shows_where_a_value_was_lost() {
     let (_directory, archive) = store_run(true, MESSAGES);
     let trace = ValueTrace::read(&archive, "7", None).expect("the value exists");
     assert_lines_eq(
-        &follow::render(&trace, &TERMINAL, false),
+        &follow::render(&trace, &TERMINAL, Detail::Abridged),
         "
 7
 invoked       1.000 s by c1 on n0 (operation 0)
@@ -194,7 +194,7 @@ fn trace_can_be_restricted_to_one_node() {
     let (_directory, archive) = store_run(true, MESSAGES);
     let trace = ValueTrace::read(&archive, "7", Some("n2")).expect("the value exists");
     assert_lines_eq(
-        &follow::render(&trace, &TERMINAL, false),
+        &follow::render(&trace, &TERMINAL, Detail::Abridged),
         "
 7 (path to n2)
 invoked       1.000 s by c1 on n0 (operation 0)
@@ -219,7 +219,7 @@ fn trace_without_journal_shows_requests_and_reads() {
     let (_directory, archive) = store_run(true, "");
     let trace = ValueTrace::read(&archive, "7", None).expect("the value exists");
     assert_lines_eq(
-        &follow::render(&trace, &TERMINAL, false),
+        &follow::render(&trace, &TERMINAL, Detail::Abridged),
         "
 7
 invoked       1.000 s by c1 on n0 (operation 0)
@@ -241,7 +241,7 @@ fn color_and_ascii_modes_preserve_the_text() {
     let render_all = |terminal: &Terminal| {
         [
             progress::render(&archive, terminal, Detail::Abridged).expect("read"),
-            follow::render(&trace, terminal, false),
+            follow::render(&trace, terminal, Detail::Abridged),
         ]
     };
     let colored = render_all(&Terminal {
@@ -273,7 +273,7 @@ fn read_before_a_restart_does_not_show_what_survived() {
         read.at_ns = 1_500_000_000;
         read.contains_value = Some(true);
     }
-    let text = follow::render(&trace, &TERMINAL, false);
+    let text = follow::render(&trace, &TERMINAL, Detail::Abridged);
     assert!(text.contains("n1  may have lost the value"), "{text}");
 }
 
@@ -285,7 +285,7 @@ fn path_that_contradicts_a_read_is_withheld() {
         .replace(r#""messages":[7]"#, r#""payload":"Nw==""#);
     let (_directory, archive) = store_run(true, &messages);
     let trace = ValueTrace::read(&archive, "7", None).expect("the value exists");
-    let text = follow::render(&trace, &TERMINAL, false);
+    let text = follow::render(&trace, &TERMINAL, Detail::Abridged);
     assert!(text.contains("path is unknown: n0 returned"), "{text}");
     assert!(!text.contains("never received"), "{text}");
 }

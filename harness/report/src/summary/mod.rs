@@ -42,7 +42,7 @@ impl Detail {
     }
 
     /// Splits a list that is abridged to `max` into the items to show and the rest.
-    fn split<T>(self, items: &[T], max: usize) -> (&[T], &[T]) {
+    pub(crate) fn split<T>(self, items: &[T], max: usize) -> (&[T], &[T]) {
         items.split_at(items.len().min(self.limit(max)))
     }
 }
@@ -174,4 +174,4 @@ pub fn format_metric(metric: Metric) -> String {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

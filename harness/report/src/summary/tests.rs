@@ -14,7 +14,7 @@ use super::{Detail, summary, wrapped_summary};
 const MS: u64 = 1_000_000;
 
 /// Returns the report of a valid live broadcast run without faults.
-fn valid() -> Report {
+pub(crate) fn valid() -> Report {
     let mut metrics = Metrics::default();
     for (kind, ok) in [("broadcast", 52), ("read", 52)] {
         metrics.count(format!("ops.{kind}.count"), ok);

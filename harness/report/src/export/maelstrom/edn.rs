@@ -18,14 +18,18 @@ enum Value {
 }
 
 impl Map {
-    pub(super) fn with(self, key: &str, value: impl Display) -> Map {
-        self.with_some(key, Some(value))
+    pub(super) fn with(mut self, key: &str, value: impl Display) -> Map {
+        self.0
+            .push((key.to_owned(), Value::Text(value.to_string())));
+        self
     }
 
-    pub(super) fn with_some(mut self, key: &str, value: Option<impl Display>) -> Map {
-        let entry = value.map(|value| (key.to_owned(), Value::Text(value.to_string())));
-        self.0.extend(entry);
-        self
+    /// Adds an entry if there is a value.
+    pub(super) fn with_some(self, key: &str, value: Option<impl Display>) -> Map {
+        match value {
+            Some(value) => self.with(key, value),
+            None => self,
+        }
     }
 
     pub(super) fn with_map(mut self, key: &str, map: Map) -> Map {
@@ -42,11 +46,14 @@ impl Map {
         self.pretty_at(0) + "\n"
     }
 
+    /// Formats the map for an opening brace at `column`.
     fn pretty_at(&self, column: usize) -> String {
         let line = self.to_string();
         if column + line.len() < WIDTH {
             return line;
         }
+
+        // Entries are aligned after the brace. A nested map follows that brace, its key and a space.
         let entries = self.0.iter().map(|(key, value)| match value {
             Value::Text(text) => format!("{key} {text}"),
             Value::Map(map) => format!("{key} {}", map.pretty_at(column + key.len() + 2)),
@@ -73,10 +80,14 @@ impl Display for Map {
 
 /// Formats `name` as a keyword, or as a string if it is not a valid keyword.
 pub(super) fn keyword(name: &str) -> String {
-    let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_');
-    match name.starts_with(|c: char| c.is_ascii_alphabetic()) && name.chars().all(is_allowed) {
-        true => format!(":{name}"),
-        false => string(name),
+    let is_valid = name.starts_with(|c: char| c.is_ascii_alphabetic())
+        && name
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_'));
+    if is_valid {
+        format!(":{name}")
+    } else {
+        string(name)
     }
 }
 
@@ -96,6 +107,7 @@ pub(super) fn from_json(json: &str) -> String {
     let Ok(json) = canonicalize(json) else {
         return string(json);
     };
+
     let mut edn = String::with_capacity(json.len());
     let mut chars = json.chars();
     let mut in_string = false;
@@ -109,7 +121,8 @@ pub(super) fn from_json(json: &str) -> String {
             '\\' => match chars.next() {
                 Some('b') => edn.push_str("\\u0008"),
                 Some('f') => edn.push_str("\\u000c"),
-                escaped => edn.extend([c].into_iter().chain(escaped)),
+                Some(escaped) => edn.extend([c, escaped]),
+                None => edn.push(c),
             },
             _ if in_string => edn.push(c),
             ',' | ':' => edn.push(' '),
@@ -129,13 +142,23 @@ pub(super) fn from_steps(json: &str) -> String {
     let Ok(steps) = serde_json::from_str::<Vec<Vec<&RawValue>>>(json) else {
         return from_json(json);
     };
-    let part = |(index, part): (usize, &&RawValue)| match serde_json::from_str(part.get()) {
-        Ok(name) if index == 0 => keyword(name),
-        _ => from_json(part.get()),
-    };
-    let vector = |items: Vec<String>| format!("[{}]", items.join(" "));
-    let step = |step: &Vec<&RawValue>| vector(step.iter().enumerate().map(part).collect());
-    vector(steps.iter().map(step).collect())
+    vector(steps.iter().map(|step| from_step(step)))
+}
+
+fn from_step(parts: &[&RawValue]) -> String {
+    vector(
+        parts
+            .iter()
+            .enumerate()
+            .map(|(index, part)| match serde_json::from_str(part.get()) {
+                Ok(function) if index == 0 => keyword(function),
+                _ => from_json(part.get()),
+            }),
+    )
+}
+
+fn vector(items: impl Iterator<Item = String>) -> String {
+    format!("[{}]", items.collect::<Vec<_>>().join(" "))
 }
 
 #[cfg(test)]

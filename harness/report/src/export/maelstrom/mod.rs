@@ -53,11 +53,11 @@ pub fn write_results(archive: &Archive) -> io::Result<()> {
 fn results(report: &Report) -> Map {
     // Maelstrom's plotting checkers are always valid. They are here so that every later key is on
     // the line where scripts expect it.
-    let valid = || Map::default().with(":valid?", true);
     let perf = Map::default()
-        .with_map(":latency-graph", valid())
-        .with_map(":rate-graph", valid())
+        .with_map(":latency-graph", always_valid())
+        .with_map(":rate-graph", always_valid())
         .with(":valid?", true);
+
     let is_available = report
         .anomalies
         .iter()
@@ -66,15 +66,20 @@ fn results(report: &Report) -> Map {
     let availability = Map::default()
         .with(":valid?", is_available)
         .with_some(":ok-fraction", ok_fraction.map(edn::float));
+
     Map::default()
         .with_map(":perf", perf)
-        .with_map(":timeline", valid())
-        .with_map(":exceptions", valid())
+        .with_map(":timeline", always_valid())
+        .with_map(":exceptions", always_valid())
         .with_map(":stats", stats(report))
         .with_map(":availability", availability)
         .with_map(":net", net(report))
         .with_map(":workload", workload(report))
         .with(":valid?", validity(report.validity))
+}
+
+fn always_valid() -> Map {
+    Map::default().with(":valid?", true)
 }
 
 fn validity(validity: Validity) -> &'static str {
@@ -87,7 +92,10 @@ fn validity(validity: Validity) -> &'static str {
 
 /// Returns a metric rounded down to an integer. Durations are in milliseconds.
 fn integer(report: &Report, name: &str) -> Option<u64> {
-    (report.metrics.get(name)).map(|metric| metric.as_f64() as u64)
+    report
+        .metrics
+        .get(name)
+        .map(|metric| metric.as_f64() as u64)
 }
 
 fn count(report: &Report, name: &str) -> u64 {
@@ -96,84 +104,151 @@ fn count(report: &Report, name: &str) -> u64 {
 
 /// Returns the completed operations by outcome. They are valid if every function succeeded.
 fn stats(report: &Report) -> Map {
-    let counts = |prefix: &str, is_valid: bool| {
-        let [ok, fail, info] =
-            ["ok", "fail", "info"].map(|outcome| count(report, &format!("{prefix}.{outcome}")));
-        Map::default()
-            .with(":valid?", if is_valid { "true" } else { ":unknown" })
-            .with(":count", ok + fail + info)
-            .with(":ok-count", ok)
-            .with(":fail-count", fail)
-            .with(":info-count", info)
-    };
-    let names = report.metrics.0.keys();
-    let functions = names.filter_map(|name| name.strip_prefix("ops.")?.strip_suffix(".count"));
-    let (mut by_f, mut all_succeeded) = (Map::default(), count(report, "ops.ok") > 0);
-    for f in functions {
-        let succeeded = count(report, &format!("ops.{f}.ok")) > 0;
-        all_succeeded &= succeeded;
-        by_f = by_f.with_map(&keyword(f), counts(&format!("ops.{f}"), succeeded));
+    let functions = report
+        .metrics
+        .0
+        .keys()
+        .filter_map(|name| name.strip_prefix("ops.")?.strip_suffix(".count"));
+
+    let mut overall = success_validity(report, "ops");
+    let mut by_function = Map::default();
+    for function in functions {
+        let prefix = format!("ops.{function}");
+        let verdict = success_validity(report, &prefix);
+        if verdict != Validity::Valid {
+            overall = verdict;
+        }
+        by_function = by_function.with_map(&keyword(function), outcomes(report, &prefix, verdict));
     }
-    counts("ops", all_succeeded).with_map(":by-f", by_f)
+    outcomes(report, "ops", overall).with_map(":by-f", by_function)
+}
+
+/// Returns the verdict of Jepsen's `stats` checker for the operations whose metrics have `prefix`.
+fn success_validity(report: &Report, prefix: &str) -> Validity {
+    if count(report, &format!("{prefix}.ok")) > 0 {
+        Validity::Valid
+    } else {
+        Validity::Unknown
+    }
+}
+
+/// Returns the counts by outcome of the operations whose metrics have `prefix`.
+fn outcomes(report: &Report, prefix: &str, verdict: Validity) -> Map {
+    let ok = count(report, &format!("{prefix}.ok"));
+    let fail = count(report, &format!("{prefix}.fail"));
+    let info = count(report, &format!("{prefix}.info"));
+    Map::default()
+        .with(":valid?", validity(verdict))
+        .with(":count", ok + fail + info)
+        .with(":ok-count", ok)
+        .with(":fail-count", fail)
+        .with(":info-count", info)
+}
+
+/// The message counts of clients, of servers, or of both.
+#[derive(Clone, Copy)]
+struct Traffic {
+    sent: u64,
+    received: u64,
+}
+
+impl Traffic {
+    fn read(report: &Report, prefix: &str) -> Traffic {
+        Traffic {
+            sent: count(report, &format!("{prefix}.msgs")),
+            received: count(report, &format!("{prefix}.delivered")),
+        }
+    }
+
+    fn counts(self) -> Map {
+        Map::default()
+            .with(":send-count", self.sent)
+            .with(":recv-count", self.received)
+            .with(":msg-count", self.sent)
+    }
+
+    fn counts_with_ratio(self, operations: u64) -> Map {
+        if operations == 0 {
+            return self.counts();
+        }
+        let ratio = self.sent as f64 / operations as f64;
+        self.counts().with(":msgs-per-op", edn::float(ratio))
+    }
 }
 
 fn net(report: &Report) -> Map {
-    let [clients, servers] = ["clients", "servers"].map(|side| {
-        ["msgs", "delivered"].map(|total| count(report, &format!("net.{side}.{total}")))
-    });
-    let counts = |[sent, received]: [u64; 2]| {
-        Map::default()
-            .with(":send-count", sent)
-            .with(":recv-count", received)
-            .with(":msg-count", sent)
+    let clients = Traffic::read(report, "net.clients");
+    let servers = Traffic::read(report, "net.servers");
+    let all = Traffic {
+        sent: clients.sent + servers.sent,
+        received: clients.received + servers.received,
     };
+
     let operations = count(report, "ops.count");
-    let with_ratio = |totals: [u64; 2]| {
-        let ratio = (operations > 0).then(|| totals[0] as f64 / operations as f64);
-        counts(totals).with_some(":msgs-per-op", ratio.map(edn::float))
-    };
-    let all = [clients[0] + servers[0], clients[1] + servers[1]];
     Map::default()
-        .with_map(":all", with_ratio(all))
-        .with_map(":clients", counts(clients))
-        .with_map(":servers", with_ratio(servers))
+        .with_map(":all", all.counts_with_ratio(operations))
+        .with_map(":clients", clients.counts())
+        .with_map(":servers", servers.counts_with_ratio(operations))
         .with(":valid?", true)
 }
 
 /// Returns the results of the workload's checker alone.
 fn workload(report: &Report) -> Map {
-    let workload = &report.plan.workload;
-    let metric = |name: &str| integer(report, &format!("{workload}.{name}"));
-    let counts: &[&str] = match workload.as_str() {
-        "broadcast" | "g-set" => &["duplicated", "lost", "stable", "stale", "never-read"],
-        "unique-ids" => &["attempted", "acknowledged", "duplicated"],
-        _ => &[],
-    };
     let verdict = report.workload_verdict.as_ref();
     let outcome = verdict.map_or(Validity::Unknown, |verdict| verdict.validity);
     let mut map = Map::default().with(":valid?", validity(outcome));
-    for name in counts {
-        map = map.with_some(&format!(":{name}-count"), metric(&format!("{name}-count")));
+
+    map = match report.plan.workload.as_str() {
+        "broadcast" | "g-set" => with_set_results(map, report),
+        "unique-ids" => with_counts(map, report, &["attempted", "acknowledged", "duplicated"]),
+        _ => map,
+    };
+
+    if let Some(verdict) = verdict
+        && !verdict.anomaly_kinds.is_empty()
+    {
+        let kinds: Vec<String> = verdict
+            .anomaly_kinds
+            .iter()
+            .map(|kind| keyword(kind))
+            .collect();
+        map = map.with(":anomaly-types", format!("({})", kinds.join(" ")));
     }
-    if matches!(workload.as_str(), "broadcast" | "g-set") {
-        for kind in ["stable", "lost"] {
-            let mut quantiles = Map::default();
-            for (key, name) in QUANTILES {
-                quantiles = quantiles.with_some(key, metric(&format!("{kind}-latency.{name}")));
-            }
-            if !quantiles.is_empty() {
-                map = map.with_map(&format!(":{kind}-latencies"), quantiles);
-            }
+    map
+}
+
+/// Returns a metric of the workload's checker, rounded down to an integer.
+fn workload_metric(report: &Report, name: &str) -> Option<u64> {
+    integer(report, &format!("{}.{name}", report.plan.workload))
+}
+
+/// Adds `:NAME-count` for each of `names` that the workload's checker measured.
+fn with_counts(mut map: Map, report: &Report, names: &[&str]) -> Map {
+    for name in names {
+        let metric = format!("{name}-count");
+        map = map.with_some(&format!(":{metric}"), workload_metric(report, &metric));
+    }
+    map
+}
+
+/// Adds the results of Jepsen's `set-full` checker.
+fn with_set_results(mut map: Map, report: &Report) -> Map {
+    map = with_counts(
+        map,
+        report,
+        &["duplicated", "lost", "stable", "stale", "never-read"],
+    );
+    for kind in ["stable", "lost"] {
+        let mut quantiles = Map::default();
+        for (key, name) in QUANTILES {
+            let latency = workload_metric(report, &format!("{kind}-latency.{name}"));
+            quantiles = quantiles.with_some(key, latency);
         }
-        map = map.with_some(":attempt-count", metric("attempt-count"));
+        if !quantiles.is_empty() {
+            map = map.with_map(&format!(":{kind}-latencies"), quantiles);
+        }
     }
-    let kinds: Vec<String> = verdict
-        .iter()
-        .flat_map(|verdict| &verdict.anomaly_kinds)
-        .map(|kind| keyword(kind))
-        .collect();
-    let kinds = (!kinds.is_empty()).then(|| format!("({})", kinds.join(" ")));
-    map.with_some(":anomaly-types", kinds)
+    with_counts(map, report, &["attempt"])
 }
 
 /// Converts `history.jsonl` to `history.edn`, which has one event per line.

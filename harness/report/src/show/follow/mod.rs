@@ -8,15 +8,16 @@
 //!   └─ n0 → n2        …
 //! ```
 
+mod format;
 mod missing;
 mod text;
 mod tree;
 
 use std::io;
 
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 use serde_json::value::RawValue;
-use swelkie_analysis::propagation::{Path, Propagation, Selection, added_history};
+use swelkie_analysis::propagation::{EndpointState, Path, Propagation, Selection, added_history};
 use swelkie_checkers::{History, Nanos, ValueId, ValueTable};
 use swelkie_engine::FaultRecord;
 use swelkie_protocol::NodeId;
@@ -26,6 +27,9 @@ use swelkie_store::archive::{Archive, Completion, Operations};
 use super::value;
 
 pub use text::render;
+
+/// Maximum length of a node's name in an error message.
+const MAX_NAME_CHARS: usize = 64;
 
 /// Everything that a run recorded about one value.
 #[derive(Clone, Debug, Serialize)]
@@ -66,10 +70,18 @@ pub struct AddRequest {
     pub invoked_ns: Nanos,
     /// The completion time, or `None` if the operation is pending.
     pub completed_ns: Option<Nanos>,
-    /// `ok`, `fail`, `info` or `pending`.
-    pub outcome: &'static str,
+    /// The outcome, which is serialized as `ok`, `fail`, `info` or `pending`.
+    #[serde(serialize_with = "serialize_completion")]
+    pub outcome: Completion,
     /// The error kind and description, if the operation did not succeed.
     pub error: Option<(String, String)>,
+}
+
+fn serialize_completion<S: Serializer>(
+    completion: &Completion,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    serializer.serialize_str(completion.as_str())
 }
 
 /// The last successful read of one node.
@@ -124,6 +136,7 @@ impl ValueTrace {
         let nodes = &archive.report.plan.nodes;
         let value_id = value::find(text, &history)?;
         let node_index = node.map(|node| find_node(node, nodes)).transpose()?;
+
         let json = history.values.text(value_id).to_owned();
         let mut trace = ValueTrace {
             requests: add_requests(&operations, &history, value_id),
@@ -132,43 +145,63 @@ impl ValueTrace {
                 .into_iter()
                 .map(|node| nodes[node].clone())
                 .collect(),
-            last_reads: last_reads(&operations, nodes, &json),
+            last_reads: nodes
+                .iter()
+                .filter_map(|node| find_last_read(&operations, node, &json))
+                .collect(),
             node: node.map(str::to_owned),
             neighbors: Vec::new(),
             faults: archive.report.faults.clone(),
             notes: Vec::new(),
             value: json,
         };
+
         let journal = archive.directory.join("messages.jsonl");
-        if !journal.metadata().is_ok_and(|file| file.len() > 0) {
+        if journal.metadata().is_ok_and(|file| file.len() > 0) {
+            let selection = Selection::Values(&[history.values.text(value_id)]);
+            let propagation = Propagation::from_archive(archive, &operations, selection, u64::MAX)?;
+            trace.add_path(&propagation, value_id, node_index);
+        } else {
             let note = "the propagation path is unknown: the run recorded no messages";
             trace.notes.push(note.to_owned());
-            return Ok(trace);
         }
-        let texts = [trace.value.as_str()];
-        let propagation =
-            Propagation::from_archive(archive, &operations, Selection::Values(&texts), u64::MAX)?;
-        trace.path = propagation.path(value_id);
-        if let Some(node) = trace.untraced_reader() {
-            let note = format!(
-                "the propagation path is unknown: {node} returned the value, but no message to it \
-                 appears to contain the value"
-            );
-            trace.notes.push(note);
-            trace.path = None;
-        }
-        let path = trace.path.as_ref().zip(node_index);
-        trace.neighbors = path.map_or_else(Vec::new, |(path, node)| {
-            propagation.upstream_peers(path, node)
-        });
-        trace.notes.extend_from_slice(propagation.warnings());
         Ok(trace)
     }
 
+    /// Sets the path of the value and the possible senders to `node`, unless a read shows that the
+    /// path is incomplete.
+    fn add_path(&mut self, propagation: &Propagation, value: ValueId, node: Option<usize>) {
+        if let Some(path) = propagation.path(value) {
+            if let Some(reader) = self.untraced_reader(&path) {
+                self.notes.push(format!(
+                    "the propagation path is unknown: {reader} returned the value, but no message \
+                     to it appears to contain the value"
+                ));
+            } else {
+                if let Some(node) = node {
+                    self.neighbors = propagation.upstream_peers(&path, node);
+                }
+                self.path = Some(path);
+            }
+        }
+        self.notes.extend_from_slice(propagation.warnings());
+    }
+
+    /// Returns `true` if the output includes `node`.
+    fn is_selected(&self, node: &str) -> bool {
+        self.node.as_ref().is_none_or(|selected| selected == node)
+    }
+
+    /// Returns `true` if `endpoint` must receive the value.
+    fn is_in_audience(&self, endpoint: &EndpointState) -> bool {
+        self.audience
+            .iter()
+            .any(|node| node == endpoint.name.as_str())
+    }
+
     /// Returns a node that returned the value although the path never reaches it.
-    fn untraced_reader(&self) -> Option<&str> {
-        let endpoints = &self.path.as_ref()?.endpoints;
-        endpoints
+    fn untraced_reader(&self, path: &Path) -> Option<&str> {
+        path.endpoints
             .iter()
             .filter(|endpoint| endpoint.latest.is_none())
             .filter_map(|endpoint| self.last_read(endpoint.name.as_str()))
@@ -185,8 +218,11 @@ impl ValueTrace {
 fn find_node(node: &str, nodes: &[String]) -> Result<usize, Error> {
     let index = nodes.iter().position(|name| name == node);
     index.ok_or_else(|| Error::UnknownNode {
-        node: excerpt(node, 64),
-        nodes: nodes.iter().map(|name| excerpt(name, 64)).collect(),
+        node: excerpt(node, MAX_NAME_CHARS),
+        nodes: nodes
+            .iter()
+            .map(|name| excerpt(name, MAX_NAME_CHARS))
+            .collect(),
     })
 }
 
@@ -194,9 +230,8 @@ fn add_requests(operations: &Operations, history: &History, value_id: ValueId) -
     let mut values = history.values.clone();
     let mut found = Vec::new();
     for operation in &operations.all {
-        if !matches!(&*operation.f, "broadcast" | "add")
-            || values.intern(operations.input(operation)).ok() != Some(value_id)
-        {
+        let is_add = matches!(&*operation.f, "broadcast" | "add");
+        if !is_add || values.intern(operations.input(operation)).ok() != Some(value_id) {
             continue;
         }
         found.push(AddRequest {
@@ -205,28 +240,23 @@ fn add_requests(operations: &Operations, history: &History, value_id: ValueId) -
             node: operation.node.clone(),
             invoked_ns: operation.invoked,
             completed_ns: operation.completed,
-            outcome: operation.completion.as_str(),
+            outcome: operation.completion,
             error: operation.error.clone(),
         });
     }
     found
 }
 
-fn last_reads(operations: &Operations, nodes: &[String], value: &str) -> Vec<LastRead> {
-    let last = |node: &String| {
-        let mut reads = operations.all.iter().rev();
-        let read = reads.find(|operation| {
-            operation.f == "read"
-                && operation.completion == Completion::Ok
-                && operation.node == *node
-        })?;
-        Some(LastRead {
-            node: node.clone(),
-            at_ns: read.completed.unwrap_or(read.invoked),
-            contains_value: contains(operations.output(read), value),
-        })
-    };
-    nodes.iter().filter_map(last).collect()
+/// Finds the last successful read of `node`, and checks whether it returned `value`.
+fn find_last_read(operations: &Operations, node: &str, value: &str) -> Option<LastRead> {
+    let read = operations.all.iter().rfind(|operation| {
+        operation.f == "read" && operation.completion == Completion::Ok && operation.node == node
+    })?;
+    Some(LastRead {
+        node: node.to_owned(),
+        at_ns: read.completed.unwrap_or(read.invoked),
+        contains_value: contains(operations.output(read), value),
+    })
 }
 
 /// Returns `true` if the JSON array `list` contains `value`, or `None` if `list` is not an array.
@@ -234,6 +264,9 @@ fn contains(list: &str, value: &str) -> Option<bool> {
     let values: Vec<&RawValue> = serde_json::from_str(list).ok()?;
     let mut table = ValueTable::default();
     let wanted = table.intern(value).ok()?;
-    let mut items = values.into_iter();
-    Some(items.any(|item| table.intern(item.get()).ok() == Some(wanted)))
+    Some(
+        values
+            .iter()
+            .any(|item| table.intern(item.get()).ok() == Some(wanted)),
+    )
 }

@@ -10,8 +10,9 @@ use swelkie_protocol::text::counted;
 use swelkie_protocol::units::short_duration;
 
 use super::ValueTrace;
-use super::text::{describe_drops, format_time};
-use crate::summary::{FAINT, SummaryWriter, safe};
+use super::format::{describe_drops, format_time};
+use crate::show::glyphs::TreeGlyphs;
+use crate::summary::{Detail, FAINT, SummaryWriter, safe};
 
 /// Maximum number of arrivals to print without `--all`.
 const MAX_LINES: usize = 100;
@@ -20,155 +21,188 @@ const MAX_DEPTH: usize = 12;
 
 /// Returns the arrivals to print: all of them, or only those on a path to the selected node.
 fn selected_arrivals(trace: &ValueTrace, path: &Path) -> BTreeSet<usize> {
-    let all = 0..path.arrivals.len();
     let Some(node) = &trace.node else {
-        return all.collect();
+        return (0..path.arrivals.len()).collect();
     };
+
     let mut selected = BTreeSet::new();
-    for arrival in all.filter(|&arrival| path.arrivals[arrival].to.as_str() == node) {
-        let ancestors =
-            std::iter::successors(Some(arrival), |&arrival| path.arrivals[arrival].parent);
-        selected.extend(ancestors);
+    for (index, arrival) in path.arrivals.iter().enumerate() {
+        if arrival.to.as_str() == node {
+            let ancestors =
+                std::iter::successors(Some(index), |&child| path.arrivals[child].parent);
+            selected.extend(ancestors);
+        }
     }
     selected
+}
+
+/// A line of the tree.
+struct Row<'a> {
+    arrival: &'a Arrival,
+    /// The indentation, followed by `sender → receiver`.
+    label: String,
 }
 
 /// A tree node that has yet to be printed.
 struct Branch {
     arrival: usize,
     depth: usize,
-    /// The vertical lines of the ancestors, printed before `connector`.
+    /// The vertical lines of the ancestors.
     indent: String,
-    connector: &'static str,
+    position: Position,
 }
 
-/// Writes the tree of arrivals. `glyphs` are the prefixes for a branch, the last branch and a
-/// trunk.
+/// The position of a tree node among its siblings.
+#[derive(Clone, Copy)]
+enum Position {
+    Root,
+    Inner,
+    Last,
+}
+
+impl Branch {
+    fn label(&self, arrival: &Arrival, glyphs: TreeGlyphs) -> String {
+        let connector = match self.position {
+            Position::Root => "",
+            Position::Inner => glyphs.branch,
+            Position::Last => glyphs.last_branch,
+        };
+        let depth = if self.depth > MAX_DEPTH {
+            format!("({}) ", self.depth)
+        } else {
+            String::new()
+        };
+        let from = safe(arrival.from.as_str());
+        let to = safe(arrival.to.as_str());
+        format!("{}{connector}{depth}{from} → {to}", self.indent)
+    }
+
+    fn child_indent(&self, glyphs: TreeGlyphs) -> String {
+        if self.depth >= MAX_DEPTH {
+            return self.indent.clone();
+        }
+        match self.position {
+            Position::Root => String::new(),
+            Position::Inner => format!("{}{}", self.indent, glyphs.trunk),
+            Position::Last => format!("{}   ", self.indent),
+        }
+    }
+}
+
+/// Writes the tree of arrivals.
 pub(super) fn write(
     out: &mut SummaryWriter,
     trace: &ValueTrace,
     path: &Path,
-    glyphs: [&'static str; 3],
-    all: bool,
+    glyphs: TreeGlyphs,
+    detail: Detail,
 ) {
-    let rows = rows(path, &selected_arrivals(trace, path), glyphs);
     out.blank_line();
+    let rows = rows(path, &selected_arrivals(trace, path), glyphs);
     if rows.is_empty() {
-        let selected_node = trace.node.as_deref().map(safe);
-        out.line(&match selected_node {
-            None => "The value reached no node.".to_owned(),
-            Some(node) => format!("The value never reached {node}."),
-        });
+        match &trace.node {
+            Some(node) => out.line(&format!("The value never reached {}.", safe(node))),
+            None => out.line("The value reached no node."),
+        }
         return;
     }
-    let count = if all {
-        rows.len()
-    } else {
-        MAX_LINES.min(rows.len())
-    };
-    let widths = rows[..count].iter().map(|(label, _)| label.chars().count());
-    let width = widths.max().unwrap_or(0);
-    for (label, arrival) in &rows[..count] {
+
+    let (shown, rest) = detail.split(&rows, MAX_LINES);
+    let width = shown
+        .iter()
+        .map(|row| row.label.chars().count())
+        .max()
+        .unwrap_or(0);
+    for Row { arrival, label } in shown {
         out.line(&format!(
             "{label:<width$}  {}",
-            describe_arrival(path, *arrival)
+            describe_arrival(path, arrival)
         ));
-        for dropped in &path.arrivals[*arrival].dropped_before {
+        for dropped in &arrival.dropped_before {
             let line = format!("{:width$}    earlier: {}", "", describe_drops(dropped));
-            let line = out.paint(&line, FAINT);
-            out.line(&line);
+            out.line(&out.paint(&line, FAINT));
         }
     }
-    if rows.len() > count {
-        let more = counted((rows.len() - count) as u64, "arrival", "arrivals");
-        let more = out.paint(&format!("… and {more} more; use --all to list them"), FAINT);
-        out.line(&more);
+
+    if !rest.is_empty() {
+        let more = counted(rest.len() as u64, "arrival", "arrivals");
+        out.line(&out.paint(&format!("… and {more} more; use --all to list them"), FAINT));
     }
 }
 
-/// Returns the `sender → receiver` label and the index of each arrival, in depth-first order. Uses
-/// an explicit stack, because a path can be thousands of hops long.
-fn rows(
-    path: &Path,
-    selected: &BTreeSet<usize>,
-    glyphs: [&'static str; 3],
-) -> Vec<(String, usize)> {
-    let mut children: FxHashMap<Option<usize>, Vec<usize>> = FxHashMap::default();
+/// Returns the lines of the `selected` arrivals in depth-first order.
+fn rows<'a>(path: &'a Path, selected: &BTreeSet<usize>, glyphs: TreeGlyphs) -> Vec<Row<'a>> {
+    let mut roots = Vec::new();
+    let mut children: FxHashMap<usize, Vec<usize>> = FxHashMap::default();
     for &arrival in selected {
-        let parent = path.arrivals[arrival].parent;
-        children.entry(parent).or_default().push(arrival);
+        match path.arrivals[arrival].parent {
+            Some(parent) => children.entry(parent).or_default().push(arrival),
+            None => roots.push(arrival),
+        }
     }
-    let roots = children.get(&None).into_iter().flatten();
-    // Reversed, because the stack pops from the end.
+
+    // A path can be thousands of hops long, so use a stack instead of recursion. Siblings are pushed
+    // in reverse, so that the first is popped first.
     let mut stack: Vec<Branch> = roots
+        .into_iter()
         .rev()
-        .map(|&arrival| Branch {
+        .map(|arrival| Branch {
             arrival,
             depth: 0,
             indent: String::new(),
-            connector: "",
+            position: Position::Root,
         })
         .collect();
-    let [branch, last_branch, trunk] = glyphs;
+
     let mut rows = Vec::new();
-    while let Some(Branch {
-        arrival,
-        depth,
-        indent: before,
-        connector,
-    }) = stack.pop()
-    {
-        let depth_label = match depth > MAX_DEPTH {
-            true => format!("({depth}) "),
-            false => String::new(),
-        };
-        let Arrival { from, to, .. } = &path.arrivals[arrival];
-        let label = format!(
-            "{before}{connector}{depth_label}{} → {}",
-            safe(from.as_str()),
-            safe(to.as_str())
-        );
-        rows.push((label, arrival));
-        let child_indent = match connector {
-            _ if depth >= MAX_DEPTH => before,
-            "" => String::new(),
-            connector if connector == branch => format!("{before}{trunk}"),
-            _ => format!("{before}   "),
-        };
-        let next = children.get(&Some(arrival)).map_or(&[][..], Vec::as_slice);
-        stack.extend(next.iter().enumerate().rev().map(|(index, &child)| Branch {
-            arrival: child,
-            depth: depth + 1,
-            indent: child_indent.clone(),
-            connector: if index + 1 == next.len() {
-                last_branch
-            } else {
-                branch
-            },
-        }));
+    while let Some(branch) = stack.pop() {
+        let arrival = &path.arrivals[branch.arrival];
+        rows.push(Row {
+            arrival,
+            label: branch.label(arrival, glyphs),
+        });
+
+        let siblings = children.remove(&branch.arrival).unwrap_or_default();
+        for (from_end, child) in siblings.into_iter().rev().enumerate() {
+            stack.push(Branch {
+                arrival: child,
+                depth: branch.depth + 1,
+                indent: branch.child_indent(glyphs),
+                position: if from_end == 0 {
+                    Position::Last
+                } else {
+                    Position::Inner
+                },
+            });
+        }
     }
     rows
 }
 
 /// Formats the details of an arrival, such as `1.310 s  +100 ms  message 15`.
-fn describe_arrival(path: &Path, arrival: usize) -> String {
-    let arrival = &path.arrivals[arrival];
-    let since = arrival.parent.map_or_else(String::new, |parent| {
-        let after = arrival.at_ns.saturating_sub(path.arrivals[parent].at_ns);
-        format!("+{}", short_duration(Duration::from_nanos(after)))
-    });
-    let presence = &path.endpoints[arrival.endpoint];
-    let latest = presence
+fn describe_arrival(path: &Path, arrival: &Arrival) -> String {
+    let since_parent = match arrival.parent {
+        Some(parent) => {
+            let delay = arrival.at_ns.saturating_sub(path.arrivals[parent].at_ns);
+            format!("+{}", short_duration(Duration::from_nanos(delay)))
+        }
+        None => String::new(),
+    };
+    let time = format_time(arrival.at_ns);
+    let text = format!("{time:>10}  {since_parent:>8}  message {}", arrival.message);
+
+    // `restarts_ns` has only the restarts after the latest arrival.
+    let endpoint = &path.endpoints[arrival.endpoint];
+    let latest_incarnation = endpoint
         .latest
         .map_or(0, |latest| path.arrivals[latest].incarnation);
-    let incarnations = latest + presence.restarts_ns.len();
-    let incarnation = match incarnations > 1 {
-        true => format!("  incarnation {} of {incarnations}", arrival.incarnation),
-        false => String::new(),
-    };
-    format!(
-        "{:>10}  {since:>8}  message {}{incarnation}",
-        format_time(arrival.at_ns),
-        arrival.message
-    )
+    let incarnations = latest_incarnation + endpoint.restarts_ns.len();
+    if incarnations > 1 {
+        format!(
+            "{text}  incarnation {} of {incarnations}",
+            arrival.incarnation
+        )
+    } else {
+        text
+    }
 }

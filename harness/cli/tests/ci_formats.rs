@@ -1,11 +1,17 @@
+//! The JUnit, GitHub and GitLab formats, rendered from the reports of simulated runs.
+
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use roxmltree::{Document, Node};
 use swelkie::options::{Options, Target};
-use swelkie_checkers::{Anomaly, Metric};
+use swelkie_checkers::{Anomaly, Metric, Validity};
+use swelkie_report::ci::{
+    Attachments, Case, CaseOutcome, LogSection, Provider, Results, SUMMARY_LIMIT, StderrTail,
+    annotations, class_name, escape_json_for_log, job_summary, junit,
+};
 use swelkie_store::ExitStatus;
-
-use super::*;
+use swelkie_store::report::Report;
 
 /// Text with metacharacters of XML, Markdown, HTML, terminals and CI logs.
 const HOSTILE: &str = "]]></failure>&amp;&#0;\u{0}\u{8}\u{b}\u{1b}[31m\u{85}\u{202e}\u{feff}\u{fffe}\u{ffff}\r\n::error::x\n\
@@ -85,24 +91,38 @@ fn case_name_has_faults_and_seed() {
         class_name("echo", "./a/my_node.v2.py"),
         "echo.my_node_v2_py"
     );
-    for (name, expected) in [
-        ("nemesis-one-way-12", "one-way"),
-        ("random-duplicate-1", "duplicate"),
-        ("kill-1.2", "kill"),
-        ("slow-disk", "slow-disk"),
-        ("-1", "-1"),
-    ] {
-        assert_eq!(base_fault_name(name), expected);
-    }
+}
+
+/// Returns the tag and the type of the status element of a test case. A success has none.
+fn status<'a>(case: Node<'a, 'a>) -> (&'a str, &'a str) {
+    let Some(element) = case.children().find(|node| node.has_attribute("type")) else {
+        return ("", "");
+    };
+    let first_line = element.text().unwrap_or_default().lines().next();
+    assert_eq!(
+        first_line,
+        element.attribute("message"),
+        "GitLab shows only the text"
+    );
+    (
+        element.tag_name().name(),
+        element.attribute("type").unwrap(),
+    )
+}
+
+/// Returns the numbers of tests, failures, errors and skipped tests, with `-` for an absent one.
+fn counts<'a>(node: &Node<'a, 'a>) -> [&'a str; 4] {
+    ["tests", "failures", "errors", "skipped"].map(|name| node.attribute(name).unwrap_or("-"))
 }
 
 #[test]
 fn invalid_is_failure_and_undecided_is_error() {
     let mut unknown = report(&[], 2);
-    (unknown.validity, unknown.exit_status) = (Validity::Unknown, ExitStatus::Inconclusive);
+    unknown.validity = Validity::Unknown;
+    unknown.exit_status = ExitStatus::Inconclusive;
     let mut interrupted = report(&[], 3);
-    (interrupted.validity, interrupted.exit_status) =
-        (Validity::Unknown, ExitStatus::Interrupted { signal: 2 });
+    interrupted.validity = Validity::Unknown;
+    interrupted.exit_status = ExitStatus::Interrupted { signal: 2 };
     // A violation that was found before the interrupt is still a failure.
     let mut terminated = report(&["partition"], 1);
     terminated.exit_status = ExitStatus::Interrupted { signal: 15 };
@@ -115,32 +135,10 @@ fn invalid_is_failure_and_undecided_is_error() {
         case_without_report(CaseOutcome::NotRun("no such file".to_owned())),
         case_without_report(CaseOutcome::Skipped("time budget exhausted".to_owned())),
     ];
+
     let xml = junit(&results(cases), &no_attachments);
     let xml = parse(&xml);
-    let statuses: Vec<_> = find_all(&xml, "testcase")
-        .into_iter()
-        .map(|case| {
-            let status = case.children().filter(Node::is_element);
-            let mut status = status.filter(|node| node.has_attribute("type"));
-            let status = status.next().map(|node| {
-                let first = node.text().unwrap_or_default().lines().next();
-                assert_eq!(
-                    first,
-                    node.attribute("message"),
-                    "GitLab shows only the text"
-                );
-                (
-                    node.tag_name().name().to_owned(),
-                    node.attribute("type").unwrap_or_default(),
-                )
-            });
-            status.unwrap_or_default()
-        })
-        .collect();
-    let statuses: Vec<_> = statuses
-        .iter()
-        .map(|(tag, kind)| (tag.as_str(), *kind))
-        .collect();
+    let statuses: Vec<_> = find_all(&xml, "testcase").into_iter().map(status).collect();
     assert_eq!(
         statuses,
         [
@@ -153,15 +151,7 @@ fn invalid_is_failure_and_undecided_is_error() {
             ("skipped", "skipped"),
         ]
     );
-    let counts = |node: &Node| {
-        let count = |name| node.attribute(name).unwrap_or("-").to_owned();
-        [
-            count("tests"),
-            count("failures"),
-            count("errors"),
-            count("skipped"),
-        ]
-    };
+
     let suites: Vec<_> = find_all(&xml, "testsuite").iter().map(counts).collect();
     assert_eq!(counts(&xml.root_element()), ["7", "2", "3", "-"]);
     assert_eq!(suites[0], ["4", "1", "2", "0"]);
@@ -408,9 +398,7 @@ fn job_summary_respects_its_size_limit() {
 
 #[test]
 fn truncated_table_lists_failures_first() {
-    let mut cases: Vec<Case> = (0..300)
-        .map(|_| Case::from_report("a", report(&[], 1)))
-        .collect();
+    let mut cases = vec![Case::from_report("a", report(&[], 1)); 300];
     cases.push(Case::from_report("a", report(&["partition"], 1)));
     let text = job_summary(&results(cases), SUMMARY_LIMIT);
     assert!(text.contains("300 valid, 1 invalid"), "{text}");

@@ -1,0 +1,36 @@
+//! Phrases that several parts of a value's trace use.
+
+use swelkie_analysis::propagation::DropGroup;
+use swelkie_checkers::Nanos;
+use swelkie_protocol::Time;
+use swelkie_protocol::text::counted;
+
+use crate::summary::safe;
+
+pub(super) fn format_time(time: Nanos) -> String {
+    Time(time).to_string()
+}
+
+/// Describes a group of drops, such as
+/// `3 messages dropped: partition by partition-1, the first from n0, 1.310 s to 2.410 s`.
+pub(super) fn describe_drops(dropped: &DropGroup) -> String {
+    let messages = counted(dropped.count, "message", "messages");
+    let reason = match &dropped.fault {
+        Some(fault) => format!("{} by {}", safe(&dropped.reason), safe(fault)),
+        None => safe(&dropped.reason),
+    };
+    let which = if dropped.count > 1 { "the first " } else { "" };
+    let sender = safe(dropped.from.as_str());
+
+    let first_ns = dropped.times_ns[0];
+    let when = if first_ns == dropped.last_ns {
+        format!("at {}", format_time(first_ns))
+    } else {
+        format!(
+            "{} to {}",
+            format_time(first_ns),
+            format_time(dropped.last_ns)
+        )
+    };
+    format!("{messages} dropped: {reason}, {which}from {sender}, {when}")
+}
