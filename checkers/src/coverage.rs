@@ -71,7 +71,8 @@ pub fn check(history: &History, role: impl Fn(&Operation) -> Role) -> Verdict {
     let (mut under_load, mut read, mut written) = (false, false, false);
     for (index, operation) in history.operations.iter().enumerate() {
         let role = role(operation);
-        if role == Role::Local || operation.outcome == Outcome::Pending {
+        let is_probe = operation.phase == Phase::Progress;
+        if role == Role::Local || is_probe || operation.outcome == Outcome::Pending {
             continue;
         }
         under_load |= operation.phase == Phase::Main;

@@ -7,7 +7,7 @@ use swelkie_protocol::text::short;
 
 use crate::canonical::canonical;
 use crate::catalog::{MetricCatalog, MetricKind};
-use crate::history::{History, Outcome, Value};
+use crate::history::{History, Outcome, Phase, Value};
 use crate::liveness;
 use crate::verdict::{Anomaly, Findings, Validity, Verdict};
 
@@ -24,7 +24,9 @@ pub fn check(history: &History) -> Verdict {
         if operation.outcome != Outcome::Ok {
             continue;
         }
-        replies += 1;
+        if operation.phase != Phase::Progress {
+            replies += 1;
+        }
         match (&operation.input, &operation.output) {
             (Value::Json(request), Value::Json(reply)) => match json_equal(request, reply) {
                 Ok(true) => {}

@@ -46,6 +46,9 @@ pub enum Phase {
     Recovery,
     /// The last round of final reads, which determines the final state of each node.
     Final,
+    /// The phase after the final reads, in which the cluster must work again. Its operations can
+    /// reveal anomalies, but count toward no statistic and no requirement of coverage.
+    Progress,
 }
 
 /// The argument or result of an operation.

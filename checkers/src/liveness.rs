@@ -21,6 +21,8 @@ use crate::verdict::{Anomaly, Validity, Verdict};
 
 /// The kinds of anomaly that report a node that does not answer.
 pub const KINDS: [&str; 3] = ["unresponsive", "unavailable", "no-final-read"];
+/// The kind of anomaly that reports a cluster that did not work again after its faults.
+pub const NO_PROGRESS: &str = "no-progress";
 /// The number of unanswered requests needed to conclude that a node has hung.
 pub const MIN_UNANSWERED: usize = 3;
 /// The number of timeout periods that those requests must span.
@@ -73,6 +75,10 @@ pub fn is_inconclusive(history: &History) -> bool {
 fn last_requests(history: &History) -> Vec<LastRequests> {
     let mut nodes = vec![LastRequests::default(); history.nodes.len()];
     for (index, operation) in history.operations.iter().enumerate() {
+        // The progress phase needs only one node to answer, so it holds nothing against the others.
+        if operation.phase == Phase::Progress {
+            continue;
+        }
         let last = &mut nodes[operation.node];
         if operation.phase == Phase::Final {
             last.last_final = Some(index);

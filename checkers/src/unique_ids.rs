@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use swelkie_protocol::text::short;
 
 use crate::catalog::{MetricCatalog, MetricKind};
-use crate::history::{History, Outcome, Value};
+use crate::history::{History, Outcome, Phase, Value};
 use crate::liveness;
 use crate::value_table::ValueId;
 use crate::verdict::{Anomaly, Findings, Metric, Validity, Verdict};
@@ -31,7 +31,9 @@ pub fn check(history: &History) -> Verdict {
         if operation.outcome != Outcome::Ok {
             continue;
         }
-        acknowledged += 1;
+        if operation.phase != Phase::Progress {
+            acknowledged += 1;
+        }
         match operation.output {
             Value::Interned(id) if first[id as usize] == UNSEEN => {
                 first[id as usize] = index as u32
@@ -64,7 +66,11 @@ pub fn check(history: &History) -> Verdict {
     }
     let max_count = repeats.values().map(|later| later.len() + 1).max();
     let metrics = &mut verdict.metrics;
-    metrics.count("unique-ids.attempted-count", history.operations.len());
+    let attempted = history
+        .operations
+        .iter()
+        .filter(|operation| operation.phase != Phase::Progress);
+    metrics.count("unique-ids.attempted-count", attempted.count());
     metrics.count("unique-ids.acknowledged-count", acknowledged);
     metrics.count(name, duplicates.count);
     metrics.count(

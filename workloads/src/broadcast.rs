@@ -14,6 +14,7 @@ const PROTOCOL: SetProtocol = SetProtocol {
     name: "broadcast",
     uses_topology: true,
     value_field: "message",
+    add_description: "a broadcast",
     add_reply: ReplyFormat {
         kind: "broadcast_ok",
         field: None,

@@ -13,6 +13,7 @@ use swelkie_checkers::coverage::Role;
 use swelkie_checkers::{History, Operation, Value, ValueTable, Verdict, counter, stats};
 use swelkie_protocol::Body;
 
+use crate::progress::{Probe, ProbeKind};
 use crate::recorded::Schema;
 use crate::reply::ReplyFormat;
 use crate::workload::{GeneratorContext, Invocation, MalformedReply, Reply, ReplyValue, Workload};
@@ -72,6 +73,24 @@ impl Workload for Counter {
 
     fn final_invocation(&self, _node: usize, step: usize) -> Option<Invocation> {
         (step == 0).then_some(READ)
+    }
+
+    fn has_final_state(&self) -> bool {
+        true
+    }
+
+    fn probes(&self, _history: &History) -> Vec<Probe> {
+        vec![Probe::write("add", "an add"), Probe::read(READ.f, "a read")]
+    }
+
+    fn probe(&mut self, kind: ProbeKind, _cx: &mut GeneratorContext) -> Invocation {
+        match kind {
+            ProbeKind::Write => Invocation {
+                f: "add",
+                input: Value::Int(1),
+            },
+            ProbeKind::Read | ProbeKind::ReadKey(_) => READ,
+        }
     }
 
     fn request(&self, invocation: &Invocation, values: &ValueTable) -> Option<Body> {

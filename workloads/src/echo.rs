@@ -9,6 +9,7 @@ use swelkie_checkers::coverage::Role;
 use swelkie_checkers::{History, Operation, Value, ValueTable, Verdict, echo, stats};
 use swelkie_protocol::Body;
 
+use crate::progress::{Probe, ProbeKind};
 use crate::recorded::Schema;
 use crate::reply::ReplyFormat;
 use crate::workload::{GeneratorContext, Invocation, MalformedReply, Reply, ReplyValue, Workload};
@@ -22,17 +23,29 @@ const ECHO_OK: ReplyFormat = ReplyFormat {
 /// A workload that sends `echo` requests.
 pub(crate) struct Echo;
 
+fn random_echo(cx: &mut GeneratorContext) -> Invocation {
+    let number = cx.rng.random_range(0..128);
+    Invocation {
+        f: "echo",
+        input: Value::Json(format!(r#""Please echo {number}""#).into()),
+    }
+}
+
 impl Workload for Echo {
     fn name(&self) -> &'static str {
         "echo"
     }
 
     fn generate(&mut self, cx: &mut GeneratorContext) -> Option<Invocation> {
-        let number = cx.rng.random_range(0..128);
-        Some(Invocation {
-            f: "echo",
-            input: Value::Json(format!(r#""Please echo {number}""#).into()),
-        })
+        Some(random_echo(cx))
+    }
+
+    fn probes(&self, _history: &History) -> Vec<Probe> {
+        vec![Probe::write("echo", "an echo")]
+    }
+
+    fn probe(&mut self, _kind: ProbeKind, cx: &mut GeneratorContext) -> Invocation {
+        random_echo(cx)
     }
 
     fn request(&self, invocation: &Invocation, values: &ValueTable) -> Option<Body> {

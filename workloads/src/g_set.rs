@@ -13,6 +13,7 @@ const PROTOCOL: SetProtocol = SetProtocol {
     name: "g-set",
     uses_topology: false,
     value_field: "element",
+    add_description: "an add",
     add_reply: ReplyFormat {
         kind: "add_ok",
         field: None,

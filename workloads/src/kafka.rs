@@ -31,6 +31,7 @@ use swelkie_protocol::Body;
 use swelkie_protocol::text::{counted, short};
 
 use crate::keys::{KeyConfig, KeyPool};
+use crate::progress::{Probe, ProbeKind};
 use crate::recorded::Schema;
 use crate::reply::{ReplyFields, ReplyFormat};
 use crate::workload::{GeneratorContext, Invocation, MalformedReply, Reply, ReplyValue, Workload};
@@ -106,6 +107,12 @@ impl Kafka {
             keys.extend(self.unpolled.keys().cloned());
         }
         invocation("assign", &json!(keys))
+    }
+
+    /// Generates a `send` of a new message to a random key.
+    fn send(&mut self, cx: &mut GeneratorContext) -> Invocation {
+        let (key, message) = self.keys.next_write(cx.rng);
+        invocation("send", &json!([["send", key.to_string(), message]]))
     }
 
     /// Returns `true` if some client has sent a commit for `key` at or above `offset`.
@@ -189,11 +196,7 @@ impl Workload for Kafka {
         if cx.rng.random_bool(0.5) {
             return Some(invocation("poll", &json!([["poll", next]])));
         }
-        let (key, message) = self.keys.next_write(cx.rng);
-        Some(invocation(
-            "send",
-            &json!([["send", key.to_string(), message]]),
-        ))
+        Some(self.send(cx))
     }
 
     fn final_invocation(&self, node: usize, step: usize) -> Option<Invocation> {
@@ -210,6 +213,27 @@ impl Workload for Kafka {
         // Bound the number of polls, in case a node keeps returning messages that were never sent.
         let more = self.unpolled.iter().any(behind) && progress && step <= self.acknowledged + 1;
         more.then(|| invocation("poll", &json!([["poll", next]])))
+    }
+
+    fn has_final_state(&self) -> bool {
+        true
+    }
+
+    fn probes(&self, _history: &History) -> Vec<Probe> {
+        vec![
+            Probe::write("send", "a send"),
+            Probe::read("poll", "a poll"),
+        ]
+    }
+
+    fn probe(&mut self, kind: ProbeKind, cx: &mut GeneratorContext) -> Invocation {
+        match kind {
+            ProbeKind::Write => self.send(cx),
+            ProbeKind::Read | ProbeKind::ReadKey(_) => {
+                let key = self.written_keys.first().map_or("0", String::as_str);
+                invocation("poll", &json!([["poll", { key: 0 }]]))
+            }
+        }
     }
 
     fn request(&self, invocation: &Invocation, _values: &ValueTable) -> Option<Body> {

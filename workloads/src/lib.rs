@@ -10,6 +10,8 @@
 //!   completed(operation)  updates the generator with the outcome
 //!      … faults are healed, and final reads are made …
 //!   recovered(history)    returns `true` if the final reads need not be repeated
+//!   probes(history)       returns the operations that must now succeed again
+//!   probe(kind, cx)       returns an attempt at one of them
 //!   check(history)        returns the verdict
 //! ```
 //!
@@ -49,6 +51,7 @@ mod keys;
 pub mod labels;
 mod lin_kv;
 mod none;
+pub mod progress;
 pub mod recorded;
 pub mod registry;
 mod reply;

@@ -13,9 +13,12 @@
 //! Writers issue two cas for each write, with values in `0..5`. A key is retired after 20 processes
 //! have used it, because each process that timed out leaves an indeterminate operation, which makes
 //! the history more expensive to check. Unique values do not have this problem. With them, keys are
-//! never retired, and a cas expects the last observed value.
+//! never retired, and a cas expects the last observed value. Without cas, writers issue only writes.
+//!
+//! The progress phase reads every key, and then writes and reads one of them again.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -24,11 +27,13 @@ use rustc_hash::FxHashSet;
 use swelkie_checkers::catalog::MetricCatalog;
 use swelkie_checkers::coverage::Role;
 use swelkie_checkers::linearizable::keys;
-use swelkie_checkers::{History, Operation, Outcome, Value, ValueTable, Verdict, stats};
+use swelkie_checkers::{History, Operation, Outcome, Phase, Value, ValueTable, Verdict, stats};
 use swelkie_protocol::Body;
 
 use crate::json::tuple;
+use crate::progress::{self, Probe, ProbeKind};
 use crate::recorded::Schema;
+use crate::registry::Options;
 use crate::reply::ReplyFormat;
 use crate::workload::{GeneratorContext, Invocation, MalformedReply, Reply, ReplyValue, Workload};
 
@@ -72,14 +77,19 @@ pub(crate) struct LinKv {
     next_key: u64,
     /// The last value that was generated, or `None` unless values are unique.
     last_unique: Option<u64>,
+    uses_cas: bool,
+    /// A key that the progress phase has read, so that overwriting it cannot hide a lost write.
+    probed_key: Option<u64>,
 }
 
 impl LinKv {
-    pub(crate) fn new(unique_values: bool) -> LinKv {
+    pub(crate) fn new(options: &Options) -> LinKv {
         LinKv {
             groups: Vec::new(),
             next_key: 0,
-            last_unique: unique_values.then_some(0),
+            last_unique: options.unique_values.then_some(0),
+            uses_cas: !options.no_cas,
+            probed_key: None,
         }
     }
 
@@ -132,6 +142,14 @@ fn split_input(invocation: &Invocation) -> (&str, &str) {
         .into()
 }
 
+fn key_of(operation: &Operation) -> Option<u64> {
+    let Value::Json(text) = &operation.input else {
+        return None;
+    };
+    let [key, _] = tuple(text)?;
+    key.parse().ok()
+}
+
 impl Workload for LinKv {
     fn name(&self) -> &'static str {
         "lin-kv"
@@ -163,7 +181,7 @@ impl Workload for LinKv {
             };
             let to = self.next_value(cx);
             match from {
-                Some(from) if !writes => (CAS, format!("[{key},[{from},{to}]]")),
+                Some(from) if !writes && self.uses_cas => (CAS, format!("[{key},[{from},{to}]]")),
                 _ => (WRITE, format!("[{key},{to}]")),
             }
         };
@@ -171,6 +189,31 @@ impl Workload for LinKv {
             f,
             input: Value::Json(input.into()),
         })
+    }
+
+    fn probes(&self, history: &History) -> Vec<Probe> {
+        let keys: BTreeSet<u64> = history.operations.iter().filter_map(key_of).collect();
+        keys.into_iter()
+            .map(|key| Probe::read_key(READ, key))
+            .chain([Probe::write(WRITE, "a write"), Probe::read(READ, "a read")])
+            .collect()
+    }
+
+    fn probe(&mut self, kind: ProbeKind, cx: &mut GeneratorContext) -> Invocation {
+        let spare_key = self.probed_key.unwrap_or(self.next_key);
+        let (f, input) = match kind {
+            ProbeKind::ReadKey(key) => (READ, format!("[{key},null]")),
+            ProbeKind::Write => (WRITE, format!("[{spare_key},{}]", self.next_value(cx))),
+            ProbeKind::Read => (READ, format!("[{spare_key},null]")),
+        };
+        Invocation {
+            f,
+            input: Value::Json(input.into()),
+        }
+    }
+
+    fn keys(&self, operation: &Operation) -> Vec<u64> {
+        key_of(operation).into_iter().collect()
     }
 
     fn request(&self, invocation: &Invocation, _values: &ValueTable) -> Option<Body> {
@@ -202,6 +245,12 @@ impl Workload for LinKv {
 
     /// Records the observed value of the key, for the next cas.
     fn completed(&mut self, operation: &Operation) {
+        if operation.phase == Phase::Progress {
+            if self.probed_key.is_none() && progress::is_success(operation) {
+                self.probed_key = key_of(operation);
+            }
+            return;
+        }
         if self.last_unique.is_none() || operation.outcome != Outcome::Ok {
             return;
         }
@@ -284,10 +333,17 @@ mod tests {
         }
     }
 
+    fn lin_kv(unique_values: bool) -> LinKv {
+        LinKv::new(&Options {
+            unique_values,
+            ..Options::default()
+        })
+    }
+
     #[test]
     fn key_has_reader_and_writer_per_node() {
         let (mut workload, mut rng, mut values) =
-            (LinKv::new(false), Seed(1).rng(), ValueTable::default());
+            (lin_kv(false), Seed(1).rng(), ValueTable::default());
         let mut counts: BTreeMap<(usize, String, &str), usize> = BTreeMap::new();
         for round in 0..3_000 {
             let slot = round % (4 * NODES);
@@ -311,7 +367,7 @@ mod tests {
     fn key_is_retired_after_twenty_processes() {
         let (mut rng, mut values) = (Seed(1).rng(), ValueTable::default());
         for (unique, expected) in [(false, ["0", "0", "1", "1"]), (true, ["0"; 4])] {
-            let mut workload = LinKv::new(unique);
+            let mut workload = lin_kv(unique);
             let mut key = |process| {
                 let invocation = workload.generate(&mut context(process, 0, &mut rng, &mut values));
                 split_input(&invocation.unwrap()).0.to_owned()
@@ -340,7 +396,7 @@ mod tests {
     #[test]
     fn unique_value_cas_often_succeeds() {
         let (mut workload, mut rng, mut values) =
-            (LinKv::new(true), Seed(1).rng(), ValueTable::default());
+            (lin_kv(true), Seed(1).rng(), ValueTable::default());
         let mut store = BTreeMap::new();
         // For each slot, the open invocation and its result once the store has applied it.
         let mut open: Vec<Option<Invocation>> = vec![None; 4 * NODES];

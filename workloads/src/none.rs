@@ -7,6 +7,7 @@ use swelkie_checkers::coverage::Role;
 use swelkie_checkers::{History, Operation, ValueTable, Verdict, stats};
 use swelkie_protocol::Body;
 
+use crate::progress::{Probe, ProbeKind};
 use crate::recorded::Schema;
 use crate::workload::{GeneratorContext, Invocation, MalformedReply, Reply, ReplyValue, Workload};
 
@@ -20,6 +21,14 @@ impl Workload for NoOperations {
 
     fn generate(&mut self, _cx: &mut GeneratorContext) -> Option<Invocation> {
         None
+    }
+
+    fn probes(&self, _history: &History) -> Vec<Probe> {
+        Vec::new()
+    }
+
+    fn probe(&mut self, _kind: ProbeKind, _cx: &mut GeneratorContext) -> Invocation {
+        unreachable!("the workload has no probes")
     }
 
     fn request(&self, _invocation: &Invocation, _values: &ValueTable) -> Option<Body> {

@@ -22,6 +22,8 @@ pub struct Options {
     pub transactions: TransactionOptions,
     /// `true` if every write of `lin-kv` has a unique value.
     pub unique_values: bool,
+    /// `true` if `lin-kv` issues only reads and writes.
+    pub no_cas: bool,
 }
 
 /// Configuration for `txn-list-append` and `txn-rw-register`.
@@ -50,6 +52,7 @@ impl Default for Options {
             keys: KeyConfig::default(),
             transactions: TransactionOptions::default(),
             unique_values: false,
+            no_cas: false,
         }
     }
 }
@@ -98,7 +101,7 @@ pub const WORKLOADS: &[WorkloadEntry] = &[
     WorkloadEntry {
         name: "lin-kv",
         summary: "a key-value store with read, write and compare-and-set is linearizable",
-        build: |options| Box::new(lin_kv::LinKv::new(options.unique_values)),
+        build: |options| Box::new(lin_kv::LinKv::new(options)),
     },
     WorkloadEntry {
         name: "kafka",

@@ -20,6 +20,7 @@ use swelkie_checkers::{History, Operation, ReadTracker, Value, ValueTable, Verdi
 use swelkie_protocol::Body;
 
 use crate::labels::Labels;
+use crate::progress::{Probe, ProbeKind};
 use crate::recorded::Schema;
 use crate::registry::Options;
 use crate::reply::ReplyFormat;
@@ -33,6 +34,8 @@ pub(crate) struct SetProtocol {
     pub uses_topology: bool,
     /// The field of an add request that holds the value.
     pub value_field: &'static str,
+    /// A noun phrase for an add, such as `a broadcast`.
+    pub add_description: &'static str,
     /// The reply to an add.
     pub add_reply: ReplyFormat,
     /// The reply to a read.
@@ -65,6 +68,18 @@ impl SetWorkload {
         }
     }
 
+    fn add(&mut self, cx: &mut GeneratorContext) -> Invocation {
+        let value = match &self.labels {
+            None => cx.values.intern_int(self.next_id),
+            Some(labels) => labels.generate_value(self.next_id, cx, &mut self.audiences),
+        };
+        self.next_id += 1;
+        Invocation {
+            f: self.rules.add,
+            input: Value::Interned(value),
+        }
+    }
+
     fn read(&self) -> Invocation {
         Invocation {
             f: self.rules.read,
@@ -90,19 +105,29 @@ impl Workload for SetWorkload {
         if cx.rng.random_bool(0.5) {
             return Some(self.read());
         }
-        let value = match &self.labels {
-            None => cx.values.intern_int(self.next_id),
-            Some(labels) => labels.generate_value(self.next_id, cx, &mut self.audiences),
-        };
-        self.next_id += 1;
-        Some(Invocation {
-            f: self.rules.add,
-            input: Value::Interned(value),
-        })
+        Some(self.add(cx))
     }
 
     fn final_invocation(&self, _node: usize, step: usize) -> Option<Invocation> {
         (step == 0).then(|| self.read())
+    }
+
+    fn has_final_state(&self) -> bool {
+        true
+    }
+
+    fn probes(&self, _history: &History) -> Vec<Probe> {
+        vec![
+            Probe::write(self.rules.add, self.protocol.add_description),
+            Probe::read(self.rules.read, "a read"),
+        ]
+    }
+
+    fn probe(&mut self, kind: ProbeKind, cx: &mut GeneratorContext) -> Invocation {
+        match kind {
+            ProbeKind::Write => self.add(cx),
+            ProbeKind::Read | ProbeKind::ReadKey(_) => self.read(),
+        }
     }
 
     fn request(&self, invocation: &Invocation, values: &ValueTable) -> Option<Body> {

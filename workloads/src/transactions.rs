@@ -7,7 +7,10 @@
 //!
 //! Most steps use keys that are retired after `--max-writes-per-key` writes. One step in 16 uses a
 //! long-lived key, to expose bugs that only affect long lists or old keys. In the final phase,
-//! every key is read once, with the keys distributed round-robin over the nodes.
+//! every key is read once, with the keys distributed round-robin over the nodes. The progress
+//! phase retries the keys whose reads failed, and then writes and reads a new key.
+
+use std::collections::BTreeSet;
 
 use rand::RngExt;
 use swelkie_checkers::catalog::MetricCatalog;
@@ -19,6 +22,7 @@ use swelkie_protocol::text::short;
 
 use crate::json::{items, tuple};
 use crate::keys::{KeyConfig, KeyPool};
+use crate::progress::{Probe, ProbeKind};
 use crate::recorded::Schema;
 use crate::registry::Options;
 use crate::reply::ReplyFormat;
@@ -43,6 +47,8 @@ pub(crate) struct Transactions {
     keys: KeyPool,
     long_lived: Option<KeyPool>,
     nodes: usize,
+    /// The number of writes that the progress phase has attempted.
+    probe_writes: u64,
 }
 
 /// Creates the `txn-list-append` workload.
@@ -81,6 +87,7 @@ impl Transactions {
             long_lived: (long_lived > 0)
                 .then(|| KeyPool::new(config(long_lived, LONG_LIVED_MAX_WRITES))),
             nodes: 1,
+            probe_writes: 0,
         }
     }
 
@@ -105,6 +112,14 @@ impl Transactions {
         match written {
             Some(value) => format!("[\"{}\",{key},{value}]", self.data.write_name()),
             None => format!("[\"r\",{key},null]"),
+        }
+    }
+
+    /// Returns a key that was never active.
+    fn unused_key(&self) -> u64 {
+        match self.long_lived {
+            Some(_) => 2 * self.keys.used(),
+            None => self.keys.used(),
         }
     }
 
@@ -256,6 +271,49 @@ impl Workload for Transactions {
         let keys = (first..first + self.max_length as u64).map_while(|index| self.nth_key(index));
         let steps: Vec<String> = keys.map(|key| format!("[\"r\",{key},null]")).collect();
         (!steps.is_empty()).then(|| invocation(&steps))
+    }
+
+    fn probes(&self, history: &History) -> Vec<Probe> {
+        let already_read: BTreeSet<u64> = history
+            .operations
+            .iter()
+            .filter(|operation| operation.phase != Phase::Main && operation.outcome == Outcome::Ok)
+            .flat_map(|operation| self.keys(operation))
+            .collect();
+
+        (0..)
+            .map_while(|index| self.nth_key(index))
+            .filter(|key| !already_read.contains(key))
+            .map(|key| Probe::read_key(TXN, key))
+            .chain([
+                Probe::write(TXN, "a transaction that writes"),
+                Probe::read(TXN, "a transaction that reads"),
+            ])
+            .collect()
+    }
+
+    fn probe(&mut self, kind: ProbeKind, _cx: &mut GeneratorContext) -> Invocation {
+        // Models without real-time order would let a write to an old key justify an earlier read.
+        let new_key = self.unused_key();
+        let step = match kind {
+            ProbeKind::ReadKey(key) => format!(r#"["r",{key},null]"#),
+            ProbeKind::Write => {
+                self.probe_writes += 1;
+                let write = self.data.write_name();
+                format!(r#"["{write}",{new_key},{}]"#, self.probe_writes)
+            }
+            ProbeKind::Read => format!(r#"["r",{new_key},null]"#),
+        };
+        invocation(&[step])
+    }
+
+    fn keys(&self, operation: &Operation) -> Vec<u64> {
+        let Value::Json(steps) = &operation.input else {
+            return Vec::new();
+        };
+        parse_steps(steps)
+            .filter_map(|[_, key, _]| key.parse().ok())
+            .collect()
     }
 
     fn request(&self, invocation: &Invocation, values: &ValueTable) -> Option<Body> {

@@ -10,10 +10,15 @@ use swelkie_checkers::coverage::Role;
 use swelkie_checkers::{History, Operation, Value, ValueTable, Verdict, stats, unique_ids};
 use swelkie_protocol::Body;
 
+use crate::progress::{Probe, ProbeKind};
 use crate::recorded::Schema;
 use crate::reply::ReplyFormat;
 use crate::workload::{GeneratorContext, Invocation, MalformedReply, Reply, ReplyValue, Workload};
 
+const GENERATE: Invocation = Invocation {
+    f: "generate",
+    input: Value::Nothing,
+};
 const GENERATE_OK: ReplyFormat = ReplyFormat {
     kind: "generate_ok",
     field: Some("id"),
@@ -29,10 +34,15 @@ impl Workload for UniqueIds {
     }
 
     fn generate(&mut self, _cx: &mut GeneratorContext) -> Option<Invocation> {
-        Some(Invocation {
-            f: "generate",
-            input: Value::Nothing,
-        })
+        Some(GENERATE)
+    }
+
+    fn probes(&self, _history: &History) -> Vec<Probe> {
+        vec![Probe::write(GENERATE.f, "a request for an ID")]
+    }
+
+    fn probe(&mut self, _kind: ProbeKind, _cx: &mut GeneratorContext) -> Invocation {
+        GENERATE
     }
 
     fn request(&self, _invocation: &Invocation, _values: &ValueTable) -> Option<Body> {

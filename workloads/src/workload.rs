@@ -8,6 +8,7 @@ use swelkie_checkers::coverage::Role;
 use swelkie_checkers::{History, Operation, Value, ValueTable, Verdict};
 use swelkie_protocol::{Body, Rng};
 
+use crate::progress::{Probe, ProbeKind};
 use crate::recorded::Schema;
 
 /// An operation that a client is about to invoke.
@@ -124,6 +125,28 @@ pub trait Workload: Send {
     fn final_invocation(&self, node: usize, step: usize) -> Option<Invocation> {
         let _ = (node, step);
         None
+    }
+
+    /// Returns `true` if the final reads are checked as the final state of the nodes, which later
+    /// operations could repair or disturb.
+    fn has_final_state(&self) -> bool {
+        false
+    }
+
+    /// Returns the operations that show that the cluster works after `history`, in the order in
+    /// which to try them. Without any, there is no [progress phase](crate::progress).
+    fn probes(&self, history: &History) -> Vec<Probe>;
+
+    /// Returns a new attempt at one of the workload's [probes](Workload::probes).
+    ///
+    /// Unless the workload [has a final state](Workload::has_final_state), the attempt is checked
+    /// with the rest of the history. It must then be unable to justify an earlier result.
+    fn probe(&mut self, kind: ProbeKind, cx: &mut GeneratorContext) -> Invocation;
+
+    /// Returns the keys that an operation accesses, if the workload has probes for single keys.
+    fn keys(&self, operation: &Operation) -> Vec<u64> {
+        let _ = operation;
+        Vec::new()
     }
 
     /// Returns the request body, with `type` but without `msg_id`.

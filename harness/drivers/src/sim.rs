@@ -132,6 +132,7 @@ impl<'a> Simulation<'a> {
                 next = self.next_deadline();
             }
             if self.engine.is_finished() {
+                self.report_stored_data(now);
                 return;
             }
             let next = next.expect("an unfinished run has a pending deadline");
@@ -140,6 +141,14 @@ impl<'a> Simulation<'a> {
                 now = next;
             }
             self.step(now);
+        }
+    }
+
+    fn report_stored_data(&mut self, now: Time) {
+        for (node, state) in self.nodes.iter().enumerate() {
+            if !state.store.is_empty() {
+                self.engine.handle(now, Input::DataStored { node });
+            }
         }
     }
 

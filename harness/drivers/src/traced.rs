@@ -757,6 +757,11 @@ impl Driver<'_> {
             .iter()
             .map(|node| node.files.stderr.first_panic())
             .collect();
+        for (node, state) in self.nodes.iter().enumerate() {
+            if state.files.has_data() {
+                self.engine.handle(self.now, Input::DataStored { node });
+            }
+        }
         let (start, end) = (self.now, self.now + SHUTDOWN_GRACE_PERIOD);
         let mut ticks_left = SHUTDOWN_TICKS;
         for node in 0..self.nodes.len() {

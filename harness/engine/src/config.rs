@@ -22,6 +22,8 @@ pub struct Config {
     pub services: Vec<Box<dyn Service>>,
     /// The seed from which all random streams are derived.
     pub seed: Seed,
+    /// `true` if the run is in virtual time, where the progress phase can afford a long wait.
+    pub simulated: bool,
     /// The length of the main phase, during which operations are generated.
     pub time_limit: Duration,
     /// The rate at which operations are invoked.

@@ -147,6 +147,12 @@ pub enum Input {
         /// Descriptions that are escaped for display, such as `rename of a to b was undone`.
         undone: Vec<String>,
     },
+    /// A simulated node has stored data that would survive a restart. The driver may report this
+    /// after the run has finished.
+    DataStored {
+        /// The node's index.
+        node: usize,
+    },
     /// Time has advanced, usually to [`Engine::next_deadline`](crate::Engine::next_deadline).
     Deadline,
     /// The harness was stopped, suspended or frozen, so it neither read nor delivered messages. The
@@ -215,6 +221,7 @@ impl Input {
             | Input::NeverIdle
             | Input::CrashPoint { .. }
             | Input::ChangesUndone { .. }
+            | Input::DataStored { .. }
             | Input::Interrupt { .. } => None,
         }
     }

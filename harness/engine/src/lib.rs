@@ -62,7 +62,7 @@
 //! # Modules
 //! | module | responsibility |
 //! |---|---|
-//! | `clients` | invokes operations, records the history, performs final reads |
+//! | `clients` | invokes operations, records the history, performs final reads and probes |
 //! | `diagnostics` | emits [`tracing`] events, which do not affect the run |
 //! | `nemesis` | executes the fault schedule and evaluates its triggers |
 //! | `lifecycle` | starts, initializes, pauses and kills nodes |
@@ -96,11 +96,12 @@ use swelkie_network::{NetworkSettings, Packet};
 use swelkie_protocol::units::short_size;
 use swelkie_protocol::{Body, NodeId, Rng, Time};
 
-use clients::{ClientPrograms, Clients, PeerMonitor, RecoveryState};
+use clients::{ClientPrograms, Clients, PeerMonitor, ProgressPhase, RecoveryState};
 use lifecycle::{ControlClient, Fleet};
 use nemesis::{Nemesis, Selections};
 use storm::StormDetector;
 
+pub use clients::{Excuse, LateConvergence, ProgressRecord};
 pub use config::{Config, EngineOptions, JournalConfig, NetworkConfig, Rate, Recovery};
 pub use io::{Exit, Input, Output};
 pub use journal::{Journal, Omitted};
@@ -132,6 +133,8 @@ enum Stage {
     Draining,
     /// Clients are performing rounds of final reads.
     Recovering,
+    /// The progress phase: clients retry the basic operations until they succeed.
+    Probing,
     /// The run has ended.
     Finished,
 }
@@ -143,6 +146,7 @@ impl Stage {
             Stage::Operating => "running",
             Stage::Draining => "draining",
             Stage::Recovering => "recovering",
+            Stage::Probing => "probing",
             Stage::Finished => "done",
         }
     }
@@ -159,6 +163,7 @@ pub struct Engine {
     programs: ClientPrograms,
     nemesis: Nemesis,
     recovery: RecoveryState,
+    progress: Option<ProgressPhase>,
     history: History,
     /// Number of operations that completed as `ok`, `fail` and `info`.
     completed: [u64; 3],
@@ -228,6 +233,7 @@ impl Engine {
             },
             fleet: Fleet::new(config.nodes.len(), config.options.spawn_limit),
             recovery: RecoveryState::default(),
+            progress: None,
             journal: Journal::new(config.journal),
             traffic: Traffic::new(layout),
             storm: (config.workload.propagates())
@@ -259,8 +265,14 @@ impl Engine {
     /// Processes an event that occurred at `now`, and everything else that is due by then.
     ///
     /// `now` must not decrease until the run has ended. Later events are ignored, except that
-    /// assertions still count.
+    /// assertions and [`Input::DataStored`] still count.
     pub fn handle(&mut self, now: Time, input: Input) {
+        if let Input::DataStored { node } = input {
+            if node < self.config.nodes.len() {
+                self.fleet.node_mut(node).has_stored_data = true;
+            }
+            return;
+        }
         self.record_assertions(now, &input);
         if self.stage == Stage::Finished {
             return;
@@ -401,6 +413,10 @@ impl Engine {
             Stage::Operating => self.milestones.limit.min(self.operation_deadline()),
             Stage::Recovering if self.programs.is_enabled() => self.final_phase_deadline(),
             Stage::Recovering => self.recovery.next_deadline(),
+            Stage::Probing => self
+                .progress
+                .as_ref()
+                .map_or(Time::MAX, ProgressPhase::next_deadline),
         };
         faults.min(timeout).min(startup).min(stage)
     }
@@ -423,6 +439,7 @@ impl Engine {
                     self.step_final_phase(now, deadline)
                 }
                 Stage::Recovering => self.recovery_round(now),
+                Stage::Probing => self.attempt_probe(now),
                 Stage::Draining | Stage::Finished => {}
             }
         }
@@ -446,6 +463,7 @@ impl Engine {
             }
             Stage::Recovering if self.programs.is_enabled() => self.maybe_finish_final_phase(now),
             Stage::Recovering => self.maybe_finish_round(now),
+            Stage::Probing => self.maybe_finish_attempt(now),
             _ => {}
         }
         let operating = !matches!(self.stage, Stage::Starting | Stage::Finished);
@@ -470,20 +488,40 @@ impl Engine {
         format!("busiest links: {}", links.collect::<Vec<_>>().join("; "))
     }
 
+    /// Returns the number of messages that are in flight, or queued for a node that is paused or
+    /// starting.
+    fn messages_in_flight(&self) -> u64 {
+        self.network.in_flight().messages + self.fleet.queued_messages()
+    }
+
+    /// Returns `true` if the final reads are done and nothing may change their verdict.
+    fn is_final_state_fixed(&self) -> bool {
+        self.stage == Stage::Probing && self.config.workload.has_final_state()
+    }
+
+    /// Records which of the nodes that ignore their clients still respond to their peers.
+    fn record_responsiveness(&mut self, now: Time) {
+        let timeout = (self.config.recovery.timeout / 2).max(self.config.rpc_timeout);
+        self.monitors
+            .retain(|_, monitor| monitor.is_responsive(now, timeout));
+        self.history.responsive_to_peers = self.monitors.keys().copied().collect();
+    }
+
     /// Ends the run, unless it has already ended.
     fn finish(&mut self, now: Time, reason: EndReason) {
         if self.stage == Stage::Finished {
             return;
         }
         let reason = match (reason, self.ongoing_storm()) {
-            (EndReason::Complete, Some(storm)) => EndReason::Storm(storm.clone()),
+            (EndReason::Complete, Some(storm)) if self.stage != Stage::Probing => {
+                EndReason::Storm(storm.clone())
+            }
             (reason, _) => reason,
         };
         self.report_partial_lines(now);
-        let timeout = (self.config.recovery.timeout / 2).max(self.config.rpc_timeout);
-        self.monitors
-            .retain(|_, monitor| monitor.is_responsive(now, timeout));
-        self.history.responsive_to_peers = self.monitors.keys().copied().collect();
+        if !self.is_final_state_fixed() {
+            self.record_responsiveness(now);
+        }
         self.enter_stage(now, Stage::Finished);
         self.milestones.end = now;
         self.end_reason = Some(reason);

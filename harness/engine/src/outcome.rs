@@ -11,7 +11,8 @@ use swelkie_workloads::Workload;
 use crate::config::Rate;
 use crate::storm::StormEvidence;
 use crate::{
-    Directory, Engine, Exit, FaultRecord, MessageTypes, Stage, Traffic, UnfiredFault, ViolationLog,
+    Directory, Engine, Exit, FaultRecord, LateConvergence, MessageTypes, ProgressRecord, Stage,
+    Traffic, UnfiredFault, ViolationLog,
 };
 
 /// The reason that a run ended.
@@ -98,9 +99,20 @@ pub struct Milestones {
     /// The time from which the final reads continuously satisfied the workload.
     #[serde(rename = "recovered_ns")]
     pub recovered: Option<Time>,
+    /// The start of the progress phase.
+    #[serde(rename = "probed_ns", default)]
+    pub probed: Option<Time>,
     /// The end of the run.
     #[serde(rename = "end_ns")]
     pub end: Time,
+}
+
+impl Milestones {
+    /// Returns the end of the period that the network statistics cover.
+    #[must_use]
+    pub fn end_of_recovery(&self) -> Time {
+        self.probed.unwrap_or(self.end)
+    }
 }
 
 /// A period during which the harness was not running. The run's clock excludes it.
@@ -120,9 +132,13 @@ pub struct FinishedRun {
     pub nodes: Vec<NodeId>,
     /// `true` if the operations came from client programs instead of the workload.
     pub client_programs: bool,
-    /// The client operations.
+    /// The client operations that the workload checks.
     pub history: History,
-    /// The network statistics.
+    /// The record of the progress phase, if the run had one.
+    pub progress: Option<ProgressRecord>,
+    /// The reason why Maelstrom might not have seen the nodes converge, if there is one.
+    pub late_convergence: Option<LateConvergence>,
+    /// The network statistics, up to the progress phase.
     pub traffic: Traffic,
     /// The nodes' protocol violations.
     pub violations: ViolationLog,
@@ -146,7 +162,8 @@ pub struct FinishedRun {
     pub rounds: u32,
     /// `true` if the run completed and either used up the recovery timeout or has no final reads.
     pub recovery_expired: bool,
-    /// Number of messages still in flight, or queued for a node that is paused or starting.
+    /// Number of messages that were in flight when `traffic` was taken, or queued for a node that is
+    /// paused or starting.
     pub in_flight: u64,
     /// Number of bodies, read results and messages that the journal omitted because of its limit.
     pub omitted: u64,
@@ -157,7 +174,7 @@ pub struct FinishedRun {
 /// A snapshot of a run, for the progress display.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Progress {
-    /// One of `starting`, `running`, `draining`, `recovering` and `done`.
+    /// One of `starting`, `running`, `draining`, `recovering`, `probing` and `done`.
     pub stage: &'static str,
     /// Time since operations began or, during startup, since the start of the run.
     pub elapsed: Time,
@@ -212,8 +229,18 @@ impl Engine {
 
     /// Consumes the engine and returns its records. An unfinished run counts as interrupted.
     #[must_use]
-    pub fn into_outcome(self) -> FinishedRun {
-        let complete = self.end_reason == Some(EndReason::Complete);
+    pub fn into_outcome(mut self) -> FinishedRun {
+        let (progress, in_flight) = match self.take_progress_record() {
+            Some((record, in_flight)) => (Some(record), in_flight),
+            None => (None, self.messages_in_flight()),
+        };
+        let late_convergence = match self.milestones.healed {
+            Some(healed) if !self.config.recovery.fixed => {
+                self.recovery.convergence.conclusion(healed)
+            }
+            _ => None,
+        };
+        let complete = progress.is_some() || self.end_reason == Some(EndReason::Complete);
         let has_final_reads = self.config.workload.final_invocation(0, 0).is_some();
         let restarts = self.nemesis.restarts();
         let healed = self.milestones.healed.is_some();
@@ -223,6 +250,8 @@ impl Engine {
             nodes: self.config.nodes,
             workload: self.config.workload,
             history: self.history,
+            progress,
+            late_convergence,
             faults,
             unfired,
             message_types,
@@ -237,8 +266,9 @@ impl Engine {
             suspensions: self.suspensions,
             rounds: self.recovery.rounds,
             recovery_expired: complete
-                && (!has_final_reads || self.recovery.deadline <= self.milestones.end),
-            in_flight: self.network.in_flight().messages + self.fleet.queued_messages(),
+                && (!has_final_reads
+                    || self.recovery.deadline <= self.milestones.end_of_recovery()),
+            in_flight,
             omitted: self.journal.omitted(),
             directory: self.directory,
         }

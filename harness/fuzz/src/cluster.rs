@@ -110,6 +110,7 @@ fn config(workload: Box<dyn Workload>, nodes: usize, plan: &Plan) -> Config {
         workload,
         services: services::all(),
         seed: Seed(1),
+        simulated: true,
         time_limit: TIME_LIMIT,
         rate: Rate::PerSecond(2.0),
         concurrency: nodes,

@@ -46,7 +46,11 @@ fn add_run_metrics(catalog: &mut MetricCatalog) {
         "harness.lateness",
         &["p50", "p99", "max"],
     );
-    catalog.add_all(MetricKind::Duration, "time", &["startup", "recovery"]);
+    catalog.add_all(
+        MetricKind::Duration,
+        "time",
+        &["startup", "recovery", "first-success"],
+    );
     catalog.add(MetricKind::Count, "recovery.rounds");
     catalog.add(MetricKind::Count, node_assertions::EVALUATED);
     catalog.add_all(MetricKind::Count, "nodes", &["restarts", "crashed"]);

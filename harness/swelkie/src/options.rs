@@ -99,6 +99,8 @@ pub struct Options {
     pub transactions: registry::TransactionOptions,
     /// `true` to give every `lin-kv` write a unique value.
     pub unique_values: bool,
+    /// `true` to leave `cas` out of `lin-kv`.
+    pub no_cas: bool,
     /// The directory in which runs are stored.
     pub store: PathBuf,
     /// `true` to write nothing to disk.
@@ -306,6 +308,7 @@ impl Options {
             keys: KeyConfig::default(),
             transactions: registry::TransactionOptions::default(),
             unique_values: false,
+            no_cas: false,
             store: PathBuf::from("store"),
             no_store: false,
             report: true,

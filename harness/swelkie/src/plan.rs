@@ -194,6 +194,7 @@ impl Options {
             keys: self.keys,
             transactions: self.transactions.clone(),
             unique_values: self.unique_values,
+            no_cas: self.no_cas,
             duplicates: if self.allow_duplicates {
                 Duplicates::Allow
             } else {
@@ -220,6 +221,7 @@ impl Options {
             topology: parts.topology,
             services: parts.services,
             seed: self.seed,
+            simulated: self.sim,
             time_limit: self.time_limit,
             rate: if has_operations {
                 self.rate

@@ -9,7 +9,7 @@
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
-use std::io;
+use std::io::{self, BufRead, Read as _};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 use std::time::{Duration, Instant, SystemTime};
@@ -528,7 +528,9 @@ fn analyze_journal(
     let names: BTreeSet<&str> = outcome.nodes.iter().map(NodeId::as_str).collect();
     let is_node = |name: &str| names.contains(name);
     let is_service = |name: &str| services.contains(&name);
-    let requests = RequestAnalysis::read(verdict, &is_node, &is_service, || store.messages());
+    let requests = RequestAnalysis::read(verdict, &is_node, &is_service, || {
+        messages_before_probes(outcome, store)
+    });
     // Requests only help to explain anomalies, so a read error is not reported here.
     analysis.requests = requests.unwrap_or_default();
     if !outcome.workload.propagates() {
@@ -541,7 +543,7 @@ fn analyze_journal(
         selection: Selection::Missing(verdict),
         limit: MAX_JOURNAL_SIZE,
     };
-    match Propagation::read(&query, &|| store.messages()) {
+    match Propagation::read(&query, &|| messages_before_probes(outcome, store)) {
         Ok(propagation) => analysis.propagation = Some(propagation),
         Err(error) => {
             let text = format!("cannot analyze propagation: messages.jsonl: {error}");
@@ -549,6 +551,19 @@ fn analyze_journal(
         }
     }
     analysis
+}
+
+/// Opens the message journal without its progress phase, whose messages may have delivered a value
+/// after the final reads.
+fn messages_before_probes<'a>(
+    outcome: &FinishedRun,
+    store: &'a Store,
+) -> io::Result<Box<dyn BufRead + 'a>> {
+    let messages = store.messages()?;
+    match &outcome.progress {
+        Some(progress) => Ok(Box::new(messages.take(progress.journal_size))),
+        None => Ok(messages),
+    }
 }
 
 /// Counts the copies of the offending message if the run ended in a message storm.

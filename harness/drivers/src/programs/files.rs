@@ -20,6 +20,11 @@ pub(crate) struct NodeFiles {
 }
 
 impl NodeFiles {
+    /// Returns `true` if the node has left anything in its data directory.
+    pub(crate) fn has_data(&self) -> bool {
+        fs::read_dir(&self.data_dir).is_ok_and(|mut entries| entries.next().is_some())
+    }
+
     /// Discards what only applies to the previous incarnation.
     pub(crate) fn start_incarnation(&mut self) {
         self.stderr.start_incarnation();

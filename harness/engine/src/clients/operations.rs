@@ -414,6 +414,9 @@ impl Engine {
 
     /// Records that `node` replied to a request that was invoked at `invoked`.
     fn mark_served(&mut self, node: Endpoint, invoked: u64) {
+        if self.is_final_state_fixed() {
+            return;
+        }
         if let Some(record) = self.history.nodes.get_mut(node.index()) {
             record.last_served = record.last_served.max(invoked);
             self.monitors.remove(&node.index());
@@ -550,6 +553,7 @@ impl Engine {
             error: error.map(|cause| (cause.kind.as_str(), cause.text.as_str())),
             reply,
             recovery: self.stage == Stage::Recovering,
+            progress: self.stage == Stage::Probing,
         });
     }
 }

@@ -24,8 +24,9 @@ use swelkie_checkers::{Outcome, Phase, liveness};
 use swelkie_protocol::Time;
 use swelkie_workloads::Invocation;
 
+use super::convergence::ConvergenceMonitor;
 use crate::storm::StormEvidence;
-use crate::{EndReason, Engine, Stage};
+use crate::{Engine, Stage};
 
 const INITIAL_BACKOFF: Duration = Duration::from_millis(5);
 /// The maximum backoff between rounds while the nodes have not converged.
@@ -59,6 +60,7 @@ pub(crate) struct RecoveryState {
     retries: u32,
     /// `true` if the current round has retried a read.
     delayed: bool,
+    pub convergence: ConvergenceMonitor,
 }
 
 impl RecoveryState {
@@ -82,7 +84,7 @@ impl Engine {
         // A user's checker may expect the nodes to have had the time to converge.
         let must_wait = self.config.recovery.fixed && !self.config.workload.schema().is_checked();
         if self.nodes_to_read().is_empty() && !must_wait {
-            self.finish(now, EndReason::Complete);
+            self.end_recovery(now);
             return;
         }
         let nodes = self.config.nodes.len();
@@ -94,6 +96,12 @@ impl Engine {
         if last_delivery > now + recovery.timeout / 2 {
             self.recovery.deadline = last_delivery.min(now + MAX_EXTENSION) + recovery.timeout;
         }
+        if !self.config.workload.has_final_state() {
+            // A node whose clock has stepped back may be silent until the clock has caught up.
+            let catch_up = self.nemesis.largest_clock_step().saturating_mul(2);
+            self.recovery.deadline = self.recovery.deadline + catch_up;
+        }
+        self.recovery.convergence = ConvergenceMonitor::new(self.messages_in_flight());
         self.recovery.backoff = INITIAL_BACKOFF;
         self.recovery.next_round = Some(if recovery.fixed {
             self.recovery.deadline
@@ -130,6 +138,7 @@ impl Engine {
             self.history.operations[op].phase = Phase::Recovery;
         }
         self.recovery.rounds += 1;
+        self.recovery.convergence.on_round_start();
         self.recovery.round_start = now;
         self.recovery.retries = 0;
         self.recovery.delayed = false;
@@ -240,7 +249,7 @@ impl Engine {
                 self.traffic.at_recovery = self.traffic.servers;
             }
             if answered || (conclusive && now >= self.recovery.deadline) {
-                self.finish(now, EndReason::Complete);
+                self.end_recovery(now);
             } else {
                 self.recovery.next_round =
                     Some(now.max(self.recovery.round_start + INITIAL_BACKOFF));
@@ -251,6 +260,8 @@ impl Engine {
             self.ongoing_storm().is_none() && self.config.workload.recovered(&self.history);
         if !converged {
             self.milestones.recovered = None;
+            let round_start = self.recovery.round_start;
+            self.recovery.convergence.on_wrong_round(round_start);
         } else if self.milestones.recovered.is_none() {
             self.milestones.recovered = Some(now);
             self.traffic.at_recovery = self.traffic.servers;
@@ -264,7 +275,7 @@ impl Engine {
         let outdated =
             stable_at > now && self.recovery.delayed && self.recovery.round_start < last_round;
         if last_round <= now && !outdated {
-            self.finish(now, EndReason::Complete);
+            self.end_recovery(now);
             return;
         }
         if !converged {

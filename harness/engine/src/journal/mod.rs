@@ -157,6 +157,8 @@ pub(crate) struct OpLine<'a> {
     pub reply: Option<&'a str>,
     /// `true` for operations of the recovery phase.
     pub recovery: bool,
+    /// `true` for operations of the progress phase.
+    pub progress: bool,
 }
 
 impl Journal {
@@ -245,10 +247,18 @@ impl Journal {
         if line.recovery {
             write_str(out, ",\"recovery\":true");
         }
+        if line.progress {
+            write_str(out, ",\"progress\":true");
+        }
         if omit_value {
             write_str(out, ",\"value_omitted\":true");
         }
         write_str(out, "}\n");
+    }
+
+    /// Returns the number of bytes that have been recorded for `messages.jsonl`.
+    pub(crate) fn messages_size(&self) -> u64 {
+        self.messages.total()
     }
 
     /// Records the start or end of a fault. `f` is `begin` or `end`.

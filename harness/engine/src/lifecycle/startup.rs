@@ -135,6 +135,7 @@ impl Engine {
         {
             let incarnation = self.fleet.node(node).incarnation;
             let wipe = std::mem::take(&mut self.fleet.node_mut(node).wipe);
+            self.fleet.node_mut(node).was_wiped |= wipe;
             self.outputs.push_back(Output::Start {
                 node,
                 incarnation,

@@ -50,6 +50,10 @@ pub(crate) struct NodeState {
     pub forever: bool,
     /// `true` if the node's data must be deleted before its next start.
     pub wipe: bool,
+    /// `true` if the node has ever restarted with its data deleted.
+    pub was_wiped: bool,
+    /// `true` if the driver has reported that the node stores data.
+    pub has_stored_data: bool,
     /// Number of active faults that pause the node.
     pub pauses: u32,
     /// `true` if the process is currently paused.
@@ -108,6 +112,8 @@ impl Fleet {
             kills: 0,
             forever: false,
             wipe: false,
+            was_wiped: false,
+            has_stored_data: false,
             pauses: 0,
             paused: false,
             faults: 0,

@@ -16,7 +16,7 @@ use swelkie_protocol::{Body, NodeId, Time};
 
 use super::wire;
 use crate::lifecycle::NodeStatus;
-use crate::{DropReason, EndReason, Engine, Output, Payload, PeerMonitor, ViolationKind};
+use crate::{DropReason, EndReason, Engine, Output, Payload, PeerMonitor, Stage, ViolationKind};
 
 impl Engine {
     /// Parses and routes a line that a node wrote to stdout.
@@ -98,6 +98,10 @@ impl Engine {
         self.next_message_id += 1;
         let size = payload.body.len();
         self.traffic.record_send(src, dest, size);
+        // Clients have the highest endpoints.
+        if self.stage == Stage::Recovering && self.directory.role(src.max(dest)) != Role::Client {
+            self.recovery.convergence.on_server_send(now);
+        }
         if let Some(monitor) = self.monitor(src, dest) {
             monitor.on_send(now, dest.index(), &payload.body);
         }
@@ -321,6 +325,9 @@ impl Engine {
 
     fn record_arrival(&mut self, now: Time, packet: &Packet<Payload>) {
         self.observe_delivery(now, packet);
+        if self.stage == Stage::Recovering {
+            self.recovery.convergence.on_delivery(now);
+        }
         // `init` and `topology` carry no values.
         if packet.src == self.control.client {
             return self.journal.record_delivery(now, packet.id);

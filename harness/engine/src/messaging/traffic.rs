@@ -57,6 +57,7 @@ impl DropReason {
 }
 
 /// The network statistics of a run.
+#[derive(Clone)]
 pub struct Traffic {
     layout: Layout,
     /// Messages sent to or from a client.

@@ -26,6 +26,7 @@ mod targets;
 mod triggers;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use swelkie_network::faults::{Action, Fault, Participants, ProcessFault, Schedule, Scope};
@@ -188,6 +189,8 @@ pub(crate) struct Nemesis {
     /// The number of link faults that last for the whole run.
     permanent: usize,
     restarts: Vec<u64>,
+    /// The largest offset that clock faults have given any node's time of day.
+    largest_clock_step: Duration,
 }
 
 impl Nemesis {
@@ -214,6 +217,7 @@ impl Nemesis {
             limit: Time::MAX,
             permanent: 0,
             restarts: Vec::new(),
+            largest_clock_step: Duration::ZERO,
         }
     }
 
@@ -375,6 +379,11 @@ impl Nemesis {
     #[must_use]
     pub(crate) fn restarts(&self) -> u64 {
         self.restarts.iter().sum()
+    }
+
+    /// Returns the largest offset that clock faults have given any node's time of day.
+    pub(crate) fn largest_clock_step(&self) -> Duration {
+        self.largest_clock_step
     }
 
     /// Returns the active faults.

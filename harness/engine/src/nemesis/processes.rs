@@ -2,6 +2,8 @@
 //!
 //! In this module, `index` is the index of an activation.
 
+use std::time::Duration;
+
 use swelkie_network::faults::{Action, ProcessFault};
 use swelkie_protocol::Time;
 use swelkie_protocol::text::counted;
@@ -223,6 +225,9 @@ impl Engine {
                 drift += rate;
             }
         }
+        let step_ns = u64::try_from(i128::unsigned_abs(offset_ns)).unwrap_or(u64::MAX);
+        let step = Duration::from_nanos(step_ns);
+        self.nemesis.largest_clock_step = self.nemesis.largest_clock_step.max(step);
         self.outputs.push_back(Output::SetClock {
             node,
             offset_ns,

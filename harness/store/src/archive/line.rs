@@ -42,6 +42,9 @@ pub struct HistoryLine<'a> {
     /// `true` if the operation is a read of the recovery phase.
     #[serde(default)]
     pub recovery: bool,
+    /// `true` if the operation belongs to the progress phase.
+    #[serde(default)]
+    pub progress: bool,
     /// The name of the fault that a nemesis event starts or ends.
     #[serde(borrow)]
     pub fault: Option<Cow<'a, str>>,

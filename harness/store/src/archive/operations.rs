@@ -40,6 +40,8 @@ pub struct StoredOperation {
     pub completion: Completion,
     /// `true` for a read of the recovery phase, which follows the last heal.
     pub recovery: bool,
+    /// `true` for an operation of the progress phase, which follows the final reads.
+    pub progress: bool,
     /// The kind and description of the error, if the operation did not succeed.
     pub error: Option<(String, String)>,
     /// The byte range of the argument in the history.
@@ -102,6 +104,7 @@ impl Operations {
                         completed: None,
                         completion: Completion::Pending,
                         recovery: line.recovery,
+                        progress: line.progress,
                         error: None,
                         input: value,
                         output: 0..0,
@@ -144,10 +147,11 @@ impl Operations {
         std::str::from_utf8(&self.text[range.clone()]).expect("JSON text is UTF-8")
     }
 
-    /// Appends the `broadcast` and `add` operations to `history`.
+    /// Appends the `broadcast` and `add` operations to `history`, except those of the progress
+    /// phase, which need not spread.
     pub(super) fn append_adds(&self, history: &mut History) {
         for operation in &self.all {
-            if !matches!(&*operation.f, "broadcast" | "add") {
+            if operation.progress || !matches!(&*operation.f, "broadcast" | "add") {
                 continue;
             }
             let Ok(value_id) = history.values.intern(self.input(operation)) else {

@@ -6,6 +6,7 @@
 
 pub mod external;
 pub(crate) mod headline;
+mod progress;
 mod storm;
 mod storm_stats;
 mod unfired;
@@ -21,11 +22,12 @@ use swelkie_checkers::{
     Anomaly, Metric, Metrics, Outcome as Completion, Phase, Validity, Verdict, coverage, liveness,
     stats,
 };
-use swelkie_engine::{EndReason, FinishedRun, Suspension, Violation};
+use swelkie_engine::{EndReason, FinishedRun, LateConvergence, Suspension, Violation};
 use swelkie_network::Role;
 use swelkie_network::faults::random_kind;
 use swelkie_protocol::text::{counted, printable};
 use swelkie_protocol::units::short_duration;
+use swelkie_workloads::recorded::Schema;
 
 use crate::causes::requests::RequestAnalysis;
 use crate::causes::{Cause, Records, count_anomalies, find_causes, format_count};
@@ -121,10 +123,12 @@ pub fn check_run(
         } else if run.client_programs && run.end_reason == EndReason::Complete {
             workload_verdict = workload_verdict.merge(coverage::check_any_succeeded(&run.history));
         }
-        if run.end_reason.is_early() {
+        suggest_no_cas(run, &mut workload_verdict);
+        // By the progress phase, the nodes have had their full time to recover.
+        if run.end_reason.is_early() && run.progress.is_none() {
             (workload_verdict, provisional) = workload_verdict.split_provisional();
         }
-        verdict = verdict.merge(workload_verdict);
+        verdict = verdict.merge(with_progress(run, workload_verdict));
         verdict.metrics.0.extend(stats::metrics(&run.history).0);
     }
     let interrupted = matches!(run.end_reason, EndReason::Interrupted { .. });
@@ -229,6 +233,9 @@ pub fn check_run(
     if has_load && run.end_reason == EndReason::Complete && verdict.validity != Validity::Invalid {
         warnings.extend(untested_recoveries(run));
     }
+    if verdict.validity == Validity::Valid {
+        warnings.extend(late_convergence_warning(run));
+    }
     warnings.extend(verdict.warnings.iter().map(ToString::to_string));
     warnings.extend(
         propagation
@@ -260,12 +267,84 @@ pub fn check_run(
     }
 }
 
+/// Adds the findings of the progress phase to the verdict of the workload, unless they would only
+/// repeat or dilute a violation that the workload has found.
+fn with_progress(run: &FinishedRun, mut workload_verdict: Verdict) -> Verdict {
+    let Some(record) = &run.progress else {
+        return workload_verdict;
+    };
+    if workload_verdict.validity != Validity::Invalid {
+        let mut revealed = Verdict::valid();
+        for anomaly in &record.revealed {
+            revealed.add_anomaly(Validity::Invalid, anomaly.clone());
+        }
+        workload_verdict = revealed.merge(workload_verdict);
+    }
+
+    let Some((validity, anomaly)) = progress::check(run) else {
+        return workload_verdict;
+    };
+    let mut stall = Verdict::valid();
+    stall.add_anomaly(validity, anomaly);
+
+    // The first anomaly represents the run, so it must be one that determines the verdict.
+    if workload_verdict.validity != Validity::Invalid {
+        return stall.merge(workload_verdict);
+    }
+    let has_hung_node = workload_verdict
+        .anomalies
+        .iter()
+        .any(|anomaly| anomaly.kind == "unresponsive");
+    if validity == Validity::Unknown || (has_hung_node && progress::was_silent(record)) {
+        return workload_verdict;
+    }
+    workload_verdict.merge(stall)
+}
+
+/// Points to `--no-cas` if the node does not implement `cas`.
+fn suggest_no_cas(run: &FinishedRun, verdict: &mut Verdict) {
+    for anomaly in &mut verdict.anomalies {
+        if anomaly.kind == coverage::NEVER_SUCCEEDED
+            && let Some(&example) = anomaly.operations.first()
+            && run.history.operations[example].f == "cas"
+        {
+            anomaly
+                .text
+                .push_str("\nhelp: to test a register without cas, pass --no-cas");
+        }
+    }
+}
+
+/// Returns a warning if Maelstrom's single final read might have come before the nodes converged.
+fn late_convergence_warning(run: &FinishedRun) -> Option<String> {
+    // Maelstrom's other workloads have no final reads, or repeat them too.
+    if !matches!(run.workload.schema(), Schema::Set(_) | Schema::Counter) {
+        return None;
+    }
+    let observation = match run.late_convergence? {
+        LateConvergence::NeededReads => {
+            "the first final reads were wrong, and the nodes caught up \
+                                         only while they were being read again"
+                .to_owned()
+        }
+        LateConvergence::NeededTime(time) => format!(
+            "the final reads were still wrong {} after the faults healed",
+            short_duration(time)
+        ),
+    };
+    Some(format!(
+        "Maelstrom may reject this node, because it waits 10 s and then reads only once: \
+         {observation}; pass --recovery-fixed to read as Maelstrom does"
+    ))
+}
+
 /// Returns the anomaly that reports an interruption. `provisional` lists the anomalies that were
 /// discarded because they might have resolved with more time.
 fn interruption(run: &FinishedRun, requirements: &Requirements, provisional: &[String]) -> Anomaly {
     let stage = match (run.milestones.zero, run.milestones.healed) {
         (None, _) => "while nodes were starting",
         (_, None) => "before the time limit",
+        _ if run.progress.is_some() => "before the cluster had shown progress after its faults",
         _ => "before the end of the recovery period",
     };
     let mut text = format!("the run was interrupted {stage}");
@@ -441,7 +520,7 @@ fn non_fatal_violations(run: &FinishedRun) -> Vec<ViolationReport> {
 /// `net.until-recovery.msgs-per-op`.
 fn set_network_metrics(run: &FinishedRun, metrics: &mut Metrics) {
     let traffic = &run.traffic;
-    let is_counted = |phase| phase != Phase::Recovery;
+    let is_counted = |phase| matches!(phase, Phase::Main | Phase::Final);
     let operations = run.history.operations.iter();
     let operations = operations
         .filter(|operation| is_counted(operation.phase))
@@ -496,6 +575,9 @@ fn set_timing_metrics(run: &FinishedRun, metrics: &mut Metrics) {
     if let (Some(healed), Some(recovered)) = (milestones.healed, milestones.recovered) {
         let span = recovered.nanos() - healed.nanos();
         metrics.set("time.recovery", Metric::Duration(span));
+    }
+    if let Some(time) = progress::time_to_first_success(run) {
+        metrics.set("time.first-success", Metric::Duration(time));
     }
     metrics.count("recovery.rounds", run.rounds as usize);
     metrics.set("nodes.restarts", Metric::Count(run.restarts));

@@ -87,7 +87,8 @@ pub(super) fn hidden_storm_warning(
     let before = run.traffic.at_settled.messages;
     let after = run.traffic.servers.messages - before;
     let rate = |messages: u64, span: Duration| messages as f64 / span.as_secs_f64();
-    let busy = rate(after, milestones.end.since(settled)) > rate(before, settled.since(zero)) / 2.0;
+    let busy = rate(after, milestones.end_of_recovery().since(settled))
+        > rate(before, settled.since(zero)) / 2.0;
     busy.then_some(
         "the nodes kept sending messages at a similar rate after client requests stopped; if they \
          forward the same values repeatedly, new values queue behind a growing number of copies",

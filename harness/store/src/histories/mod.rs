@@ -166,6 +166,11 @@ impl<'a> Reader<'a> {
     }
 
     fn event(&mut self, event: &Event) -> Result<(), EventError> {
+        // Later operations could repair or disturb the final state.
+        if self.workload.has_final_state() && flag("progress", event.progress)? {
+            return Ok(());
+        }
+
         // Elle's transaction histories may omit `f`, and sequential ones `process` too.
         let is_txn = matches!(self.workload.schema(), Schema::Transactions(_));
         let kind = name(event.kind);
@@ -331,6 +336,9 @@ impl<'a> Reader<'a> {
         }
         if recovery || flag("final", event.is_final)? {
             *phase = Phase::Final;
+        }
+        if flag("progress", event.progress)? {
+            *phase = Phase::Progress;
         }
         Ok(())
     }

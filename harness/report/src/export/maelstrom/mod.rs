@@ -256,5 +256,6 @@ fn with_operation(event: Map, line: &HistoryLine, is_final: bool) -> Map {
         .with(":client", edn::string(&line.client))
         .with_some(":incarnation", line.incarnation)
         .with_some(":recovery", line.recovery.then_some(true))
+        .with_some(":progress", line.progress.then_some(true))
         .with_some(":value_omitted", line.value_omitted.then_some(true))
 }

@@ -157,6 +157,10 @@ pub(crate) struct TestOptions {
     #[arg(long, num_args = 0, default_missing_value = "true", help_heading = OPERATIONS, hide_short_help = true)]
     pub unique_values: Option<bool>,
 
+    /// Send only reads and writes in lin-kv, for registers without compare-and-set
+    #[arg(long, num_args = 0, default_missing_value = "true", help_heading = OPERATIONS, hide_short_help = true)]
+    pub no_cas: Option<bool>,
+
     /// Draw each value's priority from urgent, normal and bulk; values then are objects such as
     /// {"id":17,"priority":"urgent"}
     #[arg(long, value_name = "WORDS", value_delimiter = ',', help_heading = OPERATIONS, hide_short_help = true)]

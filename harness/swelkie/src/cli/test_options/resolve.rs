@@ -66,6 +66,7 @@ impl TestOptions {
                 models,
             },
             unique_values: is_set(self.unique_values),
+            no_cas: is_set(self.no_cas),
             nemesis: values(&self.nemesis),
             nemesis_interval: value(&self.nemesis_interval).unwrap_or(default.nemesis_interval),
             faults: value(&self.faults).map(InputFile::shared),

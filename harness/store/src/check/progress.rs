@@ -1,0 +1,398 @@
+//! Checks that the cluster worked again after its faults.
+//!
+//! A failed progress phase makes a run invalid only if nothing else can explain the failure. A
+//! finite run cannot prove that a cluster is stuck forever, so the cluster's own past is consulted
+//! too: one that has been out for long without a fault may just be out again.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use swelkie_checkers::coverage::Role;
+use swelkie_checkers::liveness::NO_PROGRESS;
+use swelkie_checkers::{Anomaly, MAX_EXAMPLES, Nanos, Operation, Validity};
+use swelkie_engine::{Excuse, FaultRecord, FinishedRun, ProgressRecord};
+use swelkie_protocol::Time;
+use swelkie_protocol::text::{counted, excerpt, list, short};
+use swelkie_protocol::units::{short_duration, timestamp};
+use swelkie_workloads::progress::{Probe, is_success};
+
+/// An earlier outage is long if it lasted for the timeout of the phase divided by this number.
+const LONG_OUTAGE_DIVISOR: u32 = 20;
+/// The number of consecutive failures that make an outage. Followers alone cause shorter series.
+const MIN_OUTAGE_FAILURES: usize = 3;
+/// The maximum number of faults, nodes or errors that the evidence lists.
+const MAX_LISTED: usize = 5;
+
+/// A period in which requests were made and none succeeded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Outage {
+    start: Nanos,
+    end: Nanos,
+}
+
+impl Outage {
+    fn duration(self) -> Duration {
+        Duration::from_nanos(self.end.saturating_sub(self.start))
+    }
+}
+
+/// Returns the `no-progress` anomaly and its validity, if the progress phase of `run` failed.
+pub(super) fn check(run: &FinishedRun) -> Option<(Validity, Anomaly)> {
+    let record = run.progress.as_ref()?;
+    if record.stalled.is_empty() {
+        return None;
+    }
+
+    let stall = Stall::new(run, record);
+    let mut lines = vec![stall.describe_failure()];
+    lines.extend(stall.describe_last_success());
+    lines.push(stall.describe_errors());
+
+    let doubt = stall.doubt();
+    let validity = match doubt {
+        Some(_) => Validity::Unknown,
+        None => Validity::Invalid,
+    };
+    lines.extend(doubt);
+
+    let mut anomaly = Anomaly::new(NO_PROGRESS, lines.join("\n"));
+    anomaly.time = Some(record.start.nanos());
+    anomaly.operations = stall.evidence();
+    Some((validity, anomaly))
+}
+
+/// Returns `true` if no node replied to any request of the progress phase.
+pub(super) fn was_silent(record: &ProgressRecord) -> bool {
+    record.operations.iter().all(|operation| {
+        let cause = operation.cause.as_ref();
+        cause.is_some_and(|cause| cause.kind == "timeout")
+    })
+}
+
+/// Returns the time from the final heal until the first success of an operation invoked since.
+pub(super) fn time_to_first_success(run: &FinishedRun) -> Option<Nanos> {
+    let healed = run.milestones.healed?.nanos();
+    let first_success = requests(run)
+        .filter(|(_, operation)| operation.invoked >= healed && is_success(operation))
+        .filter_map(|(_, operation)| operation.completed)
+        .min()?;
+    Some(first_success - healed)
+}
+
+/// Returns the operations of all phases that sent a request, with their indices.
+fn requests(run: &FinishedRun) -> impl Iterator<Item = (usize, &Operation)> {
+    let all = &run.history.operations;
+    let (earlier, probes) = match &run.progress {
+        Some(record) => (&all[..record.first_operation], &record.operations[..]),
+        None => (&all[..], &[][..]),
+    };
+    earlier
+        .iter()
+        .chain(probes)
+        .enumerate()
+        .filter(|(_, operation)| run.workload.role(operation) != Role::Local)
+}
+
+/// A failed progress phase.
+struct Stall<'a> {
+    run: &'a FinishedRun,
+    record: &'a ProgressRecord,
+    /// The completed requests of the run with their indices, in completion order.
+    requests: Vec<(usize, &'a Operation)>,
+}
+
+impl<'a> Stall<'a> {
+    fn new(run: &'a FinishedRun, record: &'a ProgressRecord) -> Stall<'a> {
+        let mut requests: Vec<_> = requests(run)
+            .filter(|(_, operation)| operation.completed.is_some())
+            .collect();
+        requests.sort_by_key(|(_, operation)| operation.completed);
+        Stall {
+            run,
+            record,
+            requests,
+        }
+    }
+
+    /// Returns `true` if `operation` needs what `probe` needs: the same key, or else the same kind
+    /// of access.
+    fn is_instance(&self, probe: &Probe, operation: &Operation) -> bool {
+        let workload = &*self.run.workload;
+        match probe.key() {
+            Some(key) => workload.keys(operation).contains(&key),
+            None => probe.is_like(operation, workload),
+        }
+    }
+
+    fn is_stalled(&self, operation: &Operation) -> bool {
+        let stalled = &self.record.stalled;
+        stalled
+            .iter()
+            .any(|probe| self.is_instance(probe, operation))
+    }
+
+    /// Returns the failed attempts of the stalled probes, with their indices.
+    fn attempts(&self) -> impl DoubleEndedIterator<Item = (usize, &'a Operation)> {
+        self.requests.iter().copied().filter(|&(index, operation)| {
+            index >= self.record.first_operation
+                && !is_success(operation)
+                && self.is_stalled(operation)
+        })
+    }
+
+    /// Returns the last success before the phase of an operation like a stalled probe.
+    fn last_success(&self) -> Option<(usize, &'a Operation)> {
+        self.requests.iter().copied().rfind(|&(index, operation)| {
+            index < self.record.first_operation
+                && is_success(operation)
+                && self.is_stalled(operation)
+        })
+    }
+
+    /// Returns the indices of the last success and of the last attempts.
+    fn evidence(&self) -> Vec<usize> {
+        let last_attempts = self.attempts().rev().take(MAX_EXAMPLES - 1);
+        let mut indices: Vec<usize> = last_attempts
+            .chain(self.last_success())
+            .map(|(index, _)| index)
+            .collect();
+        indices.sort_unstable();
+        indices
+    }
+
+    fn describe_failure(&self) -> String {
+        let mut keys: Vec<u64> = self.record.stalled.iter().filter_map(Probe::key).collect();
+        keys.sort_unstable();
+        let keys: Vec<String> = keys.iter().map(u64::to_string).collect();
+
+        let mut subjects = Vec::new();
+        match keys.as_slice() {
+            [] => {}
+            [key] => subjects.push(format!("the read of key {key}")),
+            _ => subjects.push(format!("the reads of keys {}", list(&keys, MAX_EXAMPLES))),
+        }
+        let mut others = self.record.stalled.clone();
+        others.retain(|probe| probe.key().is_none());
+        others.sort_by_key(|probe| probe.description);
+        subjects.extend(others.iter().map(|probe| probe.description.to_owned()));
+
+        let nodes = self.attempts().map(|(_, operation)| operation.node);
+        format!(
+            "{} never succeeded in {} on {}, although no fault was injected from {} to {}",
+            list(&subjects, MAX_LISTED),
+            counted(self.attempts().count() as u64, "attempt", "attempts"),
+            self.list_nodes(&nodes.collect()),
+            self.run.milestones.healed.unwrap_or(self.record.start),
+            self.run.milestones.end,
+        )
+    }
+
+    /// Describes the last success and the faults since then.
+    fn describe_last_success(&self) -> Vec<String> {
+        let Some((index, operation)) = self.last_success() else {
+            return vec!["last success: none on these keys".to_owned()];
+        };
+        let completed = operation.completed.unwrap_or(operation.invoked);
+        let success = format!(
+            "last success: {} on {} at {} (operation {index})",
+            operation.f,
+            self.run.nodes[operation.node],
+            timestamp(completed),
+        );
+
+        let faults: Vec<String> = self
+            .run
+            .faults
+            .iter()
+            .filter(|fault| fault.end.is_none_or(|end| end.nanos() >= operation.invoked))
+            .filter_map(describe_fault)
+            .collect();
+        let faults = if faults.is_empty() {
+            "none".to_owned()
+        } else {
+            list(&faults, MAX_LISTED)
+        };
+        vec![success, format!("faults since then: {faults}")]
+    }
+
+    /// Describes the last error of each node, grouping the nodes with the same error.
+    fn describe_errors(&self) -> String {
+        let last_attempts: BTreeMap<usize, &Operation> = self
+            .attempts()
+            .map(|(_, operation)| (operation.node, operation))
+            .collect();
+
+        let mut nodes_by_error: BTreeMap<String, BTreeSet<usize>> = BTreeMap::new();
+        for (node, operation) in last_attempts {
+            let error = describe_error(operation);
+            nodes_by_error.entry(error).or_default().insert(node);
+        }
+
+        let mut errors: Vec<String> = nodes_by_error
+            .iter()
+            .take(MAX_LISTED)
+            .map(|(error, nodes)| format!("{}: {error}", self.list_nodes(nodes)))
+            .collect();
+        if nodes_by_error.len() > MAX_LISTED {
+            errors.push(format!("and {} more", nodes_by_error.len() - MAX_LISTED));
+        }
+        format!("last errors: {}", errors.join("; "))
+    }
+
+    fn list_nodes(&self, nodes: &BTreeSet<usize>) -> String {
+        let names: Vec<&str> = nodes
+            .iter()
+            .map(|&node| self.run.nodes[node].as_str())
+            .collect();
+        list(&names, MAX_LISTED)
+    }
+
+    /// Returns the reason why the failure does not prove a bug, and what to try.
+    fn doubt(&self) -> Option<String> {
+        let nodes = &self.run.nodes;
+        let (reason, help) = match self.record.excuse {
+            Some(Excuse::NodeDown(node)) => (
+                format!("{} stayed down", nodes[node]),
+                "let every node restart to find out whether the cluster recovers",
+            ),
+            Some(Excuse::Wiped(node)) => (
+                format!("the data of {} was wiped", nodes[node]),
+                "repeat the run without wiping",
+            ),
+            Some(Excuse::StoresNothing(node)) => (
+                format!(
+                    "{} was killed, and stores nothing in its data directory or in a service",
+                    nodes[node]
+                ),
+                "store the node's state in its working directory, or test it without kills",
+            ),
+            Some(Excuse::MessageLoss) => (
+                "the network loses messages even without faults".to_owned(),
+                "move the loss from the schedule's `[network]` into a fault, which heals",
+            ),
+            Some(Excuse::Live) => (
+                format!(
+                    "a live run waits only for {}",
+                    short_duration(self.record.timeout)
+                ),
+                "pass --sim to wait much longer in virtual time, or raise --recovery",
+            ),
+            None => {
+                let outage = self.long_earlier_outage()?;
+                let reason = format!(
+                    "the cluster had recovered from an earlier outage of {}, from {}, during \
+                     which no fault was active",
+                    short_duration(outage.duration()),
+                    timestamp(outage.start)
+                );
+                (
+                    reason,
+                    "raise --recovery to wait longer, or lower --latency",
+                )
+            }
+        };
+        Some(format!(
+            "this does not prove a bug, because {reason}\nhelp: {help}"
+        ))
+    }
+
+    /// Returns the longest fault-free part of an outage that ended, if it is long.
+    fn long_earlier_outage(&self) -> Option<Outage> {
+        let all = self.requests_outside_stall();
+        // A node may serve reads from its own state while the cluster is out.
+        let mut writes = all.clone();
+        writes.retain(|operation| !self.run.workload.role(operation).reads());
+
+        let longest = [all, writes]
+            .iter()
+            .flat_map(|requests| ended_outages(requests))
+            .map(|outage| longest_fault_free_part(outage, &self.run.faults))
+            .max_by_key(|outage| outage.duration())?;
+        (longest.duration() >= self.record.timeout / LONG_OUTAGE_DIVISOR).then_some(longest)
+    }
+
+    /// Returns the requests in completion order, without the failures that are part of the stall
+    /// itself. Requests that wait for a stuck key would otherwise look like an outage that ended.
+    fn requests_outside_stall(&self) -> Vec<&'a Operation> {
+        let mut stuck = self.record.stalled.clone();
+        let mut requests = Vec::new();
+        for &(_, operation) in self.requests.iter().rev() {
+            if is_success(operation) {
+                stuck.retain(|probe| !self.is_instance(probe, operation));
+            } else if stuck.iter().any(|probe| self.is_instance(probe, operation)) {
+                continue;
+            }
+            requests.push(operation);
+        }
+        requests.reverse();
+        requests
+    }
+}
+
+/// Returns the outages that a success ended. `requests` must be in completion order.
+fn ended_outages(requests: &[&Operation]) -> Vec<Outage> {
+    let mut outages = Vec::new();
+    let mut previous_success = 0;
+    for series in requests.split_inclusive(|operation| is_success(operation)) {
+        let Some((last, failures)) = series.split_last() else {
+            continue;
+        };
+        if !is_success(last) {
+            continue;
+        }
+
+        let completed = last.completed.unwrap_or(last.invoked);
+        let first_invoked = failures.iter().map(|operation| operation.invoked).min();
+        let last_completed = failures.last().and_then(|operation| operation.completed);
+        if failures.len() >= MIN_OUTAGE_FAILURES
+            && let (Some(first_invoked), Some(end)) = (first_invoked, last_completed)
+        {
+            let start = first_invoked.max(previous_success);
+            outages.push(Outage { start, end });
+        }
+        previous_success = completed;
+    }
+    outages
+}
+
+/// Returns the longest part of `outage` in which no fault was active. `faults` must be ordered by
+/// their starts.
+fn longest_fault_free_part(outage: Outage, faults: &[FaultRecord]) -> Outage {
+    let mut parts = Vec::new();
+    let mut start = outage.start;
+    for fault in faults {
+        let Some(fault_start) = fault.start else {
+            continue;
+        };
+        let end = fault_start.nanos().min(outage.end);
+        parts.push(Outage { start, end });
+        start = start.max(fault.end.unwrap_or(Time::MAX).nanos());
+    }
+
+    let last = Outage {
+        start,
+        end: outage.end,
+    };
+    parts.into_iter().fold(last, |longest, part| {
+        std::cmp::max_by_key(longest, part, |outage| outage.duration())
+    })
+}
+
+/// Describes a fault that started, such as `kill-1 (kill n0) at 2.000 s`.
+fn describe_fault(fault: &FaultRecord) -> Option<String> {
+    let start = fault.start?;
+    Some(format!(
+        "{} ({}) at {start}",
+        short(&fault.name),
+        short(&fault.summary)
+    ))
+}
+
+fn describe_error(operation: &Operation) -> String {
+    match operation.cause.as_deref() {
+        // The text of a timeout names the node, which would keep equal errors apart.
+        Some(cause) if cause.text.is_empty() || cause.kind == "timeout" => short(&cause.kind),
+        Some(cause) => format!("{} ({})", short(&cause.kind), excerpt(&cause.text, 200)),
+        None => "no reply".to_owned(),
+    }
+}

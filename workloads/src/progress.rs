@@ -1,0 +1,144 @@
+//! The operations of the progress phase, in which a cluster must work again after its faults.
+//!
+//! The engine retries each [`Probe`] of a workload until it succeeds through some node.
+
+use swelkie_checkers::coverage::Role;
+use swelkie_checkers::{Anomaly, History, Operation, Outcome, Phase, Validity};
+
+use crate::Workload;
+
+/// An operation that must succeed in the progress phase.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Probe {
+    /// The name of the operation in histories.
+    pub f: &'static str,
+    /// The access that the operation makes.
+    pub kind: ProbeKind,
+    /// A noun phrase for the operation, such as `a write`.
+    pub description: &'static str,
+}
+
+/// The access that a [`Probe`] makes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ProbeKind {
+    /// A read of a key that was in use during the run.
+    ReadKey(u64),
+    /// Any write. Echoes and ID requests count as writes.
+    Write,
+    /// Any read.
+    Read,
+}
+
+impl Probe {
+    pub(crate) fn read_key(f: &'static str, key: u64) -> Probe {
+        Probe {
+            f,
+            kind: ProbeKind::ReadKey(key),
+            description: "a read",
+        }
+    }
+
+    pub(crate) fn write(f: &'static str, description: &'static str) -> Probe {
+        Probe {
+            f,
+            kind: ProbeKind::Write,
+            description,
+        }
+    }
+
+    pub(crate) fn read(f: &'static str, description: &'static str) -> Probe {
+        Probe {
+            f,
+            kind: ProbeKind::Read,
+            description,
+        }
+    }
+
+    /// Returns the key that the probe must read, if it is tied to one.
+    #[must_use]
+    pub fn key(&self) -> Option<u64> {
+        match self.kind {
+            ProbeKind::ReadKey(key) => Some(key),
+            ProbeKind::Write | ProbeKind::Read => None,
+        }
+    }
+
+    /// Returns `true` if `operation` is of the same kind as the probe, whatever its keys.
+    #[must_use]
+    pub fn is_like(&self, operation: &Operation, workload: &dyn Workload) -> bool {
+        if operation.f != self.f {
+            return false;
+        }
+        let role = workload.role(operation);
+        match self.kind {
+            ProbeKind::Write => role.writes(),
+            ProbeKind::ReadKey(_) | ProbeKind::Read => role.reads(),
+        }
+    }
+}
+
+/// Returns the probes of `workload` that are required after `history`, in the order in which to
+/// try them. An operation that has never worked is not required.
+#[must_use]
+pub fn required_probes(workload: &dyn Workload, history: &History) -> Vec<Probe> {
+    let mut probes = workload.probes(history);
+
+    // There may be thousands of keys, and their reads all have the same answer.
+    let mut reads_worked = None;
+    probes.retain(|probe| match probe.kind {
+        ProbeKind::Write => has_worked(probe, workload, history),
+        ProbeKind::ReadKey(_) | ProbeKind::Read => {
+            *reads_worked.get_or_insert_with(|| has_worked(probe, workload, history))
+        }
+    });
+    probes
+}
+
+fn has_worked(probe: &Probe, workload: &dyn Workload, history: &History) -> bool {
+    history.operations.iter().any(|operation| {
+        let is_meaningful =
+            operation.outcome == Outcome::Ok || workload.role(operation) == Role::NegativeRead;
+        is_meaningful && probe.is_like(operation, workload)
+    })
+}
+
+/// Returns `true` if an operation shows that the cluster works: it is `ok`, or it failed with error
+/// 20 or 22, which describe the state.
+#[must_use]
+pub fn is_success(operation: &Operation) -> bool {
+    if operation.outcome == Outcome::Ok {
+        return true;
+    }
+    operation.cause.as_ref().is_some_and(|cause| {
+        matches!(
+            cause.kind.as_str(),
+            "key-does-not-exist" | "precondition-failed"
+        )
+    })
+}
+
+/// Removes the operations of the progress phase from the history of a workload that
+/// [has a final state](Workload::has_final_state), and returns the violations that they revealed.
+///
+/// The final state must be checked without these operations: a late write need not spread, and a
+/// late read must not make up for a final read. The anomalies may cite removed operations.
+pub fn split_off_probes(workload: &dyn Workload, history: &mut History) -> Vec<Anomaly> {
+    let first_probe = history
+        .operations
+        .partition_point(|operation| operation.phase != Phase::Progress);
+    if !workload.has_final_state() || first_probe == history.operations.len() {
+        return Vec::new();
+    }
+
+    // Provisional anomalies are about values that have not spread yet.
+    let (verdict, _) = workload.check(history).split_provisional();
+
+    history.operations.truncate(first_probe);
+    history.completions.retain(|&index| index < first_probe);
+
+    if verdict.validity == Validity::Invalid {
+        verdict.anomalies
+    } else {
+        Vec::new()
+    }
+}
