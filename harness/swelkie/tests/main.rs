@@ -32,6 +32,7 @@ mod maelstrom;
 mod node_assertions;
 mod perfetto_command;
 mod process_faults;
+mod progress;
 mod propagation;
 mod recipes;
 mod registers;
