@@ -54,7 +54,7 @@ fn assert_valid(run: &Run) -> Report {
 /// Asserts the validity of a run and the kind of its first anomaly, and returns that anomaly.
 #[track_caller]
 fn assert_anomaly(run: &Run, validity: Validity, kind: &str) -> Anomaly {
-    let report = run.report();
+    let report = run.report_unchecked();
     let first = report.anomalies.first();
     assert_eq!(
         (report.validity, first.map(|anomaly| &*anomaly.kind)),
@@ -178,7 +178,7 @@ fn wait_is_at_least_twice_the_time_limit() {
 #[test]
 fn id_generator_may_wait_for_its_clock() {
     require_tracer!();
-    let schedule = r#"fault = [{ kind = "clock", targets = TARGETS, offset = "+10m", at = "1s" }]"#;
+    let schedule = r#"fault = [{ kind = "clock", targets = TARGETS, ahead = "10m", at = "1s" }]"#;
     for targets in [r#""all""#, r#"["n0"]"#] {
         for arguments in ["", "reject"] {
             let run = simulated("unique-ids", "patient_ids.py", arguments).nodes(2);
@@ -246,7 +246,11 @@ fn probes_reveal_lost_data() {
         ("lin-kv", "not-linearizable"),
         ("unique-ids", "duplicate-id"),
     ] {
-        assert_anomaly(&stalling(workload, "--forget 3"), Validity::Invalid, kind);
+        assert_anomaly(
+            &stalling(workload, "--forget 2.995"),
+            Validity::Invalid,
+            kind,
+        );
     }
 
     // The set is intact during the final reads, which end at 13 s.

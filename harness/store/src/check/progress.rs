@@ -14,7 +14,7 @@ use swelkie_engine::{Excuse, FaultRecord, FinishedRun, ProgressRecord};
 use swelkie_protocol::Time;
 use swelkie_protocol::text::{counted, excerpt, list, short};
 use swelkie_protocol::units::{short_duration, timestamp};
-use swelkie_workloads::progress::{Probe, is_success};
+use swelkie_workloads::progress::{Probe, ProbeKind, is_success};
 
 /// An earlier outage is long if it lasted for the timeout of the phase divided by this number.
 const LONG_OUTAGE_DIVISOR: u32 = 20;
@@ -171,8 +171,14 @@ impl<'a> Stall<'a> {
             [key] => subjects.push(format!("the read of key {key}")),
             _ => subjects.push(format!("the reads of keys {}", list(&keys, MAX_EXAMPLES))),
         }
+
+        // A read of any key adds nothing to the reads of particular keys.
         let mut others = self.record.stalled.clone();
-        others.retain(|probe| probe.key().is_none());
+        others.retain(|probe| match probe.kind {
+            ProbeKind::Write => true,
+            ProbeKind::Read => keys.is_empty(),
+            ProbeKind::ReadKey(_) => false,
+        });
         others.sort_by_key(|probe| probe.description);
         subjects.extend(others.iter().map(|probe| probe.description.to_owned()));
 
