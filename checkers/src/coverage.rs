@@ -121,12 +121,7 @@ pub fn check_written_and_read(history: &History, role: impl Fn(&Operation) -> Ro
     for operation in &history.operations {
         let role = role(operation);
         let is_answered = operation.outcome == Outcome::Ok || role == Role::NegativeRead;
-        if is_answered
-            && matches!(
-                operation.phase,
-                Phase::Main | Phase::Recovery | Phase::Final
-            )
-        {
+        if is_answered && operation.phase != Phase::Progress {
             written |= role.writes();
             read |= role.reads();
         }
