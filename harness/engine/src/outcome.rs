@@ -102,12 +102,22 @@ pub struct Milestones {
     /// The start of the progress phase.
     #[serde(rename = "probed_ns", default)]
     pub probed: Option<Time>,
+    /// The byte offset in `messages.jsonl` at which the progress phase starts.
+    #[serde(default)]
+    pub probed_offset: Option<u64>,
     /// The end of the run.
     #[serde(rename = "end_ns")]
     pub end: Time,
 }
 
 impl Milestones {
+    /// Returns the number of bytes of `messages.jsonl` that explain the final reads. Later messages
+    /// may have delivered a value that a final read lacks.
+    #[must_use]
+    pub fn journal_size_before_probes(&self) -> u64 {
+        self.probed_offset.unwrap_or(u64::MAX)
+    }
+
     /// Returns the end of the period that the network statistics cover.
     #[must_use]
     pub fn end_of_recovery(&self) -> Time {

@@ -1,6 +1,7 @@
 //! The report of a run: the contents of `results.json` and the source of the terminal summary.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
@@ -9,10 +10,9 @@ use swelkie_checkers::{Anomaly, Metrics, Validity};
 use swelkie_engine::{FaultRecord, Milestones, ViolationKind};
 use swelkie_protocol::Time;
 
-use crate::causes::{Cause, group_by_kind};
-use crate::check::WorkloadVerdict;
+use crate::ExitStatus;
+pub use crate::cause::{Cause, format_count};
 use crate::metric_catalog;
-use crate::propagation::ValueSource;
 
 /// The format version of `results.json` that this crate writes and reads.
 pub const VERSION: u32 = 2;
@@ -42,9 +42,8 @@ pub struct Report {
     pub validity: Validity,
     /// A one-line summary of the verdict.
     pub headline: String,
-    /// The exit status: 0 if valid, 1 if invalid, 2 if unknown, 254 if the run failed before any
-    /// node started, and 130 or 143 if it was interrupted.
-    pub exit_status: u8,
+    /// The exit status. It differs from the verdict if no node started or the run was interrupted.
+    pub exit_status: ExitStatus,
     /// The verdict of the workload's checker alone, or `None` if the workload did not start.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub workload_verdict: Option<WorkloadVerdict>,
@@ -53,7 +52,6 @@ pub struct Report {
     /// The anomalies, most informative first.
     pub anomalies: Vec<Anomaly>,
     /// The anomalies, grouped by root cause.
-    #[serde(default)]
     pub causes: Vec<Cause>,
     /// The message fields that the `propagation` metrics are based on, or `None` if the journal
     /// was not analyzed.
@@ -75,6 +73,18 @@ pub struct Report {
     pub links: Vec<LinkReport>,
     /// Details of this execution, such as the host, wall-clock times and paths.
     pub run: RunInfo,
+}
+
+/// The verdict on the property of a workload, such as linearizability.
+///
+/// As in Maelstrom, it disregards liveness, availability, protocol violations, assertions and the
+/// user's checker. It is unknown if the run ended early, or if nothing was written or read.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WorkloadVerdict {
+    /// The outcome.
+    pub validity: Validity,
+    /// The kinds of the anomalies that the workload's checker reported.
+    pub anomaly_kinds: BTreeSet<String>,
 }
 
 /// The resolved configuration of a run.
@@ -123,6 +133,15 @@ pub struct CheckerOptions {
     pub consistency_models: Vec<String>,
     /// `true` if a read may list a value more than once.
     pub allow_duplicates: bool,
+}
+
+/// The message fields that a propagation analysis extracted values from.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ValueSource {
+    /// `true` if the fields are known, and `false` if they were inferred.
+    pub exact: bool,
+    /// The message type and key path of each field, such as `gossip.messages[]`.
+    pub carriers: Vec<String>,
 }
 
 /// The protocol violations of one kind by one node.
@@ -253,7 +272,7 @@ impl Report {
             validity: Validity::Unknown,
             headline: "the run has not finished: it is in progress, or Swelkie was killed"
                 .to_owned(),
-            exit_status: 2,
+            exit_status: ExitStatus::Inconclusive,
             workload_verdict: None,
             plan,
             anomalies: Vec::new(),
@@ -292,9 +311,6 @@ impl Report {
             return Err(ParseError::UnsupportedVersion(version));
         }
         let mut report = parsed?;
-        if report.causes.is_empty() {
-            report.causes = group_by_kind(Vec::new(), &report.anomalies, &report.metrics);
-        }
         if let Ok(workload) =
             swelkie_workloads::registry::build(&report.plan.workload, &Default::default())
         {
@@ -309,7 +325,7 @@ impl Report {
     /// Panics if it is not. The message contains the headline, the causes and the report's path.
     #[track_caller]
     pub fn assert_valid(&self) {
-        if self.exit_status == 0 {
+        if self.exit_status == ExitStatus::Success {
             return;
         }
         let causes = self
@@ -334,13 +350,13 @@ impl Report {
             // A cause without listed anomalies explains missing values beyond the first few.
             let is_conclusive =
                 cause.anomalies.is_empty() || listed.any(|anomaly| !anomaly.inconclusive);
-            self.exit_status == 1 && is_conclusive
+            self.exit_status == ExitStatus::Failure && is_conclusive
         })
     }
 
     /// Returns `true` if the run finished with any verdict, and `false` for a placeholder report.
     #[must_use]
     pub fn is_finished(&self) -> bool {
-        self.milestones.end != Time::ZERO || self.exit_status != 2
+        self.milestones.end != Time::ZERO || self.exit_status != ExitStatus::Inconclusive
     }
 }
