@@ -25,8 +25,8 @@ use swelkie_checkers::{
     stats,
 };
 use swelkie_engine::{EndReason, FinishedRun, LateConvergence, Suspension, Violation};
+use swelkie_faults::{FaultKind, random_kind};
 use swelkie_network::Role;
-use swelkie_network::faults::{FaultKind, random_kind};
 use swelkie_protocol::text::{counted, printable};
 use swelkie_protocol::units::short_duration;
 use swelkie_store::checker::{CheckerEnd, CheckerOutput};

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use swelkie_network::faults::{Action, ProcessFault};
+use swelkie_faults::{Action, ProcessFault};
 use swelkie_protocol::Time;
 use swelkie_protocol::text::counted;
 

@@ -1,0 +1,117 @@
+//! `swelkie report`: writes the HTML report of a stored run.
+
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, anyhow};
+use clap::Args;
+use swelkie::ExitStatus;
+use swelkie_protocol::units::{short_duration, short_size};
+use swelkie_report::html::{self, HtmlOptions};
+use swelkie_report::render::REPORT;
+use swelkie_store::archive::Window;
+
+use super::error::{bail_usage, usage_error};
+use super::runs::{self, RunSelector};
+use super::{print, terminal, values};
+
+/// The text at the end of `swelkie report --help`.
+pub(crate) const EXAMPLES: &str = "\
+Examples:
+  swelkie report --open                      open the latest run's report.html in a browser
+  swelkie report --from 5s --to 8s --out part.html
+  swelkie report store/broadcast/latest --limit 100000
+
+Every stored run gets a report.html when it ends. Use this command if the run had --no-report,
+was killed, or is too long for one report.
+
+A run's history and journal are JSON lines, which jq and DuckDB read directly:
+  duckdb -c \"select body.type, count(*) from 'store/latest/messages.jsonl'
+    where event = 'send' group by 1\"";
+
+/// The arguments of `swelkie report`.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct ReportArguments {
+    #[command(flatten)]
+    selection: RunSelector,
+    /// Write to this file [default: report.html in the run's directory]
+    #[arg(short, long, value_name = "FILE")]
+    out: Option<PathBuf>,
+    /// Omit messages sent before this time
+    #[arg(long, value_name = "TIME", default_value = "0s", allow_negative_numbers = true, value_parser = values::seconds)]
+    from: Duration,
+    /// Omit messages sent at this time or later
+    #[arg(long, value_name = "TIME", allow_negative_numbers = true, value_parser = values::seconds)]
+    to: Option<Duration>,
+    /// Include only the first N messages
+    #[arg(long, value_name = "N", default_value = "1500000", allow_negative_numbers = true, value_parser = values::count)]
+    limit: usize,
+    /// Open the report in a browser
+    #[arg(long)]
+    open: bool,
+}
+
+impl ReportArguments {
+    /// Returns the messages that `--from`, `--to` and `--limit` select.
+    fn window(&self) -> Result<Window> {
+        let window = Window {
+            from: saturating_nanos(self.from),
+            to: self.to.map_or(u64::MAX, saturating_nanos),
+            limit: self.limit,
+        };
+        if window.from >= window.to {
+            bail_usage!(
+                "the time range is empty: --from {} is not before --to {}",
+                short_duration(self.from),
+                short_duration(self.to.unwrap_or_default())
+            );
+        }
+        Ok(window)
+    }
+}
+
+fn saturating_nanos(time: Duration) -> u64 {
+    u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)
+}
+
+/// Writes the report. Returns the exit status.
+#[expect(clippy::disallowed_methods, reason = "prints the elapsed time")]
+pub(crate) fn run(arguments: &ReportArguments) -> Result<ExitStatus> {
+    let options = HtmlOptions {
+        window: arguments.window()?,
+        ..HtmlOptions::default()
+    };
+    let directory = arguments.selection.directory()?;
+    let archive = runs::open_run(&directory)?;
+    let path = arguments
+        .out
+        .clone()
+        .unwrap_or_else(|| directory.join(REPORT));
+
+    let start = Instant::now();
+    let (report, written) = terminal::with_spinner("rendering the report", || {
+        let report = html::render(&archive, &options);
+        let written = html::write(&report, &path);
+        (report, written)
+    });
+    written
+        .map_err(|error| usage_error(anyhow!("{error}\nhelp: choose another path with --out")))?;
+
+    for note in &report.omissions {
+        anstream::eprintln!("note: {}", swelkie_protocol::text::printable(note));
+    }
+    print(&format!(
+        "{}  ({}, {} messages, {})\n",
+        path.display(),
+        short_size(report.html.len() as u64),
+        report.messages,
+        short_duration(start.elapsed())
+    ))?;
+
+    if arguments.open
+        && let Err(error) = terminal::open_in_browser(&path)
+    {
+        anstream::eprintln!("{error:#}; open the file above manually");
+    }
+    Ok(ExitStatus::Success)
+}
