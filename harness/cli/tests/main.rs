@@ -31,6 +31,7 @@ mod logging;
 mod maelstrom;
 mod node_assertions;
 mod process_faults;
+mod progress;
 mod propagation;
 mod recipes;
 mod registers;
