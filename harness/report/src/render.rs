@@ -74,6 +74,8 @@ fn render(renderers: &[Renderer], archive: &Archive) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+    use swelkie_store::archive::RunState;
+
     use super::*;
 
     #[test]
@@ -82,6 +84,7 @@ mod tests {
         let archive = Archive {
             directory: directory.path().to_owned(),
             report: crate::summary::tests::valid(),
+            state: RunState::Valid,
         };
         let renderers: &[Renderer] = &[
             ("a.html", |_| Err(io::Error::other("the disk is full"))),

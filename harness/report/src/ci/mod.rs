@@ -385,10 +385,9 @@ impl Provider {
     /// looks up a variable by name.
     #[must_use]
     pub fn detect(env_var: impl Fn(&str) -> Option<OsString>) -> Provider {
-        let is_true = |name| env_var(name).is_some_and(|value| value == "true");
-        if is_true("GITHUB_ACTIONS") {
+        if env_var("GITHUB_ACTIONS").is_some_and(|value| value == "true") {
             Provider::GitHub
-        } else if is_true("GITLAB_CI") {
+        } else if env_var("GITLAB_CI").is_some_and(|value| value == "true") {
             Provider::GitLab
         } else {
             Provider::Other
