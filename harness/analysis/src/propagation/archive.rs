@@ -1,6 +1,6 @@
 //! The propagation analysis of a stored run.
 
-use std::io;
+use std::io::{self, Read as _};
 
 use swelkie_checkers::{History, NodeRecord, Operation, Outcome, Phase, Value};
 use swelkie_engine::services;
@@ -29,7 +29,8 @@ impl Propagation {
             selection,
             limit,
         };
-        Propagation::read(&query, &|| archive.journal())
+        let size = archive.report.milestones.journal_size_before_probes();
+        Propagation::read(&query, &|| Ok(Box::new(archive.journal()?.take(size))))
     }
 }
 
@@ -49,7 +50,8 @@ pub fn added_history(archive: &Archive, operations: &Operations) -> History {
     }
 
     for add in &operations.all {
-        if !matches!(&*add.f, "broadcast" | "add") {
+        // The values of the progress phase need not spread.
+        if add.progress || !matches!(&*add.f, "broadcast" | "add") {
             continue;
         }
         let Ok(value) = history.values.intern(operations.input(add)) else {
