@@ -9,6 +9,7 @@ use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
+use crate::common::fault_notes;
 use crate::common::{Run, report_json, require_tracer, text};
 
 fn simulated(workload: &str, script: &str, args: &[&str]) -> Run {
@@ -118,7 +119,7 @@ fn kill_lands_before_the_named_call() {
         let report = durable(mode).schedule(&crash_at("kill", point)).report();
         assert_eq!(report.validity, validity, "{mode}, {point}");
         let note = format!("started when n0 was about to {note}");
-        assert_eq!(report.faults[0].notes, [note]);
+        assert_eq!(fault_notes(&report.faults[0]), [note]);
     }
 }
 
@@ -134,7 +135,7 @@ fn power_failure_names_the_undone_rename() {
         "started when n0 sent a message while it had unsynced changes",
         "on n0, rename of state.tmp to state was undone",
     ];
-    assert_eq!(report.faults[0].notes, expected);
+    assert_eq!(fault_notes(&report.faults[0]), expected);
     let text = &report.causes[0].text;
     assert!(text.contains("rename of state.tmp to state"), "{text}");
 
@@ -158,7 +159,7 @@ fn changes_stay_unsynced_after_a_kill() {
             let run = simulated("broadcast", "persistent.py", &[]).schedule(&schedule);
             let report = run.with(|options| options.seed = Seed(seed)).report();
             let power = &report.faults[1];
-            power.notes == ["on n0, creation of values.jsonl was undone"]
+            fault_notes(power) == ["on n0, creation of values.jsonl was undone"]
                 && power.affected == 1
                 && report.validity == Validity::Invalid
         };
@@ -188,7 +189,7 @@ fn only_a_wipe_makes_an_empty_directory_durable() {
                     });
                     (options.seed, options.engine.wipe) = (Seed(seed), wipe);
                 });
-            run.report().faults[1].notes == ["on n0, removal of x was undone"]
+            fault_notes(&run.report().faults[1]) == ["on n0, removal of x was undone"]
         };
         assert_eq!((1..=5).any(undoes_removal), !wipe);
     }
@@ -211,7 +212,7 @@ fn crash_points_replay_exactly() {
     let first = with_nemesis(durable("no-dir-sync"), &["power", "kill"], 1);
     let report = first.report();
     let mut notes = report.faults.iter().flat_map(|fault| &fault.notes);
-    assert!(notes.any(|note| note.starts_with("started when")));
+    assert!(notes.any(|note| matches!(note, swelkie_engine::FaultNote::Started { .. })));
     let replay = durable("no-dir-sync").schedule(&text(&first.bytes("faults.toml")));
     replay.report();
     for name in ["history.jsonl", "messages.jsonl", "faults.toml"] {

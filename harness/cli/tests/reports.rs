@@ -154,7 +154,9 @@ fn inject(directory: &Path, payload: &str) {
     for fault in &mut report.faults {
         fault.name = text.clone();
         fault.summary = text.clone();
-        fault.notes = vec![text.clone()];
+        fault.notes = vec![swelkie_engine::FaultNote::Unfired {
+            reason: text.clone(),
+        }];
     }
     report.violations = vec![swelkie_store::report::ViolationReport {
         kind: "not-json".into(),

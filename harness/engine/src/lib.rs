@@ -106,7 +106,7 @@ pub use config::{Config, EngineOptions, JournalConfig, NetworkConfig, Rate, Reco
 pub use io::{Exit, Input, Output};
 pub use journal::{Journal, Omitted};
 pub use messaging::{Directory, DropReason, Traffic, Volume};
-pub use nemesis::{FaultRecord, MessageTypes, UnfiredFault};
+pub use nemesis::{FaultNote, FaultRecord, MessageTypes, NoEffectReason, UnfiredFault};
 pub use outcome::{EndReason, FinishedRun, Milestones, Progress, Suspension};
 pub use swelkie_checkers::node_assertions::MARKER as ASSERTION_MARKER;
 pub use violations::{Violation, ViolationKind, ViolationLog};

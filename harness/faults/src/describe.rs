@@ -1,34 +1,56 @@
 //! Short descriptions of faults for progress output and reports, such as `partition n0 | n1 n2`,
 //! `kill n3` or `loss 25% between nodes`.
 
-use super::kinds::FaultEffect;
-use super::{Action, DynamicTargets, Members, Participants, Reactive, Trigger};
-use swelkie_network::{Endpoint, EndpointSet, LinkFault, Links};
+use std::time::Duration;
+
+use swelkie_network::{EndpointSet, LinkFault, Links};
+use swelkie_protocol::units::{exact_duration, exact_fraction, exact_rate};
+
+use crate::action::Action;
+use crate::cluster::{Participants, group_by_side};
+use crate::dynamic::{DynamicTargets, Members, Reference};
+use crate::format::Drift;
+use crate::kinds::{FaultEffect, ProcessFault};
+use crate::reactive::{Reactive, Trigger};
 
 /// The maximum number of names in a description. Longer lists of names are abbreviated.
 const MAX_LISTED_NAMES: usize = 8;
 
+/// The maximum number of recipients in the description of a grudge. Longer lists are abbreviated.
+const MAX_LISTED_RECIPIENTS: usize = 5;
+
+/// The number of elements that remain of an abbreviated list.
+const ABBREVIATED_LENGTH: usize = 3;
+
 /// Describes a fault as it is planned, such as `kill sender on sent { type = "add_ok" }`.
 pub(crate) fn fault(action: &Action, reactive: &Reactive, cluster: &Participants) -> String {
     let mut text = match &reactive.targets {
-        None => self::action(action, cluster),
+        None => static_action(action, cluster),
         Some(targets) => dynamic_action(action, targets, cluster),
     };
     text += &filter(reactive);
+
     if let Some(after) = &reactive.after {
         text += &format!(" after {after}");
     }
     for (key, trigger) in [("on", &reactive.on), ("until", &reactive.until)] {
         // A trigger with `within` only adjusts the start time.
-        if let Some(trigger) = trigger.as_ref().filter(|trigger| trigger.within.is_none()) {
+        if let Some(trigger) = trigger
+            && trigger.within.is_none()
+        {
             text += &format!(" {key} {}", trigger.describe(cluster));
         }
     }
     text
 }
 
+/// Describes one activation of a fault, whose `action` has concrete targets.
+pub(crate) fn activation(action: &Action, reactive: &Reactive, cluster: &Participants) -> String {
+    static_action(action, cluster) + &filter(reactive)
+}
+
 /// Describes the `match` of a fault with a leading space, or returns an empty string.
-pub(crate) fn filter(reactive: &Reactive) -> String {
+fn filter(reactive: &Reactive) -> String {
     match &reactive.filter {
         Some(filter) if !filter.pattern.fields().is_empty() => {
             format!(" matching {}", filter.pattern)
@@ -51,178 +73,204 @@ impl Trigger {
     }
 }
 
-/// Describes the effect of an action without its targets, such as `kill and wipe`.
-fn effect_of(action: &Action) -> String {
-    let wipes = matches!(
-        action,
-        Action::Process {
-            wipe: Some(true),
-            ..
-        }
-    );
-    action.effect().describe() + if wipes { " and wipe" } else { "" }
-}
-
-fn dynamic_action(action: &Action, targets: &DynamicTargets, cluster: &Participants) -> String {
-    let effect = action.effect();
-    let names = |members| dynamic_set(members, cluster);
-    let targets = match targets {
-        DynamicTargets::Targets(targets) => {
-            let kind = effect.kind();
-            let is_direct = kind.targets_processes() || kind.is_partitioning();
-            format!(
-                "{}{}",
-                if is_direct { "" } else { "around " },
-                names(targets)
-            )
-        }
-        DynamicTargets::Between(a, b) => format!("between {} and {}", names(a), names(b)),
-        DynamicTargets::FromTo(from, to) => {
-            let [from, to] = [from, to].map(|end| end.as_ref().map_or("others".to_owned(), names));
-            format!("{from} → {to}")
-        }
-        DynamicTargets::Sides(sides) => sides.iter().map(names).collect::<Vec<_>>().join(" | "),
+/// Describes an effect, such as `loss 25%`, `reorder 25% by 100ms` or `kill`.
+fn effect(effect: &FaultEffect) -> String {
+    let parameters = match *effect {
+        FaultEffect::Link(ref fault) => link_parameters(fault),
+        FaultEffect::Process(fault) => process_parameters(fault),
     };
-    format!("{} {targets}", effect_of(action))
+    match parameters {
+        Some(parameters) => format!("{} {parameters}", effect.kind()),
+        None => effect.kind().to_string(),
+    }
 }
 
-fn dynamic_set(set: &Members, cluster: &Participants) -> String {
-    if set.dynamic.is_empty() {
-        return self::set(&set.fixed, cluster);
+fn link_parameters(fault: &LinkFault) -> Option<String> {
+    match *fault {
+        LinkFault::Partition | LinkFault::Hold => None,
+        LinkFault::Loss(probability) | LinkFault::Duplicate(probability) => {
+            Some(exact_fraction(probability))
+        }
+        LinkFault::Reorder { probability, delay } => {
+            Some(format!("{} by {delay}", exact_fraction(probability)))
+        }
+        LinkFault::Latency(latency) => Some(latency.to_string()),
+        LinkFault::Delay(delay) => Some(format!("by {delay}")),
+        LinkFault::Bandwidth(rate) => Some(exact_rate(rate)),
     }
-    let dynamic = set.dynamic.iter().map(|reference| reference.name());
-    abbreviate(
-        &dynamic
-            .chain(members(&set.fixed, cluster))
-            .collect::<Vec<_>>(),
-    )
+}
+
+fn process_parameters(fault: ProcessFault) -> Option<String> {
+    match fault {
+        ProcessFault::Kill
+        | ProcessFault::Stop
+        | ProcessFault::Pause
+        | ProcessFault::Restart
+        | ProcessFault::Power => None,
+        ProcessFault::Clock {
+            ahead,
+            behind,
+            drift,
+        } => Some(clock_skew(ahead, behind, Drift(drift))),
+    }
+}
+
+fn clock_skew(ahead: Duration, behind: Duration, drift: Drift) -> String {
+    let direction = if behind > ahead { "behind" } else { "ahead" };
+    let offset = exact_duration(ahead.abs_diff(behind));
+    format!("{direction} by {offset}, drift {drift}")
+}
+
+/// Describes an action without its targets, such as `kill and wipe`.
+fn action_without_targets(action: &Action) -> String {
+    let mut text = effect(&action.effect());
+    if let Action::Process { wipe, .. } = action
+        && *wipe == Some(true)
+    {
+        text += " and wipe";
+    }
+    text
+}
+
+/// Describes an action whose targets are resolved when the fault starts.
+fn dynamic_action(action: &Action, targets: &DynamicTargets, cluster: &Participants) -> String {
+    let kind = action.kind();
+    let targets = match targets {
+        DynamicTargets::Targets(targets) if kind.targets_processes() || kind.is_partitioning() => {
+            dynamic_set(targets, cluster)
+        }
+        DynamicTargets::Targets(targets) => format!("around {}", dynamic_set(targets, cluster)),
+        DynamicTargets::Between(left, right) => format!(
+            "between {} and {}",
+            dynamic_set(left, cluster),
+            dynamic_set(right, cluster)
+        ),
+        DynamicTargets::FromTo(from, to) => format!(
+            "{} → {}",
+            dynamic_end(from.as_ref(), cluster),
+            dynamic_end(to.as_ref(), cluster)
+        ),
+        DynamicTargets::Sides(sides) => {
+            let sides: Vec<String> = sides
+                .iter()
+                .map(|side| dynamic_set(side, cluster))
+                .collect();
+            sides.join(" | ")
+        }
+    };
+    format!("{} {targets}", action_without_targets(action))
+}
+
+/// Describes the value of `from` or `to`, which may be missing.
+fn dynamic_end(members: Option<&Members>, cluster: &Participants) -> String {
+    match members {
+        Some(members) => dynamic_set(members, cluster),
+        None => "others".to_owned(),
+    }
+}
+
+fn dynamic_set(members: &Members, cluster: &Participants) -> String {
+    if members.dynamic.is_empty() {
+        return set(&members.fixed, cluster);
+    }
+
+    let mut names: Vec<&str> = members.dynamic.iter().map(Reference::name).collect();
+    names.extend(cluster.names_in(&members.fixed));
+    name_list(&names)
 }
 
 /// Describes the effect and the targets of an action.
-pub(crate) fn action(action: &Action, cluster: &Participants) -> String {
+fn static_action(action: &Action, cluster: &Participants) -> String {
     match action {
         Action::Link { links, fault } => link_fault(fault, links, cluster),
         Action::Process { nodes, forever, .. } => {
+            let nodes = name_list(&cluster.names_of(nodes));
             let forever = if *forever { " forever" } else { "" };
-            format!(
-                "{} {}{forever}",
-                effect_of(action),
-                node_list(nodes, cluster)
-            )
+            format!("{} {nodes}{forever}", action_without_targets(action))
         }
     }
 }
 
 /// Describes a link fault and the links that it covers.
 pub(crate) fn link_fault(fault: &LinkFault, links: &Links, cluster: &Participants) -> String {
-    let effect = FaultEffect::Link(fault.clone()).describe();
-    match fault {
-        LinkFault::Partition | LinkFault::Hold => {
-            format!("{effect} {}", blocked_links(links, cluster))
-        }
-        _ => format!("{effect} {}", affected_links(links, cluster)),
-    }
+    let fault = FaultEffect::Link(fault.clone());
+    let links = if fault.kind().is_partitioning() {
+        blocked_links(links, cluster)
+    } else {
+        affected_links(links, cluster)
+    };
+    format!("{} {links}", effect(&fault))
 }
 
 /// Describes the links of a partition or a hold.
 fn blocked_links(links: &Links, cluster: &Participants) -> String {
     match links {
         Links::Between { from, to } => format!("{} → {}", set(from, cluster), set(to, cluster)),
-        Links::Both(a, b)
-        | Links::Incident {
-            targets: a,
-            peers: b,
-        } => {
-            format!("{} | {}", set(a, cluster), set(b, cluster))
+        Links::Both(left, right) => format!("{} | {}", set(left, cluster), set(right, cluster)),
+        Links::Sides(sides) => {
+            let sides: Vec<String> = group_by_side(sides)
+                .iter()
+                .map(|side| name_list(&cluster.names_of(side)))
+                .collect();
+            sides.join(" | ")
         }
-        Links::Sides(sides) => side_names(sides, cluster).join(" | "),
         Links::Grudge(grudge) => grudge_links(grudge, cluster),
     }
 }
 
 /// Describes the links of any other link fault.
 fn affected_links(links: &Links, cluster: &Participants) -> String {
-    let layout = cluster.layout();
-    let nodes = EndpointSet::nodes(layout);
-    // The range includes the first endpoint after the services, which represents all clients.
-    let only_nodes = |set: &EndpointSet| {
-        (layout.nodes..=layout.nodes + layout.services)
-            .all(|endpoint| !set.contains(Endpoint(endpoint)))
-    };
     match links {
-        Links::Between { from, to } if *from == nodes && *to == nodes => "between nodes".to_owned(),
-        Links::Between { from, to } => format!("{} → {}", set(from, cluster), set(to, cluster)),
-        Links::Both(a, b) if *b == nodes && only_nodes(a) => {
-            format!("around {}", set(a, cluster))
+        _ if *links == cluster.between_nodes() => "between nodes".to_owned(),
+        Links::Between { .. } => blocked_links(links, cluster),
+        Links::Both(targets, peers)
+            if *peers == cluster.all_nodes() && has_only_nodes(targets, cluster) =>
+        {
+            format!("around {}", set(targets, cluster))
         }
-        Links::Both(a, b)
-        | Links::Incident {
-            targets: a,
-            peers: b,
-        } => {
-            format!("between {} and {}", set(a, cluster), set(b, cluster))
+        Links::Both(left, right) => {
+            format!("between {} and {}", set(left, cluster), set(right, cluster))
         }
         Links::Sides(_) | Links::Grudge(_) => format!("over {}", blocked_links(links, cluster)),
     }
 }
 
-fn side_names(sides: &[u16], cluster: &Participants) -> Vec<String> {
-    super::group_by_side(sides)
-        .iter()
-        .map(|side| {
-            let names: Vec<&str> = side
-                .iter()
-                .map(|&endpoint| cluster.name(endpoint))
-                .collect();
-            abbreviate(&names)
-        })
-        .collect()
+fn has_only_nodes(set: &EndpointSet, cluster: &Participants) -> bool {
+    !set.has_clients() && cluster.first_service_in(set).is_none()
 }
 
 /// Describes a grudge by the blocked senders of each recipient: `n2 n3 → n0, n3 n4 → n1, …`.
 fn grudge_links(grudge: &[EndpointSet], cluster: &Participants) -> String {
-    let entries: Vec<String> = grudge
-        .iter()
-        .enumerate()
-        .filter(|(_, senders)| !members(senders, cluster).is_empty())
-        .map(|(endpoint, senders)| {
-            format!("{} → {}", set(senders, cluster), cluster.name(endpoint))
-        })
+    let entries: Vec<String> = cluster
+        .names()
+        .zip(grudge)
+        .filter(|(_, senders)| !senders.is_empty())
+        .map(|(recipient, senders)| format!("{} → {recipient}", set(senders, cluster)))
         .collect();
     match entries.len() {
         0 => "(none)".to_owned(),
-        1..=5 => entries.join(", "),
-        count => format!("{}, … ({count} total)", entries[..3].join(", ")),
+        1..=MAX_LISTED_RECIPIENTS => entries.join(", "),
+        count => format!(
+            "{}, … ({count} total)",
+            entries[..ABBREVIATED_LENGTH].join(", ")
+        ),
     }
-}
-
-fn node_list(nodes: &[usize], cluster: &Participants) -> String {
-    let names: Vec<&str> = nodes.iter().map(|&node| cluster.name(node)).collect();
-    abbreviate(&names)
 }
 
 fn set(set: &EndpointSet, cluster: &Participants) -> String {
-    if *set == EndpointSet::nodes(cluster.layout()) && cluster.nodes.len() > 1 {
+    if *set == cluster.all_nodes() && cluster.nodes.len() > 1 {
         return "all nodes".to_owned();
     }
-    abbreviate(&members(set, cluster))
+    name_list(&cluster.names_in(set))
 }
 
-/// Returns the names of the nodes and services in `set`, followed by `clients` if included.
-pub(crate) fn members<'a>(set: &EndpointSet, cluster: &'a Participants) -> Vec<&'a str> {
-    let endpoint_count = cluster.nodes.len() + cluster.services.len();
-    let named = (0..endpoint_count).filter(|&endpoint| set.contains(Endpoint(endpoint as u32)));
-    let clients = set.contains(Endpoint(u32::MAX)).then_some("clients");
-    named
-        .map(|endpoint| cluster.name(endpoint))
-        .chain(clients)
-        .collect()
-}
-
-fn abbreviate(names: &[&str]) -> String {
+fn name_list(names: &[&str]) -> String {
     match names.len() {
         0 => "(none)".to_owned(),
         1..=MAX_LISTED_NAMES => names.join(" "),
-        count => format!("{} … ({count} total)", names[..3].join(" ")),
+        count => format!(
+            "{} … ({count} total)",
+            names[..ABBREVIATED_LENGTH].join(" ")
+        ),
     }
 }

@@ -1,9 +1,8 @@
 //! Targets that are resolved when a fault starts, such as `sender` or `busiest`.
 
-use super::reactive::Pattern;
-use super::resolve::has_links;
-use super::{Action, Fault, Participants, Scope, describe};
-use swelkie_network::{EndpointSet, Links};
+use swelkie_network::EndpointSet;
+
+use crate::pattern::Pattern;
 
 /// A name whose endpoints are known only during a run.
 #[derive(Clone, Debug, PartialEq)]
@@ -21,7 +20,7 @@ pub enum Reference {
         /// The pattern of the message.
         pattern: Pattern,
     },
-    /// The [`Binding::targets`] of the latest activation of the fault with this name.
+    /// The [`Binding::targets`](crate::Binding::targets) of the latest activation of the fault with this name.
     Fault(String),
 }
 
@@ -38,21 +37,6 @@ impl Reference {
             Reference::Receiver => "receiver",
             Reference::Busiest => "busiest",
             Reference::LastSent { group: name, .. } | Reference::Fault(name) => name,
-        }
-    }
-
-    /// Explains why the reference selects nothing.
-    fn explain_empty(&self) -> String {
-        let name = self.name();
-        match self {
-            Reference::Sender | Reference::Receiver => format!("`{name}` was not a node"),
-            Reference::Busiest => {
-                "`busiest` was empty, because no node had sent a message to another node".to_owned()
-            }
-            Reference::LastSent { pattern, .. } => {
-                format!("group `{name}` was empty, because no node had sent {pattern}")
-            }
-            Reference::Fault(_) => format!("`{name}` had not targeted any node"),
         }
     }
 }
@@ -92,7 +76,7 @@ impl DynamicTargets {
     pub(crate) fn sets(&self) -> Vec<&Members> {
         match self {
             DynamicTargets::Targets(targets) => vec![targets],
-            DynamicTargets::Between(a, b) => vec![a, b],
+            DynamicTargets::Between(left, right) => vec![left, right],
             DynamicTargets::FromTo(from, to) => from.iter().chain(to).collect(),
             DynamicTargets::Sides(sides) => sides.iter().collect(),
         }
@@ -102,7 +86,9 @@ impl DynamicTargets {
     pub(crate) fn map(&self, convert: impl Fn(&Members) -> Members) -> DynamicTargets {
         match self {
             DynamicTargets::Targets(targets) => DynamicTargets::Targets(convert(targets)),
-            DynamicTargets::Between(a, b) => DynamicTargets::Between(convert(a), convert(b)),
+            DynamicTargets::Between(left, right) => {
+                DynamicTargets::Between(convert(left), convert(right))
+            }
             DynamicTargets::FromTo(from, to) => {
                 DynamicTargets::FromTo(from.as_ref().map(&convert), to.as_ref().map(&convert))
             }
@@ -110,109 +96,5 @@ impl DynamicTargets {
                 DynamicTargets::Sides(sides.iter().map(convert).collect())
             }
         }
-    }
-
-    /// Returns the endpoints of each of [`DynamicTargets::sets`].
-    fn resolve(
-        &self,
-        cluster: &Participants,
-        lookup: impl Fn(&Reference) -> EndpointSet,
-    ) -> Result<Vec<EndpointSet>, String> {
-        let is_disjoint = matches!(self, DynamicTargets::Sides(_));
-        let mut claimed = cluster.empty_set();
-        let mut sets = Vec::new();
-        for members in self.sets() {
-            let mut set = cluster.empty_set();
-            for reference in &members.dynamic {
-                let found = lookup(reference);
-                if found.is_empty() {
-                    return Err(reference.explain_empty());
-                }
-                set.insert_all(&found);
-            }
-            if is_disjoint {
-                set.remove_all(&claimed);
-                claimed.insert_all(&set);
-            }
-            sets.push(set);
-        }
-        for (set, members) in sets.iter_mut().zip(self.sets()) {
-            let mut fixed = members.fixed.clone();
-            fixed.remove_all(&claimed);
-            set.insert_all(&fixed);
-        }
-        Ok(sets)
-    }
-
-    /// Returns the selected links, given the result of [`DynamicTargets::resolve`].
-    fn links(&self, sets: &[EndpointSet], isolates: bool, cluster: &Participants) -> Links {
-        match self {
-            DynamicTargets::Targets(_) if isolates => cluster.isolate(sets[0].clone()),
-            DynamicTargets::Targets(_) => {
-                Links::Both(sets[0].clone(), EndpointSet::nodes(cluster.layout()))
-            }
-            DynamicTargets::Between(..) => Links::Both(sets[0].clone(), sets[1].clone()),
-            DynamicTargets::FromTo(from, to) => cluster.directed(
-                from.as_ref().and(sets.first()).cloned(),
-                to.as_ref().and(sets.last()).cloned(),
-            ),
-            DynamicTargets::Sides(_) => cluster.sides(sets),
-        }
-    }
-}
-
-/// One activation of a fault, with concrete targets.
-#[derive(Clone, Debug)]
-pub struct Binding {
-    /// The effect and its targets.
-    pub action: Action,
-    /// A short description, such as `kill n2`.
-    pub summary: String,
-    /// A machine-readable form of `summary`.
-    pub scope: Scope,
-    /// The first set of a dynamic selector, which other faults can target by this fault's name.
-    /// Every fault that is targeted in this way has a dynamic selector.
-    pub targets: EndpointSet,
-}
-
-impl Fault {
-    /// Resolves the targets of an activation. `lookup` returns the current endpoints of a name.
-    ///
-    /// # Errors
-    /// Returns an explanation if a name has no endpoints that this fault can target, or if no links
-    /// are selected.
-    pub fn bind(
-        &self,
-        cluster: &Participants,
-        lookup: impl Fn(&Reference) -> EndpointSet,
-    ) -> Result<Binding, String> {
-        let mut action = self.action.clone();
-        let mut targets = cluster.empty_set();
-        if let Some(selector) = &self.reactive.targets {
-            let kind = action.effect().kind();
-            let mut sets = selector.resolve(cluster, |reference| {
-                let mut found = lookup(reference);
-                if kind.targets_processes() {
-                    found = cluster.node_set(&cluster.nodes_in(&found));
-                }
-                found
-            })?;
-            match &mut action {
-                Action::Process { nodes, .. } => *nodes = cluster.nodes_in(&sets[0]),
-                Action::Link { links, .. } => {
-                    *links = selector.links(&sets, kind.is_partitioning(), cluster);
-                    if !has_links(links, cluster) {
-                        return Err("its targets selected no links".to_owned());
-                    }
-                }
-            }
-            targets = sets.swap_remove(0);
-        }
-        Ok(Binding {
-            summary: describe::action(&action, cluster) + &describe::filter(&self.reactive),
-            scope: Scope::new(&action, cluster),
-            action,
-            targets,
-        })
     }
 }

@@ -3,14 +3,15 @@
 
 use std::time::Duration;
 
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 use swelkie_network::{Latency, LinkFault};
+use swelkie_protocol::diagnostic::Span;
 
-use super::format::{GroupValue, NameList, SendersByReceiver, Sides, Spanned};
-use super::kinds::{FaultEffect, FaultKind};
-use super::nemesis::DEFAULT_INTERVAL;
-use super::reactive::{Event, MessageFilter};
+use crate::format::{GroupValue, NameList, Selection, Spanned};
+use crate::keyword::Keyword;
+use crate::kinds::{FaultEffect, FaultKind};
+use crate::nemesis::{DEFAULT_INTERVAL, Nemesis};
+use crate::plan::Origin;
+use crate::reactive::{Event, MessageFilter};
 
 /// The validated tables of a schedule.
 #[derive(Clone, Debug, Default)]
@@ -56,7 +57,7 @@ pub(crate) struct NetworkSection {
 pub(crate) struct LinkSection {
     pub(crate) selection: Selection,
     pub(crate) faults: Vec<LinkFault>,
-    pub(crate) span: std::ops::Range<usize>,
+    pub(crate) span: Span,
 }
 
 /// An entry of the `[groups]` table.
@@ -86,6 +87,21 @@ pub(crate) struct FaultEntry {
 }
 
 impl FaultEntry {
+    pub(crate) fn origin(&self) -> Origin {
+        match self.name {
+            Some(_) => Origin::Named,
+            None => Origin::Unnamed,
+        }
+    }
+
+    /// Returns the names and keywords in the triggers and in the selector.
+    pub(crate) fn endpoint_names(&self) -> Vec<Spanned<String>> {
+        let triggers = self.on.iter().chain(&self.until);
+        let mut names: Vec<_> = triggers.flat_map(TriggerEntry::names).collect();
+        names.extend(self.selection.names());
+        names
+    }
+
     fn count(&self) -> Option<u64> {
         self.filter.as_ref()?.count
     }
@@ -124,135 +140,6 @@ impl TriggerEntry {
     }
 }
 
-/// The unresolved targets of a fault. Each variant corresponds to the keys of the same name.
-#[derive(Clone, Debug, PartialEq)]
-pub enum Selection {
-    /// All links between nodes, which is the default if no key selects anything.
-    AllLinks,
-    /// Nodes, or their links.
-    Targets(Spanned<NameList>),
-    /// The links between two sets, in both directions.
-    Between(Spanned<NameList>, Spanned<NameList>),
-    /// The links from one set to another. A missing set stands for all other nodes.
-    FromTo(Option<Spanned<NameList>>, Option<Spanned<NameList>>),
-    /// The links between different sides.
-    Sides(Spanned<Sides>),
-    /// For each recipient, the links from the listed senders.
-    Grudge(SendersByReceiver),
-}
-
-impl Selection {
-    /// Selects nodes or their links, like the key `targets`.
-    pub fn targets(names: impl Into<NameList>) -> Selection {
-        Selection::Targets(Spanned::from(names.into()))
-    }
-
-    /// Selects the links between two sets in both directions, like the key `between`.
-    pub fn between(near: impl Into<NameList>, far: impl Into<NameList>) -> Selection {
-        Selection::Between(Spanned::from(near.into()), Spanned::from(far.into()))
-    }
-
-    /// Selects the links from one set to another, like the keys `from` and `to`.
-    pub fn directed(from: impl Into<NameList>, to: impl Into<NameList>) -> Selection {
-        Selection::FromTo(
-            Some(Spanned::from(from.into())),
-            Some(Spanned::from(to.into())),
-        )
-    }
-
-    /// Returns the names and keywords in those places where a dynamic name is valid.
-    pub(crate) fn names(&self) -> Vec<Spanned<String>> {
-        match self {
-            Selection::AllLinks | Selection::Grudge(_) => Vec::new(),
-            Selection::Targets(names) => names.to_list(),
-            Selection::Between(a, b) => [a.to_list(), b.to_list()].concat(),
-            Selection::FromTo(from, to) => {
-                from.iter().chain(to).flat_map(Spanned::to_list).collect()
-            }
-            Selection::Sides(sides) => sides.get_ref().concat(),
-        }
-    }
-
-    /// Returns `true` if the selection contains a keyword for a random choice.
-    fn is_random(&self) -> bool {
-        let is_keyword = |names: &Spanned<NameList>| match names.get_ref() {
-            NameList::One(text) => {
-                Keyword::parse(text).is_some_and(|keyword| keyword != Keyword::All)
-            }
-            NameList::List(_) => false,
-        };
-        match self {
-            Selection::AllLinks | Selection::Sides(_) => false,
-            Selection::Targets(names) => is_keyword(names),
-            Selection::Between(a, b) => is_keyword(a) || is_keyword(b),
-            Selection::FromTo(from, to) => from.iter().chain(to).any(is_keyword),
-            Selection::Grudge(grudge) => grudge.values().any(is_keyword),
-        }
-    }
-}
-
-/// A keyword for a random choice of nodes.
-#[derive(
-    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
-)]
-#[serde(rename_all = "kebab-case")]
-pub enum Keyword {
-    /// One node.
-    One,
-    /// The largest number of nodes that is less than half.
-    Minority,
-    /// The largest number of nodes that is less than a third.
-    MinorityThird,
-    /// The smallest number of nodes that is more than half. For a partition, a bisection.
-    Majority,
-    /// A partition in which every node receives from a different majority.
-    MajoritiesRing,
-    /// All nodes.
-    All,
-    /// A random number of nodes.
-    Random,
-}
-
-impl Keyword {
-    pub(crate) const ALL: [Keyword; 7] = [
-        Keyword::One,
-        Keyword::Minority,
-        Keyword::MinorityThird,
-        Keyword::Majority,
-        Keyword::MajoritiesRing,
-        Keyword::All,
-        Keyword::Random,
-    ];
-
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            Keyword::One => "one",
-            Keyword::Minority => "minority",
-            Keyword::MinorityThird => "minority-third",
-            Keyword::Majority => "majority",
-            Keyword::MajoritiesRing => "majorities-ring",
-            Keyword::All => "all",
-            Keyword::Random => "random",
-        }
-    }
-
-    pub(crate) fn parse(name: &str) -> Option<Keyword> {
-        Keyword::ALL
-            .into_iter()
-            .find(|keyword| keyword.name() == name)
-    }
-
-    /// Returns `true` if the keyword is valid for `kind`. A partition needs nodes on both sides,
-    /// and only partitions and holds can form a ring.
-    pub(crate) fn is_valid_for(self, kind: FaultKind) -> bool {
-        match self {
-            Keyword::MajoritiesRing => matches!(kind, FaultKind::Partition | FaultKind::Hold),
-            Keyword::All => !kind.is_partitioning(),
-            _ => true,
-        }
-    }
-}
-
 /// A `[random]` table or `--nemesis`. Each kind of fault starts and ends repeatedly, at intervals
 /// that are uniform on `[0, 2 · interval]`.
 #[derive(Clone, Debug)]
@@ -261,7 +148,7 @@ pub(crate) struct RandomFaults {
     pub(crate) prefix: &'static str,
     pub(crate) kinds: Vec<FaultKind>,
     /// The location of `kinds` in the file. `None` for `--nemesis`.
-    pub(crate) span: Option<std::ops::Range<usize>>,
+    pub(crate) span: Option<Span>,
     pub(crate) interval: Duration,
     pub(crate) at: Duration,
     pub(crate) until: Option<Duration>,
@@ -289,5 +176,14 @@ impl RandomFaults {
     pub(crate) fn effect(&self, kind: FaultKind) -> FaultEffect {
         let configured = self.effects.iter().find(|effect| effect.kind() == kind);
         configured.cloned().unwrap_or_else(|| kind.default_effect())
+    }
+}
+
+impl From<&Nemesis> for RandomFaults {
+    fn from(nemesis: &Nemesis) -> RandomFaults {
+        RandomFaults {
+            interval: nemesis.interval,
+            ..RandomFaults::new("nemesis", nemesis.kinds.clone())
+        }
     }
 }

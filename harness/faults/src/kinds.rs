@@ -1,19 +1,17 @@
 //! The kinds of fault, with their keys and defaults.
 //!
-//! A new kind needs a variant and a spec in this module, and the compiler points out the matches to
-//! extend. Its behavior belongs in the network or, for processes, in the engine and the drivers.
+//! A new kind needs a variant in this module and an element in [`FaultKind::ALL`]. The compiler then
+//! points out the matches to extend, so decide by kind with an exhaustive `match`, or with one of
+//! the predicates here.
 
 use std::fmt;
 use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use swelkie_protocol::units::{exact_duration, exact_fraction, exact_rate};
-
-use super::drift::Drift;
-use super::entries::Keyword;
-use super::format::ClockTable;
 use swelkie_network::{Latency, LinkFault};
+
+use crate::keyword::Keyword;
 
 /// The `kind` of a fault in a schedule file.
 #[derive(
@@ -86,14 +84,56 @@ pub enum ProcessFault {
     },
 }
 
+/// The way in which a fault ends a node's process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Termination {
+    /// SIGTERM, which lets the process shut down.
+    Graceful,
+    /// SIGKILL.
+    Forced,
+    /// SIGKILL, after which some unsynced changes are undone.
+    PowerLoss,
+}
+
 impl ProcessFault {
-    /// Returns `true` if the targeted nodes stay down until the fault ends.
+    /// Returns the way in which the fault ends the targeted processes, or `None` if they survive.
     #[must_use]
-    pub fn takes_down(self) -> bool {
-        matches!(
-            self,
-            ProcessFault::Kill | ProcessFault::Stop | ProcessFault::Power
-        )
+    pub fn termination(self) -> Option<Termination> {
+        match self {
+            ProcessFault::Kill | ProcessFault::Restart => Some(Termination::Forced),
+            ProcessFault::Stop => Some(Termination::Graceful),
+            ProcessFault::Power => Some(Termination::PowerLoss),
+            ProcessFault::Pause | ProcessFault::Clock { .. } => None,
+        }
+    }
+
+    /// Returns `true` if the fault ends as soon as it starts.
+    #[must_use]
+    pub fn is_instantaneous(self) -> bool {
+        match self {
+            ProcessFault::Restart => true,
+            ProcessFault::Kill
+            | ProcessFault::Stop
+            | ProcessFault::Pause
+            | ProcessFault::Power
+            | ProcessFault::Clock { .. } => false,
+        }
+    }
+
+    /// Returns `true` if the targeted nodes stay down until the fault ends.
+    fn takes_down(self) -> bool {
+        self.termination().is_some() && !self.is_instantaneous()
+    }
+
+    /// Returns `true` if the fault works only on programs that run in simulation.
+    fn requires_simulation(self) -> bool {
+        match self {
+            ProcessFault::Power | ProcessFault::Clock { .. } => true,
+            ProcessFault::Kill
+            | ProcessFault::Stop
+            | ProcessFault::Pause
+            | ProcessFault::Restart => false,
+        }
     }
 }
 
@@ -113,10 +153,110 @@ struct KindSpec {
     default_targets: &'static [Keyword],
 }
 
+impl KindSpec {
+    /// Returns the spec of a link fault without parameters, which by default covers all links.
+    fn link(name: &'static str, doc: &'static str, fault: LinkFault) -> KindSpec {
+        KindSpec {
+            name,
+            doc,
+            selectors: LINK_SELECTORS,
+            required: &[],
+            optional: &[],
+            default_effect: FaultEffect::Link(fault),
+            default_targets: &[Keyword::All],
+        }
+    }
+
+    /// Returns the spec of a process fault without parameters.
+    fn process(name: &'static str, doc: &'static str, fault: ProcessFault) -> KindSpec {
+        KindSpec {
+            name,
+            doc,
+            selectors: NODE_SELECTORS,
+            required: &[],
+            optional: &[],
+            default_effect: FaultEffect::Process(fault),
+            default_targets: PROCESS_TARGETS,
+        }
+    }
+
+    fn selectors(self, selectors: &'static [&'static str]) -> KindSpec {
+        KindSpec { selectors, ..self }
+    }
+
+    fn required(self, required: &'static [&'static str]) -> KindSpec {
+        KindSpec { required, ..self }
+    }
+
+    fn optional(self, optional: &'static [&'static str]) -> KindSpec {
+        KindSpec { optional, ..self }
+    }
+
+    fn default_targets(self, default_targets: &'static [Keyword]) -> KindSpec {
+        KindSpec {
+            default_targets,
+            ..self
+        }
+    }
+
+    /// Returns `true` if `key` is one of the selectors or parameters.
+    fn lists(&self, key: &str) -> bool {
+        self.selectors.contains(&key)
+            || self.required.contains(&key)
+            || self.optional.contains(&key)
+    }
+}
+
+/// The keys of which a clock fault needs at least one.
+pub(crate) const CLOCK_KEYS: [&str; 3] = ["ahead", "behind", "drift"];
+
 const PARTITION_SELECTORS: &[&str] = &["targets", "between", "sides", "grudge"];
 const ONE_WAY_SELECTORS: &[&str] = &["from", "to"];
 const LINK_SELECTORS: &[&str] = &["targets", "between", "from", "to", "sides", "grudge"];
 const NODE_SELECTORS: &[&str] = &["targets"];
+
+const PARTITION_TARGETS: &[Keyword] = &[
+    Keyword::One,
+    Keyword::MinorityThird,
+    Keyword::Majority,
+    Keyword::MajoritiesRing,
+];
+const ONE_WAY_TARGETS: &[Keyword] = &[
+    Keyword::One,
+    Keyword::MinorityThird,
+    Keyword::Minority,
+    Keyword::Majority,
+];
+const SLOW_TARGETS: &[Keyword] = &[
+    Keyword::One,
+    Keyword::MinorityThird,
+    Keyword::Minority,
+    Keyword::Random,
+];
+const PROCESS_TARGETS: &[Keyword] = &[
+    Keyword::Random,
+    Keyword::One,
+    Keyword::MinorityThird,
+    Keyword::Minority,
+    Keyword::Majority,
+    Keyword::All,
+];
+
+// The parameters of random faults, unless `[random]` sets them.
+const DEFAULT_PROBABILITY: f64 = 0.2;
+const DEFAULT_REORDER: LinkFault = LinkFault::Reorder {
+    probability: DEFAULT_PROBABILITY,
+    delay: Latency::constant(Duration::from_millis(100)),
+};
+const DEFAULT_LATENCY: Latency = Latency::exponential(Duration::from_millis(500));
+const DEFAULT_SLOW_DELAY: Latency = Latency::constant(Duration::from_millis(250));
+/// 1 Mbit/s, in bytes per second.
+const DEFAULT_BANDWIDTH: f64 = 125_000.0;
+const DEFAULT_CLOCK: ProcessFault = ProcessFault::Clock {
+    ahead: Duration::from_secs(5),
+    behind: Duration::ZERO,
+    drift: 0.0,
+};
 
 impl FaultKind {
     /// All kinds, in documentation order.
@@ -139,138 +279,96 @@ impl FaultKind {
     ];
 
     fn spec(self) -> KindSpec {
-        use Keyword::{All, MajoritiesRing, Majority, Minority, MinorityThird, One, Random};
-        let ms = |count| Latency::constant(Duration::from_millis(count));
-        let link = |name, doc, required, fault| KindSpec {
-            name,
-            doc,
-            selectors: LINK_SELECTORS,
-            required,
-            optional: &[],
-            default_effect: FaultEffect::Link(fault),
-            default_targets: &[All],
-        };
-        let process = |name, doc, fault| KindSpec {
-            name,
-            doc,
-            selectors: NODE_SELECTORS,
-            required: &[],
-            optional: &[],
-            default_effect: FaultEffect::Process(fault),
-            default_targets: &[Random, One, MinorityThird, Minority, Majority, All],
-        };
         match self {
-            FaultKind::Partition => KindSpec {
-                selectors: PARTITION_SELECTORS,
-                default_targets: &[One, MinorityThird, Majority, MajoritiesRing],
-                ..link(
-                    "partition",
-                    "Drop messages between the sides, in both directions.",
-                    &[],
-                    LinkFault::Partition,
-                )
-            },
-            FaultKind::OneWay => KindSpec {
-                selectors: ONE_WAY_SELECTORS,
-                default_targets: &[One, MinorityThird, Minority, Majority],
-                ..link(
-                    "one-way",
-                    "Drop messages in one direction.",
-                    &[],
-                    LinkFault::Partition,
-                )
-            },
-            FaultKind::Hold => KindSpec {
-                default_targets: &[One, MinorityThird, Majority, MajoritiesRing],
-                ..link(
-                    "hold",
-                    "Buffer messages, and deliver them in order when the fault ends.",
-                    &[],
-                    LinkFault::Hold,
-                )
-            },
-            FaultKind::Loss => link(
+            FaultKind::Partition => KindSpec::link(
+                "partition",
+                "Drop messages between the sides, in both directions.",
+                LinkFault::Partition,
+            )
+            .selectors(PARTITION_SELECTORS)
+            .default_targets(PARTITION_TARGETS),
+            FaultKind::OneWay => KindSpec::link(
+                "one-way",
+                "Drop messages in one direction.",
+                LinkFault::Partition,
+            )
+            .selectors(ONE_WAY_SELECTORS)
+            .default_targets(ONE_WAY_TARGETS),
+            FaultKind::Hold => KindSpec::link(
+                "hold",
+                "Buffer messages, and deliver them in order when the fault ends.",
+                LinkFault::Hold,
+            )
+            .default_targets(PARTITION_TARGETS),
+            FaultKind::Loss => KindSpec::link(
                 "loss",
                 "Drop each message with a given probability.",
-                &["probability"],
-                LinkFault::Loss(0.2),
-            ),
-            FaultKind::Duplicate => link(
+                LinkFault::Loss(DEFAULT_PROBABILITY),
+            )
+            .required(&["probability"]),
+            FaultKind::Duplicate => KindSpec::link(
                 "duplicate",
                 "Deliver each message twice with a given probability.",
-                &["probability"],
-                LinkFault::Duplicate(0.2),
-            ),
-            FaultKind::Reorder => link(
+                LinkFault::Duplicate(DEFAULT_PROBABILITY),
+            )
+            .required(&["probability"]),
+            FaultKind::Reorder => KindSpec::link(
                 "reorder",
                 "Delay each message with a given probability, so that later ones overtake it.",
-                &["probability", "delay"],
-                LinkFault::Reorder {
-                    probability: 0.2,
-                    delay: ms(100),
-                },
-            ),
-            FaultKind::Latency => link(
+                DEFAULT_REORDER,
+            )
+            .required(&["probability", "delay"]),
+            FaultKind::Latency => KindSpec::link(
                 "latency",
                 "Replace the latency of the links.",
-                &["latency"],
-                LinkFault::Latency(Latency::exponential(Duration::from_millis(500))),
-            ),
-            FaultKind::Slow => KindSpec {
-                default_targets: &[One, MinorityThird, Minority, Random],
-                ..link(
-                    "slow",
-                    "Add latency in both directions.",
-                    &["delay"],
-                    LinkFault::Delay(ms(250)),
-                )
-            },
-            FaultKind::Bandwidth => link(
+                LinkFault::Latency(DEFAULT_LATENCY),
+            )
+            .required(&["latency"]),
+            FaultKind::Slow => KindSpec::link(
+                "slow",
+                "Add latency in both directions.",
+                LinkFault::Delay(DEFAULT_SLOW_DELAY),
+            )
+            .required(&["delay"])
+            .default_targets(SLOW_TARGETS),
+            FaultKind::Bandwidth => KindSpec::link(
                 "bandwidth",
                 "Limit the bytes per second on each link, queueing messages.",
-                &["bandwidth"],
-                LinkFault::Bandwidth(125_000.0),
-            ),
-            FaultKind::Kill => KindSpec {
-                optional: &["power"],
-                ..process(
-                    "kill",
-                    "Send SIGKILL, and restart the node when the fault ends.",
-                    ProcessFault::Kill,
-                )
-            },
-            FaultKind::Stop => process(
+                LinkFault::Bandwidth(DEFAULT_BANDWIDTH),
+            )
+            .required(&["bandwidth"]),
+            FaultKind::Kill => KindSpec::process(
+                "kill",
+                "Send SIGKILL, and restart the node when the fault ends.",
+                ProcessFault::Kill,
+            )
+            .optional(&["power"]),
+            FaultKind::Stop => KindSpec::process(
                 "stop",
                 "Send SIGTERM, and restart the node when the fault ends.",
                 ProcessFault::Stop,
             ),
-            FaultKind::Pause => process(
+            FaultKind::Pause => KindSpec::process(
                 "pause",
                 "Send SIGSTOP, and resume the node when the fault ends.",
                 ProcessFault::Pause,
             ),
-            FaultKind::Restart => process(
+            FaultKind::Restart => KindSpec::process(
                 "restart",
                 "Send SIGKILL, and restart the node immediately.",
                 ProcessFault::Restart,
             ),
-            FaultKind::Power => process(
+            FaultKind::Power => KindSpec::process(
                 "power",
                 "Kill the node and discard unsynced writes (simulated programs only).",
                 ProcessFault::Power,
             ),
-            FaultKind::Clock => KindSpec {
-                optional: &ClockTable::KEYS,
-                ..process(
-                    "clock",
-                    "Skew the node's clocks until the fault ends (simulated programs only).",
-                    ProcessFault::Clock {
-                        ahead: Duration::from_secs(5),
-                        behind: Duration::ZERO,
-                        drift: 0.0,
-                    },
-                )
-            },
+            FaultKind::Clock => KindSpec::process(
+                "clock",
+                "Skew the node's clocks until the fault ends (simulated programs only).",
+                DEFAULT_CLOCK,
+            )
+            .optional(&CLOCK_KEYS),
         }
     }
 
@@ -306,17 +404,28 @@ impl FaultKind {
     ///
     /// A key that is in the [`KindSpec`] of some kind is valid only for the kinds that list it.
     pub(crate) fn accepts_key(self, key: &str) -> bool {
-        let lists_key = |kind: FaultKind| {
-            let spec = kind.spec();
-            let lists = [spec.selectors, spec.required, spec.optional];
-            lists.iter().any(|keys| keys.contains(&key))
-        };
         match key {
             "for" | "until" => !self.is_instantaneous(),
             "match" | "skip" | "count" => !self.targets_processes(),
-            "forever" => self.takes_down(),
-            "wipe" => self.takes_down() || self == FaultKind::Restart,
-            _ => lists_key(self) || !FaultKind::ALL.into_iter().any(lists_key),
+            "forever" => self.process_fault().is_some_and(ProcessFault::takes_down),
+            "wipe" => self.terminates(),
+            _ => {
+                self.spec().lists(key) || !FaultKind::ALL.iter().any(|kind| kind.spec().lists(key))
+            }
+        }
+    }
+
+    /// Returns `true` if `keyword` can select the targets of this kind. A partition needs nodes on
+    /// both sides, and only partitions and holds can form a ring.
+    pub(crate) fn accepts_keyword(self, keyword: Keyword) -> bool {
+        match keyword {
+            Keyword::MajoritiesRing => self.is_partitioning() && self != FaultKind::OneWay,
+            Keyword::All => !self.is_partitioning(),
+            Keyword::One
+            | Keyword::Minority
+            | Keyword::MinorityThird
+            | Keyword::Majority
+            | Keyword::Random => true,
         }
     }
 
@@ -330,34 +439,62 @@ impl FaultKind {
         self.spec().default_targets
     }
 
+    /// Returns the default effect, if this kind targets node processes.
+    fn process_fault(self) -> Option<ProcessFault> {
+        match self.default_effect() {
+            FaultEffect::Link(_) => None,
+            FaultEffect::Process(fault) => Some(fault),
+        }
+    }
+
     /// Returns `true` if this kind targets node processes rather than links.
     #[must_use]
     pub fn targets_processes(self) -> bool {
-        matches!(self.default_effect(), FaultEffect::Process(_))
+        self.process_fault().is_some()
     }
 
-    /// Returns `true` if this kind blocks messages, so that `targets` are isolated from the rest.
-    pub(crate) fn is_partitioning(self) -> bool {
-        matches!(
-            self.default_effect(),
-            FaultEffect::Link(LinkFault::Partition | LinkFault::Hold)
-        )
+    /// Returns `true` if this kind ends the processes of its targets, even if they restart at once.
+    #[must_use]
+    pub fn terminates(self) -> bool {
+        self.process_fault()
+            .and_then(ProcessFault::termination)
+            .is_some()
     }
 
     /// Returns `true` if this kind has no duration.
-    pub(crate) fn is_instantaneous(self) -> bool {
-        self == FaultKind::Restart
+    #[must_use]
+    pub fn is_instantaneous(self) -> bool {
+        self.process_fault()
+            .is_some_and(ProcessFault::is_instantaneous)
     }
 
     /// Returns `true` if this kind works only on programs that run in simulation.
     #[must_use]
     pub fn requires_simulation(self) -> bool {
-        matches!(self, FaultKind::Power | FaultKind::Clock)
+        self.process_fault()
+            .is_some_and(ProcessFault::requires_simulation)
     }
 
-    /// Returns `true` if the targeted nodes stay down until the fault ends.
-    pub(crate) fn takes_down(self) -> bool {
-        matches!(self.default_effect(), FaultEffect::Process(fault) if fault.takes_down())
+    /// Returns `true` if this kind drops every message on its links, in one or both directions.
+    #[must_use]
+    pub fn is_partition(self) -> bool {
+        self.default_effect() == FaultEffect::Link(LinkFault::Partition)
+    }
+
+    /// Returns `true` if this kind blocks messages, so that `targets` are isolated from the rest.
+    pub(crate) fn is_partitioning(self) -> bool {
+        let FaultEffect::Link(fault) = self.default_effect() else {
+            return false;
+        };
+        match fault {
+            LinkFault::Partition | LinkFault::Hold => true,
+            LinkFault::Loss(_)
+            | LinkFault::Duplicate(_)
+            | LinkFault::Reorder { .. }
+            | LinkFault::Delay(_)
+            | LinkFault::Latency(_)
+            | LinkFault::Bandwidth(_) => false,
+        }
     }
 }
 
@@ -387,32 +524,35 @@ impl FaultEffect {
             FaultEffect::Process(ProcessFault::Clock { .. }) => FaultKind::Clock,
         }
     }
+}
 
-    /// Describes the effect, such as `loss 25%`, `reorder 25% by 100ms` or `kill`.
-    pub(crate) fn describe(&self) -> String {
-        use FaultEffect::{Link, Process};
+impl From<LinkFault> for FaultEffect {
+    fn from(fault: LinkFault) -> FaultEffect {
+        FaultEffect::Link(fault)
+    }
+}
 
-        let name = self.kind().name();
-        match *self {
-            Link(LinkFault::Loss(probability) | LinkFault::Duplicate(probability)) => {
-                format!("{name} {}", exact_fraction(probability))
-            }
-            Link(LinkFault::Reorder { probability, delay }) => {
-                format!("{name} {} by {delay}", exact_fraction(probability))
-            }
-            Link(LinkFault::Latency(latency)) => format!("{name} {latency}"),
-            Link(LinkFault::Delay(delay)) => format!("{name} by {delay}"),
-            Link(LinkFault::Bandwidth(rate)) => format!("{name} {}", exact_rate(rate)),
-            Process(ProcessFault::Clock {
-                ahead,
-                behind,
-                drift,
-            }) => {
-                let direction = if behind > ahead { "behind" } else { "ahead" };
-                let offset = exact_duration(ahead.abs_diff(behind));
-                format!("{name} {direction} by {offset}, drift {}", Drift(drift))
-            }
-            Link(LinkFault::Partition | LinkFault::Hold) | Process(_) => name.to_owned(),
-        }
+impl From<ProcessFault> for FaultEffect {
+    fn from(fault: ProcessFault) -> FaultEffect {
+        FaultEffect::Process(fault)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn all_has_every_variant_under_its_serialized_name() {
+        // The schema is derived from the enum, so it cannot miss a variant.
+        let schema = schemars::schema_for!(FaultKind).to_value();
+        let variants = schema["oneOf"]
+            .as_array()
+            .expect("the variants are documented");
+        let names: Vec<&str> = variants
+            .iter()
+            .map(|variant| variant["const"].as_str().unwrap())
+            .collect();
+        assert_eq!(names, FaultKind::ALL.map(FaultKind::name));
     }
 }

@@ -1,21 +1,15 @@
 //! The parts of a fault that depend on the course of a run: triggers, message filters and the order
 //! of faults. This module only describes them. The engine evaluates them.
 
-use std::borrow::Cow;
 use std::fmt;
 use std::time::Duration;
 
-use regex_lite::Regex;
-use rustc_hash::FxHashSet;
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
-use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value};
 use swelkie_protocol::CrashPoint;
 
-use super::dynamic::{DynamicTargets, Members, Reference};
-use super::{Fault, Schedule};
+use crate::dynamic::{DynamicTargets, Members, Reference};
+use crate::pattern::{LogPattern, Pattern};
 
-/// The parts of a [`Fault`] that depend on the course of a run. The default is a fault that depends
+/// The parts of a [`Fault`](crate::Fault) that depend on the course of a run. The default is a fault that depends
 /// only on the clock.
 ///
 /// ```text
@@ -23,7 +17,7 @@ use super::{Fault, Schedule};
 /// ```
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Reactive {
-    /// The name of the fault from whose end [`Fault::at`] counts.
+    /// The name of the fault from whose end [`Fault::at`](crate::Fault::at) counts.
     pub after: Option<String>,
     /// The event that starts the fault once it is armed. Without one, it starts immediately.
     pub on: Option<Trigger>,
@@ -31,7 +25,8 @@ pub struct Reactive {
     pub until: Option<Trigger>,
     /// The messages to which a link fault is limited.
     pub filter: Option<MessageFilter>,
-    /// The targets, if they are resolved when the fault starts. See [`Fault::bind`].
+    /// The targets, if they are resolved when the fault starts. See
+    /// [`Fault::bind`](crate::Fault::bind).
     pub targets: Option<DynamicTargets>,
     /// `true` if a run can be valid even though the fault never fired.
     pub optional: bool,
@@ -61,34 +56,19 @@ impl Reactive {
     /// Iterates over the dynamic names in the targets and triggers.
     pub fn references(&self) -> impl Iterator<Item = &Reference> {
         let targets = self.targets.iter().flat_map(DynamicTargets::sets);
-        let ends = (self.triggers()).flat_map(|trigger| trigger.from.iter().chain(&trigger.to));
+        let ends = self
+            .triggers()
+            .flat_map(|trigger| trigger.from.iter().chain(&trigger.to));
         targets.chain(ends).flat_map(|members| &members.dynamic)
     }
 
     /// Iterates over the names of the faults on which this fault depends.
-    fn dependencies(&self) -> impl Iterator<Item = &String> {
+    pub(crate) fn dependencies(&self) -> impl Iterator<Item = &String> {
         let targeted = self.references().filter_map(|reference| match reference {
             Reference::Fault(name) => Some(name),
             _ => None,
         });
         self.after.iter().chain(targeted)
-    }
-}
-
-impl Schedule {
-    /// Removes the faults that depend, directly or not, on a fault that is not in the schedule.
-    pub fn remove_orphans(&mut self) {
-        loop {
-            let names = self.faults.iter().map(|fault| fault.name.clone());
-            let names: FxHashSet<String> = names.collect();
-            let is_complete =
-                |fault: &Fault| (fault.reactive.dependencies()).all(|name| names.contains(name));
-            let before = self.faults.len();
-            self.faults.retain(is_complete);
-            if self.faults.len() == before {
-                return;
-            }
-        }
     }
 }
 
@@ -120,6 +100,13 @@ pub struct Trigger {
     /// The longest wait for an [`Event::Disk`], after which the fault starts anyway. There is no
     /// wait at all if none of the nodes in `from` has made a disk call yet.
     pub within: Option<Duration>,
+}
+
+impl Trigger {
+    /// Returns `true` if only a simulated program can start the fault, by reaching a crash point.
+    pub(crate) fn requires_simulation(&self) -> bool {
+        matches!(self.event, Event::Disk(_)) && self.within.is_none()
+    }
 }
 
 /// An event in a run that a [`Trigger`] can wait for.
@@ -155,93 +142,5 @@ impl fmt::Display for Event {
             Event::Log(pattern) => write!(f, "log /{}/", pattern.as_str()),
             Event::Disk(point) => write!(f, "disk {point}"),
         }
-    }
-}
-
-/// A subset of a message body. The empty pattern matches every message.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(try_from = "toml::Table")]
-pub struct Pattern(Map<String, Value>);
-
-impl Pattern {
-    /// Creates the pattern that matches the messages with this `type`.
-    #[must_use]
-    pub fn of_type(message_type: &str) -> Pattern {
-        Pattern(Map::from_iter([("type".to_owned(), message_type.into())]))
-    }
-
-    /// Returns the fields that a body must have.
-    #[must_use]
-    pub fn fields(&self) -> &Map<String, Value> {
-        &self.0
-    }
-}
-
-impl TryFrom<toml::Table> for Pattern {
-    type Error = String;
-
-    fn try_from(table: toml::Table) -> Result<Pattern, String> {
-        let field = |(key, value)| Ok((key, to_json(value)?));
-        let fields: Result<_, String> = table.into_iter().map(field).collect();
-        fields.map(Pattern)
-    }
-}
-
-fn to_json(value: toml::Value) -> Result<Value, String> {
-    Ok(match value {
-        toml::Value::String(text) => text.into(),
-        toml::Value::Integer(number) => number.into(),
-        toml::Value::Float(number) if number.is_finite() => number.into(),
-        toml::Value::Boolean(flag) => flag.into(),
-        toml::Value::Array(items) => items.into_iter().map(to_json).collect::<Result<_, _>>()?,
-        toml::Value::Table(table) => Pattern::try_from(table)?.0.into(),
-        toml::Value::Float(_) | toml::Value::Datetime(_) => {
-            return Err(format!("`{value}` cannot occur in a JSON message"));
-        }
-    })
-}
-
-/// Formats the pattern as an inline TOML table.
-impl fmt::Display for Pattern {
-    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        f.write_str(&super::write::inline(self))
-    }
-}
-
-impl JsonSchema for Pattern {
-    fn schema_name() -> Cow<'static, str> {
-        "Pattern".into()
-    }
-
-    fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({
-            "description": "A subset of a message body. Nested tables are subsets too.",
-            "type": "object",
-            "examples": [{ "type": "append_entries" }],
-        })
-    }
-}
-
-/// A regular expression that is searched for in a line of stderr.
-#[derive(Clone, Debug)]
-pub struct LogPattern(pub(crate) Regex);
-
-impl LogPattern {
-    /// Returns `true` if any part of `line` matches.
-    #[must_use]
-    pub fn is_match(&self, line: &str) -> bool {
-        self.0.is_match(line)
-    }
-
-    /// Returns the source of the regular expression.
-    #[must_use]
-    pub fn as_str(&self) -> &str {
-        self.0.as_str()
-    }
-}
-
-impl PartialEq for LogPattern {
-    fn eq(&self, other: &LogPattern) -> bool {
-        self.as_str() == other.as_str()
     }
 }

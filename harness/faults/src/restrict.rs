@@ -1,13 +1,13 @@
 //! Restricts a plan to a smaller cluster.
 
 use rustc_hash::FxHashSet;
-
-use super::resolve::has_links;
-use super::{
-    Action, Fault, Members, Participants, PermanentFault, Plan, Reactive, Schedule, Trigger,
-    describe, group_by_side,
-};
 use swelkie_network::{Endpoint, EndpointSet, Links};
+
+use crate::action::Action;
+use crate::cluster::{Participants, group_by_side, has_links};
+use crate::dynamic::Members;
+use crate::plan::{Fault, NetworkPlan, PermanentFault, Plan, Schedule};
+use crate::reactive::{Reactive, Trigger};
 
 impl Plan {
     /// Restricts a plan that was resolved for the cluster `from` to the cluster `to`.
@@ -16,111 +16,149 @@ impl Plan {
     /// start at or after the time limit of `to`, or if they depend on a fault that is omitted.
     #[must_use]
     pub fn restrict(&self, from: &Participants, to: &Participants) -> Plan {
-        let restriction = Restriction { from, to };
-        let fault = |fault: &Fault| {
-            let reactive = restriction.reactive(&fault.reactive)?;
-            let action = match reactive.targets {
-                Some(_) => fault.action.clone(),
-                None => restriction.action(&fault.action)?,
-            };
-            let (name, timing) = (fault.name.clone(), (fault.at, fault.duration));
-            (fault.at < to.time_limit).then(|| Fault::new(name, timing, action, reactive, to))
+        let restriction = Restriction {
+            cluster: to,
+            old_indices: to.names().map(|name| from.index_of(name)).collect(),
         };
-        let permanent = |permanent: &PermanentFault| {
-            let links = restriction.links(&permanent.links);
-            has_links(&links, to).then(|| PermanentFault {
-                summary: describe::link_fault(&permanent.fault, &links, to),
-                links,
-                fault: permanent.fault.clone(),
-            })
-        };
-        let mut network = self.network.clone();
-        network.permanent = network.permanent.iter().filter_map(permanent).collect();
-        let mut schedule = Schedule {
-            faults: self.schedule.faults.iter().filter_map(fault).collect(),
-        };
-        schedule.remove_orphans();
         Plan {
-            schedule,
-            network,
+            schedule: restriction.schedule(&self.schedule),
+            network: restriction.network(&self.network),
             warnings: Vec::new(),
         }
     }
 }
 
+/// Translates the parts of a plan to a new cluster.
 struct Restriction<'a> {
-    from: &'a Participants,
-    to: &'a Participants,
+    /// The new cluster.
+    cluster: &'a Participants,
+    /// For each endpoint of the new cluster, its index in the old cluster.
+    old_indices: Vec<Option<usize>>,
 }
 
 impl Restriction<'_> {
-    /// Returns, for each endpoint of the new cluster, its index in the old cluster.
-    fn old_indices(&self) -> impl Iterator<Item = Option<usize>> {
-        let names = self.to.nodes.iter().chain(&self.to.services);
-        names.map(|name| self.from.index_of(name.as_str()))
+    /// Iterates over the `(new, old)` indices of the endpoints that are in both clusters.
+    fn shared_endpoints(&self) -> impl Iterator<Item = (usize, usize)> {
+        self.old_indices
+            .iter()
+            .enumerate()
+            .filter_map(|(new, &old)| Some((new, old?)))
+    }
+
+    fn schedule(&self, schedule: &Schedule) -> Schedule {
+        let faults = schedule.faults.iter().filter_map(|fault| self.fault(fault));
+        let mut restricted = Schedule {
+            faults: faults.collect(),
+        };
+        restricted.remove_orphans();
+        restricted
+    }
+
+    fn network(&self, network: &NetworkPlan) -> NetworkPlan {
+        let mut permanent = Vec::new();
+        for condition in &network.permanent {
+            let links = self.links(&condition.links);
+            if has_links(&links) {
+                permanent.push(PermanentFault::new(
+                    links,
+                    condition.fault.clone(),
+                    self.cluster,
+                ));
+            }
+        }
+        NetworkPlan {
+            latency: network.latency,
+            client_latency: network.client_latency,
+            permanent,
+        }
+    }
+
+    /// Returns `None` if the fault starts too late, or has no targets left.
+    fn fault(&self, fault: &Fault) -> Option<Fault> {
+        if fault.at >= self.cluster.time_limit {
+            return None;
+        }
+
+        let reactive = self.reactive(&fault.reactive)?;
+        let action = match reactive.targets {
+            // The action gets its targets only when the fault starts.
+            Some(_) => fault.action.clone(),
+            None => self.action(&fault.action)?,
+        };
+        Some(Fault::new(
+            fault.name.clone(),
+            fault.origin,
+            fault.at,
+            fault.duration,
+            action,
+            reactive,
+            self.cluster,
+        ))
     }
 
     /// Returns `None` if one of the sets that select the targets becomes empty.
     fn reactive(&self, reactive: &Reactive) -> Option<Reactive> {
-        let members = |members: &Members| Members {
-            fixed: self.set(&members.fixed),
-            dynamic: members.dynamic.clone(),
-        };
-        let trigger = |trigger: &Trigger| Trigger {
-            from: trigger.from.as_ref().map(members),
-            to: trigger.to.as_ref().map(members),
-            ..trigger.clone()
-        };
-        let targets = reactive
-            .targets
-            .as_ref()
-            .map(|targets| targets.map(members));
-        if (targets.iter().flat_map(|targets| targets.sets())).any(Members::is_empty) {
-            return None;
+        let mut restricted = reactive.clone();
+        restricted.on = reactive.on.as_ref().map(|on| self.trigger(on));
+        restricted.until = reactive.until.as_ref().map(|until| self.trigger(until));
+
+        if let Some(targets) = &mut restricted.targets {
+            *targets = targets.map(|members| self.members(members));
+            if targets.sets().into_iter().any(Members::is_empty) {
+                return None;
+            }
         }
-        Some(Reactive {
-            on: reactive.on.as_ref().map(trigger),
-            until: reactive.until.as_ref().map(trigger),
-            targets,
-            ..reactive.clone()
-        })
+        Some(restricted)
     }
 
-    fn action(&self, action: &Action) -> Option<Action> {
-        match action {
-            Action::Link { links, fault } => {
-                let links = self.links(links);
-                let fault = fault.clone();
-                has_links(&links, self.to).then_some(Action::Link { links, fault })
-            }
-            Action::Process {
-                nodes,
-                fault,
-                forever,
-                wipe,
-            } => {
-                let targets: FxHashSet<usize> = nodes.iter().copied().collect();
-                let nodes = self.old_indices().enumerate();
-                let nodes = nodes.filter(|(_, old)| old.is_some_and(|old| targets.contains(&old)));
-                let nodes: Vec<usize> = nodes.map(|(new, _)| new).collect();
-                (!nodes.is_empty()).then_some(Action::Process {
-                    nodes,
-                    fault: *fault,
-                    forever: *forever,
-                    wipe: *wipe,
-                })
-            }
+    fn trigger(&self, trigger: &Trigger) -> Trigger {
+        Trigger {
+            from: trigger.from.as_ref().map(|from| self.members(from)),
+            to: trigger.to.as_ref().map(|to| self.members(to)),
+            ..trigger.clone()
         }
+    }
+
+    fn members(&self, members: &Members) -> Members {
+        Members {
+            fixed: self.set(&members.fixed),
+            dynamic: members.dynamic.clone(),
+        }
+    }
+
+    /// Returns `None` if the action has no targets left.
+    fn action(&self, action: &Action) -> Option<Action> {
+        let mut restricted = action.clone();
+        let has_targets = match &mut restricted {
+            Action::Link { links, .. } => {
+                *links = self.links(links);
+                has_links(links)
+            }
+            Action::Process { nodes, .. } => {
+                *nodes = self.nodes(nodes);
+                !nodes.is_empty()
+            }
+        };
+        has_targets.then_some(restricted)
+    }
+
+    /// Returns the new indices of those `nodes` that remain.
+    fn nodes(&self, nodes: &[usize]) -> Vec<usize> {
+        let targets: FxHashSet<usize> = nodes.iter().copied().collect();
+        self.shared_endpoints()
+            .filter(|(_, old)| targets.contains(old))
+            .map(|(new, _)| new)
+            .collect()
     }
 
     fn set(&self, set: &EndpointSet) -> EndpointSet {
-        let mut restricted = EndpointSet::empty(self.to.layout());
-        for (new, old) in self.old_indices().enumerate() {
-            if old.is_some_and(|old| set.contains(Endpoint(old as u32))) {
+        let mut restricted = self.cluster.empty_set();
+        for (new, old) in self.shared_endpoints() {
+            if set.contains(Endpoint(old as u32)) {
                 restricted.insert(Endpoint(new as u32));
             }
         }
-        if set.contains(Endpoint(u32::MAX)) {
+        if set.has_clients() {
             restricted.insert_clients();
         }
         restricted
@@ -132,35 +170,36 @@ impl Restriction<'_> {
                 from: self.set(from),
                 to: self.set(to),
             },
-            Links::Both(a, b) => Links::Both(self.set(a), self.set(b)),
-            Links::Incident { targets, peers } => Links::Incident {
-                targets: self.set(targets),
-                peers: self.set(peers),
-            },
-            Links::Sides(sides) => {
-                let side = |old: Option<usize>| old.and_then(|old| sides.get(old).copied());
-                let sides = self
-                    .old_indices()
-                    .map(|old| side(old).unwrap_or(Links::NO_SIDE));
-                let mut sides: Vec<u16> = sides.collect();
-                // Renumber the sides to close the gaps left by removed ones.
-                for (number, members) in group_by_side(&sides).into_iter().enumerate() {
-                    members
-                        .iter()
-                        .for_each(|&endpoint| sides[endpoint] = number as u16);
-                }
-                Links::Sides(sides)
-            }
-            Links::Grudge(senders) => {
-                let old_senders = |old: Option<usize>| old.and_then(|old| senders.get(old));
-                let empty = EndpointSet::empty(self.to.layout());
-                let senders = self.old_indices().map(old_senders);
-                Links::Grudge(
-                    senders
-                        .map(|set| set.map_or(empty.clone(), |set| self.set(set)))
-                        .collect(),
-                )
+            Links::Both(left, right) => Links::Both(self.set(left), self.set(right)),
+            Links::Sides(sides) => Links::Sides(self.sides(sides)),
+            Links::Grudge(grudge) => Links::Grudge(self.grudge(grudge)),
+        }
+    }
+
+    fn sides(&self, sides: &[u16]) -> Vec<u16> {
+        let mut restricted = vec![Links::NO_SIDE; self.cluster.named_count()];
+        for (new, old) in self.shared_endpoints() {
+            if let Some(&side) = sides.get(old) {
+                restricted[new] = side;
             }
         }
+
+        // Renumber the sides to close the gaps left by removed ones.
+        for (number, members) in group_by_side(&restricted).into_iter().enumerate() {
+            for endpoint in members {
+                restricted[endpoint] = number as u16;
+            }
+        }
+        restricted
+    }
+
+    fn grudge(&self, grudge: &[EndpointSet]) -> Vec<EndpointSet> {
+        let mut restricted = vec![self.cluster.empty_set(); self.cluster.named_count()];
+        for (new, old) in self.shared_endpoints() {
+            if let Some(senders) = grudge.get(old) {
+                restricted[new] = self.set(senders);
+            }
+        }
+        restricted
     }
 }

@@ -1,18 +1,17 @@
 //! A machine-readable description of a fault, for reports and external tools.
 
-use std::borrow::Cow;
-
 use serde::{Deserialize, Serialize};
-
-use super::describe::members;
-use super::{Action, FaultKind, Participants, ProcessFault, group_by_side};
 use swelkie_network::{EndpointSet, Links};
 
+use crate::action::Action;
+use crate::cluster::{Participants, group_by_side};
+use crate::kinds::{FaultKind, ProcessFault};
+
 /// The kind and targets of a fault, by name. The name `clients` represents all clients.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Scope {
-    /// The name of the fault's kind. One-way partitions are also `partition`.
-    pub action: Cow<'static, str>,
+    /// The kind of the fault.
+    pub action: FaultKind,
     /// The targets of a process fault.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub nodes: Vec<String>,
@@ -31,79 +30,86 @@ pub struct Scope {
 }
 
 impl Scope {
+    /// Creates a scope without targets.
+    #[must_use]
+    pub fn new(action: FaultKind) -> Scope {
+        Scope {
+            action,
+            nodes: Vec::new(),
+            sides: Vec::new(),
+            links: Vec::new(),
+            behind: false,
+            ahead: false,
+        }
+    }
+
     /// Returns `true` if the fault terminates the process of `node`, even if it restarts at once.
     #[must_use]
     pub fn terminates(&self, node: &str) -> bool {
-        let kind = FaultKind::parse(&self.action);
-        kind.is_some_and(|kind| kind.takes_down() || kind == FaultKind::Restart)
-            && self.nodes.iter().any(|name| name == node)
+        self.action.terminates() && self.targets(node)
+    }
+
+    /// Returns `true` if the fault pauses the process of `node`.
+    #[must_use]
+    pub fn pauses(&self, node: &str) -> bool {
+        self.action == FaultKind::Pause && self.targets(node)
     }
 
     /// Returns `true` if the fault skews the clock of `node`.
     #[must_use]
     pub fn skews_clock(&self, node: &str) -> bool {
-        FaultKind::parse(&self.action) == Some(FaultKind::Clock)
-            && self.nodes.iter().any(|name| name == node)
+        self.action == FaultKind::Clock && self.targets(node)
     }
 
-    pub(crate) fn new(action: &Action, cluster: &Participants) -> Scope {
-        let kind_name = action.effect().kind().name();
+    fn targets(&self, node: &str) -> bool {
+        self.nodes.iter().any(|name| name == node)
+    }
+
+    pub(crate) fn of_action(action: &Action, cluster: &Participants) -> Scope {
+        let mut scope = Scope::new(action.kind());
         match action {
-            Action::Link { links, .. } => Scope::for_links(kind_name, links, cluster),
-            Action::Process { nodes, fault, .. } => Scope {
-                behind: matches!(fault, ProcessFault::Clock { ahead, behind, .. } if behind > ahead),
-                ahead: matches!(fault, ProcessFault::Clock { ahead, behind, .. } if ahead > behind),
-                action: kind_name.into(),
-                nodes: nodes
-                    .iter()
-                    .map(|&node| cluster.name(node).to_owned())
-                    .collect(),
-                ..Scope::default()
-            },
+            Action::Link { links, .. } => scope.add_links(links, cluster),
+            Action::Process { nodes, fault, .. } => {
+                scope.nodes = owned(cluster.names_of(nodes));
+                if let ProcessFault::Clock { ahead, behind, .. } = fault {
+                    scope.behind = behind > ahead;
+                    scope.ahead = ahead > behind;
+                }
+            }
         }
+        scope
     }
 
-    fn for_links(kind_name: &'static str, links: &Links, cluster: &Participants) -> Scope {
-        let names = |set: &EndpointSet| -> Vec<String> {
-            members(set, cluster)
-                .into_iter()
-                .map(str::to_owned)
-                .collect()
-        };
-        let (mut sides, mut pairs) = (Vec::new(), Vec::new());
+    fn add_links(&mut self, links: &Links, cluster: &Participants) {
         match links {
-            Links::Between { from, to } => pairs.push((names(from), names(to))),
-            Links::Both(a, b)
-            | Links::Incident {
-                targets: a,
-                peers: b,
-            } => {
-                pairs.push((names(a), names(b)));
-                pairs.push((names(b), names(a)));
+            Links::Between { from, to } => self.add_direction(from, to, cluster),
+            Links::Both(left, right) => {
+                self.add_direction(left, right, cluster);
+                self.add_direction(right, left, cluster);
             }
-            Links::Sides(groups) => {
-                let named = |side: Vec<usize>| {
-                    let names = side
-                        .into_iter()
-                        .map(|endpoint| cluster.name(endpoint).to_owned());
-                    names.collect()
-                };
-                sides = group_by_side(groups).into_iter().map(named).collect();
+            Links::Sides(sides) => {
+                for side in group_by_side(sides) {
+                    self.sides.push(owned(cluster.names_of(&side)));
+                }
             }
             Links::Grudge(grudge) => {
-                for (endpoint, senders) in grudge.iter().enumerate() {
-                    let senders = names(senders);
+                for (recipient, senders) in cluster.names().zip(grudge) {
                     if !senders.is_empty() {
-                        pairs.push((senders, vec![cluster.name(endpoint).to_owned()]));
+                        let senders = owned(cluster.names_in(senders));
+                        self.links.push((senders, vec![recipient.to_owned()]));
                     }
                 }
             }
         }
-        Scope {
-            action: kind_name.into(),
-            sides,
-            links: pairs,
-            ..Scope::default()
-        }
     }
+
+    fn add_direction(&mut self, from: &EndpointSet, to: &EndpointSet, cluster: &Participants) {
+        let senders = owned(cluster.names_in(from));
+        let recipients = owned(cluster.names_in(to));
+        self.links.push((senders, recipients));
+    }
+}
+
+fn owned(names: Vec<&str>) -> Vec<String> {
+    names.into_iter().map(str::to_owned).collect()
 }

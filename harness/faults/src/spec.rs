@@ -63,7 +63,7 @@ impl ScheduleSpec {
     /// ```
     ///
     /// # Errors
-    /// Returns the error that [`parse`] would return for the equivalent file, without a location.
+    /// Returns an error, without a location, if [`parse`] would reject the equivalent file.
     pub fn new(document: Document) -> Result<ScheduleSpec, Diagnostic> {
         let entries = read::validate_value(&document)?;
         Ok(ScheduleSpec {

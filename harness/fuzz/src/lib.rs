@@ -120,7 +120,12 @@ pub fn schedule(input: &[u8]) -> Option<Validity> {
 
     let stored = faults::to_toml(&plan.schedule, &plan.network, &participants, "", |_| None);
     let restored = resolve(&stored, 2).unwrap_or_else(|error| panic!("{error}\n{stored}"));
-    assert_eq!(plan.schedule, restored.schedule, "\n{stored}");
+    let mut expected = plan.schedule.clone();
+    for fault in &mut expected.faults {
+        // A stored schedule names every fault.
+        fault.origin = faults::Origin::Named;
+    }
+    assert_eq!(expected, restored.schedule, "\n{stored}");
     assert_eq!(plan.network, restored.network, "\n{stored}");
 
     let run = cluster::run(workload("echo")?, NODES, &plan, |delivery| {

@@ -182,6 +182,7 @@ pub(crate) fn node_ids(nodes: u32) -> Vec<NodeId> {
 fn immunity_fault(nodes: Vec<usize>) -> Fault {
     Fault {
         name: "immune".to_owned(),
+        origin: faults::Origin::Named,
         at: Duration::ZERO,
         duration: None,
         action: Action::Process {
@@ -192,7 +193,7 @@ fn immunity_fault(nodes: Vec<usize>) -> Fault {
         },
         reactive: faults::Reactive::default(),
         summary: String::new(),
-        scope: Scope::default(),
+        scope: Scope::new(faults::FaultKind::Kill),
     }
 }
 

@@ -105,10 +105,20 @@ impl Conditions {
     /// Returns `true` if `fault` keeps its nodes down or paused past the horizon, which removes
     /// them from the [audience](crate::Trial::audience).
     pub(super) fn stops_permanently(&self, fault: &Fault) -> bool {
-        let forever = match fault.action {
-            Action::Process { fault, forever, .. } if fault != ProcessFault::Restart => forever,
-            _ => return false,
+        let Action::Process {
+            fault: effect,
+            forever,
+            ..
+        } = fault.action
+        else {
+            return false;
         };
+        match effect {
+            ProcessFault::Kill | ProcessFault::Stop | ProcessFault::Power | ProcessFault::Pause => {
+            }
+            ProcessFault::Restart | ProcessFault::Clock { .. } => return false,
+        }
+
         let end_time = fault.duration.map(|duration| fault.at + duration);
         forever || end_time.is_none_or(|end| end > self.horizon)
     }

@@ -27,13 +27,23 @@ const MEAN: Duration = Duration::from_millis(100);
 struct Payload([u64; 4]);
 
 fn network(latency: Latency) -> Network<Payload> {
-    let client_latency = Latency::ZERO;
     let settings = NetworkSettings {
         layout: LAYOUT,
         latency,
-        client_latency,
+        client_latency: Latency::ZERO,
     };
     Network::new(settings, Seed(7))
+}
+
+/// Returns the message with this id. Successive messages cycle through all links.
+fn packet(id: u64) -> Packet<Payload> {
+    Packet {
+        id,
+        src: Endpoint((id % u64::from(NODES)) as u32),
+        dest: Endpoint((id / 7 % u64::from(NODES)) as u32),
+        size: 60,
+        payload: Payload([id; 4]),
+    }
 }
 
 /// Measures one send and the arrivals that are due, with about `in_flight` messages in flight.
@@ -44,20 +54,14 @@ fn measure(bencher: Bencher, in_flight: u64, mut network: Network<Payload>) {
     let mut step = || {
         id += 1;
         let now = Time(id * interval);
-        let packet = Packet {
-            id,
-            src: Endpoint((id % u64::from(NODES)) as u32),
-            dest: Endpoint((id / 7 % u64::from(NODES)) as u32),
-            size: 60,
-            payload: Payload([id; 4]),
-        };
-        network.send(now, packet);
+        network.send(now, packet(id));
         while let Some(arrival) = network.poll(now) {
             let (Arrival::Delivered { packet, .. } | Arrival::Dropped { packet, .. }) = arrival;
             black_box(packet.payload.0);
         }
         network.next_deadline()
     };
+
     // Reach the steady state first.
     for _ in 0..8 * in_flight {
         step();
@@ -69,7 +73,9 @@ fn partition() -> Links {
     let mut isolated = EndpointSet::empty(LAYOUT);
     let mut others = EndpointSet::empty(LAYOUT);
     isolated.insert(Endpoint(0));
-    (1..NODES).for_each(|node| others.insert(Endpoint(node)));
+    for node in 1..NODES {
+        others.insert(Endpoint(node));
+    }
     Links::Both(isolated, others)
 }
 

@@ -2,7 +2,9 @@
 
 use rustc_hash::FxHashSet;
 
-use super::{FaultId, Filter, InFlight, Links};
+use crate::fault::{FaultId, Filter};
+use crate::links::Links;
+use crate::packet::InFlight;
 
 /// The combined effect of all holds and partitions on a message that is due.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,11 +24,21 @@ struct ActiveFault {
 }
 
 impl ActiveFault {
+    fn new(id: FaultId, links: Links) -> ActiveFault {
+        ActiveFault {
+            id,
+            links,
+            affected: 0,
+            counted: FxHashSet::default(),
+        }
+    }
+
     fn covers<P>(&self, message: &InFlight<P>, filter: &mut impl Filter<P>) -> bool {
         let packet = &message.packet;
         self.links.contains(packet.src, packet.dest) && filter.applies(self.id, packet)
     }
 
+    /// Counts a message as affected. A message and its duplicate count once.
     fn count<P>(&mut self, message: &InFlight<P>) {
         // The second copy removes the entry of the first, so the set stays small.
         if message.duplicated && self.counted.remove(&message.packet.id) {
@@ -60,7 +72,7 @@ impl DeliveryFaults {
     }
 
     pub(crate) fn start_partition(&mut self, id: FaultId, links: Links) {
-        self.partitions.push(new_fault(id, links));
+        self.partitions.push(ActiveFault::new(id, links));
     }
 
     /// Starts a hold. Messages that are already held count as affected if it covers them too.
@@ -71,7 +83,7 @@ impl DeliveryFaults {
         held: impl Iterator<Item = &'a InFlight<P>>,
         filter: &mut impl Filter<P>,
     ) {
-        let mut hold = new_fault(id, links);
+        let mut hold = ActiveFault::new(id, links);
         for message in held {
             if hold.covers(message, filter) {
                 hold.count(message);
@@ -91,8 +103,9 @@ impl DeliveryFaults {
     }
 
     pub(crate) fn affected(&self, id: FaultId) -> Option<u64> {
-        let mut faults = self.holds.iter().chain(&self.partitions);
-        faults
+        self.holds
+            .iter()
+            .chain(&self.partitions)
             .find(|fault| fault.id == id)
             .map(|fault| fault.affected)
     }
@@ -111,36 +124,28 @@ impl DeliveryFaults {
         message: &InFlight<P>,
         filter: &mut impl Filter<P>,
     ) -> Delivery {
-        let mut held = false;
-        for hold in self
-            .holds
-            .iter_mut()
-            .filter(|hold| hold.covers(message, filter))
-        {
-            hold.count(message);
-            held = true;
-        }
-        if held {
+        if count_covering(&mut self.holds, message, filter).is_some() {
             return Delivery::Hold;
         }
-        let mut dropped_by = None;
-        for fault in self
-            .partitions
-            .iter_mut()
-            .filter(|partition| partition.covers(message, filter))
-        {
-            fault.count(message);
-            dropped_by.get_or_insert(fault.id);
+        match count_covering(&mut self.partitions, message, filter) {
+            Some(partition) => Delivery::Drop(partition),
+            None => Delivery::Deliver,
         }
-        dropped_by.map_or(Delivery::Deliver, Delivery::Drop)
     }
 }
 
-fn new_fault(id: FaultId, links: Links) -> ActiveFault {
-    ActiveFault {
-        id,
-        links,
-        affected: 0,
-        counted: FxHashSet::default(),
+/// Counts `message` toward each of the `faults` that covers it. Returns the first such fault.
+fn count_covering<P>(
+    faults: &mut [ActiveFault],
+    message: &InFlight<P>,
+    filter: &mut impl Filter<P>,
+) -> Option<FaultId> {
+    let mut first = None;
+    for fault in faults {
+        if fault.covers(message, filter) {
+            fault.count(message);
+            first.get_or_insert(fault.id);
+        }
     }
+    first
 }

@@ -69,20 +69,19 @@ impl LatencyShape {
     ];
 
     /// The default tail index of a Pareto distribution.
-    pub(crate) const DEFAULT_ALPHA: f64 = 3.0;
+    const DEFAULT_ALPHA: f64 = 3.0;
 
     /// Returns the name of the distribution.
     #[must_use]
     pub fn name(self) -> &'static str {
-        let index = match self {
-            LatencyShape::Constant => 0,
-            LatencyShape::Uniform => 1,
-            LatencyShape::Exponential => 2,
-            LatencyShape::Normal { .. } => 3,
-            LatencyShape::LogNormal { .. } => 4,
-            LatencyShape::Pareto { .. } => 5,
-        };
-        Self::NAMES[index]
+        match self {
+            LatencyShape::Constant => "constant",
+            LatencyShape::Uniform => "uniform",
+            LatencyShape::Exponential => "exponential",
+            LatencyShape::Normal { .. } => "normal",
+            LatencyShape::LogNormal { .. } => "lognormal",
+            LatencyShape::Pareto { .. } => "pareto",
+        }
     }
 
     /// Parses a distribution name followed by optional parameters.
@@ -100,17 +99,19 @@ impl LatencyShape {
     ) -> Result<LatencyShape, UnitError> {
         let mut words = text.split_whitespace();
         let name = words.next().unwrap_or_default();
-        let quarter = mean / 4;
-        let alpha = Self::DEFAULT_ALPHA;
+        let default_sd = mean / 4;
         let mut shape = match name {
             "constant" => LatencyShape::Constant,
             "uniform" => LatencyShape::Uniform,
             "exponential" => LatencyShape::Exponential,
-            "normal" => LatencyShape::Normal { sd: quarter },
-            "lognormal" => LatencyShape::LogNormal { sd: quarter },
-            "pareto" => LatencyShape::Pareto { alpha },
+            "normal" => LatencyShape::Normal { sd: default_sd },
+            "lognormal" => LatencyShape::LogNormal { sd: default_sd },
+            "pareto" => LatencyShape::Pareto {
+                alpha: Self::DEFAULT_ALPHA,
+            },
             _ => return Err(unknown_shape(name)),
         };
+
         for parameter in words {
             shape.set_parameter(parameter, default_unit)?;
         }
@@ -163,11 +164,14 @@ fn unknown_shape(name: &str) -> UnitError {
 }
 
 fn parse_alpha(text: &str) -> Result<f64, UnitError> {
-    let alpha = text.parse().ok().filter(|alpha: &f64| alpha.is_finite());
-    let expected = "a tail index above 1, such as \"alpha=3\" (otherwise the mean is infinite)";
-    alpha
-        .filter(|&alpha| alpha > 1.0)
-        .ok_or_else(|| UnitError::new(format!("invalid alpha {text:?}"), expected, None))
+    match text.parse::<f64>() {
+        Ok(alpha) if alpha.is_finite() && alpha > 1.0 => Ok(alpha),
+        _ => Err(UnitError::new(
+            format!("invalid alpha {text:?}"),
+            "a tail index above 1, such as \"alpha=3\" (otherwise the mean is infinite)",
+            None,
+        )),
+    }
 }
 
 impl Latency {
@@ -177,15 +181,19 @@ impl Latency {
     /// Creates a constant latency.
     #[must_use]
     pub const fn constant(mean: Duration) -> Latency {
-        let shape = LatencyShape::Constant;
-        Latency { mean, shape }
+        Latency {
+            mean,
+            shape: LatencyShape::Constant,
+        }
     }
 
     /// Creates an exponentially distributed latency with the given mean.
     #[must_use]
     pub const fn exponential(mean: Duration) -> Latency {
-        let shape = LatencyShape::Exponential;
-        Latency { mean, shape }
+        Latency {
+            mean,
+            shape: LatencyShape::Exponential,
+        }
     }
 
     /// Parses a mean followed by an optional shape, such as `100ms`, `1.5s exponential`,
@@ -198,11 +206,11 @@ impl Latency {
     /// Returns an error if the mean, the distribution name or a parameter is invalid.
     pub fn parse(text: &str, default_unit: Option<Unit>) -> Result<Latency, UnitError> {
         let text = text.trim();
-        let (mean, shape) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
-        let mean = parse_duration(mean, default_unit)?;
-        let shape = match shape.trim() {
+        let (mean_text, shape_text) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
+        let mean = parse_duration(mean_text, default_unit)?;
+        let shape = match shape_text.trim() {
             "" => LatencyShape::Constant,
-            shape => LatencyShape::parse(shape, mean, default_unit)?,
+            words => LatencyShape::parse(words, mean, default_unit)?,
         };
         Ok(Latency { mean, shape })
     }
@@ -213,11 +221,12 @@ impl Latency {
     /// Panics if a Pareto tail index is not greater than 1. The parsers reject such values.
     #[must_use]
     pub fn sampler(&self) -> Sampler {
-        let mean = self.mean.as_nanos() as f64;
         let constant = Sampler::Constant(self.mean.as_nanos().try_into().unwrap_or(u64::MAX));
         if self.mean.is_zero() {
             return constant;
         }
+
+        let mean = self.mean.as_nanos() as f64;
         match self.shape {
             LatencyShape::Constant => constant,
             LatencyShape::Uniform => {
@@ -234,24 +243,8 @@ impl Latency {
                 let sd = sd.as_nanos() as f64;
                 Sampler::Normal(Normal::new(mean, sd).expect("the parameters are finite"))
             }
-            LatencyShape::LogNormal { sd } => {
-                // sd² = (e^σ² − 1)·mean² and mean = e^(μ + σ²/2).
-                let ratio = sd.as_nanos() as f64 / mean;
-                let variance = libm::log1p(ratio * ratio);
-                let mu = libm::log(mean) - variance / 2.0;
-                Sampler::LogNormal(
-                    Normal::new(mu, variance.sqrt()).expect("the parameters are finite"),
-                )
-            }
-            LatencyShape::Pareto { alpha } => {
-                assert!(alpha > 1.0, "Pareto alpha must be above 1, found {alpha}");
-                // mean = scale·α/(α − 1).
-                let scale = mean * (alpha - 1.0) / alpha;
-                Sampler::Pareto {
-                    scale,
-                    exponent: -1.0 / alpha,
-                }
-            }
+            LatencyShape::LogNormal { sd } => Sampler::lognormal(mean, sd.as_nanos() as f64),
+            LatencyShape::Pareto { alpha } => Sampler::pareto(mean, alpha),
         }
     }
 }
@@ -290,15 +283,15 @@ impl fmt::Display for Latency {
     /// Formats the latency in the syntax of [`Latency::parse`], such as `100ms normal sd=25ms`.
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         f.write_str(&exact_duration(self.mean))?;
+
+        let name = self.shape.name();
         match self.shape {
             LatencyShape::Constant => Ok(()),
-            shape @ (LatencyShape::Uniform | LatencyShape::Exponential) => {
-                write!(f, " {}", shape.name())
+            LatencyShape::Uniform | LatencyShape::Exponential => write!(f, " {name}"),
+            LatencyShape::Normal { sd } | LatencyShape::LogNormal { sd } => {
+                write!(f, " {name} sd={}", exact_duration(sd))
             }
-            shape @ (LatencyShape::Normal { sd } | LatencyShape::LogNormal { sd }) => {
-                write!(f, " {} sd={}", shape.name(), exact_duration(sd))
-            }
-            shape @ LatencyShape::Pareto { alpha } => write!(f, " {} alpha={alpha}", shape.name()),
+            LatencyShape::Pareto { alpha } => write!(f, " {name} alpha={alpha}"),
         }
     }
 }
@@ -326,6 +319,25 @@ pub enum Sampler {
 }
 
 impl Sampler {
+    /// Creates the lognormal distribution whose samples have this mean and standard deviation.
+    fn lognormal(mean: f64, sd: f64) -> Sampler {
+        // Solve sd² = (e^σ² − 1)·mean² for σ², and mean = e^(μ + σ²/2) for μ.
+        let ratio = sd / mean;
+        let variance = libm::log1p(ratio * ratio);
+        let mu = libm::log(mean) - variance / 2.0;
+        Sampler::LogNormal(Normal::new(mu, variance.sqrt()).expect("the parameters are finite"))
+    }
+
+    /// Creates the Pareto distribution with this mean and tail index.
+    fn pareto(mean: f64, alpha: f64) -> Sampler {
+        assert!(alpha > 1.0, "Pareto alpha must be above 1, found {alpha}");
+        // Solve mean = scale·α/(α − 1) for the scale.
+        Sampler::Pareto {
+            scale: mean * (alpha - 1.0) / alpha,
+            exponent: -1.0 / alpha,
+        }
+    }
+
     /// Draws a latency in nanoseconds, rounded down and saturating at `u64::MAX`.
     pub fn sample(&self, rng: &mut Rng) -> u64 {
         // Casting saturates: a negative normal draw becomes 0.

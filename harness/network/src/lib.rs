@@ -57,8 +57,10 @@
 //! costs two emptiness checks.
 
 mod delivery;
+mod fault;
 mod latency;
 mod links;
+mod packet;
 mod queue;
 mod sending;
 #[cfg(test)]
@@ -66,62 +68,18 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-use compact_str::format_compact;
 use rand::distr::Bernoulli;
 use swelkie_protocol::{Rng, Seed, Time};
 
 use delivery::{Delivery, DeliveryFaults};
+use packet::InFlight;
 use sending::{Outgoing, Route, SendEffect, SendFaults};
 
+pub use fault::{FaultId, Filter, LinkFault, Unfiltered};
 pub use latency::{Latency, LatencyShape, Sampler};
 pub use links::{Endpoint, EndpointSet, Layout, Links, Role, node_names};
+pub use packet::Packet;
 pub use queue::Queue;
-
-/// Identifies a fault within a run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct FaultId(pub u32);
-
-impl FaultId {
-    /// Returns the random stream that this fault draws from in a network with `seed`.
-    #[must_use]
-    pub fn rng(self, seed: Seed) -> Rng {
-        seed.fork(&format_compact!("fault {}", self.0))
-    }
-}
-
-/// A message in flight.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Packet<P> {
-    /// The message id, unique within the run. A duplicate has the same id as the original.
-    pub id: u64,
-    /// The sender.
-    pub src: Endpoint,
-    /// The recipient.
-    pub dest: Endpoint,
-    /// The size in bytes, used for bandwidth limits.
-    pub size: u32,
-    /// The content, which the network never inspects.
-    pub payload: P,
-}
-
-/// A caller's decision on which messages a fault applies to.
-pub trait Filter<P> {
-    /// Returns `true` if `fault` applies to `packet`, which is on one of the fault's links.
-    ///
-    /// A partition or a hold asks when the message is due, and any other fault when it is sent. The
-    /// question is repeated for a duplicated or held message, and the answer must not change.
-    fn applies(&mut self, fault: FaultId, packet: &Packet<P>) -> bool;
-}
-
-/// The [`Filter`] with which every fault applies to all messages on its links.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Unfiltered;
-
-impl<P> Filter<P> for Unfiltered {
-    fn applies(&mut self, _: FaultId, _: &Packet<P>) -> bool {
-        true
-    }
-}
 
 /// The result of [`Network::send`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -151,33 +109,6 @@ pub enum Arrival<P> {
         /// The partition that dropped the message.
         fault: FaultId,
     },
-}
-
-/// The effect of a fault on the links that it covers.
-#[derive(Clone, Debug, PartialEq)]
-pub enum LinkFault {
-    /// Drops messages when they are due.
-    Partition,
-    /// Buffers messages when they are due, and releases them in order when the fault ends.
-    Hold,
-    /// Drops each message with this probability.
-    Loss(f64),
-    /// Delivers each message twice with this probability. The duplicate's latency is independent.
-    Duplicate(f64),
-    /// Delays some messages, so that later messages overtake them.
-    Reorder {
-        /// The probability that a message is delayed.
-        probability: f64,
-        /// The additional delay.
-        delay: Latency,
-    },
-    /// Adds a delay to every message.
-    Delay(Latency),
-    /// Replaces the link's latency. If several such faults overlap, the most recent one applies.
-    Latency(Latency),
-    /// Limits each link to this many bytes per second, queueing messages in FIFO order. If several
-    /// such faults overlap, the lowest limit applies.
-    Bandwidth(f64),
 }
 
 /// The configuration of a fault-free [`Network`].
@@ -229,11 +160,13 @@ struct LatencySource {
     rng: Rng,
 }
 
-#[derive(Clone, Debug)]
-struct InFlight<P> {
-    packet: Packet<P>,
-    /// `true` if this message has a duplicate, or is one.
-    duplicated: bool,
+impl LatencySource {
+    fn new(latency: Latency, rng: Rng) -> LatencySource {
+        LatencySource {
+            latency: latency.sampler(),
+            rng,
+        }
+    }
 }
 
 impl<P: Clone> Network<P> {
@@ -248,14 +181,13 @@ impl<P: Clone, F: Filter<P>> Network<P, F> {
     /// Creates a network like [`Network::new`], whose faults consult `filter`.
     #[must_use]
     pub fn with_filter(settings: NetworkSettings, seed: Seed, filter: F) -> Network<P, F> {
-        let source = |latency: Latency, name| LatencySource {
-            latency: latency.sampler(),
-            rng: seed.fork(name),
-        };
         Network {
             first_client: settings.layout.nodes + settings.layout.services,
-            link: source(settings.latency, LATENCY_STREAM),
-            client_link: source(settings.client_latency, CLIENT_LATENCY_STREAM),
+            link: LatencySource::new(settings.latency, seed.fork(LATENCY_STREAM)),
+            client_link: LatencySource::new(
+                settings.client_latency,
+                seed.fork(CLIENT_LATENCY_STREAM),
+            ),
             in_flight: InFlightTotals::default(),
             queue: Queue::default(),
             held: Vec::new(),
@@ -281,15 +213,17 @@ impl<P: Clone, F: Filter<P>> Network<P, F> {
     ///
     /// Discards all messages. Active faults stay active, as if they had just begun.
     pub fn reset(&mut self, seed: Seed) {
+        self.seed = seed;
         self.link.rng = seed.fork(LATENCY_STREAM);
         self.client_link.rng = seed.fork(CLIENT_LATENCY_STREAM);
+
         self.in_flight = InFlightTotals::default();
         self.queue.clear();
         self.held.clear();
+
         self.send_faults.reset(seed);
         self.delivery_faults.reset();
         self.affected_by_ended.clear();
-        self.seed = seed;
     }
 
     /// Sends a message at time `now`.
@@ -300,11 +234,15 @@ impl<P: Clone, F: Filter<P>> Network<P, F> {
         } else {
             &mut self.link
         };
+
+        // The base latency is drawn even if a fault discards it, so that faults never change the
+        // latencies of other messages.
         let latency = source.latency.sample(&mut source.rng);
         if self.send_faults.is_empty() {
             self.enqueue(Time(now.0.saturating_add(latency)), packet, false);
             return SendOutcome::Queued;
         }
+
         self.send_faults.select(&packet, &mut self.filter);
         let route = self.send_faults.route(Outgoing {
             now,
@@ -320,7 +258,11 @@ impl<P: Clone, F: Filter<P>> Network<P, F> {
                 self.enqueue(due, packet, false);
                 SendOutcome::Queued
             }
-            Route::Twice(fault, due, copy_due) => {
+            Route::Twice {
+                fault,
+                due,
+                copy_due,
+            } => {
                 self.enqueue(due, packet.clone(), true);
                 self.enqueue(copy_due, packet, true);
                 SendOutcome::Duplicated(fault)
@@ -337,6 +279,7 @@ impl<P: Clone, F: Filter<P>> Network<P, F> {
             } else {
                 self.delivery_faults.apply(&message, &mut self.filter)
             };
+
             match decision {
                 Delivery::Deliver => {
                     let packet = self.take(message);
@@ -372,29 +315,27 @@ impl<P: Clone, F: Filter<P>> Network<P, F> {
     /// Panics if fault `id` is already active, if a probability is outside `0.0..=1.0`, or if a
     /// bandwidth is not positive.
     pub fn start_fault(&mut self, now: Time, id: FaultId, links: Links, fault: LinkFault) {
-        let active = self
-            .send_faults
-            .affected(id)
-            .or(self.delivery_faults.affected(id));
         assert!(
-            active.is_none(),
+            self.affected_by_active(id).is_none(),
             "cannot start fault {} at {now}: it is already active",
             id.0
         );
-        let bernoulli = |probability| {
-            Bernoulli::new(probability)
-                .unwrap_or_else(|_| panic!("fault {} has invalid probability {probability}", id.0))
-        };
+
         let effect = match fault {
-            LinkFault::Partition => return self.delivery_faults.start_partition(id, links),
+            LinkFault::Partition => {
+                self.delivery_faults.start_partition(id, links);
+                return;
+            }
             LinkFault::Hold => {
                 let held = self.held.iter().map(|(_, message)| message);
-                return (self.delivery_faults).start_hold(id, links, held, &mut self.filter);
+                self.delivery_faults
+                    .start_hold(id, links, held, &mut self.filter);
+                return;
             }
-            LinkFault::Loss(probability) => SendEffect::Loss(bernoulli(probability)),
-            LinkFault::Duplicate(probability) => SendEffect::Duplicate(bernoulli(probability)),
+            LinkFault::Loss(probability) => SendEffect::Loss(bernoulli(probability, id)),
+            LinkFault::Duplicate(probability) => SendEffect::Duplicate(bernoulli(probability, id)),
             LinkFault::Reorder { probability, delay } => {
-                SendEffect::Reorder(bernoulli(probability), delay.sampler())
+                SendEffect::Reorder(bernoulli(probability, id), delay.sampler())
             }
             LinkFault::Delay(latency) => SendEffect::Delay(latency.sampler()),
             LinkFault::Latency(latency) => SendEffect::Latency(latency.sampler()),
@@ -416,10 +357,11 @@ impl<P: Clone, F: Filter<P>> Network<P, F> {
             return false;
         };
         *self.affected_by_ended.entry(id).or_default() += affected;
-        let is_released = |(_, message): &mut (Time, InFlight<P>)| {
+
+        let released = self.held.extract_if(.., |(_, message)| {
             !self.delivery_faults.is_held(message, &mut self.filter)
-        };
-        for (due, message) in self.held.extract_if(.., is_released) {
+        });
+        for (due, message) in released {
             self.queue.push_first(due.max(now), message);
         }
         true
@@ -431,11 +373,16 @@ impl<P: Clone, F: Filter<P>> Network<P, F> {
     /// affected it: if two partitions cover a link, both count the messages dropped on it.
     #[must_use]
     pub fn affected(&self, id: FaultId) -> u64 {
-        let active_count = self
-            .send_faults
+        let while_active = self.affected_by_active(id).unwrap_or(0);
+        let earlier = self.affected_by_ended.get(&id).copied().unwrap_or(0);
+        while_active + earlier
+    }
+
+    /// Returns the number of messages affected since the fault last started, if it is active.
+    fn affected_by_active(&self, id: FaultId) -> Option<u64> {
+        self.send_faults
             .affected(id)
-            .or(self.delivery_faults.affected(id));
-        active_count.unwrap_or(0) + self.affected_by_ended.get(&id).copied().unwrap_or(0)
+            .or_else(|| self.delivery_faults.affected(id))
     }
 
     /// Returns the totals of the messages in flight, including held messages.
@@ -473,4 +420,10 @@ impl<P: Clone, F: Filter<P>> Network<P, F> {
         self.in_flight.bytes -= u64::from(message.packet.size);
         message.packet
     }
+}
+
+/// Returns the distribution for the `probability` of a fault, and panics if it is out of range.
+fn bernoulli(probability: f64, fault: FaultId) -> Bernoulli {
+    Bernoulli::new(probability)
+        .unwrap_or_else(|_| panic!("fault {} has invalid probability {probability}", fault.0))
 }

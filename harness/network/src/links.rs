@@ -73,7 +73,9 @@ impl EndpointSet {
     #[must_use]
     pub fn nodes(layout: Layout) -> EndpointSet {
         let mut set = EndpointSet::empty(layout);
-        (0..layout.nodes).for_each(|node| set.insert(Endpoint(node)));
+        for node in 0..layout.nodes {
+            set.insert(Endpoint(node));
+        }
         set
     }
 
@@ -107,6 +109,19 @@ impl EndpointSet {
         self.clients = true;
     }
 
+    /// Returns `true` if the set contains the clients.
+    #[must_use]
+    pub fn has_clients(&self) -> bool {
+        self.clients
+    }
+
+    /// Returns `true` if the set shares an endpoint with `other`, which must have the same layout.
+    #[must_use]
+    pub fn intersects(&self, other: &EndpointSet) -> bool {
+        let mut words = self.words.iter().zip(&other.words);
+        (self.clients && other.clients) || words.any(|(word, other)| word & other != 0)
+    }
+
     /// Returns `true` if the set contains no endpoints.
     #[must_use]
     pub fn is_empty(&self) -> bool {
@@ -136,17 +151,10 @@ pub enum Links {
     },
     /// The links between the two sets, in both directions.
     Both(EndpointSet, EndpointSet),
-    /// The links between `targets` and `peers`, in both directions.
-    Incident {
-        /// The endpoints that the fault is aimed at.
-        targets: EndpointSet,
-        /// The endpoints at the other end of the links.
-        peers: EndpointSet,
-    },
     /// The links between endpoints on different sides, in both directions.
     ///
     /// Holds the side of each endpoint, by index. Endpoints past the end of the vector and those on
-    /// side `u16::MAX` are unaffected.
+    /// side [`Links::NO_SIDE`] are unaffected.
     Sides(Vec<u16>),
     /// For each recipient, by index, the links from a set of senders. Jepsen calls this a grudge.
     /// It can express asymmetric partitions such as the majorities ring.
@@ -161,16 +169,9 @@ impl Links {
     #[must_use]
     pub fn involves(&self, endpoint: Endpoint) -> bool {
         match self {
-            Links::Between { from: a, to: b }
-            | Links::Both(a, b)
-            | Links::Incident {
-                targets: a,
-                peers: b,
-            } => a.contains(endpoint) || b.contains(endpoint),
-            Links::Sides(sides) => {
-                let side = sides.get(endpoint.index()).copied();
-                side.is_some_and(|side| side != Self::NO_SIDE)
-            }
+            Links::Between { from, to } => from.contains(endpoint) || to.contains(endpoint),
+            Links::Both(left, right) => left.contains(endpoint) || right.contains(endpoint),
+            Links::Sides(sides) => side_of(endpoint, sides) != Self::NO_SIDE,
             Links::Grudge(grudge) => {
                 let is_recipient = grudge
                     .get(endpoint.index())
@@ -186,30 +187,31 @@ impl Links {
         if src == dest {
             return false;
         }
+
         match self {
             Links::Between { from, to } => from.contains(src) && to.contains(dest),
-            Links::Both(a, b) => {
-                (a.contains(src) && b.contains(dest)) || (b.contains(src) && a.contains(dest))
-            }
-            Links::Incident { targets, peers } => {
-                (targets.contains(src) && peers.contains(dest))
-                    || (targets.contains(dest) && peers.contains(src))
+            Links::Both(left, right) => {
+                (left.contains(src) && right.contains(dest))
+                    || (right.contains(src) && left.contains(dest))
             }
             Links::Sides(sides) => {
-                let side = |endpoint: Endpoint| {
-                    sides
-                        .get(endpoint.index())
-                        .copied()
-                        .unwrap_or(Self::NO_SIDE)
-                };
-                let (a, b) = (side(src), side(dest));
-                a != b && a != Self::NO_SIDE && b != Self::NO_SIDE
+                let src_side = side_of(src, sides);
+                let dest_side = side_of(dest, sides);
+                src_side != dest_side && src_side != Self::NO_SIDE && dest_side != Self::NO_SIDE
             }
             Links::Grudge(grudge) => grudge
                 .get(dest.index())
                 .is_some_and(|senders| senders.contains(src)),
         }
     }
+}
+
+/// Returns the side of `endpoint` in a [`Links::Sides`], or [`Links::NO_SIDE`].
+fn side_of(endpoint: Endpoint, sides: &[u16]) -> u16 {
+    sides
+        .get(endpoint.index())
+        .copied()
+        .unwrap_or(Links::NO_SIDE)
 }
 
 /// Returns the default node names: `n0`, `n1` and so on.

@@ -29,8 +29,11 @@ use swelkie_protocol::Time;
 /// A priority queue ordered by due time. Items with equal due times keep their insertion order.
 #[derive(Clone, Debug)]
 pub struct Queue<T> {
+    /// The items from [`Queue::push_first`], sorted by due time.
     first: VecDeque<QueueEntry<T>>,
+    /// The items that were pushed in the order of their due times.
     fifo: VecDeque<QueueEntry<T>>,
+    /// All other items.
     wheel: Wheel<T>,
 }
 
@@ -89,10 +92,15 @@ impl<T> Queue<T> {
 
     /// Removes the next item and returns it with its due time, if it is due at or before `now`.
     pub fn pop(&mut self, now: Time) -> Option<(Time, T)> {
-        let (first, fifo, wheel) = (head_due(&self.first), head_due(&self.fifo), self.wheel.next);
+        let first = head_due(&self.first);
+        let fifo = head_due(&self.fifo);
+        let wheel = self.wheel.next;
         if first.min(fifo).min(wheel) > now.0 {
             return None;
         }
+
+        // On a tie, `first` precedes `fifo`, and `fifo` precedes `wheel`. An empty lane reports
+        // `u64::MAX`, so it can tie with an item that is really due then.
         let entry = if first <= fifo.min(wheel) && !self.first.is_empty() {
             self.first.pop_front()
         } else if fifo <= wheel && !self.fifo.is_empty() {
@@ -118,8 +126,7 @@ impl<T> Queue<T> {
     }
 
     fn is_empty(&self) -> bool {
-        let wheel = self.wheel.levels == 0 && self.wheel.current.is_empty();
-        self.first.is_empty() && self.fifo.is_empty() && wheel
+        self.first.is_empty() && self.fifo.is_empty() && self.wheel.is_empty()
     }
 }
 
@@ -132,6 +139,10 @@ fn head_due<T>(lane: &VecDeque<QueueEntry<T>>) -> u64 {
 const BITS: u32 = 6;
 const SLOTS: usize = 1 << BITS;
 const LEVELS: usize = u64::BITS.div_ceil(BITS) as usize;
+
+/// The largest allocation, in items, that an emptied slot keeps. Without a limit, the slots together
+/// would retain many times the peak size of the queue.
+const MAX_RETAINED_CAPACITY: usize = 1024;
 
 /// A radix heap: a priority queue whose minimum key never decreases.
 #[derive(Clone, Debug)]
@@ -158,17 +169,22 @@ struct Slot<T> {
     entries: Vec<QueueEntry<T>>,
 }
 
-impl<T> Default for Wheel<T> {
-    fn default() -> Self {
-        let slot = || Slot {
+impl<T> Slot<T> {
+    fn empty() -> Self {
+        Slot {
             next: u64::MAX,
             entries: Vec::new(),
-        };
+        }
+    }
+}
+
+impl<T> Default for Wheel<T> {
+    fn default() -> Self {
         Wheel {
             last: 0,
             next: u64::MAX,
             current: VecDeque::new(),
-            slots: (0..LEVELS * SLOTS).map(|_| slot()).collect(),
+            slots: (0..LEVELS * SLOTS).map(|_| Slot::empty()).collect(),
             occupied: [0; LEVELS],
             levels: 0,
         }
@@ -176,23 +192,30 @@ impl<T> Default for Wheel<T> {
 }
 
 impl<T> Wheel<T> {
+    fn is_empty(&self) -> bool {
+        self.levels == 0 && self.current.is_empty()
+    }
+
     fn push(&mut self, mut entry: QueueEntry<T>) {
         entry.due = entry.due.max(self.last);
         self.next = self.next.min(entry.due);
         self.insert(entry);
     }
 
+    /// Files an entry under its slot, without updating `self.next`.
     fn insert(&mut self, entry: QueueEntry<T>) {
         let differing_bits = entry.due ^ self.last;
         if differing_bits == 0 {
             self.current.push_back(entry.item);
             return;
         }
+
         let level = (differing_bits.ilog2() / BITS) as usize;
         let digit = (entry.due >> (level as u32 * BITS)) as usize % SLOTS;
         let slot = &mut self.slots[level * SLOTS + digit];
         slot.next = slot.next.min(entry.due);
         slot.entries.push(entry);
+
         self.occupied[level] |= 1 << digit;
         self.levels |= 1 << level;
     }
@@ -203,6 +226,7 @@ impl<T> Wheel<T> {
             Some(item) => item,
             None => self.advance()?,
         };
+
         if self.current.is_empty() {
             self.next = self
                 .next_slot()
@@ -212,12 +236,7 @@ impl<T> Wheel<T> {
     }
 
     fn clear(&mut self) {
-        while let Some(index) = self.next_slot() {
-            let level = index / SLOTS;
-            self.occupied[level] &= self.occupied[level] - 1;
-            if self.occupied[level] == 0 {
-                self.levels &= self.levels - 1;
-            }
+        while let Some(index) = self.vacate_next_slot() {
             self.slots[index].next = u64::MAX;
             self.slots[index].entries.clear();
         }
@@ -235,26 +254,37 @@ impl<T> Wheel<T> {
         Some(level * SLOTS + self.occupied[level].trailing_zeros() as usize)
     }
 
-    /// Advances time to the next slot. Returns its earliest item and redistributes the others to
-    /// finer slots.
-    fn advance(&mut self) -> Option<T> {
+    /// Marks the earliest non-empty slot as empty and returns its index. The caller must remove
+    /// its entries.
+    fn vacate_next_slot(&mut self) -> Option<usize> {
         let index = self.next_slot()?;
         let level = index / SLOTS;
+
+        // `mask & (mask - 1)` clears the lowest set bit, which is that of the earliest slot or level.
         self.occupied[level] &= self.occupied[level] - 1;
         if self.occupied[level] == 0 {
             self.levels &= self.levels - 1;
         }
+        Some(index)
+    }
+
+    /// Advances time to the next slot. Returns its earliest item and redistributes the others to
+    /// finer slots.
+    fn advance(&mut self) -> Option<T> {
+        let index = self.vacate_next_slot()?;
         let slot = &mut self.slots[index];
         self.last = slot.next;
         slot.next = u64::MAX;
+
         if slot.entries.len() == 1 {
             return slot.entries.pop().map(|entry| entry.item);
         }
+
         let mut entries = std::mem::take(&mut slot.entries);
-        entries.drain(..).for_each(|entry| self.insert(entry));
-        // Keep the slot's allocation only if it is small. Otherwise the slots together would retain
-        // many times the peak size of the queue.
-        if entries.capacity() <= 1024 {
+        for entry in entries.drain(..) {
+            self.insert(entry);
+        }
+        if entries.capacity() <= MAX_RETAINED_CAPACITY {
             self.slots[index].entries = entries;
         }
         self.current.pop_front()

@@ -10,8 +10,12 @@ use rand::distr::{Bernoulli, Distribution};
 use rustc_hash::FxHashMap;
 use swelkie_protocol::{Rng, Seed, Time};
 
-use super::latency::Sampler;
-use super::{Endpoint, FaultId, Filter, Links, Packet};
+use crate::fault::{FaultId, Filter};
+use crate::latency::Sampler;
+use crate::links::{Endpoint, Links};
+use crate::packet::Packet;
+
+const NANOS_PER_SECOND: f64 = 1e9;
 
 /// The effect of a send-time fault, with its distributions ready to sample.
 #[derive(Clone, Debug)]
@@ -45,8 +49,22 @@ pub(crate) enum Route {
     Lost(FaultId),
     /// The message is due at the given time.
     Once(Time),
-    /// The given fault duplicated the message. Holds the due times of the original and the copy.
-    Twice(FaultId, Time, Time),
+    /// A fault duplicated the message.
+    Twice {
+        fault: FaultId,
+        /// The due time of the original.
+        due: Time,
+        copy_due: Time,
+    },
+}
+
+/// The outcome of the draws of all loss and duplication faults for one message.
+#[derive(Default)]
+struct Draws {
+    /// The first fault that dropped the message.
+    lost_by: Option<FaultId>,
+    /// The index in [`SendFaults::active`] of the first fault that duplicated the message.
+    duplicated_by: Option<usize>,
 }
 
 /// The properties of a message that send-time faults depend on.
@@ -100,6 +118,8 @@ impl SendFaults {
     pub(crate) fn end(&mut self, now: Time, id: FaultId) -> Option<u64> {
         let index = self.active.iter().position(|fault| fault.id == id)?;
         let ended = self.active.remove(index);
+
+        // Keep only the links whose queues still delay later messages.
         self.busy_until.retain(|_, until| *until > now);
         Some(ended.affected)
     }
@@ -119,110 +139,140 @@ impl SendFaults {
 
     /// Applies the faults that [`SendFaults::select`] has chosen to a message.
     pub(crate) fn route(&mut self, message: Outgoing) -> Route {
-        let (mut loss, mut duplicator) = (None, None);
-        for (index, fault) in self.active.iter_mut().enumerate() {
-            let (SendEffect::Loss(bernoulli) | SendEffect::Duplicate(bernoulli)) = fault.effect
-            else {
-                continue;
-            };
-            if fault.covers && bernoulli.sample(&mut fault.rng) {
-                fault.applied = true;
-                if let SendEffect::Loss(_) = fault.effect {
-                    loss.get_or_insert(fault.id);
-                } else {
-                    duplicator.get_or_insert((index, fault.id));
-                }
-            }
-        }
-        let latency = self.latency(message.latency, None);
-        let route = if let Some(id) = loss {
-            Route::Lost(id)
+        let draws = self.draw_loss_and_duplication();
+        // The delays are drawn even for a lost message, so that loss does not shift other streams.
+        let latency = self.draw_latency(message.latency, None);
+
+        let route = if let Some(fault) = draws.lost_by {
+            Route::Lost(fault)
         } else {
-            let due = Time(self.transmit(message).0.saturating_add(latency));
-            match duplicator {
+            let due = self.due_time(message, latency);
+            match draws.duplicated_by {
                 None => Route::Once(due),
-                Some((index, id)) => Route::Twice(id, due, self.duplicate(message, index)),
+                Some(index) => Route::Twice {
+                    fault: self.active[index].id,
+                    due,
+                    copy_due: self.route_duplicate(message, index),
+                },
             }
         };
-        self.count_affected(loss.is_some());
+
+        self.count_affected(route);
         route
     }
 
+    fn draw_loss_and_duplication(&mut self) -> Draws {
+        let mut draws = Draws::default();
+        for (index, fault) in self.active.iter_mut().enumerate() {
+            if !fault.covers {
+                continue;
+            }
+            match fault.effect {
+                SendEffect::Loss(chance) if chance.sample(&mut fault.rng) => {
+                    fault.applied = true;
+                    draws.lost_by.get_or_insert(fault.id);
+                }
+                SendEffect::Duplicate(chance) if chance.sample(&mut fault.rng) => {
+                    fault.applied = true;
+                    draws.duplicated_by.get_or_insert(index);
+                }
+                _ => {}
+            }
+        }
+        draws
+    }
+
     /// Returns the due time of the duplicate created by the fault at `index`.
-    fn duplicate(&mut self, message: Outgoing, index: usize) -> Time {
+    fn route_duplicate(&mut self, message: Outgoing, index: usize) -> Time {
+        // The stream is copied out and back, because `draw_latency` borrows all faults.
         let mut rng = self.active[index].rng.clone();
         let base = message.sampler.sample(&mut rng);
-        let latency = self.latency(base, Some(&mut rng));
+        let latency = self.draw_latency(base, Some(&mut rng));
         self.active[index].rng = rng;
-        Time(self.transmit(message).0.saturating_add(latency))
+
+        self.due_time(message, latency)
     }
 
     /// Returns the latency in nanoseconds, given the fault-free latency `base`.
     ///
     /// Faults draw from `stream` if it is given, and otherwise from their own streams.
-    fn latency(&mut self, base: u64, mut stream: Option<&mut Rng>) -> u64 {
-        let (mut latency, mut extra) = (base, 0u64);
+    fn draw_latency(&mut self, base: u64, mut stream: Option<&mut Rng>) -> u64 {
+        let mut latency = base;
         let mut replaced_by = None;
+        let mut total_delay = 0u64;
         for (index, fault) in self.active.iter_mut().enumerate() {
             if !fault.covers {
                 continue;
             }
+
             let rng = stream.as_deref_mut().unwrap_or(&mut fault.rng);
             let delay = match &fault.effect {
                 SendEffect::Delay(delay) => delay.sample(rng),
-                SendEffect::Reorder(bernoulli, delay) if bernoulli.sample(rng) => delay.sample(rng),
+                SendEffect::Reorder(chance, delay) if chance.sample(rng) => delay.sample(rng),
                 SendEffect::Latency(sampler) => {
                     latency = sampler.sample(rng);
                     replaced_by = Some(index);
-                    0
+                    continue;
                 }
-                _ => 0,
+                _ => continue,
             };
             fault.applied |= delay > 0;
-            extra = extra.saturating_add(delay);
+            total_delay = total_delay.saturating_add(delay);
         }
+
+        // Of several replacements, only the most recent one takes effect.
         if let Some(index) = replaced_by {
             self.active[index].applied |= latency != base;
         }
-        latency.saturating_add(extra)
+        latency.saturating_add(total_delay)
+    }
+
+    /// Transmits the message and returns the time at which it is due, `latency` nanoseconds later.
+    fn due_time(&mut self, message: Outgoing, latency: u64) -> Time {
+        Time(self.transmit(message).0.saturating_add(latency))
     }
 
     /// Queues the message on its link and returns the time at which its transmission ends. Returns
     /// the send time if the link has no bandwidth limit.
     fn transmit(&mut self, message: Outgoing) -> Time {
-        let mut lowest: Option<(&mut bool, f64)> = None;
-        for fault in &mut self.active {
-            if let SendEffect::Bandwidth(rate) = fault.effect
-                && fault.covers
-                && lowest.as_ref().is_none_or(|(_, lowest)| rate < *lowest)
-            {
-                lowest = Some((&mut fault.applied, rate));
-            }
-        }
-        let Some((applied, rate)) = lowest else {
+        let Some((index, rate)) = self.lowest_bandwidth() else {
             return message.now;
         };
-        let transmission_time = (f64::from(message.size) * 1e9 / rate).round() as u64;
+
+        let duration = (f64::from(message.size) * NANOS_PER_SECOND / rate).round() as u64;
         let busy_until = self
             .busy_until
             .entry((message.src, message.dest))
             .or_default();
-        *busy_until = Time(
-            message
-                .now
-                .max(*busy_until)
-                .0
-                .saturating_add(transmission_time),
-        );
-        *applied |= *busy_until > message.now;
-        *busy_until
+        let start = message.now.max(*busy_until);
+        let end = Time(start.0.saturating_add(duration));
+        *busy_until = end;
+
+        self.active[index].applied |= end > message.now;
+        end
+    }
+
+    /// Returns the index and the rate of the lowest bandwidth limit on the current message. Of
+    /// equal limits, the oldest wins.
+    fn lowest_bandwidth(&self) -> Option<(usize, f64)> {
+        let mut lowest = None;
+        for (index, fault) in self.active.iter().enumerate() {
+            if let SendEffect::Bandwidth(rate) = fault.effect
+                && fault.covers
+                && lowest.is_none_or(|(_, lowest_rate)| rate < lowest_rate)
+            {
+                lowest = Some((index, rate));
+            }
+        }
+        lowest
     }
 
     /// Updates the faults' message counts. A lost message counts only toward loss faults.
-    fn count_affected(&mut self, lost: bool) {
+    fn count_affected(&mut self, route: Route) {
+        let is_lost = matches!(route, Route::Lost(_));
         for fault in &mut self.active {
             let applied = std::mem::take(&mut fault.applied);
-            if applied && (!lost || matches!(fault.effect, SendEffect::Loss(_))) {
+            if applied && (!is_lost || matches!(fault.effect, SendEffect::Loss(_))) {
                 fault.affected += 1;
             }
         }

@@ -586,8 +586,7 @@ fn describe(fault: &FaultRecord, planned: &str) -> String {
         text = format!("{}: {text}", fault.summary);
     }
     for note in &fault.notes {
-        text.push_str("; ");
-        text.push_str(note);
+        text += &format!("; {note}");
     }
     text + "\n"
 }

@@ -25,7 +25,7 @@ use swelkie_checkers::{
     stats,
 };
 use swelkie_engine::{EndReason, FinishedRun, LateConvergence, Suspension, Violation};
-use swelkie_faults::{FaultKind, random_kind};
+use swelkie_faults::Origin;
 use swelkie_network::Role;
 use swelkie_protocol::text::{counted, printable};
 use swelkie_protocol::units::short_duration;
@@ -669,7 +669,7 @@ fn fault_warnings(run: &FinishedRun, warnings: &mut Vec<String>) {
     let is_required = on_links.iter().any(|fault| !fault.optional);
     let only_partitions = on_links
         .iter()
-        .all(|fault| fault.scope.action == FaultKind::Partition.name());
+        .all(|fault| fault.scope.action.is_partition());
     let is_expected = only_partitions && avoids_partitions_by_design(run);
     if is_required && !is_expected && on_links.iter().all(|fault| fault.affected == 0) {
         let is_node = |endpoint| run.directory.role(endpoint) == Role::Node;
@@ -720,12 +720,12 @@ fn untested_recoveries(run: &FinishedRun) -> impl Iterator<Item = String> {
     let last = operations.rfind(|operation| operation.phase == Phase::Main);
     let mut tested: BTreeMap<&str, bool> = BTreeMap::new();
     for fault in &run.faults {
-        if let Some(kind) = random_kind(&fault.name) {
+        if fault.origin == Origin::Random {
             let healed = fault
                 .end
                 .zip(last)
                 .is_some_and(|(end, last)| end.nanos() <= last.invoked);
-            *tested.entry(kind.name()).or_default() |= healed;
+            *tested.entry(fault.scope.action.name()).or_default() |= healed;
         }
     }
     tested.retain(|_, tested| !*tested);

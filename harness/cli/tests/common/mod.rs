@@ -308,3 +308,8 @@ pub(crate) fn report_json(report: &Report) -> String {
     report.links.clear();
     serde_json::to_string_pretty(&report).expect("failed to serialize the report")
 }
+
+/// Returns the notes of a fault as they are displayed.
+pub(crate) fn fault_notes(fault: &swelkie_engine::FaultRecord) -> Vec<String> {
+    fault.notes.iter().map(ToString::to_string).collect()
+}

@@ -6,6 +6,7 @@ use swelkie_checkers::Validity;
 use swelkie_report::summary::summary;
 
 use super::{LATENCY, execute, fault, init_times, simulated};
+use crate::common::fault_notes;
 use crate::common::{redact, report_json};
 
 #[test]
@@ -38,7 +39,10 @@ fn overlapping_kills_keep_node_down() {
         "the second fault should affect only n1"
     );
     assert!(first.notes.is_empty(), "{first:?}");
-    assert_eq!(second.notes, ["no effect on n0: it was already down"]);
+    assert_eq!(
+        fault_notes(second),
+        ["no effect on n0: it was already down"]
+    );
     assert_eq!(files.metric("nodes.restarts"), 2.0);
 }
 
@@ -96,7 +100,7 @@ fn overlapping_pauses_keep_node_paused() {
         "n3 should receive nothing until both pauses end"
     );
     assert_eq!(
-        fault(&report, "second").notes,
+        fault_notes(fault(&report, "second")),
         ["no effect on n3: it was already paused"]
     );
 }
@@ -251,7 +255,7 @@ fn faults_without_effect_are_reported() {
         assert_eq!((fault.affected, fault.notes.len()), (0, 1), "{name}");
         let note = format!("{name}: {}", fault.notes[0]);
         assert!(summary(&report, false).contains(&note), "{note}");
-        assert!(toml.contains(&fault.notes[0]), "{toml}");
+        assert!(toml.contains(&fault.notes[0].to_string()), "{toml}");
         notes.push(note);
     }
     insta::assert_snapshot!(notes.join("\n"));

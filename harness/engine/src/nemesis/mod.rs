@@ -10,6 +10,7 @@
 //! | `targets` | resolves dynamic names |
 //! | `matching` | selects the messages for `match`, `skip` and `count` |
 //! | `processes` | kills, pauses and skews nodes |
+//! | `record` | the stored outcome of an activation |
 //!
 //! The final heal ends the activations that are still active. Ending an activation undoes only its
 //! own effect, so a node stays down while any kill is active.
@@ -22,17 +23,16 @@
 
 mod matching;
 mod processes;
+mod record;
 mod targets;
 mod triggers;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
-use swelkie_faults::{Action, Fault, Participants, ProcessFault, Schedule, Scope};
+use swelkie_faults::{Action, Fault, Participants, ProcessFault, Schedule};
 use swelkie_network::{Endpoint, EndpointSet, FaultId, LinkFault, Links};
 use swelkie_protocol::Time;
-use swelkie_protocol::text::counted;
 use tracing::info;
 
 use crate::{Engine, Network, Stage};
@@ -41,72 +41,8 @@ use triggers::{Interests, Occurrence, Watch};
 
 pub use matching::MessageTypes;
 pub(crate) use matching::Selections;
+pub use record::{FaultNote, FaultRecord, NoEffectReason};
 pub use triggers::UnfiredFault;
-
-/// The outcome of one activation of a scheduled fault, or of a fault that never started.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct FaultRecord {
-    /// The fault's name in the schedule. If its trigger can fire several times, the number of the
-    /// activation is appended, as in `kill-1.2`.
-    pub name: String,
-    /// The fault's index in the schedule.
-    #[serde(skip)]
-    pub index: usize,
-    /// A short human-readable description of the action and its targets.
-    pub summary: String,
-    /// The action and its targets, in machine-readable form.
-    #[serde(flatten)]
-    pub scope: Scope,
-    /// The start time, or `None` if the fault never started.
-    #[serde(rename = "start_ns")]
-    pub start: Option<Time>,
-    /// The end time, or `None` if the fault never ended.
-    #[serde(rename = "end_ns")]
-    pub end: Option<Time>,
-    /// Number of messages (for a link fault) or nodes (for a process fault) that were affected.
-    pub affected: u64,
-    /// The indices of the nodes that a process fault affected.
-    #[serde(skip)]
-    pub affected_nodes: BTreeSet<usize>,
-    /// `true` for a link fault, in which case `affected` counts messages.
-    pub on_links: bool,
-    /// `true` if the schedule allows the fault to have no effect.
-    #[serde(skip)]
-    pub optional: bool,
-    /// The events that started and ended the fault, and explanations for a lack of effect.
-    pub notes: Vec<String>,
-}
-
-impl FaultRecord {
-    /// Returns [`affected`](Self::affected) with its unit, such as `40 messages` or `1 node`.
-    #[must_use]
-    pub fn describe_affected(&self) -> String {
-        match self.on_links {
-            true => counted(self.affected, "message", "messages"),
-            false => counted(self.affected, "node", "nodes"),
-        }
-    }
-
-    /// Returns `true` if the notes say that the fault had no effect on its target `node`.
-    #[must_use]
-    pub fn spared(&self, node: &str) -> bool {
-        let prefix = format!("no effect on {node}:");
-        self.notes.iter().any(|note| note.starts_with(&prefix))
-    }
-
-    /// Returns the time at which the fault terminated `node` or undid its disk writes, if it did.
-    #[must_use]
-    pub fn took_down(&self, node: &str) -> Option<Time> {
-        (self.start).filter(|_| self.scope.terminates(node) && !self.spared(node))
-    }
-
-    /// Returns the changes that a power failure undid on `node`, as listed in the notes. An example
-    /// is `rename of a to b was undone`.
-    pub fn undone(&self, node: &str) -> impl Iterator<Item = &str> {
-        let prefix = format!("on {node}, ");
-        (self.notes.iter()).filter_map(move |note| note.strip_prefix(&prefix))
-    }
-}
 
 /// A queued change. At equal times, ends come first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -134,13 +70,10 @@ impl Activation {
     fn new(index: usize, fault: &Fault) -> Activation {
         Activation {
             record: FaultRecord {
-                name: fault.name.clone(),
+                origin: fault.origin,
                 index,
-                summary: fault.summary.clone(),
-                scope: fault.scope.clone(),
-                on_links: matches!(fault.action, Action::Link { .. }),
                 optional: fault.reactive.optional,
-                ..FaultRecord::default()
+                ..FaultRecord::new(&fault.name, &fault.summary, fault.scope.clone())
             },
             action: fault.action.clone(),
             cause: None,
@@ -287,6 +220,7 @@ impl Nemesis {
         activation.cause = cause;
         if fault.reactive.times() > 1 {
             activation.record.name = format!("{}.{}", fault.name, state.activations);
+            activation.record.activation_of = Some(fault.name.clone());
         }
         if state.activations == 1 {
             self.activations[index] = activation;
@@ -312,8 +246,11 @@ impl Nemesis {
                 self.targets.insert(fault.name.clone(), binding.targets);
                 true
             }
-            Err(reason) => {
-                record.notes.push(reason.clone());
+            Err(error) => {
+                let reason = error.to_string();
+                record.notes.push(FaultNote::Unfired {
+                    reason: reason.clone(),
+                });
                 self.states[record.index]
                     .binding_error
                     .get_or_insert(reason);
@@ -408,7 +345,9 @@ impl Nemesis {
                 self.activations[fault.index]
                     .record
                     .notes
-                    .push(fault.reason.clone());
+                    .push(FaultNote::Unfired {
+                        reason: fault.reason.clone(),
+                    });
             }
         }
         let record = |(index, activation): (usize, &Activation)| {
@@ -533,14 +472,13 @@ impl Engine {
                 forever,
                 wipe,
             } => {
-                let restarts = fault.takes_down() || fault == ProcessFault::Restart;
-                if restarts && wipe.unwrap_or(self.config.options.wipe) {
+                if fault.termination().is_some() && wipe.unwrap_or(self.config.options.wipe) {
                     for &node in &nodes {
                         self.fleet.node_mut(node).wipe = true;
                     }
                 }
                 self.start_process_fault(now, index, &nodes, fault, forever);
-                if fault == ProcessFault::Restart {
+                if fault.is_instantaneous() {
                     self.nemesis.activations[index].record.end = Some(now);
                     self.nemesis.note_ended(due, index);
                 }

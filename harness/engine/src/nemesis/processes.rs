@@ -4,10 +4,10 @@
 
 use std::time::Duration;
 
-use swelkie_faults::{Action, ProcessFault};
+use swelkie_faults::{Action, ProcessFault, Termination};
 use swelkie_protocol::Time;
-use swelkie_protocol::text::counted;
 
+use super::{FaultNote, NoEffectReason};
 use crate::lifecycle::NodeStatus;
 use crate::{Engine, Output};
 
@@ -20,8 +20,8 @@ impl Engine {
         fault: ProcessFault,
         forever: bool,
     ) {
-        // A restart is instantaneous and never counts as active.
-        self.update_fault_counts(now, nodes, i32::from(fault != ProcessFault::Restart));
+        // An instantaneous fault never counts as active.
+        self.update_fault_counts(now, nodes, i32::from(!fault.is_instantaneous()));
         for &node in nodes {
             match fault {
                 ProcessFault::Kill | ProcessFault::Stop | ProcessFault::Power => {
@@ -33,9 +33,11 @@ impl Engine {
                 }
                 ProcessFault::Pause => self.start_pause(index, node),
                 ProcessFault::Restart if self.is_alive(node) => {
-                    self.take_down(now, index, node, fault)
+                    self.take_down(now, index, node, fault);
                 }
-                ProcessFault::Restart => self.note_no_effect(index, node, "was already down"),
+                ProcessFault::Restart => {
+                    self.note_no_effect(index, node, NoEffectReason::AlreadyDown)
+                }
             }
         }
     }
@@ -86,7 +88,7 @@ impl Engine {
         let record = &self.nemesis.activations[index].record;
         let already_noted = record.spared(self.config.nodes[node].as_str());
         if !record.affected_nodes.contains(&node) && !already_noted {
-            self.note_no_effect(index, node, "was down for the whole duration");
+            self.note_no_effect(index, node, NoEffectReason::DownThroughout);
         }
     }
 
@@ -98,34 +100,41 @@ impl Engine {
         )
     }
 
-    fn note_no_effect(&mut self, index: usize, node: usize, reason: &str) {
-        let name = &self.config.nodes[node];
-        let note = format!("no effect on {name}: it {reason}");
+    fn note_no_effect(&mut self, index: usize, node: usize, reason: NoEffectReason) {
+        let node = self.config.nodes[node].to_string();
+        let note = FaultNote::NoEffect { node, reason };
         self.nemesis.activations[index].record.notes.push(note);
     }
 
     /// Adds the changes that a power failure has just undone on `node` to the record of that fault.
     pub(crate) fn note_undone(&mut self, node: usize, undone: &[String]) {
-        const MAX_NOTES: usize = 4;
-        let activations = &mut self.nemesis.activations;
-        let cuts_power = |&index: &usize| {
-            matches!(&activations[index].action,
-                Action::Process { nodes, fault: ProcessFault::Power, .. } if nodes.contains(&node))
-        };
-        let index = (0..activations.len())
-            .filter(cuts_power)
-            .max_by_key(|&index| activations[index].record.start)
+        const MAX_LISTED_CHANGES: usize = 4;
+
+        let (index, activation) = self
+            .nemesis
+            .activations
+            .iter_mut()
+            .enumerate()
+            .filter(|(_, activation)| cuts_power(&activation.action, node))
+            .max_by_key(|(_, activation)| activation.record.start)
             .expect("the node has lost power");
-        let (name, notes) = (
-            &self.config.nodes[node],
-            &mut activations[index].record.notes,
-        );
-        notes.retain(|note| !note.starts_with(&format!("no effect on {name}:")));
-        let (listed, rest) = undone.split_at(undone.len().min(MAX_NOTES));
-        notes.extend(listed.iter().map(|change| format!("on {name}, {change}")));
-        if !rest.is_empty() {
-            let more = counted(rest.len() as u64, "more change was", "more changes were");
-            notes.push(format!("on {name}, {more} undone"));
+
+        // The node may have been down already, but the fault has now had an effect on its disk.
+        let name = self.config.nodes[node].as_str();
+        let notes = &mut activation.record.notes;
+        notes.retain(|note| !note.spares(name));
+
+        for change in undone.iter().take(MAX_LISTED_CHANGES) {
+            notes.push(FaultNote::Undone {
+                node: name.to_owned(),
+                change: change.clone(),
+            });
+        }
+        if undone.len() > MAX_LISTED_CHANGES {
+            notes.push(FaultNote::MoreUndone {
+                node: name.to_owned(),
+                count: (undone.len() - MAX_LISTED_CHANGES) as u64,
+            });
         }
         self.nemesis.mark_affected(index, node);
     }
@@ -145,19 +154,21 @@ impl Engine {
             self.fleet.set_status(node, NodeStatus::Down);
             self.drop_queued(now, node);
             self.nemesis.mark_affected(index, node);
-        } else if self.fleet.node(node).stopping && fault != ProcessFault::Stop {
+        } else if self.fleet.node(node).stopping
+            && fault.termination() != Some(Termination::Graceful)
+        {
             self.nemesis.mark_affected(index, node);
             self.force_kill(node);
         } else {
             let reason = if crashed {
-                "had crashed"
+                NoEffectReason::Crashed
             } else {
-                "was already down"
+                NoEffectReason::AlreadyDown
             };
             self.note_no_effect(index, node, reason);
         }
         // An earlier incarnation may have left unsynced changes.
-        if !alive && fault == ProcessFault::Power {
+        if !alive && fault.termination() == Some(Termination::PowerLoss) {
             let power_loss = true;
             self.outputs.push_back(Output::Kill { node, power_loss });
         }
@@ -165,13 +176,13 @@ impl Engine {
 
     fn take_down(&mut self, now: Time, index: usize, node: usize, fault: ProcessFault) {
         self.nemesis.mark_affected(index, node);
-        let terminate = fault == ProcessFault::Stop;
+        let terminate = fault.termination() == Some(Termination::Graceful);
         self.fleet.set_status(node, NodeStatus::Dying);
         self.fleet.node_mut(node).stopping = terminate;
         self.outputs.push_back(if terminate {
             Output::Terminate { node }
         } else {
-            let power_loss = fault == ProcessFault::Power;
+            let power_loss = fault.termination() == Some(Termination::PowerLoss);
             Output::Kill { node, power_loss }
         });
         // A fault that reacts to a reply must not keep the client from receiving that reply.
@@ -240,7 +251,7 @@ impl Engine {
         if !self.is_alive(node) {
             // The node is paused on startup if it restarts before the pause ends.
         } else if self.fleet.node(node).paused {
-            self.note_no_effect(index, node, "was already paused");
+            self.note_no_effect(index, node, NoEffectReason::AlreadyPaused);
         } else {
             self.nemesis.mark_affected(index, node);
             self.pause(node);
@@ -264,4 +275,10 @@ impl Engine {
         self.control.postpone(node, now + self.config.init_timeout);
         self.deliver_queued(now, node);
     }
+}
+
+/// Returns `true` if `action` is a power failure of `node`.
+fn cuts_power(action: &Action, node: usize) -> bool {
+    action.is_power_failure()
+        && matches!(action, Action::Process { nodes, .. } if nodes.contains(&node))
 }

@@ -10,7 +10,7 @@ use swelkie_protocol::text::{counted, excerpt};
 use swelkie_protocol::{CrashPoint, Time};
 
 use super::matching::Fields;
-use super::{Nemesis, Step};
+use super::{FaultNote, Nemesis, Step};
 use crate::{Engine, Payload, Stage};
 
 /// A fault that tested less than the schedule asked for, because it waited in vain.
@@ -332,7 +332,7 @@ impl Engine {
             let keeps_waiting = firings < u64::from(trigger.times);
             if firings > 0 {
                 let event = self.describe_event(observation, occurrence);
-                self.nemesis.fire(now, watch, occurrence, &event);
+                self.nemesis.fire(now, watch, occurrence, event);
                 // The fault ends only after the network has seen this message.
                 if let Some((activation, message)) = watch.ends.zip(occurrence.message) {
                     let fault = self.nemesis.fault_id(activation);
@@ -366,21 +366,20 @@ impl Engine {
 
 impl Nemesis {
     /// Queues the step for a trigger that has fired.
-    fn fire(&mut self, now: Time, watch: &Watch, occurrence: Occurrence, event: &str) {
-        let (activation, verb) = match watch.ends {
+    fn fire(&mut self, now: Time, watch: &Watch, occurrence: Occurrence, event: String) {
+        let (activation, note) = match watch.ends {
             Some(activation) => {
                 self.states[watch.fault].until_fired = true;
                 self.steps.insert((now, Step::End(activation)));
-                (activation, "ended")
+                (activation, FaultNote::Ended { event })
             }
             None => {
                 let activation = self.activate(watch.fault, Some(occurrence));
                 self.steps.insert((now, Step::Start(activation)));
-                (activation, "started")
+                (activation, FaultNote::Started { event })
             }
         };
-        let notes = &mut self.activations[activation].record.notes;
-        notes.push(format!("{verb} when {event}"));
+        self.activations[activation].record.notes.push(note);
     }
 }
 

@@ -1,13 +1,17 @@
 //! The tables of a fault schedule, which [`ScheduleSpec::new`](crate::ScheduleSpec::new) accepts.
 //!
-//! These types are the only list of keys. They are deserialized by [`parse`](super::parse),
-//! serialized by [`to_toml`](super::to_toml), and their doc comments are the descriptions in the
-//! [JSON Schema](super::schema()). To add a key, add a field. If the key is valid only for some kinds
+//! These types are the only list of keys. They are deserialized by [`parse`](crate::parse),
+//! serialized by [`to_toml`](crate::to_toml), and their doc comments are the descriptions in the
+//! [JSON Schema](schema()). To add a key, add a field. If the key is valid only for some kinds
 //! of fault, also list it in their specs in `kinds.rs`.
 //!
 //! Some tables repeat the same fields because `#[serde(flatten)]` discards source locations and
 //! does not support `deny_unknown_fields`.
 
+mod drift;
+mod group;
+mod schema;
+mod selection;
 mod values;
 
 use std::collections::BTreeMap;
@@ -16,20 +20,29 @@ use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use swelkie_network::{Latency, LinkFault};
 use swelkie_protocol::CrashPoint;
 use swelkie_protocol::units::{ByteRate, HumanDuration, Percentage};
 
-use super::kinds::{FaultKind, ProcessFault};
-use super::schema::{
+use crate::kinds::{FaultKind, ProcessFault};
+use schema::{
     add_rules_per_kind, require_one_event, require_unique_items, suggest_dynamic_names,
     suggest_keywords,
 };
-use swelkie_network::{Latency, LinkFault};
 
-pub use crate::drift::Drift;
-pub use crate::entries::{Keyword, Selection};
-pub use crate::reactive::Pattern;
-pub use values::{GroupValue, OneOrMany, Spanned};
+pub use crate::keyword::Keyword;
+pub use crate::pattern::Pattern;
+pub use drift::Drift;
+pub use group::{DynamicGroupTable, GroupValue};
+pub(crate) use selection::Selector;
+pub use selection::{NameList, Selection, SendersByReceiver, Sides};
+pub use values::{OneOrMany, Spanned};
+
+/// Returns the JSON Schema (draft 2020-12) of a schedule file.
+#[must_use]
+pub fn schema() -> serde_json::Value {
+    schemars::schema_for!(Document).to_value()
+}
 
 /// A fault schedule: the faults to inject, with their targets and times.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -207,14 +220,6 @@ pub struct TriggerTable {
     pub within: Option<Spanned<HumanDuration>>,
 }
 
-/// A group whose node is determined each time a fault starts.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields, rename_all = "kebab-case")]
-pub struct DynamicGroupTable {
-    /// Selects the node that most recently sent a message whose body contains these fields.
-    pub last_sent: Pattern,
-}
-
 /// The `[random]` table.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, expecting = "a table")]
@@ -282,11 +287,6 @@ pub struct ClockTable {
     pub drift: Drift,
 }
 
-impl ClockTable {
-    /// The keys of which a clock fault needs at least one.
-    pub(crate) const KEYS: [&str; 3] = ["ahead", "behind", "drift"];
-}
-
 impl From<ClockTable> for ProcessFault {
     fn from(table: ClockTable) -> ProcessFault {
         ProcessFault::Clock {
@@ -297,52 +297,11 @@ impl From<ClockTable> for ProcessFault {
     }
 }
 
-/// A name or a keyword such as `"majority"`, or a list of names.
-pub type NameList = OneOrMany<String>;
-
-/// The names on each side of a partition.
-pub type Sides = Vec<Vec<Spanned<String>>>;
-
-/// The value of `grudge`.
-pub type SendersByReceiver = BTreeMap<Spanned<String>, Spanned<NameList>>;
-
-/// The keys that select nodes or links, which `[[fault]]` and `[[network.link]]` share.
-#[derive(Default)]
-pub(crate) struct Selector {
-    pub targets: Option<Spanned<NameList>>,
-    pub between: Option<Spanned<Vec<Spanned<NameList>>>>,
-    pub from: Option<Spanned<NameList>>,
-    pub to: Option<Spanned<NameList>>,
-    pub sides: Option<Spanned<Sides>>,
-    pub grudge: Option<Spanned<SendersByReceiver>>,
-}
-
-impl From<Selection> for Selector {
-    fn from(selection: Selection) -> Selector {
-        let mut selector = Selector::default();
-        match selection {
-            Selection::AllLinks => {}
-            Selection::Targets(targets) => selector.targets = Some(targets),
-            Selection::Between(near, far) => selector.between = Some(vec![near, far].into()),
-            Selection::FromTo(from, to) => {
-                selector.from = from;
-                selector.to = to;
-            }
-            Selection::Sides(sides) => selector.sides = Some(sides),
-            Selection::Grudge(grudge) => selector.grudge = Some(grudge.into()),
-        }
-        selector
-    }
-}
-
 impl FaultTable {
     /// Creates a table with only `kind`, `at` and the keys of `selection`.
     #[must_use]
     pub fn new(kind: FaultKind, at: Duration, selection: Selection) -> FaultTable {
-        FaultTable::with_selector(kind, at, Selector::from(selection))
-    }
-
-    pub(crate) fn with_selector(kind: FaultKind, at: Duration, selector: Selector) -> FaultTable {
+        let selector = Selector::from(selection);
         FaultTable {
             name: None,
             kind: kind.into(),
@@ -389,8 +348,10 @@ impl FaultTable {
 }
 
 impl LinkTable {
-    /// Creates a table with only the keys of `selector`.
-    pub(crate) fn new(selector: Selector) -> LinkTable {
+    /// Creates a table with only the keys of `selection`.
+    #[must_use]
+    pub fn new(selection: Selection) -> LinkTable {
+        let selector = Selector::from(selection);
         LinkTable {
             targets: selector.targets,
             between: selector.between,

@@ -5,12 +5,10 @@ use std::fmt;
 use std::marker::PhantomData;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator};
-use serde::de::value::{MapAccessDeserializer, SeqAccessDeserializer};
-use serde::de::{self, IntoDeserializer as _, MapAccess, SeqAccess, Visitor};
+use serde::de::value::SeqAccessDeserializer;
+use serde::de::{self, IntoDeserializer as _, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 use swelkie_protocol::diagnostic::Span;
-
-use super::DynamicGroupTable;
 
 /// A value with its location in the file: a [`toml::Spanned`] that implements [`JsonSchema`].
 ///
@@ -129,39 +127,5 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for OneOrManyVisitor<T> {
 
     fn visit_seq<A: SeqAccess<'de>>(self, elements: A) -> Result<Self::Value, A::Error> {
         Vec::deserialize(SeqAccessDeserializer::new(elements)).map(OneOrMany::List)
-    }
-}
-
-/// The members of a group: a list of names, or a rule that is evaluated during the run.
-#[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
-#[serde(untagged)]
-pub enum GroupValue {
-    /// A list of names.
-    List(Vec<Spanned<String>>),
-    /// A rule that selects a node during the run.
-    Dynamic(DynamicGroupTable),
-}
-
-impl<'de> Deserialize<'de> for GroupValue {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(GroupVisitor)
-    }
-}
-
-struct GroupVisitor;
-
-impl<'de> Visitor<'de> for GroupVisitor {
-    type Value = GroupValue;
-
-    fn expecting(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        f.write_str(r#"an array of names, or a table such as { last-sent = { type = "ping" } }"#)
-    }
-
-    fn visit_seq<A: SeqAccess<'de>>(self, elements: A) -> Result<GroupValue, A::Error> {
-        Vec::deserialize(SeqAccessDeserializer::new(elements)).map(GroupValue::List)
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, fields: A) -> Result<GroupValue, A::Error> {
-        DynamicGroupTable::deserialize(MapAccessDeserializer::new(fields)).map(GroupValue::Dynamic)
     }
 }

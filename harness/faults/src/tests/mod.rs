@@ -6,10 +6,13 @@ mod reactive;
 mod resolution;
 mod roundtrip;
 mod schema;
+mod values;
 
 use std::time::Duration;
 
-use swelkie_protocol::Seed;
+use swelkie_network::{Latency, Links};
+use swelkie_protocol::diagnostic::Diagnostic;
+use swelkie_protocol::{NodeId, Seed};
 
 use super::*;
 
@@ -44,6 +47,15 @@ fn nemesis_options(kinds: &str, interval: Duration) -> Result<RandomOptions, Nem
 fn error(text: &str) -> Diagnostic {
     let resolved = parse("faults.toml", text).and_then(|file| resolve(&file, &cluster(5), Seed(7)));
     resolved.expect_err(text)
+}
+
+/// Returns `schedule` as it is restored from a saved file, in which every fault has a name.
+fn with_names(schedule: &Schedule) -> Schedule {
+    let mut named = schedule.clone();
+    for fault in &mut named.faults {
+        fault.origin = Origin::Named;
+    }
+    named
 }
 
 /// Returns the warnings of a plan, one line each.

@@ -1,6 +1,7 @@
 //! Tests of `[random]` and `--nemesis`.
 
 use super::*;
+use crate::cluster::group_by_side;
 
 /// Resolves `--nemesis` for five nodes.
 fn nemesis(kinds: &str, interval: Duration, limit: Duration, seed: u64) -> Plan {
@@ -111,7 +112,8 @@ fn kinds_have_independent_times() {
             .map(|fault| fault.at)
             .collect::<Vec<_>>()
     };
-    let (kills, pauses) = (times("kill"), times("pause"));
+    let kills = times("kill");
+    let pauses = times("pause");
     let collisions = kills.iter().filter(|time| pauses.contains(time)).count();
     // Each list has 5,000 of 100,000,000 possible times, so 0.25 collisions are expected.
     assert!(collisions < 10, "{collisions} of {}", kills.len());
@@ -181,6 +183,7 @@ fn every_kind_generates_faults_with_targets() {
                 "{kind}: {}",
                 fault.summary
             );
+            assert_eq!((fault.scope.action, fault.origin), (kind, Origin::Random));
             assert!(kind != FaultKind::Restart || fault.duration.is_none());
         }
     }

@@ -56,7 +56,10 @@ fn serialize(plan: &Plan, cluster: &Participants) -> String {
 fn reactive_keys_round_trip() {
     let plan = plan(SCHEDULE);
     let text = serialize(&plan, &cluster(5));
-    assert_eq!(plan_with(&text, &cluster(5), 99).schedule, plan.schedule);
+    assert_eq!(
+        plan_with(&text, &cluster(5), 99).schedule,
+        with_names(&plan.schedule)
+    );
     insta::assert_snapshot!(text);
 }
 
@@ -72,12 +75,12 @@ fn restriction_removes_dependent_faults() {
     let text = serialize(&restricted, &cluster(3));
     assert_eq!(
         plan_with(&text, &cluster(3), 1).schedule,
-        restricted.schedule
+        with_names(&restricted.schedule)
     );
 }
 
 /// Binds a triggered fault whose `sender` is n1 and whose `receiver` is the given endpoint.
-fn bind(keys: &str, receiver: u32) -> Result<String, String> {
+fn bind(keys: &str, receiver: u32) -> Result<String, BindError> {
     let plan = plan(&format!("[[fault]]\non = {{ sent = {{}} }}\n{keys}"));
     let cluster = cluster(5);
     let lookup = |reference: &Reference| {

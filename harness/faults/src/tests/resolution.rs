@@ -404,6 +404,35 @@ fn node_named_like_keyword_requires_list() {
 }
 
 #[test]
+fn origin_and_kind_do_not_depend_on_the_name() {
+    let plan = plan(
+        r#"fault = [
+            { name = "random-kill-1", kind = "pause", targets = "n0" },
+            { kind = "kill", power = true, targets = "n0" },
+            { kind = "one-way", from = "n0" },
+            { kind = "one-way", from = "busiest" },
+            { kind = "partition" },
+        ]"#,
+    );
+    let faults: Vec<_> = plan
+        .schedule
+        .faults
+        .iter()
+        .map(|fault| (fault.origin, fault.scope.action))
+        .collect();
+    assert_eq!(
+        faults,
+        [
+            (Origin::Named, FaultKind::Pause),
+            (Origin::Unnamed, FaultKind::Power),
+            (Origin::Unnamed, FaultKind::OneWay),
+            (Origin::Unnamed, FaultKind::OneWay),
+            (Origin::Unnamed, FaultKind::Partition),
+        ]
+    );
+}
+
+#[test]
 fn scope_reports_terminating_kinds() {
     for (kind, terminates) in [
         (FaultKind::Kill, true),
@@ -414,9 +443,8 @@ fn scope_reports_terminating_kinds() {
         (FaultKind::Loss, false),
     ] {
         let scope = Scope {
-            action: kind.name().into(),
             nodes: vec!["n0".to_owned()],
-            ..Scope::default()
+            ..Scope::new(kind)
         };
         assert_eq!(
             (scope.terminates("n0"), scope.terminates("n1")),

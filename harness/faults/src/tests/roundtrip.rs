@@ -20,7 +20,7 @@ fn serialize(plan: &Plan, cluster: &Participants) -> String {
 fn assert_round_trip(plan: &Plan, cluster: &Participants, seed: u64) {
     let text = serialize(plan, cluster);
     let restored = plan_with(&text, cluster, seed);
-    assert_eq!(plan.schedule, restored.schedule, "\n{text}");
+    assert_eq!(with_names(&plan.schedule), restored.schedule, "\n{text}");
     assert_eq!(plan.network, restored.network, "\n{text}");
     assert_eq!(serialize(&restored, cluster), text);
 }
@@ -84,7 +84,7 @@ fn header_cannot_escape_its_comment() {
         Some("a\nb = 1".into())
     });
     let restored = plan_with(&text, &cluster(5), 1);
-    assert_eq!(plan.schedule, restored.schedule, "\n{text}");
+    assert_eq!(with_names(&plan.schedule), restored.schedule, "\n{text}");
 }
 
 #[test]
@@ -218,21 +218,21 @@ pub(super) fn any_network() -> impl Strategy<Value = String> {
         selector(FaultKind::Loss),
         any::<[bool; 4]>(),
     )
-        .prop_map(|(a, b, p, selector, [latency, loss, link, both])| {
-            let percent = swelkie_protocol::units::exact_fraction(p);
+        .prop_map(|(network_latency, link_latency, probability, selector, [latency, loss, link, both])| {
+            let percent = swelkie_protocol::units::exact_fraction(probability);
             let mut text = "[network]\n".to_owned();
             if latency {
-                text += &format!("latency = {a}\n");
+                text += &format!("latency = {network_latency}\n");
             }
             if loss {
                 text += &format!("duplicate = \"{percent}\"\nloss = \"{percent}\"\n");
             }
             if link {
-                text += &format!("[[network.link]]\nlatency = {b}\n{selector}\n");
+                text += &format!("[[network.link]]\nlatency = {link_latency}\n{selector}\n");
             }
             if both {
                 text += &format!(
-                    "[[network.link]]\nloss = \"{percent}\"\nslow = {b}\nbandwidth = \"1MB/s\"\n"
+                    "[[network.link]]\nloss = \"{percent}\"\nslow = {link_latency}\nbandwidth = \"1MB/s\"\n"
                 );
             }
             text
@@ -291,50 +291,28 @@ fn assert_same_effects(
     restricted: &Plan,
     fewer: &Participants,
 ) {
-    let endpoints = || {
-        fewer
-            .nodes
-            .iter()
-            .chain(&fewer.services)
-            .map(NodeId::as_str)
-    };
     for fault in &plan.schedule.faults {
-        let found = restricted
+        let remaining = restricted
             .schedule
             .faults
             .iter()
-            .find(|candidate| candidate.name == fault.name);
-        let affects = |name: &str, other: &str| match (
-            &fault.action,
-            found.map(|candidate| &candidate.action),
-        ) {
-            (Action::Link { links, .. }, new) => {
-                let contains = |links: &Links, cluster: &Participants| {
-                    let endpoint = |name| Endpoint(cluster.index_of(name).unwrap() as u32);
-                    links.contains(endpoint(name), endpoint(other))
-                };
-                let new = match new {
-                    Some(Action::Link { links, .. }) => contains(links, fewer),
-                    _ => false,
-                };
-                (contains(links, cluster), new)
+            .find(|other| other.name == fault.name);
+        for src in fewer.names() {
+            for dest in fewer.names() {
+                let before = affects(fault, src, dest, cluster);
+                let after = remaining.is_some_and(|fault| affects(fault, src, dest, fewer));
+                assert_eq!(before, after, "{}: {src} and {dest}", fault.summary);
             }
-            (Action::Process { nodes, .. }, new) => {
-                let has = |nodes: &[usize], cluster: &Participants| {
-                    nodes.contains(&cluster.index_of(name).unwrap())
-                };
-                let new = match new {
-                    Some(Action::Process { nodes, .. }) => has(nodes, fewer),
-                    _ => false,
-                };
-                (has(nodes, cluster), new)
-            }
-        };
-        for (name, other) in
-            endpoints().flat_map(|name| endpoints().map(move |other| (name, other)))
-        {
-            let (before, after) = affects(name, other);
-            assert_eq!(before, after, "{}: {name} and {other}", fault.summary);
         }
+    }
+}
+
+/// Returns `true` if `fault` affects the link from `src` to `dest`, or the process of `src`.
+fn affects(fault: &Fault, src: &str, dest: &str, cluster: &Participants) -> bool {
+    let src = cluster.index_of(src).unwrap();
+    let dest = cluster.index_of(dest).unwrap();
+    match &fault.action {
+        Action::Link { links, .. } => links.contains(Endpoint(src as u32), Endpoint(dest as u32)),
+        Action::Process { nodes, .. } => nodes.contains(&src),
     }
 }

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::roundtrip::{any_fault, any_network};
 use super::*;
-use crate::entries::Keyword;
+use crate::keyword::Keyword;
 
 /// Returns the schema violations of a TOML file.
 fn violations(text: &str) -> Vec<String> {

@@ -7,7 +7,7 @@
 
 use std::collections::VecDeque;
 
-use swelkie_faults::{Action, FaultEdge, Plan, ProcessFault};
+use swelkie_faults::{Action, FaultEdge, FaultStep, Plan, ProcessFault};
 use swelkie_network::{
     Arrival, Endpoint, EndpointSet, FaultId, Latency, Layout, LinkFault, Links, Network,
     NetworkSettings, Packet, SendOutcome,
@@ -26,7 +26,7 @@ pub(crate) struct NetworkTransport {
     uplink: Option<Uplink>,
     plan: Plan,
     /// The starts and ends of all faults, in order.
-    steps: Vec<(u64, FaultEdge, usize)>,
+    steps: Vec<FaultStep>,
     next_step: usize,
     /// For each fault, `true` if it stops nodes permanently.
     permanent: Vec<bool>,
@@ -239,17 +239,17 @@ impl Transport for NetworkTransport {
     fn next_fault_time(&self) -> Time {
         self.steps
             .get(self.next_step)
-            .map_or(Time::MAX, |step| Time(step.0))
+            .map_or(Time::MAX, |step| Time(step.at))
     }
 
     fn apply_faults(&mut self, members: &mut Members) {
-        while let Some(&(time, edge, index)) = self.steps.get(self.next_step)
-            && time <= members.shared.now.0
+        while let Some(&step) = self.steps.get(self.next_step)
+            && step.at <= members.shared.now.0
         {
             self.next_step += 1;
-            match edge {
-                FaultEdge::Start => self.start_fault(members, index),
-                FaultEdge::End => self.end_fault(members, index),
+            match step.edge {
+                FaultEdge::Start => self.start_fault(members, step.fault),
+                FaultEdge::End => self.end_fault(members, step.fault),
             }
         }
     }
@@ -307,9 +307,10 @@ impl NetworkTransport {
                 };
                 for node in peers(&nodes) {
                     match fault {
-                        _ if fault.takes_down() => self.kill(members, node, kill),
+                        ProcessFault::Kill | ProcessFault::Stop | ProcessFault::Power => {
+                            self.kill(members, node, kill)
+                        }
                         ProcessFault::Pause => self.state(node).pauses += 1,
-                        // A restart does not affect a node that is already down.
                         ProcessFault::Restart if self.state(node).is_up() => {
                             self.kill(
                                 members,
@@ -321,8 +322,9 @@ impl NetworkTransport {
                             );
                             self.end_kill(members, node);
                         }
-                        // Other faults have no effect in the lab.
-                        _ => {}
+                        // A restart does not affect a node that is already down, and the lab does
+                        // not model clock skew.
+                        ProcessFault::Restart | ProcessFault::Clock { .. } => {}
                     }
                 }
             }
@@ -351,10 +353,11 @@ impl NetworkTransport {
             Action::Process { nodes, fault, .. } => {
                 for node in peers(&nodes) {
                     match fault {
-                        _ if fault.takes_down() => self.end_kill(members, node),
+                        ProcessFault::Kill | ProcessFault::Stop | ProcessFault::Power => {
+                            self.end_kill(members, node)
+                        }
                         ProcessFault::Pause => self.end_pause(members, node),
-                        // Other faults have no effect in the lab.
-                        _ => {}
+                        ProcessFault::Restart | ProcessFault::Clock { .. } => {}
                     }
                 }
             }

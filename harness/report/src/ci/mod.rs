@@ -29,6 +29,8 @@ use std::path::{Component, Path, PathBuf};
 use std::time::Duration;
 
 use swelkie_checkers::Validity;
+use swelkie_engine::FaultRecord;
+use swelkie_faults::Origin;
 use swelkie_store::ExitStatus;
 use swelkie_store::archive::Archive;
 use swelkie_store::regular_file;
@@ -325,16 +327,12 @@ pub fn class_name(workload: &str, target: &str) -> String {
     format!("{workload}.{}", file.unwrap_or(target).replace('.', "_"))
 }
 
-/// Returns the sorted, distinct fault names of a run without their generated prefixes and numbers,
-/// such as `kill, partition`.
+/// Returns the sorted, distinct labels of the faults of a run, such as `kill, partition`.
 #[must_use]
 pub(crate) fn fault_summary(report: &Report) -> String {
     /// Further names are only counted.
     const MAX_NAMES: usize = 6;
-    let names = report
-        .faults
-        .iter()
-        .map(|fault| base_fault_name(&fault.name));
+    let names = report.faults.iter().map(fault_label);
     let mut names: Vec<&str> = names.collect();
     names.sort_by(Ord::cmp);
     names.dedup();
@@ -351,23 +349,12 @@ pub(crate) fn fault_summary(report: &Report) -> String {
     }
 }
 
-/// Strips the generated prefix and number from a fault name: `nemesis-partition-1` becomes
-/// `partition` and `kill-1.2` becomes `kill`, while `slow-disk` is unchanged.
-fn base_fault_name(name: &str) -> &str {
-    let name = ["nemesis-", "random-"]
-        .iter()
-        .find_map(|prefix| name.strip_prefix(prefix))
-        .unwrap_or(name);
-    match name.rsplit_once('-') {
-        Some((kind, number)) if is_number(number) && !kind.is_empty() => kind,
-        _ => name,
+/// Returns the name that the user gave to a fault, or else its kind.
+fn fault_label(fault: &FaultRecord) -> &str {
+    match fault.origin {
+        Origin::Named => fault.scheduled_name(),
+        Origin::Unnamed | Origin::Random => fault.scope.action.name(),
     }
-}
-
-/// Returns `true` if `text` is a fault number such as `1` or `1.2`.
-fn is_number(text: &str) -> bool {
-    text.starts_with(|first: char| first.is_ascii_digit())
-        && text.chars().all(|c| c.is_ascii_digit() || c == '.')
 }
 
 /// The CI system that receives the log.

@@ -73,6 +73,24 @@ fn parse(xml: &str) -> Document<'_> {
 }
 
 #[test]
+fn fault_label_is_the_given_name_or_else_the_kind() {
+    use swelkie_faults::{FaultKind, Scope};
+
+    for (name, origin, expected) in [
+        ("nemesis-one-way-12", Origin::Random, "one-way"),
+        ("one-way-1.2", Origin::Unnamed, "one-way"),
+        ("slow-disk", Origin::Named, "slow-disk"),
+        ("random-kill-1", Origin::Named, "random-kill-1"),
+    ] {
+        let fault = FaultRecord {
+            origin,
+            ..FaultRecord::new(name, "", Scope::new(FaultKind::OneWay))
+        };
+        assert_eq!(fault_label(&fault), expected);
+    }
+}
+
+#[test]
 fn case_name_has_faults_and_seed() {
     let case = Case::from_report("broadcast", report(&["partition", "kill"], 7));
     assert_eq!(case.class, "broadcast.flood");
@@ -85,15 +103,6 @@ fn case_name_has_faults_and_seed() {
         class_name("echo", "./a/my_node.v2.py"),
         "echo.my_node_v2_py"
     );
-    for (name, expected) in [
-        ("nemesis-one-way-12", "one-way"),
-        ("random-duplicate-1", "duplicate"),
-        ("kill-1.2", "kill"),
-        ("slow-disk", "slow-disk"),
-        ("-1", "-1"),
-    ] {
-        assert_eq!(base_fault_name(name), expected);
-    }
 }
 
 #[test]

@@ -87,14 +87,6 @@ fn lasted_until(fault: &FaultRecord, time: Time) -> bool {
     fault.end.is_none_or(|end| time <= end)
 }
 
-fn is_partition(fault: &FaultRecord) -> bool {
-    fault.scope.action == "partition"
-}
-
-fn pauses(fault: &FaultRecord, node: &str) -> bool {
-    fault.scope.action == "pause" && fault.scope.nodes.iter().any(|name| name == node)
-}
-
 /// Describes the fault that `node` was under for the whole of `operation`, or else the one that it
 /// recovered from between `since` and the end of the operation.
 fn circumstance(
@@ -121,13 +113,13 @@ fn circumstance(
 
     let sides: Vec<Option<Side>> = active_throughout
         .iter()
-        .filter(|fault| is_partition(fault))
+        .filter(|fault| fault.scope.action.is_partition())
         .map(|fault| side(fault, node, cluster))
         .collect();
     // Any other partition during the operation may have cut the node off from its majority.
     let overlapping_partitions = faults
         .iter()
-        .filter(|fault| is_partition(fault))
+        .filter(|fault| fault.scope.action.is_partition())
         .filter(|fault| started_by(fault, completed) && lasted_until(fault, invoked))
         .count();
 
@@ -138,7 +130,7 @@ fn circumstance(
         .any(|fault| fault.scope.terminates(node))
     {
         Some("after it restarted")
-    } else if recovered_from.iter().any(|fault| pauses(fault, node)) {
+    } else if recovered_from.iter().any(|fault| fault.scope.pauses(node)) {
         Some("after it was paused")
     } else if sides == [Some(Side::Majority)] && overlapping_partitions == 1 {
         Some("while it was in the majority partition")
@@ -164,7 +156,7 @@ pub(super) enum Side {
 /// Returns the side of a partition that `node` is on. Returns `None` if the side has exactly half
 /// of the nodes, or if the fault does not divide all nodes into several sides.
 pub(super) fn side(fault: &FaultRecord, node: &str, cluster: Cluster) -> Option<Side> {
-    if !is_partition(fault) {
+    if !fault.scope.action.is_partition() {
         return None;
     }
 

@@ -5,6 +5,7 @@ use std::{fs, io, panic, thread};
 
 use serde::Serialize;
 use swelkie_checkers::{Nanos, ValueId};
+use swelkie_faults::FaultKind;
 use swelkie_protocol::text::grouped;
 use swelkie_protocol::units::timestamp;
 use swelkie_store::archive::{Archive, Messages, Operations, Window};
@@ -51,6 +52,8 @@ struct Header<'a> {
     kinds: &'a [String],
     reasons: &'a [String],
     faults: &'a [String],
+    /// The kinds of fault that end a node's process.
+    terminating_actions: Vec<FaultKind>,
     functions: Vec<String>,
     messages: usize,
     operations: usize,
@@ -167,6 +170,10 @@ impl<'a> Records<'a> {
                 kinds: &messages.kinds,
                 reasons: &messages.reasons,
                 faults: &messages.faults,
+                terminating_actions: FaultKind::ALL
+                    .into_iter()
+                    .filter(|kind| kind.terminates())
+                    .collect(),
                 functions,
                 messages: messages.rows.len(),
                 operations: operations.all.len(),

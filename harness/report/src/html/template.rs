@@ -510,7 +510,7 @@ fn fault_row(fault: &FaultRecord) -> Markup {
             th scope="row" { (safe_line(&fault.name)) }
             td {
                 (safe_line(&fault.summary))
-                @for note in &fault.notes { br; small { (safe_line(note)) } }
+                @for note in &fault.notes { br; small { (safe_line(&note.to_string())) } }
             }
             @match fault.start {
                 Some(start) => {

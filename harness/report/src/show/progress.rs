@@ -38,10 +38,9 @@ pub(super) fn render(archive: &Archive, terminal: &Terminal, detail: Detail) -> 
 
     let listed = detail.limit(LISTED_FAULTS);
     for fault in &faults[faults.len().saturating_sub(listed)..] {
-        let period = match (fault.start, fault.end) {
-            (Some(start), Some(stop)) => format!("{start} to {stop}"),
-            (Some(start), None) => format!("since {start}"),
-            (None, _) => continue,
+        let period = match fault.end {
+            Some(end) => format!("{} to {end}", fault.start),
+            None => format!("since {}", fault.start),
         };
         let name = safe(&fault.name);
         let summary = safe(&fault.summary);

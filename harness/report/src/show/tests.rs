@@ -9,7 +9,7 @@
 use std::fs;
 
 use swelkie_engine::FaultRecord;
-use swelkie_faults::Scope;
+use swelkie_faults::{FaultKind, Scope};
 use swelkie_protocol::Time;
 use swelkie_store::archive::Archive;
 use swelkie_store::report::{PlanSummary, Report, RunInfo};
@@ -56,24 +56,16 @@ const MESSAGES: &str = r#"{"time":0,"event":"send","id":1,"src":"c0","dest":"n1"
 {"time":2000000000,"event":"deliver","id":8}
 {"time":2000000000,"event":"se"#;
 
-fn fault(name: &str, summary: &str, action: &'static str, span: (u64, u64)) -> FaultRecord {
-    let ms = |ms: u64| Some(Time(ms * 1_000_000));
+fn fault(name: &str, summary: &str, kind: FaultKind, span: (u64, u64)) -> FaultRecord {
+    let scope = Scope {
+        nodes: vec!["n1".to_owned()],
+        ..Scope::new(kind)
+    };
     FaultRecord {
-        index: 0,
-        name: name.to_owned(),
-        summary: summary.to_owned(),
-        scope: Scope {
-            action: action.into(),
-            nodes: vec!["n1".to_owned()],
-            ..Scope::default()
-        },
-        start: ms(span.0),
-        end: ms(span.1),
+        start: Some(Time(span.0 * 1_000_000)),
+        end: Some(Time(span.1 * 1_000_000)),
         affected: 2,
-        affected_nodes: Default::default(),
-        on_links: action == "partition",
-        optional: false,
-        notes: Vec::new(),
+        ..FaultRecord::new(name, summary, scope)
     }
 }
 
@@ -103,10 +95,10 @@ fn store_run(finished: bool, messages: &str) -> (tempfile::TempDir, Archive) {
             fault(
                 "partition-1",
                 "partition n2 | n0 n1",
-                "partition",
+                FaultKind::Partition,
                 (1050, 3000),
             ),
-            fault("kill-1", "kill n1", "kill", (1800, 2000)),
+            fault("kill-1", "kill n1", FaultKind::Kill, (1800, 2000)),
         ];
     }
     // Write the raw character instead of its JSON escape.

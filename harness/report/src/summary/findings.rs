@@ -305,7 +305,10 @@ pub(super) fn write_faults(out: &mut SummaryWriter, faults: &[FaultRecord], deta
 
     for fault in shown {
         for note in &fault.notes {
-            out.line(&out.paint(&format!("  {}: {}", safe(&fault.name), safe(note)), FAINT));
+            out.line(&out.paint(
+                &format!("  {}: {}", safe(&fault.name), safe(&note.to_string())),
+                FAINT,
+            ));
         }
     }
 }

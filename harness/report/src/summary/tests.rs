@@ -4,7 +4,8 @@ use std::path::PathBuf;
 
 use swelkie_analysis::causes::group_by_kind;
 use swelkie_checkers::{Anomaly, Metric, Metrics, Validity};
-use swelkie_engine::{FaultRecord, Milestones};
+use swelkie_engine::{FaultNote, FaultRecord, Milestones};
+use swelkie_faults::{FaultKind, Scope};
 use swelkie_protocol::Time;
 use swelkie_store::ExitStatus;
 use swelkie_store::report::{PlanSummary, Report, RunInfo, ViolationReport};
@@ -85,19 +86,12 @@ fn valid() -> Report {
     }
 }
 
-fn fault(name: &str, summary: &str, on_links: bool, affected: u64) -> FaultRecord {
+fn fault(name: &str, summary: &str, kind: FaultKind, affected: u64) -> FaultRecord {
     FaultRecord {
-        index: 0,
-        name: name.into(),
-        summary: summary.into(),
         start: Some(Time(2_000 * MS)),
         end: Some(Time(7_000 * MS)),
         affected,
-        scope: Default::default(),
-        affected_nodes: Default::default(),
-        on_links,
-        optional: false,
-        notes: Vec::new(),
+        ..FaultRecord::new(name, summary, Scope::new(kind))
     }
 }
 
@@ -123,12 +117,19 @@ fn invalid() -> Report {
     }];
     report.warnings = vec!["the partitions of this run affected no message".into()];
     report.faults = vec![
-        fault("partition-1", "partition n0 | n1 n2", true, 0),
-        fault("kill-1", "kill n2", false, 1),
+        fault(
+            "partition-1",
+            "partition n0 | n1 n2",
+            FaultKind::Partition,
+            0,
+        ),
+        fault("kill-1", "kill n2", FaultKind::Kill, 1),
         FaultRecord {
             start: None,
-            notes: vec!["n2 was already down".into()],
-            ..fault("pause-1", "pause n2", false, 0)
+            notes: vec![FaultNote::Unfired {
+                reason: "n2 was already down".into(),
+            }],
+            ..fault("pause-1", "pause n2", FaultKind::Pause, 0)
         },
     ];
     let metrics = &mut report.metrics;

@@ -154,7 +154,7 @@ function poisonedReport(text) {
   const lost = report.anomalies.find((anomaly) => anomaly.value).value;
   for (const cause of report.causes) cause.text = cause.key = text;
   for (const anomaly of report.anomalies) Object.assign(anomaly, { text: `${text}\n${text}`, kind: text, value });
-  for (const fault of report.faults) Object.assign(fault, { summary: text, notes: [text] });
+  for (const fault of report.faults) Object.assign(fault, { summary: text, notes: [{ type: "unfired", reason: text }] });
   writeFileSync(join(directory, "results.json"), JSON.stringify(report));
   for (const name of ["history.jsonl", "messages.jsonl"]) {
     const path = join(directory, name);

@@ -1,14 +1,25 @@
-//! Recovers the faults of an unfinished run from `history.jsonl`.
+//! Reads the starts and ends of faults from `history.jsonl`.
 
-use swelkie_engine::FaultRecord;
-use swelkie_faults::Scope;
 use swelkie_protocol::Time;
 
 use super::HistoryLine;
 
-/// Returns the faults that the nemesis started. A fault without an end event is still active.
-pub(super) fn from_history(history: &[u8]) -> Vec<FaultRecord> {
-    let mut faults: Vec<FaultRecord> = Vec::new();
+/// A fault that has started, as far as the history describes it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StartedFault {
+    /// The name of the fault.
+    pub name: String,
+    /// A short description, such as `kill n0`.
+    pub summary: String,
+    /// The start time.
+    pub start: Time,
+    /// The end time, or `None` if the history has no end event.
+    pub end: Option<Time>,
+}
+
+/// Returns the faults that the nemesis started.
+pub(super) fn from_history(history: &[u8]) -> Vec<StartedFault> {
+    let mut faults: Vec<StartedFault> = Vec::new();
     for line in history.split(|&byte| byte == b'\n') {
         let Some(line) = HistoryLine::parse(line) else {
             continue;
@@ -22,17 +33,11 @@ pub(super) fn from_history(history: &[u8]) -> Vec<FaultRecord> {
             }
             continue;
         }
-        let summary = line.summary();
-        let action = summary.split(' ').next().unwrap_or_default().to_owned();
-        faults.push(FaultRecord {
+        faults.push(StartedFault {
             name: name.to_owned(),
-            scope: Scope {
-                action: action.into(),
-                ..Scope::default()
-            },
-            summary,
-            start: Some(Time(line.time)),
-            ..FaultRecord::default()
+            summary: line.summary(),
+            start: Time(line.time),
+            end: None,
         });
     }
     faults
@@ -50,20 +55,15 @@ mod tests {
 {"time":30,"process":"nemesis","type":"info","f":"end","value":"kill n0","fault":"kill-1"}
 {"time":40,"process":"nemesis","ty"#;
         let faults = from_history(history);
-        let actual: Vec<_> = (faults.iter())
-            .map(|fault| {
-                (
-                    &*fault.name,
-                    &*fault.scope.action,
-                    fault.end.map(|time| time.0),
-                )
-            })
+        let actual: Vec<_> = faults
+            .iter()
+            .map(|fault| (&*fault.name, &*fault.summary, fault.end.map(|time| time.0)))
             .collect();
         assert_eq!(
             actual,
             [
-                ("kill-1", "kill", Some(30)),
-                ("partition-1", "partition", None)
+                ("kill-1", "kill n0", Some(30)),
+                ("partition-1", "partition n0 | n1", None)
             ]
         );
     }

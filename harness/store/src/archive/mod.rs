@@ -23,13 +23,13 @@ use std::sync::Arc;
 
 use rustix::fs::FlockOperation;
 use swelkie_checkers::{Nanos, Validity};
-use swelkie_engine::FaultRecord;
 
 use crate::ExitStatus;
 use crate::regular_file;
 use crate::report::{ParseError, Report};
 
 pub use bodies::Bodies;
+pub use faults::StartedFault;
 pub use line::HistoryLine;
 pub use messages::{MessageOutcome, Messages, NONE, Omissions, Role, Row, Window};
 pub use operations::{Completion, Operations, StoredOperation};
@@ -117,15 +117,12 @@ impl Archive {
         }
     }
 
-    /// Returns the run's faults. For an unfinished run they are recovered from the history, and
-    /// lack the nodes and links that they affected.
+    /// Returns the faults that the history records. Unlike [`Report::faults`], they are available
+    /// before the run has finished.
     ///
     /// # Errors
     /// Returns an error if the history cannot be read.
-    pub fn faults(&self) -> io::Result<Vec<FaultRecord>> {
-        if self.report.is_finished() {
-            return Ok(self.report.faults.clone());
-        }
+    pub fn faults(&self) -> io::Result<Vec<StartedFault>> {
         match regular_file::read(&self.directory.join("history.jsonl")) {
             Ok(history) => Ok(faults::from_history(&history)),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),

@@ -121,7 +121,7 @@ impl FailingRun {
     pub fn without(&self, kinds: &[FaultKind]) -> Option<Setup> {
         let all = &self.setup.faults.schedule.faults;
         let mut kept = all.clone();
-        kept.retain(|fault| !kinds.iter().any(|kind| fault.scope.action == kind.name()));
+        kept.retain(|fault| !kinds.contains(&fault.scope.action));
         (kept.len() < all.len()).then(|| reduce::with_faults(self, kept))
     }
 }

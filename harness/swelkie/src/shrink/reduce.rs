@@ -87,13 +87,12 @@ pub(super) fn with_faults(FailingRun { setup, report }: &FailingRun, faults: Vec
     reduced
 }
 
-/// Returns the records of the activations of `fault`, which are named `name` or `name.N`.
+/// Returns the records of the activations of `fault`.
 fn records<'a>(fault: &'a Fault, report: &'a Report) -> impl Iterator<Item = &'a FaultRecord> {
-    let repeats = fault.reactive.times() > 1;
-    report.faults.iter().filter(move |record| {
-        let numbered = record.name.rsplit_once('.').filter(|_| repeats);
-        numbered.map_or(&*record.name, |(name, _)| name) == fault.name
-    })
+    report
+        .faults
+        .iter()
+        .filter(|record| record.scheduled_name() == fault.name)
 }
 
 /// Makes a schedule from a subset of `all` faults.

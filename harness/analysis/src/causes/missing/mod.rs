@@ -444,7 +444,7 @@ impl<'a> Group<'a> {
         let faults = evidence.outages.iter().flat_map(|outage| &outage.faults);
         let undone = faults.filter_map(|&index| {
             let fault = &self.records.faults[index];
-            let changes: Vec<&str> = fault.undone(name).collect();
+            let changes: Vec<String> = fault.undone(name).collect();
             (!changes.is_empty()).then(|| (short(&fault.name), changes.join("; ")))
         });
         for (fault, changes) in undone.take(MAX_NAMES) {

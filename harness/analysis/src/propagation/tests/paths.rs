@@ -1,10 +1,8 @@
 //! Tests of value paths and their descriptions.
 
-use std::collections::BTreeSet;
-
 use swelkie_checkers::Anomaly;
-use swelkie_engine::FaultRecord;
-use swelkie_faults::Scope;
+use swelkie_engine::{FaultNote, FaultRecord, NoEffectReason};
+use swelkie_faults::{FaultKind, Scope};
 use swelkie_protocol::Time;
 
 use super::{Run, lost, ms};
@@ -207,17 +205,14 @@ fn path_follows_the_sending_incarnation() {
 
 fn fault(name: &str, span: (u64, u64), affected: u64) -> FaultRecord {
     FaultRecord {
-        index: 0,
-        name: name.to_owned(),
-        summary: format!("summary of {name}"),
         start: Some(Time(ms(span.0))),
         end: Some(Time(ms(span.1))),
         affected,
-        scope: Scope::default(),
-        affected_nodes: BTreeSet::new(),
-        on_links: true,
-        optional: false,
-        notes: Vec::new(),
+        ..FaultRecord::new(
+            name,
+            format!("summary of {name}"),
+            Scope::new(FaultKind::Partition),
+        )
     }
 }
 
@@ -252,9 +247,8 @@ fn explanation_names_responsible_kill() {
     let kill = |name, nodes: &str, span| FaultRecord {
         summary: format!("kill {nodes}"),
         scope: Scope {
-            action: "kill".into(),
             nodes: nodes.split(' ').map(str::to_owned).collect(),
-            ..Scope::default()
+            ..Scope::new(FaultKind::Kill)
         },
         on_links: false,
         ..fault(name, span, 1)
@@ -417,12 +411,14 @@ fn explanation_omits_kill_that_had_no_effect() {
     let run = Run::new(4, RESTARTED).with_add(0, "17", 10);
     let spared = FaultRecord {
         scope: Scope {
-            action: "kill".into(),
             nodes: vec!["n1".to_owned()],
-            ..Scope::default()
+            ..Scope::new(FaultKind::Kill)
         },
         on_links: false,
-        notes: vec!["no effect on n1: it was already down".to_owned()],
+        notes: vec![FaultNote::NoEffect {
+            node: "n1".to_owned(),
+            reason: NoEffectReason::AlreadyDown,
+        }],
         ..fault("kill-1", (35, 49), 0)
     };
     let anomaly = lost("17", 1);

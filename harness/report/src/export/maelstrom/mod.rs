@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::io::{self, BufRead as _, BufReader, BufWriter, Write as _};
 
 use swelkie_checkers::{Metric, Validity};
+use swelkie_faults::{FaultEdge, FaultKind};
 use swelkie_store::ExitStatus;
 use swelkie_store::archive::{Archive, HistoryLine};
 use swelkie_store::regular_file;
@@ -190,8 +191,8 @@ pub fn write_history(archive: &Archive) -> io::Result<()> {
         Ok(())
     })?;
     let faults = archive.report.faults.iter();
-    let actions: BTreeMap<&str, &str> = faults
-        .map(|fault| (&*fault.name, &*fault.scope.action))
+    let actions: BTreeMap<&str, FaultKind> = faults
+        .map(|fault| (&*fault.name, fault.scope.action))
         .collect();
     let mut out = BufWriter::new(regular_file::create(
         &archive.directory.join("history.edn"),
@@ -204,10 +205,15 @@ pub fn write_history(archive: &Archive) -> io::Result<()> {
             .with(":type", keyword(&line.kind));
         let event = match &line.fault {
             Some(name) => {
-                let action = actions.get(&**name).unwrap_or(&"fault");
+                let kind = actions.get(&**name).copied();
+                let edge = if line.f == "begin" {
+                    FaultEdge::Start
+                } else {
+                    FaultEdge::End
+                };
                 event
                     .with(":process", ":nemesis")
-                    .with(":f", keyword(&nemesis_function(action, line.f == "begin")))
+                    .with(":f", keyword(&nemesis_function(kind, edge)))
                     .with(":value", edn::from_json(line.value.get()))
             }
             None => {
@@ -235,14 +241,20 @@ fn for_each_line(
     Ok(())
 }
 
-/// Returns Jepsen's name for the start or end of a fault.
-fn nemesis_function(action: &str, is_start: bool) -> String {
-    match (action, is_start) {
-        ("kill" | "pause", true) => action.to_owned(),
-        ("kill", false) => "start".to_owned(),
-        ("pause", false) => "resume".to_owned(),
-        (_, true) => format!("start-{action}"),
-        (_, false) => format!("stop-{action}"),
+/// Returns Jepsen's name for the start or end of a fault, whose kind may be unknown.
+fn nemesis_function(kind: Option<FaultKind>, edge: FaultEdge) -> String {
+    let name = match kind {
+        // Jepsen does not distinguish one-way partitions.
+        Some(FaultKind::OneWay) => FaultKind::Partition.name(),
+        Some(kind) => kind.name(),
+        None => "fault",
+    };
+    match (kind, edge) {
+        (Some(FaultKind::Kill | FaultKind::Pause), FaultEdge::Start) => name.to_owned(),
+        (Some(FaultKind::Kill), FaultEdge::End) => "start".to_owned(),
+        (Some(FaultKind::Pause), FaultEdge::End) => "resume".to_owned(),
+        (_, FaultEdge::Start) => format!("start-{name}"),
+        (_, FaultEdge::End) => format!("stop-{name}"),
     }
 }
 

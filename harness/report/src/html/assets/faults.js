@@ -9,6 +9,8 @@ const EXIT_SLACK_NS = 5e7;
 
 const faultsByRun = new WeakMap();
 
+const isPartition = (action) => action === "partition" || action === "one-way";
+
 /**
  * Returns the fault model of a run. Memoized.
  *
@@ -45,7 +47,7 @@ function statesFromFault(run, fault) {
   const { from, to, name, action, nodes = [], sides = [], links = [] } = fault;
   const statesFor = (names, fields) => names.map((node) => ({ endpoint: run.endpointIndex(node), from, to, faultName: name, ...fields })).filter(({ endpoint }) => endpoint >= 0);
   if (action === "pause") return statesFor(nodes, { kind: "paused", label: "paused" });
-  if (action !== "partition") return [];
+  if (!isPartition(action)) return [];
   const blockedLabel = (names) => `cannot receive from ${names.map((node) => escapeText(node, 20)).join(" ")}`;
   return [
     ...sides.flatMap((side, i) => statesFor(side, { kind: "side", side: i, label: String.fromCharCode(65 + (i % 26)) })),
@@ -59,7 +61,7 @@ function downtimes(run, endpoint, faults) {
   const uptimes = run.uptimes[endpoint] ?? [];
   const anomalies = run.report.anomalies ?? [];
   const crashes = anomalies.filter((anomaly) => anomaly.kind === "crashed" && anomaly.node === name).map((anomaly) => anomaly.time_ns);
-  const tookDown = (fault, time) => !["pause", "clock"].includes(fault.action) && fault.nodes?.includes(name) && fault.from <= time + EXIT_SLACK_NS && fault.to >= time;
+  const tookDown = (fault, time) => run.terminatingActions.includes(fault.action) && fault.nodes?.includes(name) && fault.from <= time + EXIT_SLACK_NS && fault.to >= time;
   const intervals = uptimes.map((uptime, i) => {
     const crash = crashes.find((time) => time >= uptime.from && time < uptime.to);
     const from = crash ?? uptime.to;
@@ -88,7 +90,7 @@ export const faultsAt = (run, time) => faultModel(run).all.filter((fault) => fau
 export function isPartitioned(run, from, to, time) {
   const [sender, receiver] = [run.endpoints[from].name, run.endpoints[to].name];
   return faultsAt(run, time).some(({ action, sides = [], links = [] }) => {
-    if (action !== "partition") return false;
+    if (!isPartition(action)) return false;
     const [senderSide, receiverSide] = [sender, receiver].map((name) => sides.findIndex((side) => side.includes(name)));
     const separated = senderSide >= 0 && receiverSide >= 0 && senderSide !== receiverSide;
     return separated || links.some(([senders, receivers]) => senders.includes(sender) && receivers.includes(receiver));

@@ -30,6 +30,7 @@ export async function loadRun(read = embeddedReader()) {
     kinds: header.kinds,
     reasons: header.reasons,
     faults: header.faults,
+    terminatingActions: header.terminating_actions,
     messages,
     body: bodies.body,
     hasBody: bodies.hasBody,

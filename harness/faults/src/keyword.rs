@@ -1,4 +1,4 @@
-//! Random target selection for Jepsen's keywords.
+//! Jepsen's keywords for random targets, and the choices that they stand for.
 //!
 //! | keyword | nodes chosen out of n |
 //! |---|---|
@@ -15,9 +15,69 @@
 
 use rand::RngExt as _;
 use rand::seq::SliceRandom;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 use swelkie_protocol::Rng;
 
-use super::entries::Keyword;
+/// Keywords for fixed sets of endpoints, which are valid wherever a name is.
+pub(crate) const SET_KEYWORDS: [&str; 3] = ["nodes", "services", "clients"];
+
+/// A keyword for a random choice of nodes.
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
+#[serde(rename_all = "kebab-case")]
+pub enum Keyword {
+    /// One node.
+    One,
+    /// The largest number of nodes that is less than half.
+    Minority,
+    /// The largest number of nodes that is less than a third.
+    MinorityThird,
+    /// The smallest number of nodes that is more than half. For a partition, a bisection.
+    Majority,
+    /// A partition in which every node receives from a different majority.
+    MajoritiesRing,
+    /// All nodes.
+    All,
+    /// A random number of nodes.
+    Random,
+}
+
+impl Keyword {
+    pub(crate) const ALL: [Keyword; 7] = [
+        Keyword::One,
+        Keyword::Minority,
+        Keyword::MinorityThird,
+        Keyword::Majority,
+        Keyword::MajoritiesRing,
+        Keyword::All,
+        Keyword::Random,
+    ];
+
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Keyword::One => "one",
+            Keyword::Minority => "minority",
+            Keyword::MinorityThird => "minority-third",
+            Keyword::Majority => "majority",
+            Keyword::MajoritiesRing => "majorities-ring",
+            Keyword::All => "all",
+            Keyword::Random => "random",
+        }
+    }
+
+    pub(crate) fn parse(name: &str) -> Option<Keyword> {
+        Keyword::ALL
+            .into_iter()
+            .find(|keyword| keyword.name() == name)
+    }
+}
+
+/// Returns `true` if `name` is a keyword of any kind, and so cannot be the name of a group.
+pub(crate) fn is_reserved(name: &str) -> bool {
+    Keyword::parse(name).is_some() || SET_KEYWORDS.contains(&name)
+}
 
 /// Chooses nodes from `0..n` for `keyword`, in ascending order. The ring selects all nodes.
 pub(crate) fn choose(keyword: Keyword, n: usize, rng: &mut Rng) -> Vec<usize> {
@@ -37,13 +97,13 @@ pub(crate) fn choose(keyword: Keyword, n: usize, rng: &mut Rng) -> Vec<usize> {
 pub(crate) fn choose_side(keyword: Keyword, n: usize, rng: &mut Rng) -> Vec<usize> {
     match keyword {
         Keyword::Majority => sample(n / 2, n, rng),
-        Keyword::Random if n < 2 => Vec::new(),
+        Keyword::One | Keyword::Random if n < 2 => Vec::new(),
         Keyword::Random => sample(rng.random_range(1..n), n, rng),
-        Keyword::One if n < 2 => Vec::new(),
         keyword => choose(keyword, n, rng),
     }
 }
 
+/// Draws `size` distinct nodes from `0..n`, in ascending order.
 fn sample(size: usize, n: usize, rng: &mut Rng) -> Vec<usize> {
     let mut nodes = shuffled(n, rng);
     nodes.truncate(size);
@@ -62,9 +122,11 @@ fn shuffled(n: usize, rng: &mut Rng) -> Vec<usize> {
 pub(crate) fn majorities_ring(n: usize, rng: &mut Rng) -> Vec<Vec<usize>> {
     let ring = shuffled(n, rng);
     let majority = n / 2 + 1;
+
     let mut grudge = vec![Vec::new(); n];
     for start in 0..n {
-        // The node in the middle of the window receives from the whole window.
+        // Each window of `majority` neighbors in the ring belongs to the node in its middle, which
+        // receives from that window and from nobody else.
         let middle = ring[(start + majority / 2) % n];
         let mut blocked: Vec<usize> = (majority..n).map(|step| ring[(start + step) % n]).collect();
         blocked.sort_unstable();

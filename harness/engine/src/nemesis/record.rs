@@ -1,0 +1,206 @@
+//! The stored outcome of a fault.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use swelkie_faults::{Origin, Scope};
+use swelkie_protocol::Time;
+use swelkie_protocol::text::counted;
+
+/// The outcome of one activation of a scheduled fault, or of a fault that never started.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct FaultRecord {
+    /// The fault's name in the schedule. If its trigger can fire several times, the number of the
+    /// activation is appended, as in `kill-1.2`.
+    pub name: String,
+    /// The fault's name in the schedule, if that differs from `name`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub activation_of: Option<String>,
+    /// The part of the schedule that the fault comes from.
+    #[serde(default)]
+    pub origin: Origin,
+    /// The fault's index in the schedule.
+    #[serde(skip)]
+    pub index: usize,
+    /// A short human-readable description of the action and its targets.
+    pub summary: String,
+    /// The action and its targets, in machine-readable form.
+    #[serde(flatten)]
+    pub scope: Scope,
+    /// The start time, or `None` if the fault never started.
+    #[serde(rename = "start_ns")]
+    pub start: Option<Time>,
+    /// The end time, or `None` if the fault never ended.
+    #[serde(rename = "end_ns")]
+    pub end: Option<Time>,
+    /// Number of messages (for a link fault) or nodes (for a process fault) that were affected.
+    pub affected: u64,
+    /// The indices of the nodes that a process fault affected.
+    #[serde(skip)]
+    pub affected_nodes: BTreeSet<usize>,
+    /// `true` for a link fault, in which case `affected` counts messages.
+    pub on_links: bool,
+    /// `true` if the schedule allows the fault to have no effect.
+    #[serde(skip)]
+    pub optional: bool,
+    /// The events that started and ended the fault, and explanations for a lack of effect.
+    pub notes: Vec<FaultNote>,
+}
+
+impl FaultRecord {
+    /// Creates the record of a fault that has not started.
+    #[must_use]
+    pub fn new(name: impl Into<String>, summary: impl Into<String>, scope: Scope) -> FaultRecord {
+        FaultRecord {
+            name: name.into(),
+            activation_of: None,
+            origin: Origin::Named,
+            index: 0,
+            summary: summary.into(),
+            on_links: !scope.action.targets_processes(),
+            scope,
+            start: None,
+            end: None,
+            affected: 0,
+            affected_nodes: BTreeSet::new(),
+            optional: false,
+            notes: Vec::new(),
+        }
+    }
+
+    /// Returns the fault's name in the schedule, without the number of the activation.
+    #[must_use]
+    pub fn scheduled_name(&self) -> &str {
+        self.activation_of.as_ref().unwrap_or(&self.name)
+    }
+
+    /// Returns [`affected`](Self::affected) with its unit, such as `40 messages` or `1 node`.
+    #[must_use]
+    pub fn describe_affected(&self) -> String {
+        if self.on_links {
+            counted(self.affected, "message", "messages")
+        } else {
+            counted(self.affected, "node", "nodes")
+        }
+    }
+
+    /// Returns `true` if the fault had no effect on its target `node`.
+    #[must_use]
+    pub fn spared(&self, node: &str) -> bool {
+        self.notes.iter().any(|note| note.spares(node))
+    }
+
+    /// Returns the time at which the fault terminated `node` or undid its disk writes, if it did.
+    #[must_use]
+    pub fn took_down(&self, node: &str) -> Option<Time> {
+        if self.scope.terminates(node) && !self.spared(node) {
+            self.start
+        } else {
+            None
+        }
+    }
+
+    /// Describes the changes that a power failure undid on `node`, such as `rename of a to b was
+    /// undone`.
+    pub fn undone(&self, node: &str) -> impl Iterator<Item = String> {
+        self.notes.iter().filter_map(move |note| match note {
+            FaultNote::Undone { node: on, change } if on == node => Some(change.clone()),
+            FaultNote::MoreUndone { node: on, count } if on == node => Some(more_undone(*count)),
+            _ => None,
+        })
+    }
+}
+
+/// Something that happened to one activation of a fault. `Display` gives a lowercase clause.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "type", rename_all = "kebab-case")]
+pub enum FaultNote {
+    /// The fault's `on` trigger fired.
+    Started {
+        /// A description of the event, such as `n0 sent vote to n1`.
+        event: String,
+    },
+    /// The fault's `until` trigger fired.
+    Ended {
+        /// A description of the event.
+        event: String,
+    },
+    /// The fault waited in vain for an event or a message, or found no targets.
+    Unfired {
+        /// A description of the condition that was not met.
+        reason: String,
+    },
+    /// A process fault did not change the state of one of its targets.
+    NoEffect {
+        /// The name of the target.
+        node: String,
+        /// The state that the target was in.
+        reason: NoEffectReason,
+    },
+    /// A power failure undid an unsynced change.
+    Undone {
+        /// The name of the node.
+        node: String,
+        /// A description that is escaped for display, such as `rename of a to b was undone`.
+        change: String,
+    },
+    /// A power failure undid more changes than the [`FaultNote::Undone`] notes list.
+    MoreUndone {
+        /// The name of the node.
+        node: String,
+        /// The number of changes that are not listed.
+        count: u64,
+    },
+}
+
+impl FaultNote {
+    /// Returns `true` if the note says that the fault had no effect on `node`.
+    pub(super) fn spares(&self, node: &str) -> bool {
+        matches!(self, FaultNote::NoEffect { node: spared, .. } if spared == node)
+    }
+}
+
+impl fmt::Display for FaultNote {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        match self {
+            FaultNote::Started { event } => write!(f, "started when {event}"),
+            FaultNote::Ended { event } => write!(f, "ended when {event}"),
+            FaultNote::Unfired { reason } => f.write_str(reason),
+            FaultNote::NoEffect { node, reason } => write!(f, "no effect on {node}: {reason}"),
+            FaultNote::Undone { node, change } => write!(f, "on {node}, {change}"),
+            FaultNote::MoreUndone { node, count } => {
+                write!(f, "on {node}, {}", more_undone(*count))
+            }
+        }
+    }
+}
+
+fn more_undone(count: u64) -> String {
+    counted(count, "more change was undone", "more changes were undone")
+}
+
+/// The reason why a process fault had no effect on a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum NoEffectReason {
+    /// The node's process was not running when the fault started.
+    AlreadyDown,
+    /// Another fault had paused the node.
+    AlreadyPaused,
+    /// The node's process had exited on its own.
+    Crashed,
+    /// The node's process did not run at any time during a pause.
+    DownThroughout,
+}
+
+impl fmt::Display for NoEffectReason {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        f.write_str(match self {
+            NoEffectReason::AlreadyDown => "it was already down",
+            NoEffectReason::AlreadyPaused => "it was already paused",
+            NoEffectReason::Crashed => "it had crashed",
+            NoEffectReason::DownThroughout => "it was down for the whole duration",
+        })
+    }
+}

@@ -1,0 +1,58 @@
+//! The effect of a fault together with its resolved targets.
+
+use swelkie_network::{LinkFault, Links};
+
+use crate::kinds::{FaultEffect, FaultKind, ProcessFault, Termination};
+
+/// The effect of a fault together with its targets.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Action {
+    /// A fault on links.
+    Link {
+        /// The affected links.
+        links: Links,
+        /// The effect on messages that cross the selected links.
+        fault: LinkFault,
+    },
+    /// A fault on node processes.
+    Process {
+        /// The indices of the affected nodes, in ascending order.
+        nodes: Vec<usize>,
+        /// The effect on the processes of the target nodes.
+        fault: ProcessFault,
+        /// `true` if the nodes stay down after the final heal. Such nodes are not checked.
+        forever: bool,
+        /// `true` to empty the nodes' data directories before they restart, `false` to keep them,
+        /// and `None` to follow the run's options.
+        wipe: Option<bool>,
+    },
+}
+
+impl Action {
+    /// Returns `true` if the action is a power failure, which may undo unsynced changes.
+    #[must_use]
+    pub fn is_power_failure(&self) -> bool {
+        match self {
+            Action::Link { .. } => false,
+            Action::Process { fault, .. } => fault.termination() == Some(Termination::PowerLoss),
+        }
+    }
+
+    /// Returns the kind of fault. A partition is `one-way` if its senders are not its recipients.
+    pub(crate) fn kind(&self) -> FaultKind {
+        match self {
+            Action::Link {
+                links: Links::Between { from, to },
+                fault: LinkFault::Partition,
+            } if from != to => FaultKind::OneWay,
+            _ => self.effect().kind(),
+        }
+    }
+
+    pub(crate) fn effect(&self) -> FaultEffect {
+        match self {
+            Action::Link { fault, .. } => FaultEffect::Link(fault.clone()),
+            Action::Process { fault, .. } => FaultEffect::Process(*fault),
+        }
+    }
+}

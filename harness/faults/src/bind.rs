@@ -1,0 +1,163 @@
+//! Resolves the dynamic targets of a fault when it starts.
+
+use swelkie_network::{EndpointSet, Links};
+
+use crate::action::Action;
+use crate::cluster::{Participants, has_links};
+use crate::describe;
+use crate::dynamic::{DynamicTargets, Reference};
+use crate::kinds::FaultKind;
+use crate::plan::Fault;
+use crate::scope::Scope;
+
+/// One activation of a fault, with concrete targets.
+#[derive(Clone, Debug)]
+pub struct Binding {
+    /// The effect and its targets.
+    pub action: Action,
+    /// A short description, such as `kill n2`.
+    pub summary: String,
+    /// A machine-readable form of `summary`.
+    pub scope: Scope,
+    /// The first set of a dynamic selector, which other faults can target by this fault's name.
+    /// Every fault that is targeted in this way has a dynamic selector.
+    pub targets: EndpointSet,
+}
+
+/// The reason why a fault has no targets, and so cannot start.
+#[derive(Clone, Debug, PartialEq, thiserror::Error)]
+pub enum BindError {
+    /// A dynamic name has no endpoints that the fault can target.
+    #[error("{}", explain_empty(.0))]
+    EmptyName(Reference),
+    /// The endpoints do not form any link.
+    #[error("its targets selected no links")]
+    NoLinks,
+}
+
+/// Explains why a reference selects nothing.
+fn explain_empty(reference: &Reference) -> String {
+    let name = reference.name();
+    match reference {
+        Reference::Sender | Reference::Receiver => format!("`{name}` was not a node"),
+        Reference::Busiest => {
+            "`busiest` was empty, because no node had sent a message to another node".to_owned()
+        }
+        Reference::LastSent { pattern, .. } => {
+            format!("group `{name}` was empty, because no node had sent {pattern}")
+        }
+        Reference::Fault(_) => format!("`{name}` had not targeted any node"),
+    }
+}
+
+impl Fault {
+    /// Resolves the targets of an activation. `lookup` returns the current endpoints of a name.
+    ///
+    /// # Errors
+    /// Returns an error if a name has no endpoints that this fault can target, or if no links are
+    /// selected.
+    pub fn bind(
+        &self,
+        cluster: &Participants,
+        lookup: impl Fn(&Reference) -> EndpointSet,
+    ) -> Result<Binding, BindError> {
+        let mut action = self.action.clone();
+        let targets = match &self.reactive.targets {
+            Some(selector) => set_targets(&mut action, selector, cluster, lookup)?,
+            None => cluster.empty_set(),
+        };
+        Ok(Binding {
+            summary: describe::activation(&action, &self.reactive, cluster),
+            scope: Scope::of_action(&action, cluster),
+            action,
+            targets,
+        })
+    }
+}
+
+/// Sets the nodes or links of `action` from `selector`. Returns the first set of the selector.
+fn set_targets(
+    action: &mut Action,
+    selector: &DynamicTargets,
+    cluster: &Participants,
+    lookup: impl Fn(&Reference) -> EndpointSet,
+) -> Result<EndpointSet, BindError> {
+    let kind = action.kind();
+    let mut sets = resolve_sets(selector, cluster, |reference| {
+        let found = lookup(reference);
+        if kind.targets_processes() {
+            // The other end of a message may be a client or a service, which has no process.
+            cluster.node_set(&cluster.nodes_in(&found))
+        } else {
+            found
+        }
+    })?;
+
+    match action {
+        Action::Process { nodes, .. } => *nodes = cluster.nodes_in(&sets[0]),
+        Action::Link { links, .. } => {
+            *links = select_links(selector, &sets, kind, cluster);
+            if !has_links(links) {
+                return Err(BindError::NoLinks);
+            }
+        }
+    }
+    Ok(sets.swap_remove(0))
+}
+
+/// Returns the endpoints of each of [`DynamicTargets::sets`].
+fn resolve_sets(
+    selector: &DynamicTargets,
+    cluster: &Participants,
+    lookup: impl Fn(&Reference) -> EndpointSet,
+) -> Result<Vec<EndpointSet>, BindError> {
+    // Sides must be disjoint. Dynamic names claim their endpoints first, so that
+    // `[["sender"], ["nodes"]]` separates the sender from the other nodes.
+    let is_disjoint = matches!(selector, DynamicTargets::Sides(_));
+    let mut claimed = cluster.empty_set();
+
+    let mut sets = Vec::new();
+    for members in selector.sets() {
+        let mut set = cluster.empty_set();
+        for reference in &members.dynamic {
+            let found = lookup(reference);
+            if found.is_empty() {
+                return Err(BindError::EmptyName(reference.clone()));
+            }
+            set.insert_all(&found);
+        }
+        if is_disjoint {
+            set.remove_all(&claimed);
+            claimed.insert_all(&set);
+        }
+        sets.push(set);
+    }
+
+    for (set, members) in sets.iter_mut().zip(selector.sets()) {
+        let mut fixed = members.fixed.clone();
+        fixed.remove_all(&claimed);
+        set.insert_all(&fixed);
+    }
+    Ok(sets)
+}
+
+/// Returns the selected links, given the result of [`resolve_sets`].
+fn select_links(
+    selector: &DynamicTargets,
+    sets: &[EndpointSet],
+    kind: FaultKind,
+    cluster: &Participants,
+) -> Links {
+    match selector {
+        DynamicTargets::Targets(_) if kind.is_partitioning() => cluster.isolate(sets[0].clone()),
+        DynamicTargets::Targets(_) => cluster.around(sets[0].clone()),
+        DynamicTargets::Between(..) => Links::Both(sets[0].clone(), sets[1].clone()),
+        DynamicTargets::FromTo(from, to) => {
+            // `sets` has an element only for each end that is present.
+            let senders = from.as_ref().and(sets.first());
+            let recipients = to.as_ref().and(sets.last());
+            cluster.directed(senders.cloned(), recipients.cloned())
+        }
+        DynamicTargets::Sides(_) => cluster.sides(sets),
+    }
+}

@@ -1,0 +1,208 @@
+//! A resolved schedule, which the engine executes.
+
+use std::time::Duration;
+
+use rustc_hash::FxHashSet;
+use serde::{Deserialize, Serialize};
+use swelkie_network::{Latency, LinkFault, Links};
+use swelkie_protocol::diagnostic::Diagnostic;
+
+use crate::action::Action;
+use crate::cluster::Participants;
+use crate::describe;
+use crate::dynamic::DynamicTargets;
+use crate::kinds::FaultKind;
+use crate::reactive::{Reactive, Trigger};
+use crate::scope::Scope;
+
+/// The maximum number of faults in a schedule. Exceeding it usually indicates a wrong unit.
+pub(crate) const MAX_FAULTS: usize = 100_000;
+
+/// A resolved schedule file, in which all random choices have been made.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Plan {
+    /// The timed faults.
+    pub schedule: Schedule,
+    /// The network conditions for the whole run.
+    pub network: NetworkPlan,
+    /// Warnings about the schedule, in source order.
+    pub warnings: Vec<Diagnostic>,
+}
+
+/// The network conditions that a schedule file sets for the whole run.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct NetworkPlan {
+    /// The latency of links without a client. `None` defers to the command line.
+    pub latency: Option<Latency>,
+    /// The latency of links with a client. `None` defers to the command line.
+    pub client_latency: Option<Latency>,
+    /// Link conditions that apply from before time zero to the end of the run, even after the final
+    /// heal. They must be applied in this order.
+    pub permanent: Vec<PermanentFault>,
+}
+
+/// A link condition that lasts for the whole run.
+#[derive(Clone, Debug, PartialEq)]
+pub struct PermanentFault {
+    /// The affected links.
+    pub links: Links,
+    /// The effect. Never a partition or a hold.
+    pub fault: LinkFault,
+    /// A short description, such as `loss 1% between nodes`.
+    pub summary: String,
+}
+
+impl PermanentFault {
+    pub(crate) fn new(links: Links, fault: LinkFault, cluster: &Participants) -> PermanentFault {
+        PermanentFault {
+            summary: describe::link_fault(&fault, &links, cluster),
+            links,
+            fault,
+        }
+    }
+}
+
+/// Faults ordered by [`Fault::at`], followed by those that wait for another fault.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Schedule {
+    /// The faults. A [`FaultId`](swelkie_network::FaultId) is an index into this vector.
+    pub faults: Vec<Fault>,
+}
+
+/// The start or end of a fault. Ends sort before starts, so they run first at equal times.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum FaultEdge {
+    /// The fault ends.
+    End,
+    /// The fault starts.
+    Start,
+}
+
+/// The start or end of one fault of a [`Schedule`]. Steps sort in the order of their execution.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct FaultStep {
+    /// The time in nanoseconds since time zero.
+    pub at: u64,
+    /// The change.
+    pub edge: FaultEdge,
+    /// The index of the fault in the schedule.
+    pub fault: usize,
+}
+
+impl FaultStep {
+    fn new(at: Duration, edge: FaultEdge, fault: usize) -> FaultStep {
+        let at = u64::try_from(at.as_nanos()).unwrap_or(u64::MAX);
+        FaultStep { at, edge, fault }
+    }
+}
+
+impl Schedule {
+    /// Returns the starts and ends of all faults, in the order of their execution.
+    ///
+    /// A fault that lasts until the final heal has no end step. [`Fault::reactive`] is ignored.
+    #[must_use]
+    pub fn steps(&self) -> Vec<FaultStep> {
+        let mut steps = Vec::new();
+        for (index, fault) in self.faults.iter().enumerate() {
+            steps.push(FaultStep::new(fault.at, FaultEdge::Start, index));
+            if let Some(duration) = fault.duration {
+                steps.push(FaultStep::new(fault.at + duration, FaultEdge::End, index));
+            }
+        }
+        steps.sort_by(Ord::cmp);
+        steps
+    }
+
+    /// Removes the faults that depend, directly or not, on a fault that is not in the schedule.
+    pub fn remove_orphans(&mut self) {
+        // Removing a fault can orphan others, so repeat until nothing changes.
+        loop {
+            let names: FxHashSet<String> =
+                self.faults.iter().map(|fault| fault.name.clone()).collect();
+            let count_before = self.faults.len();
+
+            self.faults.retain(|fault| {
+                let mut dependencies = fault.reactive.dependencies();
+                dependencies.all(|name| names.contains(name))
+            });
+            if self.faults.len() == count_before {
+                return;
+            }
+        }
+    }
+}
+
+/// The part of a schedule that a fault comes from.
+///
+/// [`to_toml`](crate::to_toml) names every fault, so all faults of a saved schedule are `Named`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Origin {
+    /// A `[[fault]]` table with a `name`.
+    #[default]
+    Named,
+    /// A `[[fault]]` table without a `name`. Its generated name is like `kill-1`.
+    Unnamed,
+    /// `[random]` or `--nemesis`. The generated name is like `random-kill-1` or `nemesis-kill-1`.
+    Random,
+}
+
+/// A fault whose random choices have been made.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Fault {
+    /// The name in reports and in `faults.toml`: user-defined, or generated like `partition-1`.
+    pub name: String,
+    /// The part of the schedule that the fault comes from.
+    pub origin: Origin,
+    /// The time at which the fault is armed, relative to time zero or to [`Reactive::after`].
+    pub at: Duration,
+    /// The duration. `None` means until the final heal. Ignored for `restart`.
+    pub duration: Option<Duration>,
+    /// The effect and its targets. It has no targets if [`Reactive::targets`] is set.
+    pub action: Action,
+    /// The parts that depend on the course of the run.
+    pub reactive: Reactive,
+    /// A short description, such as `partition n0 | n1 n2`, `kill n2` or `loss 25% between nodes`.
+    pub summary: String,
+    /// A machine-readable form of `summary`.
+    pub scope: Scope,
+}
+
+impl Fault {
+    /// Creates a fault and derives its `summary` and `scope`.
+    pub(crate) fn new(
+        name: String,
+        origin: Origin,
+        at: Duration,
+        duration: Option<Duration>,
+        action: Action,
+        reactive: Reactive,
+        cluster: &Participants,
+    ) -> Fault {
+        let mut scope = Scope::of_action(&action, cluster);
+
+        // The action of a fault with dynamic targets has no links yet, and so no direction.
+        let is_directed = matches!(reactive.targets, Some(DynamicTargets::FromTo(..)));
+        if scope.action == FaultKind::Partition && is_directed {
+            scope.action = FaultKind::OneWay;
+        }
+
+        Fault {
+            summary: describe::fault(&action, &reactive, cluster),
+            scope,
+            name,
+            origin,
+            at,
+            duration,
+            action,
+            reactive,
+        }
+    }
+
+    /// Returns `true` if the fault works only on programs that run in simulation.
+    #[must_use]
+    pub fn requires_simulation(&self) -> bool {
+        self.action.kind().requires_simulation()
+            || self.reactive.triggers().any(Trigger::requires_simulation)
+    }
+}

@@ -1,0 +1,139 @@
+//! Resolves the selector of a fault to a set of links.
+
+use std::slice;
+
+use swelkie_network::{EndpointSet, Links};
+use swelkie_protocol::Rng;
+use swelkie_protocol::diagnostic::{Diagnostic, Span};
+
+use super::Resolver;
+use crate::cluster::has_links;
+use crate::diagnostics::{error_at, warning_at};
+use crate::format::{NameList, Selection, SendersByReceiver, Sides, Spanned};
+use crate::keyword::{Keyword, choose_side, majorities_ring};
+use crate::kinds::FaultKind;
+
+impl Resolver<'_> {
+    /// Resolves `selection` for a fault of the given kind, or for `[[network.link]]` if `None`.
+    pub(super) fn resolve_links(
+        &mut self,
+        kind: Option<FaultKind>,
+        selection: &Selection,
+        rng: &mut Rng,
+    ) -> Result<Links, Diagnostic> {
+        match selection {
+            Selection::AllLinks => Ok(self.cluster.between_nodes()),
+            Selection::Targets(names) => match kind {
+                Some(kind) if kind.is_partitioning() => self.resolve_isolation(kind, names, rng),
+                _ => Ok(self.cluster.around(self.resolve_set(kind, names, rng)?)),
+            },
+            Selection::Between(left, right) => Ok(Links::Both(
+                self.resolve_set(kind, left, rng)?,
+                self.resolve_set(kind, right, rng)?,
+            )),
+            Selection::FromTo(from, to) => {
+                let senders = self.resolve_optional_set(kind, from.as_ref(), rng)?;
+                let recipients = self.resolve_optional_set(kind, to.as_ref(), rng)?;
+                Ok(self.cluster.directed(senders, recipients))
+            }
+            Selection::Sides(sides) => Ok(self.cluster.sides(&self.resolve_sides(sides)?)),
+            Selection::Grudge(grudge) => self.resolve_grudge(grudge, rng),
+        }
+    }
+
+    pub(super) fn warn_if_no_links(&mut self, links: &Links, span: Span) {
+        if !has_links(links) {
+            let warning = warning_at(span, "no links are selected");
+            self.warn(warning.with_label("one side has no endpoints"));
+        }
+    }
+
+    fn resolve_optional_set(
+        &mut self,
+        kind: Option<FaultKind>,
+        names: Option<&Spanned<NameList>>,
+        rng: &mut Rng,
+    ) -> Result<Option<EndpointSet>, Diagnostic> {
+        names
+            .map(|names| self.resolve_set(kind, names, rng))
+            .transpose()
+    }
+
+    /// Resolves the `targets` of a partition or a hold to the links that cut the targets off.
+    fn resolve_isolation(
+        &mut self,
+        kind: FaultKind,
+        names: &Spanned<NameList>,
+        rng: &mut Rng,
+    ) -> Result<Links, Diagnostic> {
+        if let Some(keyword) = self.keyword(names, |keyword| kind.accepts_keyword(keyword))? {
+            return Ok(self.random_partition(keyword, rng));
+        }
+        let targets = self.resolve_list(&names.to_list())?;
+        Ok(self.cluster.isolate(targets))
+    }
+
+    /// Chooses a random partition for `keyword` and returns the links that it blocks.
+    pub(super) fn random_partition(&self, keyword: Keyword, rng: &mut Rng) -> Links {
+        let cluster = self.cluster;
+        if keyword != Keyword::MajoritiesRing {
+            let side = choose_side(keyword, cluster.nodes.len(), rng);
+            return cluster.isolate(cluster.node_set(&side));
+        }
+
+        let mut grudge: Vec<EndpointSet> = majorities_ring(cluster.nodes.len(), rng)
+            .iter()
+            .map(|senders| cluster.node_set(senders))
+            .collect();
+        // Services receive from everybody.
+        grudge.resize(cluster.named_count(), cluster.empty_set());
+        Links::Grudge(grudge)
+    }
+
+    /// Resolves each side, and checks that the sides are disjoint.
+    pub(super) fn resolve_sides(
+        &mut self,
+        sides: &Spanned<Sides>,
+    ) -> Result<Vec<EndpointSet>, Diagnostic> {
+        let mut sets = Vec::new();
+        let mut on_earlier_sides = self.cluster.empty_set();
+        for names in sides.get_ref() {
+            let side = self.resolve_list(names)?;
+
+            // Resolve the names one by one, so that the error can point at the culprit.
+            for name in names {
+                if self
+                    .resolve_list(slice::from_ref(name))?
+                    .intersects(&on_earlier_sides)
+                {
+                    let message = format!("`{}` is on two sides", name.get_ref());
+                    return Err(error_at(name.span(), message));
+                }
+            }
+            on_earlier_sides.insert_all(&side);
+            sets.push(side);
+        }
+
+        if sets.len() > 2 && sets.iter().any(EndpointSet::has_clients) {
+            let message = "`clients` can be on a side only if there are exactly two sides";
+            let help = r#"partition them with a separate fault: between = ["clients", "n0"]"#;
+            return Err(error_at(sides.span(), message).with_help(help));
+        }
+        Ok(sets)
+    }
+
+    fn resolve_grudge(
+        &mut self,
+        grudge: &SendersByReceiver,
+        rng: &mut Rng,
+    ) -> Result<Links, Diagnostic> {
+        let mut senders = vec![self.cluster.empty_set(); self.cluster.named_count()];
+        for (receiver, names) in grudge {
+            let Some(index) = self.cluster.index_of(receiver.get_ref()) else {
+                return Err(self.unknown_name(receiver));
+            };
+            senders[index] = self.resolve_set(None, names, rng)?;
+        }
+        Ok(Links::Grudge(senders))
+    }
+}

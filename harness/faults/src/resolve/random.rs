@@ -1,0 +1,354 @@
+//! Generates the faults for `[random]` and `--nemesis`. Each kind starts and ends repeatedly.
+//!
+//! ```text
+//!   at ──┬── gap ──┬── gap ──┬── gap ──┬─ …   gaps are uniform on [0, 2 · interval]
+//!        │         start     end       start
+//! ```
+//!
+//! Kinds are independent and may overlap. Each has its own random streams for times and targets, so
+//! adding or removing a kind does not change the others.
+//!
+//! In a short run these gaps often yield no fault, or none that heals in time. One fault is then
+//! placed in the middle of the run: see [`Timing::ensure_full_cycle`].
+//!
+//! A kill at a random time rarely lands inside a short sequence of disk calls. Most kills and power
+//! failures therefore wait for a crash point: see [`draw_crash_point`].
+
+use std::ops::Range;
+use std::time::Duration;
+
+use rand::RngExt as _;
+use swelkie_network::Links;
+use swelkie_protocol::diagnostic::Diagnostic;
+use swelkie_protocol::units::exact_duration;
+use swelkie_protocol::{CrashPoint, Rng, Seed};
+
+use super::Resolver;
+use crate::action::Action;
+use crate::cluster::Participants;
+use crate::dynamic::Members;
+use crate::entries::RandomFaults;
+use crate::keyword::{Keyword, choose, choose_side};
+use crate::kinds::{FaultEffect, FaultKind, ProcessFault};
+use crate::nemesis::RandomOptions;
+use crate::plan::{Fault, MAX_FAULTS, Origin};
+use crate::reactive::{Event, Reactive, Trigger};
+
+/// The longest time that a crash waits for a crash point.
+const MAX_CRASH_POINT_WAIT: Duration = Duration::from_secs(1);
+
+/// The largest number of crash points that a crash skips. The first call after a random time
+/// usually begins an update, and skipping reaches the later calls of that update.
+const MAX_SKIPPED_CRASH_POINTS: u64 = 7;
+
+impl Resolver<'_> {
+    /// Adds the faults of `section`, up to its `until` or the time limit.
+    pub(super) fn expand_random(
+        &mut self,
+        section: &RandomFaults,
+        options: &RandomOptions,
+        seed: Seed,
+    ) {
+        for &kind in &section.kinds {
+            let kind_seed = seed.child(section.prefix).child(kind.name());
+            self.expand_random_kind(section, kind, options, kind_seed);
+        }
+    }
+
+    fn expand_random_kind(
+        &mut self,
+        section: &RandomFaults,
+        kind: FaultKind,
+        options: &RandomOptions,
+        seed: Seed,
+    ) {
+        let node_count = self.cluster.nodes.len();
+        let keywords = usable_keywords(section, kind, node_count);
+        if keywords.is_empty() {
+            self.warn(too_few_nodes(section, kind, node_count));
+            return;
+        }
+
+        let limit = self.cluster.time_limit;
+        let timing = Timing::new(section, kind, limit);
+        let spans = timing.draw_spans(options.operation_gap, &mut seed.fork("times"));
+        if spans.is_empty() {
+            self.warn(too_little_time(section, kind, timing.window.end));
+        }
+
+        let name_prefix = format!("{}-{kind}-", section.prefix);
+        let mut last_number = 0;
+        for (index, span) in spans.iter().enumerate() {
+            // The caller reports that the schedule is too long.
+            if self.faults.len() > MAX_FAULTS {
+                return;
+            }
+
+            // A fault that is active at the time limit stays until the final heal.
+            let has_end = !timing.is_instantaneous && span.end < limit;
+            let duration = has_end.then(|| span.end - span.start);
+
+            let mut rng = seed.fork(&(index + 1).to_string());
+            let action = self.draw_action(section, kind, &keywords, &mut rng);
+
+            let mut reactive = Reactive::default();
+            if options.prefer_crash_points {
+                // A late start also delays the end, which must stay ahead of the next start.
+                let next_start = spans
+                    .get(index + 1)
+                    .map_or(timing.window.end, |next| next.start);
+                let slack = next_start - (span.start + duration.unwrap_or_default());
+                reactive.on = draw_crash_point(&action, slack / 2, self.cluster, &mut rng);
+                reactive.optional = reactive.on.is_some();
+            }
+
+            let name = self.next_name(&name_prefix, &mut last_number);
+            let fault = Fault::new(
+                name,
+                Origin::Random,
+                span.start,
+                duration,
+                action,
+                reactive,
+                self.cluster,
+            );
+            self.faults.push(fault);
+        }
+    }
+
+    /// Draws the action of one fault: first a keyword, then the targets for that keyword.
+    fn draw_action(
+        &self,
+        section: &RandomFaults,
+        kind: FaultKind,
+        keywords: &[Keyword],
+        rng: &mut Rng,
+    ) -> Action {
+        let keyword = keywords[rng.random_range(0..keywords.len())];
+        match section.effect(kind) {
+            FaultEffect::Process(fault) => Action::Process {
+                nodes: choose(keyword, self.cluster.nodes.len(), rng),
+                fault,
+                forever: false,
+                wipe: None,
+            },
+            FaultEffect::Link(fault) => Action::Link {
+                links: self.draw_links(kind, keyword, rng),
+                fault,
+            },
+        }
+    }
+
+    fn draw_links(&self, kind: FaultKind, keyword: Keyword, rng: &mut Rng) -> Links {
+        let cluster = self.cluster;
+        let node_count = cluster.nodes.len();
+
+        if kind == FaultKind::OneWay {
+            let targets = cluster.node_set(&choose_side(keyword, node_count, rng));
+            let blocks_outgoing: bool = rng.random();
+            if blocks_outgoing {
+                cluster.directed(Some(targets), None)
+            } else {
+                cluster.directed(None, Some(targets))
+            }
+        } else if kind.is_partitioning() {
+            self.random_partition(keyword, rng)
+        } else if keyword == Keyword::All {
+            cluster.between_nodes()
+        } else {
+            cluster.around(cluster.node_set(&choose(keyword, node_count, rng)))
+        }
+    }
+}
+
+fn too_few_nodes(section: &RandomFaults, kind: FaultKind, node_count: usize) -> Diagnostic {
+    let noun = if node_count == 1 { "node" } else { "nodes" };
+    Diagnostic::warning(format!(
+        "cannot generate a random {kind} with {node_count} {noun}"
+    ))
+    .with_span(section.span.clone())
+    .with_label("this kind is skipped")
+}
+
+fn too_little_time(section: &RandomFaults, kind: FaultKind, end: Duration) -> Diagnostic {
+    let mean = exact_duration(section.interval);
+    let end = exact_duration(end);
+    Diagnostic::warning(format!("no random {kind} was generated for this run"))
+        .with_span(section.span.clone())
+        .with_label(format!(
+            "the mean interval is {mean} and faults end at {end}"
+        ))
+        .with_help("there is no time for a fault to start and heal; raise --time-limit")
+}
+
+/// Returns the target keywords that select something in a cluster of `node_count` nodes.
+fn usable_keywords(section: &RandomFaults, kind: FaultKind, node_count: usize) -> Vec<Keyword> {
+    let keywords = section.targets.as_deref().unwrap_or(kind.default_targets());
+    keywords
+        .iter()
+        .copied()
+        .filter(|&keyword| kind.accepts_keyword(keyword) && node_count >= min_nodes(keyword, kind))
+        .collect()
+}
+
+/// Returns the size of the smallest cluster in which `keyword` selects something for `kind`.
+fn min_nodes(keyword: Keyword, kind: FaultKind) -> usize {
+    match keyword {
+        Keyword::MinorityThird => 4,
+        Keyword::Minority | Keyword::MajoritiesRing => 3,
+        Keyword::One | Keyword::Majority | Keyword::Random if kind.is_partitioning() => 2,
+        Keyword::All if !kind.targets_processes() => 2,
+        Keyword::One | Keyword::Majority | Keyword::Random | Keyword::All => 1,
+    }
+}
+
+/// Draws the crash point for which a fault waits, for at most `slack`. Returns `None` for a quarter
+/// of the crashes, which keep their random time, and for all other faults.
+fn draw_crash_point(
+    action: &Action,
+    slack: Duration,
+    cluster: &Participants,
+    rng: &mut Rng,
+) -> Option<Trigger> {
+    let Action::Process { nodes, fault, .. } = action else {
+        return None;
+    };
+    let point = match fault {
+        // Unsynced changes survive a kill, so an unsynced send is not a weak spot.
+        ProcessFault::Kill | ProcessFault::Restart => CrashPoint::Call,
+        ProcessFault::Power => CrashPoint::Any,
+        ProcessFault::Stop | ProcessFault::Pause | ProcessFault::Clock { .. } => return None,
+    };
+    if slack.is_zero() || !rng.random_ratio(3, 4) {
+        return None;
+    }
+
+    Some(Trigger {
+        event: Event::Disk(point),
+        from: Some(Members {
+            fixed: cluster.node_set(nodes),
+            dynamic: Vec::new(),
+        }),
+        to: None,
+        skip: rng.random_range(0..=MAX_SKIPPED_CRASH_POINTS),
+        times: 1,
+        within: Some(slack.min(MAX_CRASH_POINT_WAIT)),
+    })
+}
+
+/// The timing parameters of one kind of fault.
+struct Timing {
+    /// The part of the run in which faults may be active.
+    window: Range<Duration>,
+    /// The mean duration of a fault, and of the gap between faults.
+    interval: Duration,
+    /// `true` if faults end as soon as they start, like a restart.
+    is_instantaneous: bool,
+}
+
+impl Timing {
+    fn new(section: &RandomFaults, kind: FaultKind, time_limit: Duration) -> Timing {
+        let end = section.until.unwrap_or(time_limit).min(time_limit);
+        Timing {
+            window: section.at..end,
+            interval: section.interval,
+            is_instantaneous: kind.is_instantaneous(),
+        }
+    }
+
+    /// Draws the start and end of each fault, in ascending order.
+    fn draw_spans(&self, operation_gap: Duration, rng: &mut Rng) -> Vec<Range<Duration>> {
+        let mut spans = Vec::new();
+        let mut now = self.window.start;
+        loop {
+            now += self.draw_gap(rng);
+            if now >= self.window.end || spans.len() > MAX_FAULTS {
+                break;
+            }
+
+            let start = now;
+            if !self.is_instantaneous {
+                now += self.draw_gap(rng);
+            }
+            spans.push(start..now.min(self.window.end));
+        }
+
+        if spans.len() <= MAX_FAULTS {
+            self.ensure_full_cycle(&mut spans, operation_gap, rng);
+        }
+        spans
+    }
+
+    /// Draws a duration uniformly from `[0, 2 · interval]`.
+    ///
+    /// If the interval is at least 100 ms, the result is rounded to milliseconds for readability.
+    /// It is never zero, so that time always advances.
+    fn draw_gap(&self, rng: &mut Rng) -> Duration {
+        const NANOS_PER_MILLI: u64 = 1_000_000;
+
+        let mean_nanos = self.interval.as_nanos().min(u128::from(u64::MAX / 2)) as u64;
+        let nanos = rng.random_range(0..=2 * mean_nanos);
+
+        let is_long = self.interval >= Duration::from_millis(100);
+        let granularity = if is_long { NANOS_PER_MILLI } else { 1 };
+        let rounded = nanos / granularity * granularity;
+        Duration::from_nanos(rounded.max(granularity))
+    }
+
+    /// Ensures that some fault has time for operations before, during and after it.
+    ///
+    /// If no fault in `spans` does, adds one and removes those too close to it. Does nothing in a
+    /// window of only a few milliseconds.
+    fn ensure_full_cycle(
+        &self,
+        spans: &mut Vec<Range<Duration>>,
+        operation_gap: Duration,
+        rng: &mut Rng,
+    ) {
+        // The fault must lie in the middle of the window, with 10% to 40% of it on either side.
+        let tenth = self.window.end.saturating_sub(self.window.start) / 10;
+        let margin = operation_gap.clamp(tenth, tenth * 4);
+        let middle = self.window.start + margin..self.window.end - margin;
+
+        // An interval shorter than the gap between operations is what the user asked for.
+        let room = operation_gap.min(margin).min(self.interval);
+
+        let third_ms = (middle.end.saturating_sub(middle.start).as_millis() / 3) as u64;
+        if third_ms == 0 || self.has_full_cycle(spans, &middle, room) {
+            return;
+        }
+
+        // Start in the first third and last for one to two thirds, so that the fault ends in time.
+        // Whole milliseconds keep the schedule readable.
+        let start_ms = middle.start.as_millis() as u64 + rng.random_range(1..=third_ms);
+        let start = Duration::from_millis(start_ms);
+        let duration = Duration::from_millis(rng.random_range(third_ms..=2 * third_ms));
+        let end = if self.is_instantaneous {
+            start
+        } else {
+            start + duration.min(self.interval.saturating_mul(2))
+        };
+
+        spans.retain(|other| other.end + room < start || end + room < other.start);
+        let index = spans.partition_point(|other| other.start < start);
+        spans.insert(index, start..end);
+    }
+
+    /// Returns `true` if a fault lies within `middle`, and leaves `room` for an operation both
+    /// during the fault and before the next one.
+    fn has_full_cycle(
+        &self,
+        spans: &[Range<Duration>],
+        middle: &Range<Duration>,
+        room: Duration,
+    ) -> bool {
+        spans.iter().enumerate().any(|(index, span)| {
+            let is_within = middle.start <= span.start && span.end <= middle.end;
+            let has_room_during = self.is_instantaneous || span.start + room <= span.end;
+            let has_room_after = spans
+                .get(index + 1)
+                .is_none_or(|next| span.end + room <= next.start);
+            is_within && has_room_during && has_room_after
+        })
+    }
+}

@@ -1,0 +1,213 @@
+//! Resolves the reactive keys of a fault, which may contain dynamic names such as `sender`.
+
+use swelkie_protocol::Rng;
+use swelkie_protocol::diagnostic::Diagnostic;
+
+use super::Resolver;
+use super::dependencies::Dependencies;
+use crate::diagnostics::error_at;
+use crate::dynamic::{DynamicTargets, Members, Reference};
+use crate::entries::{FaultEntry, TriggerEntry};
+use crate::format::{NameList, Selection, Sides, Spanned};
+use crate::keyword::is_reserved;
+use crate::kinds::FaultKind;
+use crate::reactive::{Event, Reactive, Trigger};
+
+/// A list of names, divided by when their endpoints are known.
+#[derive(Default)]
+struct SplitNames {
+    fixed: Vec<Spanned<String>>,
+    dynamic: Vec<Reference>,
+}
+
+impl Resolver<'_> {
+    /// Makes `reference` available by its name, unless that name already has a meaning.
+    pub(super) fn define(&mut self, reference: Reference) {
+        let name = reference.name();
+        let is_taken = self.cluster.index_of(name).is_some()
+            || self.groups.contains_key(name)
+            || is_reserved(name);
+        if !is_taken {
+            self.references.entry(name.to_owned()).or_insert(reference);
+        }
+    }
+
+    /// Resolves the reactive keys of the fault `name`.
+    pub(super) fn resolve_reactive(
+        &mut self,
+        entry: &FaultEntry,
+        name: &str,
+        dependencies: &Dependencies,
+        rng: &mut Rng,
+    ) -> Result<Reactive, Diagnostic> {
+        let selected = entry.selection.names();
+        let event = entry.on.as_ref().map(|on| &on.event);
+        self.check_available(&selected, event, Some(name))?;
+        if let Some(on) = &entry.on {
+            self.check_available(&on.names(), None, Some(name))?;
+        }
+        if let Some(until) = &entry.until {
+            self.check_available(&until.names(), event, None)?;
+        }
+
+        // A fault that others target keeps its selector even without dynamic names, because only
+        // binding a selector records the targets.
+        let has_dynamic_names = selected
+            .iter()
+            .any(|name| self.references.contains_key(name.get_ref()));
+        let targets = if has_dynamic_names || dependencies.targeted.contains(name) {
+            self.resolve_dynamic_targets(entry, rng)?
+        } else {
+            None
+        };
+
+        Ok(Reactive {
+            after: entry.after.clone().map(Spanned::into_inner),
+            on: self.resolve_trigger(entry.on.as_ref(), rng)?,
+            until: self.resolve_trigger(entry.until.as_ref(), rng)?,
+            filter: entry.filter.clone(),
+            targets,
+            optional: entry.optional,
+        })
+    }
+
+    /// Rejects names that can have no value yet. `event` is the event that has started the fault,
+    /// and `unstarted` is the fault's own name if it has not started.
+    fn check_available(
+        &self,
+        names: &[Spanned<String>],
+        event: Option<&Event>,
+        unstarted: Option<&str>,
+    ) -> Result<(), Diagnostic> {
+        for name in names {
+            let label = match (self.references.get(name.get_ref()), event) {
+                (Some(Reference::Sender | Reference::Receiver), None) => {
+                    "it refers to the event with which `on` has started this fault"
+                }
+                (Some(Reference::Receiver), Some(Event::Log(_))) => {
+                    "a log line has only a `sender`"
+                }
+                (Some(Reference::Receiver), Some(Event::Disk(_))) => {
+                    "a crash point has only a `sender`"
+                }
+                (Some(Reference::Fault(fault)), _) if unstarted == Some(fault) => {
+                    "a fault cannot start from its own targets"
+                }
+                _ => continue,
+            };
+            let message = format!("`{}` has no value here", name.get_ref());
+            return Err(error_at(name.span(), message).with_label(label));
+        }
+        Ok(())
+    }
+
+    fn resolve_trigger(
+        &mut self,
+        entry: Option<&TriggerEntry>,
+        rng: &mut Rng,
+    ) -> Result<Option<Trigger>, Diagnostic> {
+        let Some(entry) = entry else {
+            return Ok(None);
+        };
+        Ok(Some(Trigger {
+            event: entry.event.clone(),
+            from: self.resolve_optional_members(None, entry.from.as_ref(), rng)?,
+            to: self.resolve_optional_members(None, entry.to.as_ref(), rng)?,
+            skip: entry.skip,
+            times: entry.times,
+            within: entry.within,
+        }))
+    }
+
+    /// Returns the selector of a fault, or `None` if it cannot have dynamic names.
+    fn resolve_dynamic_targets(
+        &mut self,
+        entry: &FaultEntry,
+        rng: &mut Rng,
+    ) -> Result<Option<DynamicTargets>, Diagnostic> {
+        let kind = *entry.kind.get_ref();
+        let targets = match &entry.selection {
+            Selection::AllLinks | Selection::Grudge(_) => return Ok(None),
+            Selection::Targets(names) => {
+                let members = self.resolve_members(Some(kind), names, rng)?;
+                if kind.targets_processes() {
+                    self.check_only_nodes(kind, &members.fixed, names.span())?;
+                }
+                DynamicTargets::Targets(members)
+            }
+            Selection::Between(left, right) => DynamicTargets::Between(
+                self.resolve_members(Some(kind), left, rng)?,
+                self.resolve_members(Some(kind), right, rng)?,
+            ),
+            Selection::FromTo(from, to) => DynamicTargets::FromTo(
+                self.resolve_optional_members(Some(kind), from.as_ref(), rng)?,
+                self.resolve_optional_members(Some(kind), to.as_ref(), rng)?,
+            ),
+            Selection::Sides(sides) => DynamicTargets::Sides(self.resolve_dynamic_sides(sides)?),
+        };
+        Ok(Some(targets))
+    }
+
+    /// Resolves the fixed names of each side, which must be disjoint, and keeps the dynamic ones.
+    fn resolve_dynamic_sides(
+        &mut self,
+        sides: &Spanned<Sides>,
+    ) -> Result<Vec<Members>, Diagnostic> {
+        let mut fixed_names = Vec::new();
+        let mut dynamic_names = Vec::new();
+        for side in sides.get_ref() {
+            let names = self.split(side);
+            fixed_names.push(names.fixed);
+            dynamic_names.push(names.dynamic);
+        }
+
+        let fixed_sets = self.resolve_sides(&Spanned::new(sides.span(), fixed_names))?;
+        Ok(fixed_sets
+            .into_iter()
+            .zip(dynamic_names)
+            .map(|(fixed, dynamic)| Members { fixed, dynamic })
+            .collect())
+    }
+
+    fn resolve_optional_members(
+        &mut self,
+        kind: Option<FaultKind>,
+        names: Option<&Spanned<NameList>>,
+        rng: &mut Rng,
+    ) -> Result<Option<Members>, Diagnostic> {
+        names
+            .map(|names| self.resolve_members(kind, names, rng))
+            .transpose()
+    }
+
+    /// Like [`Resolver::resolve_set`], but accepts dynamic names.
+    fn resolve_members(
+        &mut self,
+        kind: Option<FaultKind>,
+        names: &Spanned<NameList>,
+        rng: &mut Rng,
+    ) -> Result<Members, Diagnostic> {
+        let split = self.split(&names.to_list());
+        let fixed = if split.dynamic.is_empty() {
+            // Only in this case can `names` be a keyword.
+            self.resolve_set(kind, names, rng)?
+        } else {
+            self.resolve_list(&split.fixed)?
+        };
+        Ok(Members {
+            fixed,
+            dynamic: split.dynamic,
+        })
+    }
+
+    fn split(&self, names: &[Spanned<String>]) -> SplitNames {
+        let mut split = SplitNames::default();
+        for name in names {
+            match self.references.get(name.get_ref()) {
+                Some(reference) => split.dynamic.push(reference.clone()),
+                None => split.fixed.push(name.clone()),
+            }
+        }
+        split
+    }
+}
