@@ -260,7 +260,7 @@ fn operation(
 
 fn cause(kind: &str) -> Box<Cause> {
     Box::new(Cause {
-        kind: kind.to_owned(),
+        kind: kind.into(),
         text: String::new(),
         affected: true,
     })

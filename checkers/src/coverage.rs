@@ -154,8 +154,8 @@ fn never_succeeded(history: &History, failed: &[usize]) -> (Validity, Anomaly) {
     let examples = if replies.is_empty() { failed } else { &replies };
     let operation = &history.operations[examples[0]];
     let error = match &operation.cause {
-        Some(cause) if cause.text.is_empty() => short(&cause.kind),
-        Some(cause) => format!("{}: {}", short(&cause.kind), short(&cause.text)),
+        Some(cause) if cause.text.is_empty() => short(cause.kind.as_str()),
+        Some(cause) => format!("{}: {}", short(cause.kind.as_str()), short(&cause.text)),
         None => "no cause given".to_owned(),
     };
     let text = format!(
@@ -192,7 +192,7 @@ mod tests {
         let mut history = builder.build();
         for (operation, &(_, result)) in history.operations.iter_mut().zip(operations) {
             if let Some(cause) = &mut operation.cause {
-                cause.kind = result.to_owned();
+                cause.kind = result.into();
             }
         }
         check(&history, |operation| match operation.f {

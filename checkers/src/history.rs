@@ -17,6 +17,7 @@ use compact_str::CompactString;
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::units::timestamp;
 
+use crate::kinds::CauseKind;
 use crate::value_table::{ValueId, ValueTable};
 
 /// Nanoseconds since the start of the run.
@@ -83,8 +84,8 @@ pub struct ReadDiff {
 /// The reason that an operation completed as `fail` or `info`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cause {
-    /// A stable identifier, such as `timeout`, `node-down`, `malformed-reply` or `crash`.
-    pub kind: String,
+    /// The kind of error.
+    pub kind: CauseKind,
     /// Details for the user. May be empty.
     pub text: String,
     /// `true` if a fault or the harness may be responsible: the node was down or paused, a fault

@@ -68,6 +68,7 @@ pub mod counterexample;
 pub mod coverage;
 pub mod echo;
 mod history;
+mod kinds;
 pub mod linearizable;
 pub mod liveness;
 pub mod logs;
@@ -87,6 +88,7 @@ pub use canonical::{canonical, canonicalize};
 pub use history::{
     Cause, History, Nanos, NodeRecord, Operation, Outcome, Phase, ReadDiff, ReadTracker, Value,
 };
+pub use kinds::{AnomalyKind, CauseKind, CycleKind, CycleOrder, OtherKind, Phenomenon};
 pub use value_table::{ValueId, ValueTable};
 pub use verdict::{
     Anomaly, MAX_EXAMPLES, Metric, Metrics, MissingValue, Validity, Verdict, Warning,

@@ -177,8 +177,12 @@ fn no_final_read(history: &History, node: usize, last: &LastRequests) -> Anomaly
             let operation = &history.operations[index];
             let cause = match operation.cause.as_deref() {
                 None => "no reply".to_owned(),
-                Some(cause) if cause.text.is_empty() => short(&cause.kind),
-                Some(cause) => format!("{}: {}", short(&cause.kind), excerpt(&cause.text, 200)),
+                Some(cause) if cause.text.is_empty() => short(cause.kind.as_str()),
+                Some(cause) => format!(
+                    "{}: {}",
+                    short(cause.kind.as_str()),
+                    excerpt(&cause.text, 200)
+                ),
             };
             format!("invoked{}: {cause}", history.when("at", operation.invoked))
         });
@@ -254,7 +258,7 @@ mod tests {
         builder.read(0, Phase::Final, info(10, 20), &[]);
         let mut history = builder.build();
         let cause = history.operations[0].cause.as_mut().expect("a cause");
-        (cause.kind, cause.text) = ("malformed-reply".to_owned(), "no `messages`".to_owned());
+        (cause.kind, cause.text) = ("malformed-reply".into(), "no `messages`".to_owned());
         let mut verdict = Verdict::valid();
         check(&history, true, &mut verdict);
         let text = &verdict.anomalies[0].text;

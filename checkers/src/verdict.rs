@@ -1,6 +1,5 @@
 //! Checker results: validity, anomalies and metrics.
 
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -8,6 +7,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::counterexample::Counterexample;
 use crate::history::{History, Nanos};
+use crate::kinds::AnomalyKind;
 use crate::value_table::ValueId;
 
 /// The outcome of a check. Ordered from worst to best, so `min` combines two results.
@@ -25,8 +25,8 @@ pub enum Validity {
 /// A finding that makes a verdict invalid or unknown, together with its evidence.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Anomaly {
-    /// A stable identifier, such as `lost`, `vanished`, `unexpected` or `duplicate-id`.
-    pub kind: Cow<'static, str>,
+    /// The violated property, or the reason why a property could not be checked.
+    pub kind: AnomalyKind,
     /// A short explanation of what happened, where and when, and what was expected.
     pub text: String,
     /// The value, key or id involved, as JSON text.
@@ -62,7 +62,7 @@ pub struct Anomaly {
 impl Anomaly {
     /// Creates an anomaly. Use the `with_*` methods to attach evidence.
     #[must_use]
-    pub fn new(kind: impl Into<Cow<'static, str>>, text: impl Into<String>) -> Anomaly {
+    pub fn new(kind: impl Into<AnomalyKind>, text: impl Into<String>) -> Anomaly {
         Anomaly {
             kind: kind.into(),
             text: text.into(),

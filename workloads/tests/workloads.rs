@@ -758,7 +758,7 @@ fn every_workload_detects_unresponsive_nodes() {
                 outcome: if reads { Outcome::Fail } else { Outcome::Info },
                 output: Value::Nothing,
                 cause: Some(Box::new(Cause {
-                    kind: "timeout".to_owned(),
+                    kind: "timeout".into(),
                     text: String::new(),
                     affected: false,
                 })),

@@ -69,7 +69,7 @@ impl Log {
             operation.process = op.process;
         }
         let kinds = check(&history).anomalies.into_iter();
-        kinds.map(|anomaly| anomaly.kind.into_owned()).collect()
+        kinds.map(|anomaly| anomaly.kind.to_string()).collect()
     }
 }
 

@@ -82,7 +82,10 @@ impl Warnings {
         }
         for violation in &report.violations {
             let kind = &violation.kind;
-            let is_anomaly = report.anomalies.iter().any(|anomaly| anomaly.kind == *kind);
+            let is_anomaly = report
+                .anomalies
+                .iter()
+                .any(|anomaly| anomaly.kind.as_str() == *kind);
             // A late reply may be the network's fault.
             if !is_anomaly && kind != ViolationKind::LateReply.as_str() {
                 groups

@@ -198,7 +198,7 @@ fn history(calls: &[Call<Access>], key: impl Fn(usize) -> u32) -> History {
             Access::FailedCas(_) => {
                 operation.outcome = Outcome::Fail;
                 operation.cause = Some(Box::new(Cause {
-                    kind: "precondition-failed".to_owned(),
+                    kind: "precondition-failed".into(),
                     text: String::new(),
                     affected: true,
                 }));

@@ -65,7 +65,10 @@ fn reports_the_weakest_violated_model() {
     let fractured = "x+1 y+1 | x+2 y+2 | x=1 y=2";
     for name in ["read-atomic", "causal", "consistent-view", "serializable"] {
         let verdict = verdict(fractured, name);
-        let kinds = verdict.anomalies.iter().map(|anomaly| &anomaly.kind);
+        let kinds = verdict
+            .anomalies
+            .iter()
+            .map(|anomaly| anomaly.kind.as_str());
         assert_eq!(kinds.collect_vec(), ["fractured-read"], "{name}");
     }
 }

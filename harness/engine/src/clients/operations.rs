@@ -556,7 +556,7 @@ impl Engine {
 
 fn cause(kind: &str, text: impl Into<String>) -> Cause {
     Cause {
-        kind: kind.to_owned(),
+        kind: kind.into(),
         text: text.into(),
         affected: false,
     }

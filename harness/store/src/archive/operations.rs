@@ -178,7 +178,7 @@ impl Operations {
                 output: Value::Nothing,
                 cause: (operation.error.as_ref()).map(|(kind, text)| {
                     Box::new(Cause {
-                        kind: kind.clone(),
+                        kind: kind.as_str().into(),
                         text: text.clone(),
                         affected: false,
                     })

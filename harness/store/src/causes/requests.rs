@@ -493,7 +493,7 @@ pub(super) fn find_lost_updates(verdict: &Verdict, requests: &RequestAnalysis) -
         .map(|&index| &verdict.anomalies[index].kind);
     let cases = kinds.map(|kind| {
         let total = count_anomalies(&verdict.anomalies, &verdict.metrics, kind);
-        (kind.clone().into_owned(), total)
+        (kind.to_string(), total)
     });
     Some(Cause {
         // The key omits the anomaly kind, which varies from run to run.

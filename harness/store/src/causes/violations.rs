@@ -73,10 +73,7 @@ pub(super) fn find(anomalies: &[Anomaly], history: &History) -> Vec<Cause> {
             .filter(|(_, anomaly)| is_consequence(anomaly))
         {
             crash.anomalies.push(index);
-            *crash
-                .cases
-                .entry(anomaly.kind.clone().into_owned())
-                .or_default() += 1;
+            *crash.cases.entry(anomaly.kind.to_string()).or_default() += 1;
         }
     }
     causes

@@ -75,7 +75,7 @@ impl<'a> Event<'a> {
             Err(_) => (String::new(), self.error),
         };
         Cause {
-            kind,
+            kind: kind.into(),
             text: name(text).unwrap_or_default().into_owned(),
             // A history cannot rule out a fault, so no node is blamed for being unresponsive.
             affected: true,

@@ -1,0 +1,406 @@
+//! The kinds of anomalies, and of the errors that end an operation.
+//!
+//! Each kind has a stable name, which is its serialized and displayed form. Names also come from
+//! outside, such as from a user's checker or an imported history, so both enums have a variant for
+//! unknown names. Converting a known name always gives its own variant.
+
+use std::cmp::Ordering;
+use std::fmt;
+
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+/// The name of a kind that has no variant of its own.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct OtherKind(Box<str>);
+
+/// Defines an enum of named kinds, with its conversions from and to names.
+macro_rules! named_kinds {
+    (
+        $(#[$doc:meta])*
+        pub enum $kinds:ident {
+            $($(#[$variant_doc:meta])* $variant:ident = $name:literal,)*
+            $(..$(#[$family_doc:meta])* $family:ident($family_type:ty),)?
+        }
+    ) => {
+        $(#[$doc])*
+        #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+        pub enum $kinds {
+            $(
+                #[doc = concat!("`", $name, "`:")]
+                $(#[$variant_doc])*
+                $variant,
+            )*
+            $($(#[$family_doc])* $family($family_type),)?
+            /// Any other name.
+            Other(OtherKind),
+        }
+
+        impl $kinds {
+            /// Returns the name of the kind.
+            #[must_use]
+            pub fn as_str(&self) -> &str {
+                match self {
+                    $(Self::$variant => $name,)*
+                    $(Self::$family(kind) => kind.name(),)?
+                    Self::Other(other) => &other.0,
+                }
+            }
+        }
+
+        impl From<&str> for $kinds {
+            fn from(name: &str) -> Self {
+                $(if let Some(kind) = <$family_type>::from_name(name) {
+                    return Self::$family(kind);
+                })?
+                match name {
+                    $($name => Self::$variant,)*
+                    _ => Self::Other(OtherKind(name.into())),
+                }
+            }
+        }
+
+        impl From<String> for $kinds {
+            fn from(name: String) -> Self {
+                name.as_str().into()
+            }
+        }
+
+        impl PartialEq<&str> for $kinds {
+            fn eq(&self, name: &&str) -> bool {
+                self.as_str() == *name
+            }
+        }
+
+        impl std::ops::Deref for $kinds {
+            type Target = str;
+
+            fn deref(&self) -> &str {
+                self.as_str()
+            }
+        }
+
+        /// Kinds are ordered by name.
+        impl Ord for $kinds {
+            fn cmp(&self, other: &Self) -> Ordering {
+                self.as_str().cmp(other.as_str())
+            }
+        }
+
+        impl PartialOrd for $kinds {
+            fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+                Some(self.cmp(other))
+            }
+        }
+
+        impl fmt::Display for $kinds {
+            fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+                f.pad(self.as_str())
+            }
+        }
+
+        impl Serialize for $kinds {
+            fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+                serializer.serialize_str(self.as_str())
+            }
+        }
+
+        impl<'de> Deserialize<'de> for $kinds {
+            fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+                String::deserialize(deserializer).map(Self::from)
+            }
+        }
+    };
+}
+
+named_kinds! {
+    /// The kind of a [`Cause`](crate::Cause).
+    ///
+    /// An error reply is named after its code. Only the codes that affect a check have a variant.
+    pub enum CauseKind {
+        /// no reply arrived in time, or the node replied with error 0.
+        Timeout = "timeout",
+        /// the node was down, or went down before it replied.
+        NodeDown = "node-down",
+        /// the reply could not be interpreted.
+        MalformedReply = "malformed-reply",
+        /// the node replied with error 10.
+        NotSupported = "not-supported",
+        /// the node replied with error 20.
+        KeyDoesNotExist = "key-does-not-exist",
+        /// the node replied with error 22.
+        PreconditionFailed = "precondition-failed",
+    }
+}
+
+named_kinds! {
+    /// The kind of an [`Anomaly`](crate::Anomaly).
+    ///
+    /// Protocol violations and the findings of a user's checker are [`AnomalyKind::Other`].
+    pub enum AnomalyKind {
+        // Any workload.
+        /// a read returned a value that was never written.
+        Unexpected = "unexpected",
+        /// an operation could not be interpreted.
+        Unreadable = "unreadable",
+        /// the checker could neither prove nor refute the property.
+        Undecided = "undecided",
+        /// the run wrote nothing or read nothing.
+        NoOperations = "no-operations",
+        /// a kind of operation never got a meaningful answer.
+        NeverSucceeded = "never-succeeded",
+        /// a node stopped answering.
+        Unresponsive = "unresponsive",
+        /// too few operations succeeded, or a node answers only its peers.
+        Unavailable = "unavailable",
+        /// the final state of a node is unknown.
+        NoFinalRead = "no-final-read",
+        /// the cluster did not work again after the faults had healed.
+        NoProgress = "no-progress",
+        /// a condition on a metric does not hold.
+        Assertion = "assertion",
+        /// a node reported a failed assertion.
+        NodeAssertion = "node-assertion",
+        /// some assertions of the nodes could not be checked.
+        UncheckedNodeAssertions = "unchecked-node-assertions",
+
+        // Echo, unique ids and counters.
+        /// an echo reply differs from its request.
+        Mismatch = "mismatch",
+        /// an id was generated twice.
+        DuplicateId = "duplicate-id",
+        /// the final read of a counter is not a possible sum.
+        WrongSum = "wrong-sum",
+        /// a counter has too many possible sums to check.
+        TooManySums = "too-many-sums",
+
+        // Sets.
+        /// a known value is missing from a final read.
+        Lost = "lost",
+        /// an unacknowledged value is in some final reads, but not in all.
+        Partial = "partial",
+        /// a node returned a value and later omitted it.
+        Vanished = "vanished",
+        /// a value was read although its add definitely failed.
+        FailedButVisible = "failed-but-visible",
+        /// a read lists a value twice, or a log holds it at several offsets.
+        Duplicate = "duplicate",
+        /// a node outside the audience of a value returned it.
+        Leaked = "leaked",
+        /// no read follows an acknowledged add.
+        NeverRead = "never-read",
+
+        // Logs.
+        /// an acknowledged write is missing from later reads.
+        LostWrite = "lost-write",
+        /// an acknowledged value is not returned to consumers that poll for it.
+        Unseen = "unseen",
+        /// no consumer polled for an acknowledged value.
+        NotPolled = "not-polled",
+        /// several values share an offset.
+        InconsistentOffsets = "inconsistent-offsets",
+        /// a value precedes one that the same process sent earlier.
+        NonmonotonicSend = "nonmonotonic-send",
+        /// a single poll goes backward.
+        InternalNonmonotonicPoll = "int-nonmonotonic-poll",
+        /// a single poll skips values.
+        InternalPollSkip = "int-poll-skip",
+        /// consecutive polls of a process go backward.
+        NonmonotonicPoll = "nonmonotonic-poll",
+        /// consecutive polls of a process skip values.
+        PollSkip = "poll-skip",
+
+        // Registers.
+        /// no order of the operations on a key explains their results.
+        NotLinearizable = "not-linearizable",
+        /// a history is linearizable only without its rejected operations.
+        WronglyRejected = "wrongly-rejected",
+
+        // Transactions.
+        /// a read observed a write that definitely failed (an aborted read).
+        G1a = "G1a",
+        /// a read observed a write that its transaction later replaced (an intermediate read).
+        G1b = "G1b",
+        /// a transaction contradicts its own writes.
+        Internal = "internal",
+        /// a transaction read its own later write.
+        FutureRead = "future-read",
+        /// a transaction read two versions of a key.
+        NonRepeatableRead = "non-repeatable-read",
+        /// a list contains an element twice.
+        DuplicateElements = "duplicate-elements",
+        /// of two reads of a list, neither is a prefix of the other.
+        IncompatibleOrder = "incompatible-order",
+        /// the versions of a register precede each other.
+        CyclicVersions = "cyclic-versions",
+        /// a committed append follows an aborted one.
+        DirtyUpdate = "dirty-update",
+        /// several transactions read one version of a key and then wrote the key.
+        LostUpdate = "lost-update",
+        /// a transaction observed another, and then missed one of its writes.
+        NonMonotonicView = "non-monotonic-view",
+        /// a transaction observed only some writes of another.
+        FracturedRead = "fractured-read",
+        /// a transaction missed a write that precedes it through a chain of reads.
+        CausalityViolation = "causality-violation",
+        /// a causality violation that depends on process order.
+        CausalityViolationProcess = "causality-violation-process",
+        /// transactions observed concurrent writes in different orders.
+        LongFork = "long-fork",
+        /// a value was written twice to one key, so reads do not identify their writer.
+        AmbiguousWrite = "ambiguous-write",
+
+        // The run as a whole.
+        /// every node crashed.
+        AllCrashed = "all-crashed",
+        /// the nodes kept sending ever more messages.
+        MessageStorm = "message-storm",
+        /// the harness could not keep up with the nodes.
+        Overload = "overload",
+        /// a node needs something that the simulator does not model.
+        SimulatorLimit = "simulator-limit",
+        /// a client program failed.
+        ClientFailed = "client-failed",
+        /// the harness lost control of the nodes' processes.
+        Orphaned = "orphaned",
+        /// the run or its checker was interrupted.
+        Interrupted = "interrupted",
+        /// no checker or assertion examined the run.
+        NothingChecked = "nothing-checked",
+        /// a scheduled fault never started.
+        FaultNeverFired = "fault-never-fired",
+        /// a user's checker ended without a verdict.
+        CheckerFailed = "checker-failed",
+        /// a user's checker rejected the run without naming a kind.
+        CheckerRejected = "checker-rejected",
+        /// a user's checker could not decide, and named no kind.
+        CheckerUndecided = "checker-undecided",
+
+        ..
+        /// A cycle of dependencies between transactions, such as `G1c` or `G2-item-realtime`.
+        Cycle(CycleKind),
+    }
+}
+
+/// The kind of a cycle of dependencies between transactions. Ordered from most to least severe.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct CycleKind {
+    /// The order that the cycle needs in addition to reads and writes.
+    pub order: CycleOrder,
+    /// The reads and writes that form the cycle.
+    pub phenomenon: Phenomenon,
+}
+
+/// A class of cycles, by the dependencies that they contain (Adya, 1999).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Phenomenon {
+    /// Only write dependencies (ww).
+    G0,
+    /// Write and read dependencies (ww and wr).
+    G1c,
+    /// Also a single anti-dependency (rw).
+    GSingle,
+    /// Several anti-dependencies, of which no two are adjacent.
+    GNonadjacent,
+    /// Any anti-dependencies.
+    G2,
+}
+
+/// An order of transactions that does not follow from their reads and writes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum CycleOrder {
+    /// No such order.
+    Data,
+    /// The order in which each process ran its transactions.
+    Process,
+    /// A transaction precedes those that were invoked after it completed.
+    Realtime,
+}
+
+impl Phenomenon {
+    const ALL: [Self; 5] = [
+        Self::G0,
+        Self::G1c,
+        Self::GSingle,
+        Self::GNonadjacent,
+        Self::G2,
+    ];
+
+    /// Returns the kind of anomaly for cycles of this class that need `order`.
+    #[must_use]
+    pub const fn with_order(self, order: CycleOrder) -> AnomalyKind {
+        AnomalyKind::Cycle(CycleKind {
+            order,
+            phenomenon: self,
+        })
+    }
+}
+
+impl CycleOrder {
+    /// All orders. Each includes the previous one.
+    pub(crate) const ALL: [Self; 3] = [Self::Data, Self::Process, Self::Realtime];
+}
+
+impl CycleKind {
+    /// Returns Elle's name for the kind.
+    fn name(self) -> &'static str {
+        use CycleOrder::{Data, Process, Realtime};
+        use Phenomenon::{G0, G1c, G2, GNonadjacent, GSingle};
+
+        match (self.phenomenon, self.order) {
+            (G0, Data) => "G0",
+            (G0, Process) => "G0-process",
+            (G0, Realtime) => "G0-realtime",
+            (G1c, Data) => "G1c",
+            (G1c, Process) => "G1c-process",
+            (G1c, Realtime) => "G1c-realtime",
+            (GSingle, Data) => "G-single-item",
+            (GSingle, Process) => "G-single-item-process",
+            (GSingle, Realtime) => "G-single-item-realtime",
+            (GNonadjacent, Data) => "G-nonadjacent-item",
+            (GNonadjacent, Process) => "G-nonadjacent-item-process",
+            (GNonadjacent, Realtime) => "G-nonadjacent-item-realtime",
+            (G2, Data) => "G2-item",
+            (G2, Process) => "G2-item-process",
+            (G2, Realtime) => "G2-item-realtime",
+        }
+    }
+
+    fn from_name(name: &str) -> Option<CycleKind> {
+        itertools::iproduct!(CycleOrder::ALL, Phenomenon::ALL)
+            .map(|(order, phenomenon)| CycleKind { order, phenomenon })
+            .find(|kind| kind.name() == name)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use swelkie_protocol::ErrorCode;
+
+    use super::*;
+
+    #[test]
+    fn kinds_are_stored_as_their_names() {
+        let cycle = Phenomenon::GSingle.with_order(CycleOrder::Realtime);
+        let other = AnomalyKind::Other(OtherKind("split-brain".into()));
+        for (kind, json) in [
+            (AnomalyKind::Lost, r#""lost""#),
+            (cycle, r#""G-single-item-realtime""#),
+            (other, r#""split-brain""#),
+        ] {
+            assert_eq!(serde_json::to_string(&kind).unwrap(), json);
+            assert_eq!(serde_json::from_str::<AnomalyKind>(json).unwrap(), kind);
+        }
+    }
+
+    #[test]
+    fn error_codes_map_to_their_causes() {
+        for (code, kind) in [
+            (ErrorCode::Timeout, CauseKind::Timeout),
+            (ErrorCode::NotSupported, CauseKind::NotSupported),
+            (ErrorCode::KeyDoesNotExist, CauseKind::KeyDoesNotExist),
+            (ErrorCode::PreconditionFailed, CauseKind::PreconditionFailed),
+        ] {
+            assert_eq!(CauseKind::from(code.name()), kind);
+        }
+    }
+}
