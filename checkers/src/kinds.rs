@@ -246,6 +246,10 @@ named_kinds! {
         CausalityViolationProcess = "causality-violation-process",
         /// transactions observed concurrent writes in different orders.
         LongFork = "long-fork",
+        /// a committed append is missing from a read that must contain it.
+        LostAppend = "lost-append",
+        /// an append was lost, although another append of its transaction was read.
+        PartialCommit = "partial-commit",
         /// a value was written twice to one key, so reads do not identify their writer.
         AmbiguousWrite = "ambiguous-write",
 

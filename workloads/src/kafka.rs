@@ -167,7 +167,7 @@ fn failed_commits(history: &History) -> Option<String> {
     Some(format!(
         "commit_offsets was tried {} and never succeeded; the first attempt ended with {}",
         counted(failures.len() as u64, "time", "times"),
-        short(&failures.first()?.kind),
+        short(failures.first()?.kind.as_str()),
     ))
 }
 

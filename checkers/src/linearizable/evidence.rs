@@ -270,7 +270,9 @@ impl<'a> Explainer<'a> {
             self.history.when("at", operation.invoked)
         );
         let error = match &operation.cause {
-            Some(cause) if !cause.kind.is_empty() => format!(" with {}", short(&cause.kind)),
+            Some(cause) if !cause.kind.is_empty() => {
+                format!(" with {}", short(cause.kind.as_str()))
+            }
             _ => String::new(),
         };
 

@@ -33,7 +33,7 @@ fn anomaly(operations: &str) -> Anomaly {
         added.process = words[0].parse().unwrap();
         added.client = words[0].parse().unwrap();
         if words.get(3) == Some(&"rejected") {
-            added.cause.as_mut().unwrap().kind = "key-does-not-exist".to_owned();
+            added.cause.as_mut().unwrap().kind = "key-does-not-exist".into();
         }
     }
     keys::check(&builder.build()).anomalies.remove(0)

@@ -134,8 +134,8 @@ pub(crate) fn write_violations(
 ) {
     let is_anomaly = |violation: &ViolationReport| {
         anomalies.iter().any(|anomaly| {
-            let is_same =
-                anomaly.kind == violation.kind || anomaly.text.starts_with(&violation.description);
+            let is_same = anomaly.kind.as_str() == violation.kind
+                || anomaly.text.starts_with(&violation.description);
             is_same && anomaly.node_name.as_ref() == Some(&violation.node)
         })
     };
