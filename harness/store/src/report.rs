@@ -9,9 +9,9 @@ use swelkie_checkers::{Anomaly, Metrics, Validity};
 use swelkie_engine::{FaultRecord, Milestones, ViolationKind};
 use swelkie_protocol::Time;
 
-use crate::causes::{Cause, group_by_kind};
+use crate::ExitStatus;
+pub use crate::cause::{Cause, format_count};
 use crate::metric_catalog;
-use crate::propagation::ValueSource;
 
 /// The format version of `results.json` that this crate writes and reads.
 pub const VERSION: u32 = 2;
@@ -41,15 +41,13 @@ pub struct Report {
     pub validity: Validity,
     /// A one-line summary of the verdict.
     pub headline: String,
-    /// The exit status: 0 if valid, 1 if invalid, 2 if unknown, 254 if the run failed before any
-    /// node started, and 130 or 143 if it was interrupted.
-    pub exit_status: u8,
+    /// The exit status. It differs from the verdict if no node started or the run was interrupted.
+    pub exit_status: ExitStatus,
     /// The configuration of the run.
     pub plan: PlanSummary,
     /// The anomalies, most informative first.
     pub anomalies: Vec<Anomaly>,
     /// The anomalies, grouped by root cause.
-    #[serde(default)]
     pub causes: Vec<Cause>,
     /// The message fields that the `propagation` metrics are based on, or `None` if the journal
     /// was not analyzed.
@@ -119,6 +117,15 @@ pub struct CheckerOptions {
     pub consistency_models: Vec<String>,
     /// `true` if a read may list a value more than once.
     pub allow_duplicates: bool,
+}
+
+/// The message fields that a propagation analysis extracted values from.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ValueSource {
+    /// `true` if the fields are known, and `false` if they were inferred.
+    pub exact: bool,
+    /// The message type and key path of each field, such as `gossip.messages[]`.
+    pub carriers: Vec<String>,
 }
 
 /// The protocol violations of one kind by one node.
@@ -249,7 +256,7 @@ impl Report {
             validity: Validity::Unknown,
             headline: "the run has not finished: it is in progress, or Swelkie was killed"
                 .to_owned(),
-            exit_status: 2,
+            exit_status: ExitStatus::Inconclusive,
             plan,
             anomalies: Vec::new(),
             causes: Vec::new(),
@@ -287,9 +294,6 @@ impl Report {
             return Err(ParseError::UnsupportedVersion(version));
         }
         let mut report = parsed?;
-        if report.causes.is_empty() {
-            report.causes = group_by_kind(Vec::new(), &report.anomalies, &report.metrics);
-        }
         if let Ok(workload) =
             swelkie_workloads::registry::build(&report.plan.workload, &Default::default())
         {
@@ -304,7 +308,7 @@ impl Report {
     /// Panics if it is not. The message contains the headline, the causes and the report's path.
     #[track_caller]
     pub fn assert_valid(&self) {
-        if self.exit_status == 0 {
+        if self.exit_status == ExitStatus::Success {
             return;
         }
         let causes = self
@@ -320,6 +324,6 @@ impl Report {
     /// Returns `true` if the run finished with any verdict, and `false` for a placeholder report.
     #[must_use]
     pub fn is_finished(&self) -> bool {
-        self.milestones.end != Time::ZERO || self.exit_status != 2
+        self.milestones.end != Time::ZERO || self.exit_status != ExitStatus::Inconclusive
     }
 }
