@@ -47,8 +47,8 @@ Runs a few simple cases, and then draws the faults, load and latency of each run
 until the budget is exhausted. The options of `swelkie test` apply to every run. --nemesis limits
 the kinds of fault, and --stress-count the number of seeds.
 
-Exit status: 0 no failure was found, 1 a failure was found, 2 no run was valid or the budget
-was too short for any fault, 130 or 143 interrupted.";
+Exit status: 0 no failure was found, 1 a failure was found, 2 most runs with faults had no
+verdict or the budget was too short for any fault, 130 or 143 interrupted.";
 
 /// The options whose defaults a hunt replaces.
 const DRAWN_OPTIONS: [&str; 11] = [
@@ -209,7 +209,7 @@ pub(crate) fn run(arguments: &HuntArguments, command: &[OsString]) -> Result<Exi
         causes.push(HuntFinding {
             key: finding.reason.clone(),
             found_after: finding.time,
-            runs: finding.runs,
+            runs: finding.runs.len() as u64,
             sizes: [&shrunk.original, &shrunk.minimized].map(FailingRun::to_string),
             shrink_command: unfinished
                 .map(|run| format!("{} shrink {}", quote(program), quote(run))),
@@ -233,6 +233,12 @@ pub(crate) fn run(arguments: &HuntArguments, command: &[OsString]) -> Result<Exi
     let caveat = match runner.signal() {
         Some(_) => " (interrupted)",
         None if is_budget_too_short => "; no run with faults finished, so raise --budget",
+        None if causes.is_empty()
+            && hunt.undecided_with_faults > 0
+            && hunt.is_mostly_undecided() =>
+        {
+            "; most runs with faults had no verdict"
+        }
         None => "",
     };
     let summary = HuntSummary {
@@ -448,14 +454,14 @@ fn notes(finding: &Finding, needs_hazard: bool, avoids_hazards: bool) -> Vec<Str
 
 /// Converts the exit status of the runs into the exit status of the hunt.
 ///
-/// Unlike a suite, a hunt tolerates undecided runs as long as at least one run has a verdict.
+/// Unlike a suite, a hunt tolerates [some](Hunt::is_mostly_undecided) undecided runs.
 fn exit_status(hunt: &Hunt, runs_status: ExitStatus, is_budget_too_short: bool) -> ExitStatus {
-    let undecided = hunt.undecided.as_ref().map_or(0, |(runs, _)| *runs);
+    let tested_little = hunt.runs == 0 || hunt.is_mostly_undecided() || is_budget_too_short;
     match runs_status {
         ExitStatus::Usage | ExitStatus::Internal | ExitStatus::Interrupted { .. } => runs_status,
-        _ if undecided == hunt.runs || is_budget_too_short => ExitStatus::Inconclusive,
-        _ if hunt.findings.is_empty() => ExitStatus::Success,
-        _ => ExitStatus::Failure,
+        _ if !hunt.findings.is_empty() => ExitStatus::Failure,
+        _ if tested_little => ExitStatus::Inconclusive,
+        _ => ExitStatus::Success,
     }
 }
 
@@ -495,6 +501,8 @@ fn json(results: &Results, hunt: &Hunt, summary: &HuntSummary, html: Option<&Pat
     json["coverage"] = json!({
         "runs": hunt.runs,
         "undecided": hunt.undecided.as_ref().map_or(0, |(runs, _)| *runs),
+        "runs_with_faults": hunt.runs_with_faults,
+        "undecided_with_faults": hunt.undecided_with_faults,
         "run_time_s": hunt.run_time.as_secs_f64(),
         "faults": hunt.faults,
         "sometimes": hunt.sometimes,

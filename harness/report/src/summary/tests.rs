@@ -45,6 +45,7 @@ fn valid() -> Report {
         validity: Validity::Valid,
         headline: "all 52 acknowledged values reached all 5 nodes".into(),
         exit_status: ExitStatus::Success,
+        workload_verdict: None,
         plan: PlanSummary {
             workload: "broadcast".into(),
             target: "./node".into(),
