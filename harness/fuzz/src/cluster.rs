@@ -13,7 +13,7 @@ use swelkie_engine::{
     Config, Engine, EngineOptions, Exit, FinishedRun, Input, JournalConfig, NetworkConfig, Output,
     Rate, Recovery, services,
 };
-use swelkie_network::faults::{Participants, Plan};
+use swelkie_faults::{Participants, Plan};
 use swelkie_network::{Latency, node_names};
 use swelkie_protocol::{Body, NodeId, Seed, Time};
 use swelkie_workloads::Workload;
@@ -110,6 +110,7 @@ fn config(workload: Box<dyn Workload>, nodes: usize, plan: &Plan) -> Config {
         workload,
         services: services::all(),
         seed: Seed(1),
+        simulated: true,
         time_limit: TIME_LIMIT,
         rate: Rate::PerSecond(2.0),
         concurrency: nodes,

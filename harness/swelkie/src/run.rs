@@ -9,7 +9,7 @@
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
-use std::io;
+use std::io::{self, BufRead, Read as _};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 use std::time::{Duration, Instant, SystemTime};
@@ -25,7 +25,7 @@ use swelkie_drivers::sim::{Limits, Simulation};
 use swelkie_drivers::trace::Trace;
 use swelkie_drivers::traced;
 use swelkie_engine::{EndReason, Engine, FaultRecord, FinishedRun, Input, Progress, services};
-use swelkie_network::faults::to_toml;
+use swelkie_faults::to_toml;
 use swelkie_nodes::registry;
 use swelkie_protocol::text::{excerpt, short};
 use swelkie_protocol::units::exact_duration;
@@ -529,7 +529,9 @@ fn analyze_journal(
     let names: BTreeSet<&str> = outcome.nodes.iter().map(NodeId::as_str).collect();
     let is_node = |name: &str| names.contains(name);
     let is_service = |name: &str| services.contains(&name);
-    let requests = RequestAnalysis::read(verdict, &is_node, &is_service, || store.messages());
+    let requests = RequestAnalysis::read(verdict, &is_node, &is_service, || {
+        messages_before_probes(outcome, store)
+    });
     // Requests only help to explain anomalies, so a read error is not reported here.
     analysis.requests = requests.unwrap_or_default();
     if !outcome.workload.propagates() {
@@ -542,7 +544,7 @@ fn analyze_journal(
         selection: Selection::Missing(verdict),
         limit: MAX_JOURNAL_SIZE,
     };
-    match Propagation::read(&query, &|| store.messages()) {
+    match Propagation::read(&query, &|| messages_before_probes(outcome, store)) {
         Ok(propagation) => analysis.propagation = Some(propagation),
         Err(error) => {
             let text = format!("cannot analyze propagation: messages.jsonl: {error}");
@@ -550,6 +552,15 @@ fn analyze_journal(
         }
     }
     analysis
+}
+
+/// Opens the message journal without its progress phase.
+fn messages_before_probes<'a>(
+    outcome: &FinishedRun,
+    store: &'a Store,
+) -> io::Result<Box<dyn BufRead + 'a>> {
+    let size = outcome.milestones.journal_size_before_probes();
+    Ok(Box::new(store.messages()?.take(size)))
 }
 
 /// Counts the copies of the offending message if the run ended in a message storm.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
-use swelkie_network::faults::{self, Participants, Schedule};
+use swelkie_faults::{self as faults, Participants, Schedule};
 use swelkie_protocol::{NodeId, Seed};
 
 /// The client that sends `init` and `topology`.
@@ -41,6 +41,8 @@ pub(crate) struct HistoryEntry {
     pub error: Option<(String, String)>,
     #[serde(default)]
     pub recovery: bool,
+    #[serde(default)]
+    pub progress: bool,
     pub fault: Option<String>,
 }
 
@@ -106,7 +108,7 @@ pub(crate) struct MessageOutcome {
     pub fault: Option<String>,
 }
 
-/// The parsed files of a run.
+/// The parsed files of a run, up to its progress phase. That is the part that the metrics cover.
 pub(crate) struct RunFiles {
     pub records: Vec<MessageRecord>,
     pub history: Vec<HistoryEntry>,
@@ -135,10 +137,12 @@ impl RunFiles {
             .iter()
             .map(|name| name.as_str().expect("node name is not a string").to_owned())
             .collect();
-        let records: Vec<MessageRecord> = parse_lines(&text("messages.jsonl"));
+        let mut records: Vec<MessageRecord> = parse_lines(&text("messages.jsonl"));
+        let mut history: Vec<HistoryEntry> = parse_lines(&text("history.jsonl"));
+        remove_progress_phase(&mut history, &mut records);
         RunFiles {
             messages: collect_messages(&records),
-            history: parse_lines(&text("history.jsonl")),
+            history,
             schedule: parse_schedule(
                 &text("faults.toml"),
                 &nodes,
@@ -196,6 +200,17 @@ impl RunFiles {
 pub(crate) fn is_client(name: &str) -> bool {
     let digits = name.strip_prefix('c');
     digits.is_some_and(|rest| !rest.is_empty() && rest.bytes().all(|byte| byte.is_ascii_digit()))
+}
+
+fn remove_progress_phase(history: &mut Vec<HistoryEntry>, records: &mut Vec<MessageRecord>) {
+    let Some(first_line) = history.iter().position(|line| line.progress) else {
+        return;
+    };
+    let client = &history[first_line].client;
+    if let Some(first_record) = records.iter().position(|record| record.src == *client) {
+        records.truncate(first_record);
+    }
+    history.truncate(first_line);
 }
 
 fn parse_lines<T: DeserializeOwned>(text: &str) -> Vec<T> {
