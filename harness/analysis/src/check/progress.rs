@@ -397,8 +397,14 @@ fn describe_fault(fault: &FaultRecord) -> Option<String> {
 fn describe_error(operation: &Operation) -> String {
     match operation.cause.as_deref() {
         // The text of a timeout names the node, which would keep equal errors apart.
-        Some(cause) if cause.text.is_empty() || cause.kind == "timeout" => short(&cause.kind),
-        Some(cause) => format!("{} ({})", short(&cause.kind), excerpt(&cause.text, 200)),
+        Some(cause) if cause.text.is_empty() || cause.kind == "timeout" => {
+            short(cause.kind.as_str())
+        }
+        Some(cause) => format!(
+            "{} ({})",
+            short(cause.kind.as_str()),
+            excerpt(&cause.text, 200)
+        ),
         None => "no reply".to_owned(),
     }
 }

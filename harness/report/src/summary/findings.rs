@@ -160,7 +160,7 @@ pub(crate) fn write_violations(
 /// Returns `true` if `anomaly` is about the same event as `violation`.
 fn reports(anomaly: &Anomaly, violation: &ViolationReport) -> bool {
     let is_same =
-        anomaly.kind == violation.kind || anomaly.text.starts_with(&violation.description);
+        anomaly.kind.as_str() == violation.kind || anomaly.text.starts_with(&violation.description);
     is_same && anomaly.node_name.as_ref() == Some(&violation.node)
 }
 
