@@ -308,18 +308,15 @@ impl NetworkTransport {
                 for node in peers(&nodes) {
                     match fault {
                         ProcessFault::Kill | ProcessFault::Stop | ProcessFault::Power => {
-                            self.kill(members, node, kill)
+                            self.kill(members, node, kill);
                         }
                         ProcessFault::Pause => self.state(node).pauses += 1,
                         ProcessFault::Restart if self.state(node).is_up() => {
-                            self.kill(
-                                members,
-                                node,
-                                Kill {
-                                    forever: false,
-                                    ..kill
-                                },
-                            );
+                            let temporary = Kill {
+                                forever: false,
+                                ..kill
+                            };
+                            self.kill(members, node, temporary);
                             self.end_kill(members, node);
                         }
                         // A restart does not affect a node that is already down, and the lab does
@@ -354,7 +351,7 @@ impl NetworkTransport {
                 for node in peers(&nodes) {
                     match fault {
                         ProcessFault::Kill | ProcessFault::Stop | ProcessFault::Power => {
-                            self.end_kill(members, node)
+                            self.end_kill(members, node);
                         }
                         ProcessFault::Pause => self.end_pause(members, node),
                         ProcessFault::Restart | ProcessFault::Clock { .. } => {}

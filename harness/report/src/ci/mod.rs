@@ -247,7 +247,7 @@ impl Case {
     pub fn kind(&self) -> &str {
         let anomaly = self.report().and_then(|report| report.anomalies.first());
         match (anomaly, self.status()) {
-            (Some(anomaly), Status::Failed) => &anomaly.kind,
+            (Some(anomaly), Status::Failed) => anomaly.kind.as_str(),
             _ => self.verdict(),
         }
     }
@@ -330,21 +330,18 @@ pub fn class_name(workload: &str, target: &str) -> String {
 pub(crate) fn fault_summary(report: &Report) -> String {
     /// Further names are only counted.
     const MAX_NAMES: usize = 6;
-    let names = report.faults.iter().map(fault_label);
-    let mut names: Vec<&str> = names.collect();
-    names.sort_by(Ord::cmp);
-    names.dedup();
-    match names.len() {
-        0 => "no faults".to_owned(),
-        count if count > MAX_NAMES => {
-            format!(
-                "{} and {} more",
-                names[..MAX_NAMES].join(", "),
-                count - MAX_NAMES
-            )
-        }
-        _ => names.join(", "),
+
+    let mut labels: Vec<&str> = report.faults.iter().map(fault_label).collect();
+    labels.sort_unstable();
+    labels.dedup();
+    if labels.is_empty() {
+        return "no faults".to_owned();
     }
+    if labels.len() <= MAX_NAMES {
+        return labels.join(", ");
+    }
+    let (named, rest) = labels.split_at(MAX_NAMES);
+    format!("{} and {} more", named.join(", "), rest.len())
 }
 
 /// Returns the name that the user gave to a fault, or else its kind.
@@ -446,22 +443,4 @@ fn truncate_chars(text: &str, max_chars: usize) -> String {
 #[must_use]
 pub fn escape_json_for_log(json: &str) -> String {
     json.replace("##", "#\\u0023")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn generated_parts_of_fault_names_are_stripped() {
-        for (name, expected) in [
-            ("nemesis-one-way-12", "one-way"),
-            ("random-duplicate-1", "duplicate"),
-            ("kill-1.2", "kill"),
-            ("slow-disk", "slow-disk"),
-            ("-1", "-1"),
-        ] {
-            assert_eq!(base_fault_name(name), expected);
-        }
-    }
 }

@@ -67,7 +67,7 @@ pub(crate) fn figure(anomaly: &Anomaly, cluster: Cluster) -> Option<Markup> {
         figure.counterexample {
             figcaption {
                 h3 { (parts.heading) }
-                " " span.tag { (safe(&anomaly.kind)) }
+                " " span.tag { (safe(anomaly.kind.as_str())) }
                 p { (parts.explanation) }
             }
             (parts.body)

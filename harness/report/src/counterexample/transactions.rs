@@ -1,9 +1,8 @@
 //! Renders a transaction anomaly: its cycles as graphs, or else its transactions as a table.
 
 use maud::{Markup, html};
-use swelkie_checkers::Anomaly;
 use swelkie_checkers::counterexample::{Cycle, Step, Transaction, Transactions};
-use swelkie_checkers::transactions::{LOST_APPEND, PARTIAL_COMMIT};
+use swelkie_checkers::{Anomaly, AnomalyKind, Phenomenon};
 use swelkie_protocol::text::{counted, list};
 
 use super::{Parts, abbreviate, client_and_node, cycle, interval, name, outcome};
@@ -72,29 +71,11 @@ fn case(cycle: &Cycle, group: &Transactions) -> Markup {
 }
 
 /// Returns a heading such as `Write cycle between T4 and T7` or `Lost update on key 3`.
-fn heading(kind: &str, group: &Transactions) -> String {
-    let title = match kind {
-        "G1a" => "Aborted read",
-        "G1b" => "Intermediate read",
-        "dirty-update" => "Dirty update",
-        LOST_APPEND => "Lost append",
-        PARTIAL_COMMIT => "Transaction applied in part",
-        "lost-update" => "Lost update",
-        "non-repeatable-read" => "Non-repeatable read",
-        "duplicate-elements" => "Duplicate elements",
-        "future-read" => "Read of a future write",
-        "internal" => "Internal inconsistency",
-        "incompatible-order" => "Incompatible reads",
-        "cyclic-versions" => "Cyclic versions",
-        "unexpected" => "Read of an unwritten value",
-        "fractured-read" => "Fractured read",
-        "long-fork" => "Long fork",
-        _ if group.cycles.is_empty() => "Anomaly",
-        _ if kind.starts_with("G0") => "Write cycle",
-        _ if kind.starts_with("G1c") => "Circular information flow",
-        _ if kind.starts_with("G-single") => "Cycle with one anti-dependency",
-        _ if kind.starts_with("G2") => "Anti-dependency cycle",
-        _ => "Dependency cycle",
+fn heading(kind: &AnomalyKind, group: &Transactions) -> String {
+    let title = match title(kind) {
+        Some(title) => title,
+        None if group.cycles.is_empty() => "Anomaly",
+        None => "Dependency cycle",
     };
 
     match (&group.cycles[..], &group.key) {
@@ -110,6 +91,36 @@ fn heading(kind: &str, group: &Transactions) -> String {
         ([_], _) => title.to_owned(),
         _ => "A cycle in every order of the writes".to_owned(),
     }
+}
+
+/// Returns the common name of an anomaly, if it has one.
+fn title(kind: &AnomalyKind) -> Option<&'static str> {
+    let title = match kind {
+        AnomalyKind::G1a => "Aborted read",
+        AnomalyKind::G1b => "Intermediate read",
+        AnomalyKind::DirtyUpdate => "Dirty update",
+        AnomalyKind::LostAppend => "Lost append",
+        AnomalyKind::PartialCommit => "Transaction applied in part",
+        AnomalyKind::LostUpdate => "Lost update",
+        AnomalyKind::NonRepeatableRead => "Non-repeatable read",
+        AnomalyKind::DuplicateElements => "Duplicate elements",
+        AnomalyKind::FutureRead => "Read of a future write",
+        AnomalyKind::Internal => "Internal inconsistency",
+        AnomalyKind::IncompatibleOrder => "Incompatible reads",
+        AnomalyKind::CyclicVersions => "Cyclic versions",
+        AnomalyKind::Unexpected => "Read of an unwritten value",
+        AnomalyKind::FracturedRead => "Fractured read",
+        AnomalyKind::LongFork => "Long fork",
+        AnomalyKind::Cycle(cycle) => match cycle.phenomenon {
+            Phenomenon::G0 => "Write cycle",
+            Phenomenon::G1c => "Circular information flow",
+            Phenomenon::GSingle => "Cycle with one anti-dependency",
+            Phenomenon::G2 => "Anti-dependency cycle",
+            Phenomenon::GNonadjacent => return None,
+        },
+        _ => return None,
+    };
+    Some(title)
 }
 
 /// Describes the case in which a cycle exists: `If T0 wrote key 3 before T1`.

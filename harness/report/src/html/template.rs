@@ -384,7 +384,7 @@ impl<'a> Anomalies<'a> {
                 @if let Some(figure) = counterexample::figure(anomaly, self.cluster) {
                     (figure)
                 } @else {
-                    p { strong.kind { (safe_line(&anomaly.kind)) } " " (first_line(&anomaly.text)) }
+                    p { strong.kind { (safe_line(anomaly.kind.as_str())) } " " (first_line(&anomaly.text)) }
                     (further_lines(&anomaly.text))
                 }
                 @if self.has_diagram { (jump_button(anomaly)) }

@@ -10,7 +10,7 @@
 
 use serde::Serialize;
 use swelkie_checkers::Nanos;
-use swelkie_engine::FaultRecord;
+use swelkie_engine::{DropReason, FaultRecord};
 use swelkie_protocol::Time;
 use swelkie_store::archive::{MessageOutcome, Messages};
 
@@ -48,7 +48,7 @@ pub(crate) fn uptimes(
                 starts[dest].push(completed);
             }
             MessageOutcome::Dropped { reason, .. }
-                if messages.reasons[reason as usize] == "node-down" =>
+                if messages.reasons[reason as usize] == DropReason::NodeDown.as_str() =>
             {
                 drops[dest].push(completed);
             }

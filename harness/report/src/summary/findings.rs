@@ -96,7 +96,7 @@ fn write_examples(out: &mut SummaryWriter, report: &Report, cause: &Cause, detai
     let mut shown = 0;
     for &index in cause.anomalies.iter().take(detail.limit(MAX_EXAMPLES)) {
         let anomaly = &report.anomalies[index];
-        let kind = out.paint(&safe(&anomaly.kind), BAD);
+        let kind = out.paint(&safe(anomaly.kind.as_str()), BAD);
         write_item(out, &kind, &anomaly.text);
         shown += anomaly.count();
     }
@@ -115,7 +115,7 @@ fn write_examples(out: &mut SummaryWriter, report: &Report, cause: &Cause, detai
 pub(crate) fn write_anomalies(out: &mut SummaryWriter, anomalies: &[Anomaly]) {
     out.blank_line();
     for anomaly in anomalies {
-        let kind = out.paint(&safe(&anomaly.kind), BAD);
+        let kind = out.paint(&safe(anomaly.kind.as_str()), BAD);
         write_item(out, &kind, &anomaly.text);
     }
 }

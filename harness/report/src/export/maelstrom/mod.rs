@@ -8,7 +8,7 @@ mod edn;
 use std::collections::BTreeMap;
 use std::io::{self, BufRead as _, BufReader, BufWriter, Write as _};
 
-use swelkie_checkers::{Metric, Validity};
+use swelkie_checkers::{AnomalyKind, Metric, Validity};
 use swelkie_faults::{FaultEdge, FaultKind};
 use swelkie_store::ExitStatus;
 use swelkie_store::archive::{Archive, HistoryLine};
@@ -62,7 +62,7 @@ fn results(report: &Report) -> Map {
     let is_available = report
         .anomalies
         .iter()
-        .all(|anomaly| anomaly.kind != "unavailable" || anomaly.inconclusive);
+        .all(|anomaly| anomaly.kind != AnomalyKind::Unavailable || anomaly.inconclusive);
     let ok_fraction = report.metrics.get("availability").map(Metric::as_f64);
     let availability = Map::default()
         .with(":valid?", is_available)
@@ -257,7 +257,39 @@ fn with_set_results(mut map: Map, report: &Report) -> Map {
 /// # Errors
 /// Returns an error if the history cannot be read, or the file cannot be written.
 pub fn write_history(archive: &Archive) -> io::Result<()> {
-    // Recovery reads each node repeatedly, but Jepsen's checkers expect one final read.
+    let final_reads = final_reads(archive)?;
+    let fault_kinds: BTreeMap<&str, FaultKind> = archive
+        .report
+        .faults
+        .iter()
+        .map(|fault| (&*fault.name, fault.scope.action))
+        .collect();
+
+    let file = regular_file::create(&archive.directory.join("history.edn"))?;
+    let mut out = BufWriter::new(file);
+    let mut index = 0_u64;
+    for_each_line(archive, |line| {
+        let common = Map::default()
+            .with(":index", index)
+            .with(":time", line.time)
+            .with(":type", keyword(&line.kind));
+        index += 1;
+
+        let event = match &line.fault {
+            Some(name) => with_fault(common, line, fault_kinds.get(&**name).copied()),
+            None => {
+                let is_final = final_reads.get(&*line.node) == Some(&line.op);
+                with_operation(common, line, is_final)
+            }
+        };
+        writeln!(out, "{event}")
+    })?;
+    out.flush()
+}
+
+/// Returns the operation of each node's last read in recovery. Recovery reads each node repeatedly,
+/// but Jepsen's checkers expect one final read.
+fn final_reads(archive: &Archive) -> io::Result<BTreeMap<String, usize>> {
     let mut final_reads = BTreeMap::new();
     for_each_line(archive, |line| {
         if line.recovery && line.kind == "invoke" && line.f == "read" {
@@ -265,41 +297,7 @@ pub fn write_history(archive: &Archive) -> io::Result<()> {
         }
         Ok(())
     })?;
-    let faults = archive.report.faults.iter();
-    let actions: BTreeMap<&str, FaultKind> = faults
-        .map(|fault| (&*fault.name, fault.scope.action))
-        .collect();
-    let mut out = BufWriter::new(regular_file::create(
-        &archive.directory.join("history.edn"),
-    )?);
-    let mut index = 0_u64;
-    for_each_line(archive, |line| {
-        let event = Map::default()
-            .with(":index", index)
-            .with(":time", line.time)
-            .with(":type", keyword(&line.kind));
-        let event = match &line.fault {
-            Some(name) => {
-                let kind = actions.get(&**name).copied();
-                let edge = if line.f == "begin" {
-                    FaultEdge::Start
-                } else {
-                    FaultEdge::End
-                };
-                event
-                    .with(":process", ":nemesis")
-                    .with(":f", keyword(&nemesis_function(kind, edge)))
-                    .with(":value", edn::from_json(line.value.get()))
-            }
-            None => {
-                let is_final = final_reads.get(&*line.node) == Some(&line.op);
-                with_operation(event, line, is_final)
-            }
-        };
-        index += 1;
-        writeln!(out, "{event}")
-    })?;
-    out.flush()
+    Ok(final_reads)
 }
 
 fn for_each_line(
@@ -314,6 +312,19 @@ fn for_each_line(
         }
     }
     Ok(())
+}
+
+/// Adds the fields of the start or end of a fault.
+fn with_fault(event: Map, line: &HistoryLine, kind: Option<FaultKind>) -> Map {
+    let edge = if line.f == "begin" {
+        FaultEdge::Start
+    } else {
+        FaultEdge::End
+    };
+    event
+        .with(":process", ":nemesis")
+        .with(":f", keyword(&nemesis_function(kind, edge)))
+        .with(":value", edn::from_json(line.value.get()))
 }
 
 /// Returns Jepsen's name for the start or end of a fault, whose kind may be unknown.
@@ -339,8 +350,11 @@ fn with_operation(event: Map, line: &HistoryLine, is_final: bool) -> Map {
         "txn" | "send" | "poll" => edn::from_steps(line.value.get()),
         _ => edn::from_json(line.value.get()),
     };
-    let error = line.error.as_ref();
-    let error = error.map(|(kind, text)| format!("[{} {}]", keyword(kind), edn::string(text)));
+    let error = line
+        .error
+        .as_ref()
+        .map(|(kind, text)| format!("[{} {}]", keyword(kind), edn::string(text)));
+
     event
         .with(":process", line.process)
         .with(":f", keyword(&line.f))
