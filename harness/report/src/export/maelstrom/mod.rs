@@ -289,7 +289,7 @@ pub fn write_history(archive: &Archive) -> io::Result<()> {
 
 /// Returns the operation of each node's last read in recovery. Recovery reads each node repeatedly,
 /// but Jepsen's checkers expect one final read.
-fn final_reads(archive: &Archive) -> io::Result<BTreeMap<String, usize>> {
+fn final_reads(archive: &Archive) -> io::Result<BTreeMap<String, Option<u64>>> {
     let mut final_reads = BTreeMap::new();
     for_each_line(archive, |line| {
         if line.recovery && line.kind == "invoke" && line.f == "read" {
