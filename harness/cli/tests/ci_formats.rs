@@ -79,24 +79,6 @@ fn parse(xml: &str) -> Document<'_> {
 }
 
 #[test]
-fn fault_label_is_the_given_name_or_else_the_kind() {
-    use swelkie_faults::{FaultKind, Scope};
-
-    for (name, origin, expected) in [
-        ("nemesis-one-way-12", Origin::Random, "one-way"),
-        ("one-way-1.2", Origin::Unnamed, "one-way"),
-        ("slow-disk", Origin::Named, "slow-disk"),
-        ("random-kill-1", Origin::Named, "random-kill-1"),
-    ] {
-        let fault = FaultRecord {
-            origin,
-            ..FaultRecord::new(name, "", Scope::new(FaultKind::OneWay))
-        };
-        assert_eq!(fault_label(&fault), expected);
-    }
-}
-
-#[test]
 fn case_name_has_faults_and_seed() {
     let case = Case::from_report("broadcast", report(&["partition", "kill"], 7));
     assert_eq!(case.class, "broadcast.flood");

@@ -58,7 +58,7 @@ fn line(nodes: usize) -> Vec<Point> {
         .map(|node| {
             let row = node / width;
             let offset = node % width;
-            let column = if row % 2 == 0 {
+            let column = if row.is_multiple_of(2) {
                 offset
             } else {
                 width - 1 - offset

@@ -444,3 +444,26 @@ fn truncate_chars(text: &str, max_chars: usize) -> String {
 pub fn escape_json_for_log(json: &str) -> String {
     json.replace("##", "#\\u0023")
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn fault_label_is_the_given_name_or_else_the_kind() {
+        use swelkie_faults::{FaultKind, Scope};
+
+        for (name, origin, expected) in [
+            ("nemesis-one-way-12", Origin::Random, "one-way"),
+            ("one-way-1.2", Origin::Unnamed, "one-way"),
+            ("slow-disk", Origin::Named, "slow-disk"),
+            ("random-kill-1", Origin::Named, "random-kill-1"),
+        ] {
+            let fault = FaultRecord {
+                origin,
+                ..FaultRecord::new(name, "", Scope::new(FaultKind::OneWay))
+            };
+            assert_eq!(fault_label(&fault), expected);
+        }
+    }
+}
