@@ -12,6 +12,10 @@ use bytes::Bytes;
 use swelkie_nodes::{Body, Host, Message, Seed, Time, registry};
 
 const VALUES: usize = 200_000;
+/// The number of measurements, of which the fastest is reported.
+const REPETITIONS: usize = 7;
+/// The peers that send each value after `n1` has sent it.
+const DUPLICATE_SENDERS: [&str; 3] = ["n2", "n3", "n4"];
 
 fn message(src: &str, body: String) -> Message {
     let body = Body::from_json(Bytes::from(body));
@@ -22,63 +26,61 @@ fn message(src: &str, body: String) -> Message {
     }
 }
 
+/// Returns one broadcast of each value from `src`.
+fn broadcasts(src: &str) -> Vec<Message> {
+    (0..VALUES)
+        .map(|value| message(src, format!(r#"{{"type":"broadcast","message":{value}}}"#)))
+        .collect()
+}
+
+/// Returns an initialized node with four neighbors.
 fn node() -> Host {
-    let mut host = Host::new(
-        registry::build("flood").expect("flood"),
-        Seed(1),
-        Vec::new(),
-    );
-    let names = r#"["n0","n1","n2","n3","n4"]"#;
-    let init = format!(r#"{{"type":"init","msg_id":1,"node_id":"n0","node_ids":{names}}}"#);
-    host.deliver(Time::ZERO, &message("c0", init));
+    let flood = registry::build("flood").expect("`flood` is a valid spec");
+    let mut host = Host::new(flood, Seed(1), Vec::new());
+
+    let init = r#"{"type":"init","msg_id":1,"node_id":"n0","node_ids":["n0","n1","n2","n3","n4"]}"#;
     let topology = r#"{"type":"topology","topology":{"n0":["n1","n2","n3","n4"]},"msg_id":2}"#;
-    host.deliver(Time::ZERO, &message("c0", topology.to_owned()));
+    for body in [init, topology] {
+        host.deliver(Time::ZERO, &message("c0", body.to_owned()));
+    }
     host.drain();
     host
 }
 
-/// Delivers `messages`. Returns the nanoseconds per message and the number of messages sent.
-fn measure(host: &mut Host, messages: &[Message]) -> (f64, usize) {
+/// Delivers `messages`, which must cause `expected_sends` messages, and returns the nanoseconds per
+/// delivered message.
+fn measure(host: &mut Host, messages: &[Message], expected_sends: usize) -> f64 {
     let start = Instant::now();
-    let mut sent = 0;
+    let mut sends = 0;
     for message in messages {
         host.deliver(Time::ZERO, black_box(message));
-        sent += host.drain().map(black_box).count();
+        sends += host.drain().map(black_box).count();
     }
-    (
-        start.elapsed().as_nanos() as f64 / messages.len() as f64,
-        sent,
-    )
+    let elapsed = start.elapsed();
+
+    assert_eq!(sends, expected_sends);
+    elapsed.as_nanos() as f64 / messages.len() as f64
 }
 
 fn main() {
-    let messages_from = |src: &str| -> Vec<Message> {
-        let body = |value| format!(r#"{{"type":"broadcast","message":{value}}}"#);
-        (0..VALUES).map(|value| message(src, body(value))).collect()
-    };
-    let (first, duplicates) = (
-        messages_from("n1"),
-        [
-            messages_from("n2"),
-            messages_from("n3"),
-            messages_from("n4"),
-        ],
-    );
-    let mut best = [f64::INFINITY; 2];
-    for _ in 0..7 {
+    let first_copies = broadcasts("n1");
+    let duplicates: Vec<Message> = DUPLICATE_SENDERS.into_iter().flat_map(broadcasts).collect();
+
+    let mut new_nanos = f64::INFINITY;
+    let mut duplicate_nanos = f64::INFINITY;
+    for _ in 0..REPETITIONS {
         let mut host = node();
-        let (new, sent) = measure(&mut host, &first);
-        assert_eq!(sent, 3 * VALUES, "each value is forwarded to three peers");
-        let duplicates: Vec<f64> = duplicates
-            .iter()
-            .map(|batch| measure(&mut host, batch).0)
-            .collect();
-        let duplicate = duplicates.iter().sum::<f64>() / 3.0;
-        best = [best[0].min(new), best[1].min(duplicate)];
+        // A new value is forwarded to every neighbor except its sender.
+        let forwarded = DUPLICATE_SENDERS.len() * VALUES;
+        new_nanos = new_nanos.min(measure(&mut host, &first_copies, forwarded));
+        duplicate_nanos = duplicate_nanos.min(measure(&mut host, &duplicates, 0));
     }
-    let [new, duplicate] = best;
-    let mixed = (new + 3.0 * duplicate) / 4.0;
+
+    let duplicates_per_value = DUPLICATE_SENDERS.len() as f64;
+    let mean_nanos =
+        (new_nanos + duplicates_per_value * duplicate_nanos) / (1.0 + duplicates_per_value);
     println!(
-        "best of 7: new {new:.0} ns (3 sends), duplicate {duplicate:.0} ns, mean {mixed:.0} ns per message"
+        "best of {REPETITIONS}: new {new_nanos:.0} ns (3 sends), duplicate {duplicate_nanos:.0} \
+         ns, mean {mean_nanos:.0} ns per message"
     );
 }

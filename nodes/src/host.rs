@@ -21,6 +21,10 @@ use swelkie_protocol::{Body, ErrorCode, Message, NodeId, Seed, Time};
 use crate::node::{Context, Effect, Node, Timer};
 use crate::roster::Roster;
 
+/// The size in bits of an incarnation's first `msg_id`. Ids stay far below 2^53, so they are exact
+/// in every JSON library.
+const MSG_ID_OFFSET_BITS: u32 = 40;
+
 /// One incarnation of a [`Node`], together with its [`Context`].
 ///
 /// A driver calls [`Host::deliver`] and [`Host::fire`], then applies the effects that
@@ -44,11 +48,27 @@ struct Init<'a> {
     node_ids: Option<&'a RawValue>,
 }
 
-impl Init<'_> {
+impl<'a> Init<'a> {
+    /// Parses `message`, or returns `None` if it is not an `init` request.
+    fn parse(message: &'a Message) -> Option<Init<'a>> {
+        let init: Init = message.body.parse().ok()?;
+        (init.kind == "init").then_some(init)
+    }
+
     /// Returns the node's id and the members, or `None` if either is missing or malformed.
     fn names(&self) -> Option<(NodeId, Arc<Roster>)> {
         let id = serde_json::from_str(self.node_id?.get()).ok()?;
-        Some((id, Roster::parse(self.node_ids?.get()).ok()?))
+        let members = Roster::parse(self.node_ids?.get()).ok()?;
+        Some((id, members))
+    }
+
+    /// Returns the `init_ok` reply.
+    fn reply(&self) -> Body {
+        let reply = InitOk { r#type: "init_ok" };
+        match self.msg_id {
+            Some(id) => Body::encode_with(&reply, "in_reply_to", id.get()),
+            None => Body::encode(&reply),
+        }
     }
 }
 
@@ -59,8 +79,7 @@ struct InitOk {
 
 /// Returns the node id that `message` assigns, or `None` if it is not a valid `init`.
 pub(crate) fn assigned_id(message: &Message) -> Option<NodeId> {
-    let init = message.body.parse::<Init>().ok()?;
-    let (id, _) = (init.kind == "init").then(|| init.names())??;
+    let (id, _members) = Init::parse(message)?.names()?;
     Some(id)
 }
 
@@ -73,9 +92,10 @@ impl Host {
     #[must_use]
     pub fn new(node: Box<dyn Node>, seed: Seed, stored: Vec<u8>) -> Host {
         let mut rng = seed.rng();
-        // Each incarnation starts its `msg_id`s at a random number below 2^40, so that it does not
-        // mistake a late reply to an earlier incarnation for one of its own.
-        let last_msg_id = rng.next_u64() >> 24;
+        // Each incarnation starts its `msg_id`s at a random number, so that it does not mistake a
+        // late reply to an earlier incarnation for one of its own.
+        let last_msg_id = rng.next_u64() >> (u64::BITS - MSG_ID_OFFSET_BITS);
+
         let context = Context {
             id: NodeId::default(),
             members: Arc::default(),
@@ -126,30 +146,29 @@ impl Host {
         self.context.effects.drain(..)
     }
 
+    /// Initializes the node if `message` is a valid `init`.
     fn start(&mut self, message: &Message) {
-        let init = message.body.parse::<Init>();
-        let Some(init) = init.ok().filter(|init| init.kind == "init") else {
+        let Some(init) = Init::parse(message) else {
             return;
         };
-        // Use the message's destination as the id until `node_id` has been validated.
-        self.context.id = message.dest.clone();
+        let cx = &mut self.context;
+
         let Some((id, members)) = init.names() else {
+            // Without a valid `node_id`, the error is sent from the message's destination.
+            cx.id = message.dest.clone();
             let text = "missing field `node_id` or `node_ids`";
-            self.context
-                .error(message, ErrorCode::MalformedRequest, text);
+            cx.error(message, ErrorCode::MalformedRequest, text);
             return;
         };
+
         self.started = true;
-        self.context.id = id;
-        self.context.members = Arc::clone(&members);
-        let ok = InitOk { r#type: "init_ok" };
-        let ok = match init.msg_id {
-            Some(id) => Body::encode_with(&ok, "in_reply_to", id.get()),
-            None => Body::encode(&ok),
-        };
-        self.context.send_body(&message.src, ok);
-        self.node.init(members.names(), &mut self.context);
-        self.context.stored = Vec::new();
+        cx.id = id;
+        cx.members = Arc::clone(&members);
+        cx.send_body(&message.src, init.reply());
+        self.node.init(members.names(), cx);
+
+        // The records are available only during `init`, so free their memory.
+        cx.stored = Vec::new();
     }
 }
 
@@ -189,23 +208,17 @@ mod tests {
 
     #[test]
     fn msg_ids_are_distinct_and_fit_doubles() {
-        let first_msg_id = |seed| {
+        fn first_msg_id(seed: u64) -> u64 {
             let mut host = Host::new(Box::new(Requester), Seed(seed), Vec::new());
             deliver(&mut host, INIT);
             host.deliver(Time::ZERO, &message("c0", "n1", r#"{"type":"go"}"#));
             let Some(Effect::Send { body, .. }) = host.drain().next() else {
                 panic!("expected a request")
             };
-            let msg_id: u64 = body
-                .header()
-                .unwrap()
-                .msg_id
-                .unwrap()
-                .get()
-                .parse()
-                .unwrap();
-            msg_id
-        };
+            let msg_id = body.header().unwrap().msg_id.unwrap();
+            msg_id.get().parse().unwrap()
+        }
+
         assert!(first_msg_id(1).abs_diff(first_msg_id(2)) > 1_000_000);
         assert!((0..100).all(|seed| first_msg_id(seed) < 1 << 53));
     }

@@ -74,9 +74,10 @@
 //!
 //! Nodes can use any protocol among themselves. [`Context::send`] sends a one-way message,
 //! [`Context::request`] adds a `msg_id` for matching the reply, and [`Context::set_timer`]
-//! schedules retries. [`builtin`] and [`strategies`] contain complete examples.
+//! schedules retries. The source directories `builtin` and `strategies` contain complete examples.
 
-pub mod builtin;
+mod builtin;
+mod file_error;
 mod host;
 mod node;
 mod parameters;
@@ -88,7 +89,7 @@ pub mod strategies;
 pub mod strategy;
 #[cfg(test)]
 mod testing;
-pub mod values;
+mod values;
 
 pub use host::Host;
 pub use node::{Clocks, Context, Effect, Node, Timer};

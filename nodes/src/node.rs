@@ -8,6 +8,9 @@ use swelkie_protocol::{Body, ErrorCode, Message, NodeId, Rng, Seed, Time};
 
 use crate::roster::Roster;
 
+/// The size in bits of a clock offset in nanoseconds.
+const CLOCK_OFFSET_BITS: u32 = 40;
+
 /// The clock offsets of simulated nodes.
 ///
 /// Round-based strategies start their rounds at multiples of an interval on the local clock, so
@@ -31,7 +34,7 @@ impl Clocks {
             Clocks::Synchronized => Duration::ZERO,
             Clocks::Skewed(Seed(seed)) => {
                 let Seed(random) = Seed(seed ^ u64::from(node)).child("clock");
-                Duration::from_nanos(random >> 24)
+                Duration::from_nanos(random >> (u64::BITS - CLOCK_OFFSET_BITS))
             }
         }
     }
@@ -179,15 +182,13 @@ impl Context {
             code: u64,
             text: &'a str,
         }
-        let code = code.code();
-        self.reply(
-            request,
-            &Error {
-                r#type: "error",
-                code,
-                text,
-            },
-        );
+
+        let error = Error {
+            r#type: "error",
+            code: code.code(),
+            text,
+        };
+        self.reply(request, &error);
     }
 
     /// Schedules a call of [`Node::timeout`] after the given delay, and returns its token.
@@ -217,9 +218,11 @@ impl Context {
     /// Appends a record that is already encoded as JSON.
     pub(crate) fn store_line(&mut self, mut json: Vec<u8>) {
         // A raw value may contain newlines as whitespace, but a record must be one line.
-        json.iter_mut()
-            .filter(|byte| **byte == b'\n')
-            .for_each(|byte| *byte = b' ');
+        for byte in &mut json {
+            if *byte == b'\n' {
+                *byte = b' ';
+            }
+        }
         json.push(b'\n');
         self.effects.push(Effect::Store(json));
     }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::num::NonZeroUsize;
 use std::time::Duration;
 
 use swelkie_protocol::hierarchy::ShapeError;
@@ -134,6 +135,11 @@ impl Settings {
         }
     }
 
+    /// Returns [`Settings::number`] as a `u32`, saturating at the maximum.
+    pub(crate) fn number_u32(&self, name: &str) -> u32 {
+        u32::try_from(self.number(name)).unwrap_or(u32::MAX)
+    }
+
     /// Returns the value of a [`Kind::Fraction`] parameter.
     #[must_use]
     pub fn fraction(&self, name: &str) -> f64 {
@@ -148,16 +154,15 @@ impl Settings {
     /// Durations are in milliseconds and get the suffix `-ms`, as in `interval-ms`. `never` becomes
     /// `inf`, and fractions range from 0 to 1.
     pub fn unitless(&self) -> impl Iterator<Item = (String, String)> {
-        let millis = |value: Duration| (value.as_nanos() as f64 / 1e6).to_string();
-        self.0.iter().map(move |(name, setting)| match setting {
-            Setting::Duration(value) => (format!("{name}-ms"), millis(*value)),
-            Setting::Period(value) => {
-                let value = value.map_or("inf".to_owned(), millis);
-                (format!("{name}-ms"), value)
+        self.0.iter().map(|(&name, &setting)| match setting {
+            Setting::Duration(value) | Setting::Period(Some(value)) => {
+                let millis = value.as_nanos() as f64 / 1e6;
+                (format!("{name}-ms"), millis.to_string())
             }
-            Setting::Number(number) => ((*name).to_owned(), number.to_string()),
-            Setting::Fraction(fraction) => ((*name).to_owned(), fraction.to_string()),
-            Setting::Choice(choice) => ((*name).to_owned(), (*choice).to_owned()),
+            Setting::Period(None) => (format!("{name}-ms"), "inf".to_owned()),
+            Setting::Number(number) => (name.to_owned(), number.to_string()),
+            Setting::Fraction(fraction) => (name.to_owned(), fraction.to_string()),
+            Setting::Choice(choice) => (name.to_owned(), choice.to_owned()),
         })
     }
 
@@ -172,23 +177,21 @@ impl Settings {
 }
 
 impl Kind {
+    /// Parses a value of this kind, or returns `None` if `text` is not one.
     pub(crate) fn parse(self, text: &str) -> Option<Setting> {
-        match self {
-            Kind::Duration => parse_positive_duration(text).map(Setting::Duration),
-            Kind::Period if text == "never" => Some(Setting::Period(None)),
-            Kind::Period => parse_positive_duration(text).map(|value| Setting::Period(Some(value))),
-            Kind::Count => text
-                .parse()
-                .ok()
-                .filter(|&count| count > 0)
-                .map(Setting::Number),
-            Kind::Number => text.parse().ok().map(Setting::Number),
-            Kind::Fraction => parse_fraction(text, true).ok().map(Setting::Fraction),
+        let setting = match self {
+            Kind::Duration => Setting::Duration(parse_positive_duration(text)?),
+            Kind::Period if text == "never" => Setting::Period(None),
+            Kind::Period => Setting::Period(Some(parse_positive_duration(text)?)),
+            Kind::Count => Setting::Number(text.parse::<NonZeroUsize>().ok()?.get()),
+            Kind::Number => Setting::Number(text.parse().ok()?),
+            Kind::Fraction => Setting::Fraction(parse_fraction(text, true).ok()?),
             Kind::Choice(choices) => {
-                let choice = choices.iter().find(|&&choice| choice == text);
-                choice.map(|choice| Setting::Choice(choice))
+                let choice = choices.iter().find(|&&choice| choice == text)?;
+                Setting::Choice(choice)
             }
-        }
+        };
+        Some(setting)
     }
 }
 
@@ -207,8 +210,8 @@ impl fmt::Display for Kind {
 
 /// Parses a positive duration. A bare number is in milliseconds.
 fn parse_positive_duration(text: &str) -> Option<Duration> {
-    let value = parse_duration(text, Some(Unit::Millis)).ok();
-    value.filter(|value| !value.is_zero())
+    let duration = parse_duration(text, Some(Unit::Millis)).ok()?;
+    (!duration.is_zero()).then_some(duration)
 }
 
 #[cfg(test)]

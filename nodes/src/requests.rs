@@ -44,11 +44,54 @@ fn deserialize_topology<'de, D: Deserializer<'de>>(
     Ok(Option::deserialize(json)?.map(Arc::new))
 }
 
+/// The operation that a [`Request`] asks for.
+pub(crate) enum Operation<'a> {
+    /// A `broadcast` or an `add`.
+    Insert {
+        value: &'a RawValue,
+        /// The `type` of the acknowledgment.
+        reply_type: &'static str,
+    },
+    Read,
+    Topology,
+    /// A request that lacks its value, with the text of the error.
+    Malformed(&'static str),
+    Unknown,
+}
+
 /// A parsed `topology` request, with the byte range of its `msg_id`.
+#[derive(Clone)]
 struct CachedTopology {
+    /// Keeps the buffer alive, so that no other body can have its address.
     body: Body,
     msg_id: Range<usize>,
     topology: Arc<Topology>,
+}
+
+thread_local! {
+    static LAST_TOPOLOGY: RefCell<Option<CachedTopology>> = const { RefCell::new(None) };
+}
+
+impl CachedTopology {
+    /// Returns the cached request if it was parsed from the same buffer as `body`.
+    fn find(body: &Body) -> Option<CachedTopology> {
+        LAST_TOPOLOGY.with_borrow(|last| {
+            let cached = last.as_ref()?;
+            let is_same_buffer =
+                std::ptr::eq::<[u8]>(&**cached.body.as_bytes(), &**body.as_bytes());
+            is_same_buffer.then(|| cached.clone())
+        })
+    }
+
+    /// Replaces the cached request. `msg_id` must be borrowed from `body`.
+    fn insert(body: &Body, msg_id: &RawValue, topology: &Arc<Topology>) {
+        let start = msg_id.get().as_ptr().addr() - body.as_bytes().as_ptr().addr();
+        LAST_TOPOLOGY.set(Some(CachedTopology {
+            body: body.clone(),
+            msg_id: start..start + msg_id.get().len(),
+            topology: Arc::clone(topology),
+        }));
+    }
 }
 
 impl<'a> Request<'a> {
@@ -57,40 +100,48 @@ impl<'a> Request<'a> {
     /// The last `topology` request is cached by address, because a simulation sends the same large
     /// buffer to thousands of nodes.
     pub(crate) fn parse(body: &'a Body) -> serde_json::Result<Request<'a>> {
-        thread_local! {
-            static LAST: RefCell<Option<CachedTopology>> = const { RefCell::new(None) };
-        }
-        let text: &'a [u8] = body.as_bytes();
-        let is_same_buffer =
-            |cached: &&CachedTopology| std::ptr::eq::<[u8]>(&**cached.body.as_bytes(), text);
-        let hit = LAST.with_borrow(|last| {
-            let cached = last.as_ref().filter(is_same_buffer)?;
-            Some((cached.msg_id.clone(), Arc::clone(&cached.topology)))
-        });
-        if let Some((msg_id, topology)) = hit {
+        if let Some(cached) = CachedTopology::find(body) {
+            let msg_id = serde_json::from_slice(&body.as_bytes()[cached.msg_id])?;
             return Ok(Request {
                 kind: "topology".into(),
-                msg_id: Some(serde_json::from_str(
-                    str::from_utf8(&text[msg_id]).unwrap_or_default(),
-                )?),
+                msg_id: Some(msg_id),
                 message: None,
                 element: None,
-                topology: Some(topology),
+                topology: Some(cached.topology),
             });
         }
+
         let request: Request = body.parse()?;
-        if let (Some(topology), Some(id)) = (&request.topology, request.msg_id)
-            && request.kind == "topology"
+        if request.kind == "topology"
+            && let Some(topology) = &request.topology
+            && let Some(msg_id) = request.msg_id
         {
-            let start = id.get().as_ptr() as usize - text.as_ptr() as usize;
-            let cached = CachedTopology {
-                body: body.clone(),
-                msg_id: start..start + id.get().len(),
-                topology: Arc::clone(topology),
-            };
-            LAST.set(Some(cached));
+            CachedTopology::insert(body, msg_id, topology);
         }
         Ok(request)
+    }
+
+    /// Returns the operation that the request asks for.
+    pub(crate) fn operation(&self) -> Operation<'a> {
+        match &*self.kind {
+            "broadcast" => match self.message {
+                Some(value) => Operation::Insert {
+                    value,
+                    reply_type: "broadcast_ok",
+                },
+                None => Operation::Malformed("missing field `message`"),
+            },
+            "add" => match self.element {
+                Some(value) => Operation::Insert {
+                    value,
+                    reply_type: "add_ok",
+                },
+                None => Operation::Malformed("missing field `element`"),
+            },
+            "read" => Operation::Read,
+            "topology" => Operation::Topology,
+            _ => Operation::Unknown,
+        }
     }
 }
 
@@ -134,16 +185,14 @@ fn send_reply(
         fields: F,
         in_reply_to: &'a RawValue,
     }
-    if let Some(in_reply_to) = msg_id {
-        cx.send(
-            &request.src,
-            &Reply {
-                r#type: kind,
-                fields,
-                in_reply_to,
-            },
-        );
-    }
+
+    let Some(in_reply_to) = msg_id else { return };
+    let reply = Reply {
+        r#type: kind,
+        fields,
+        in_reply_to,
+    };
+    cx.send(&request.src, &reply);
 }
 
 /// Sends a `read_ok` whose `field` is an array of `values`, which are comma-separated JSON.
@@ -172,7 +221,9 @@ pub(crate) fn reply_topology(
         return None;
     };
     ok(cx, request, msg_id, "topology_ok");
-    Some(topology.get(cx.id()).cloned().flatten().unwrap_or_default())
+
+    let neighbors = topology.get(cx.id()).cloned().flatten();
+    Some(neighbors.unwrap_or_default())
 }
 
 /// Replies to a client's request with a `malformed-request` error.
@@ -182,12 +233,8 @@ pub(crate) fn malformed(cx: &mut Context, request: &Message, expected: &str) {
 
 /// Replies to a client's request with a `not-supported` error.
 pub(crate) fn unknown(cx: &mut Context, request: &Message) {
-    reject(
-        cx,
-        request,
-        ErrorCode::NotSupported,
-        "this node does not know that type of request",
-    );
+    let text = "this node does not know that type of request";
+    reject(cx, request, ErrorCode::NotSupported, text);
 }
 
 /// Sends an error, but never to a peer or in response to a reply, which could start a loop.

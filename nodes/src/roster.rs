@@ -32,10 +32,12 @@ impl Roster {
         thread_local! {
             static LAST: RefCell<(String, Arc<Roster>)> = RefCell::default();
         }
-        LAST.with_borrow_mut(|(text, roster)| {
-            if text != json {
-                *roster = Arc::new(serde_json::from_str::<Vec<NodeId>>(json)?.into());
-                json.clone_into(text);
+
+        LAST.with_borrow_mut(|(last_json, roster)| {
+            if last_json != json {
+                let names: Vec<NodeId> = serde_json::from_str(json)?;
+                *roster = Arc::new(Roster::from(names));
+                json.clone_into(last_json);
             }
             Ok(Arc::clone(roster))
         })

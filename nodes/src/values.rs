@@ -11,11 +11,11 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 
 /// The position of a value in its set, in the order of insertion.
-pub type Index = u32;
+pub(crate) type Index = u32;
 
 /// An insertion-ordered set of JSON values. See the [module documentation](self).
 #[derive(Clone, Debug, Default)]
-pub struct Values {
+pub(crate) struct Values {
     /// The concatenated text of all values.
     text: String,
     /// The end offset of each value in `text`.
@@ -28,7 +28,7 @@ pub struct Values {
 
 /// The result of [`Values::insert`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Inserted {
+pub(crate) struct Inserted {
     /// The index of the value.
     pub index: Index,
     /// `true` if the value was not in the set before.
@@ -40,36 +40,41 @@ impl Values {
     ///
     /// # Panics
     /// Panics if the set would exceed `u32::MAX` values.
-    pub fn insert(&mut self, json: &str) -> Inserted {
-        let next = Index::try_from(self.ends.len() + 1).expect("fewer than 2^32 values");
-        let slot = match small_integer(json) {
-            Some(number) => {
-                if self.integers.len() <= number {
-                    self.integers.resize(number + 1, 0);
-                }
-                &mut self.integers[number]
-            }
-            None => self.others.entry(canonical(json)).or_default(),
-        };
-        if *slot != 0 {
-            let index = *slot - 1;
+    pub(crate) fn insert(&mut self, json: &str) -> Inserted {
+        let next_index = self.len();
+        let slot = self.slot_mut(json);
+        if let Some(index) = slot.checked_sub(1) {
             return Inserted { index, new: false };
         }
-        *slot = next;
+
+        *slot = next_index.checked_add(1).expect("fewer than 2^32 values");
         self.text.push_str(json);
         self.ends.push(self.text.len());
-        let index = next - 1;
-        Inserted { index, new: true }
+        Inserted {
+            index: next_index,
+            new: true,
+        }
+    }
+
+    /// Returns the entry of `integers` or `others` for a value, creating it with 0 if necessary.
+    fn slot_mut(&mut self, json: &str) -> &mut Index {
+        let Some(number) = small_integer(json) else {
+            return self.others.entry(canonical(json)).or_default();
+        };
+        if self.integers.len() <= number {
+            self.integers.resize(number + 1, 0);
+        }
+        &mut self.integers[number]
     }
 
     /// Returns the index of a value, or `None` if it is absent.
     #[must_use]
-    pub fn find(&self, json: &str) -> Option<Index> {
+    pub(crate) fn find(&self, json: &str) -> Option<Index> {
         let slot = match small_integer(json) {
             Some(number) => self.integers.get(number),
             None => self.others.get(&canonical(json)),
         };
-        slot.and_then(|slot| slot.checked_sub(1))
+        slot?.checked_sub(1)
     }
 
     /// Returns the text with which a value was first inserted.
@@ -77,22 +82,21 @@ impl Values {
     /// # Panics
     /// Panics if `index` is out of bounds.
     #[must_use]
-    pub fn text(&self, index: Index) -> &str {
+    pub(crate) fn text(&self, index: Index) -> &str {
         let index = index as usize;
         let start = if index == 0 { 0 } else { self.ends[index - 1] };
         &self.text[start..self.ends[index]]
     }
 
-    /// Returns the number of values.
-    #[must_use]
-    pub fn len(&self) -> Index {
-        Index::try_from(self.ends.len()).expect("fewer than 2^32 values")
+    /// Returns the text of each value, in the order of insertion.
+    pub(crate) fn texts(&self) -> impl Iterator<Item = &str> {
+        (0..self.len()).map(|index| self.text(index))
     }
 
-    /// Returns `true` if the set contains no values.
+    /// Returns the number of values.
     #[must_use]
-    pub fn is_empty(&self) -> bool {
-        self.ends.is_empty()
+    pub(crate) fn len(&self) -> Index {
+        Index::try_from(self.ends.len()).expect("fewer than 2^32 values")
     }
 }
 
@@ -119,50 +123,68 @@ pub(crate) fn canonical(json: &str) -> String {
 
 fn write_canonical(json: &str, depth: usize, out: &mut String) {
     let json = json.trim_ascii();
-    let rewritten = depth < MAX_DEPTH
-        && match json.as_bytes().first() {
-            Some(b'{') => write_object(json, depth, out).is_some(),
-            Some(b'[') => write_list(json, depth, out).is_some(),
-            Some(b'"') => write_scalar::<String>(json, out).is_some(),
-            Some(b'-' | b'0'..=b'9') if json.contains(['.', 'e', 'E']) => {
-                write_scalar::<f64>(json, out).is_some()
-            }
-            _ => false,
-        };
-    if !rewritten {
+    if depth >= MAX_DEPTH {
+        out.push_str(json);
+        return;
+    }
+
+    let written = match json.as_bytes().first() {
+        Some(b'{') => write_object(json, depth, out),
+        Some(b'[') => write_list(json, depth, out),
+        Some(b'"') => write_scalar::<String>(json, out),
+        Some(b'-' | b'0'..=b'9') if json.contains(['.', 'e', 'E']) => {
+            write_scalar::<f64>(json, out)
+        }
+        _ => {
+            // Integers, booleans and null have only one form.
+            out.push_str(json);
+            Ok(())
+        }
+    };
+
+    // Valid JSON may still have no Rust value, such as `1e999`. It is compared as written.
+    if written.is_err() {
         out.push_str(json);
     }
 }
 
-fn write_object(json: &str, depth: usize, out: &mut String) -> Option<()> {
-    let fields: BTreeMap<String, &RawValue> = serde_json::from_str(json).ok()?;
+fn write_object(json: &str, depth: usize, out: &mut String) -> serde_json::Result<()> {
+    let fields: BTreeMap<String, &RawValue> = serde_json::from_str(json)?;
+
+    out.push('{');
     for (position, (key, value)) in fields.iter().enumerate() {
-        out.push(if position == 0 { '{' } else { ',' });
-        out.push_str(&serde_json::to_string(key).ok()?);
+        if position > 0 {
+            out.push(',');
+        }
+        out.push_str(&serde_json::to_string(key)?);
         out.push(':');
         write_canonical(value.get(), depth + 1, out);
     }
-    out.push_str(if fields.is_empty() { "{}" } else { "}" });
-    Some(())
+    out.push('}');
+    Ok(())
 }
 
-fn write_list(json: &str, depth: usize, out: &mut String) -> Option<()> {
-    let items: Vec<&RawValue> = serde_json::from_str(json).ok()?;
+fn write_list(json: &str, depth: usize, out: &mut String) -> serde_json::Result<()> {
+    let items: Vec<&RawValue> = serde_json::from_str(json)?;
+
+    out.push('[');
     for (position, item) in items.iter().enumerate() {
-        out.push(if position == 0 { '[' } else { ',' });
+        if position > 0 {
+            out.push(',');
+        }
         write_canonical(item.get(), depth + 1, out);
     }
-    out.push_str(if items.is_empty() { "[]" } else { "]" });
-    Some(())
+    out.push(']');
+    Ok(())
 }
 
-fn write_scalar<'a, T>(json: &'a str, out: &mut String) -> Option<()>
+fn write_scalar<'a, T>(json: &'a str, out: &mut String) -> serde_json::Result<()>
 where
     T: Deserialize<'a> + serde::Serialize,
 {
-    let value: T = serde_json::from_str(json).ok()?;
-    out.push_str(&serde_json::to_string(&value).ok()?);
-    Some(())
+    let value: T = serde_json::from_str(json)?;
+    out.push_str(&serde_json::to_string(&value)?);
+    Ok(())
 }
 
 #[cfg(test)]

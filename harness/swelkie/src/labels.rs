@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use swelkie_nodes::strategies::hierarchy::leader;
+use swelkie_nodes::registry;
 use swelkie_protocol::hierarchy::HierarchyShape;
 use swelkie_protocol::{NodeId, Sensitivity};
 use swelkie_workloads::labels::Labels;
@@ -45,7 +45,7 @@ impl LabelChoice {
 
     fn shape(&self, target: &Target) -> Result<HierarchyShape, UsageError> {
         let builtin_shape = match target {
-            Target::Builtin(spec) => leader::shape_from_spec(spec),
+            Target::Builtin(spec) => registry::hierarchy_shape(spec),
             Target::Binary(_) => None,
         };
         let base = builtin_shape.unwrap_or_default();

@@ -23,6 +23,7 @@ mod variant;
 
 use std::error::Error;
 use std::io::{self, BufRead, BufReader, Write};
+use std::ops::RangeInclusive;
 use std::time::{Duration, Instant};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
@@ -37,6 +38,39 @@ use crate::variant::Variant;
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
+/// The accepted values of `TIMER_SCALE`.
+const TIMER_SCALES: RangeInclusive<f64> = 0.01..=1000.0;
+const INPUT_BUFFER_BYTES: usize = 1 << 16;
+
+/// The command-line arguments.
+struct Arguments {
+    variant: Variant,
+    timer_scale: f64,
+}
+
+impl Arguments {
+    fn parse() -> Result<Arguments> {
+        let mut arguments = std::env::args().skip(1);
+
+        let name = arguments
+            .next()
+            .ok_or("usage: buggy_raft VARIANT [TIMER_SCALE]")?;
+        let variant = serde_json::from_value(Value::String(name))?;
+
+        let timer_scale = match arguments.next().map(|text| text.parse()) {
+            None => 1.0,
+            Some(Ok(scale)) if TIMER_SCALES.contains(&scale) => scale,
+            Some(_) => {
+                return Err("invalid TIMER_SCALE: expected a number from 0.01 to 1000".into());
+            }
+        };
+        Ok(Arguments {
+            variant,
+            timer_scale,
+        })
+    }
+}
+
 #[derive(Deserialize)]
 struct Init {
     msg_id: u64,
@@ -45,45 +79,17 @@ struct Init {
 }
 
 fn main() -> Result<()> {
-    let mut arguments = std::env::args().skip(1);
-    let name = arguments
-        .next()
-        .ok_or("usage: buggy_raft VARIANT [TIMER_SCALE]")?;
-    let variant: Variant = serde_json::from_value(Value::String(name))?;
-    let scale = arguments
-        .next()
-        .map_or(Ok(1.0), |scale| scale.parse::<f64>());
-    let scale = scale.ok().filter(|scale| (0.01..=1000.0).contains(scale));
-    let scale = scale.ok_or("invalid TIMER_SCALE: expected a number from 0.01 to 1000")?;
-    let directory = std::env::var_os("SWELKIE_DATA").unwrap_or_else(|| ".".into());
-
-    let mut input = BufReader::with_capacity(1 << 16, io::stdin());
+    let arguments = Arguments::parse()?;
+    let mut input = BufReader::with_capacity(INPUT_BUFFER_BYTES, io::stdin());
     let mut line = String::new();
+
     input.read_line(&mut line)?;
-    let Envelope::<Init> {
-        src, body: init, ..
-    } = serde_json::from_str(&line)?;
-    let storage = Storage::open(directory.into(), variant)?;
-    let mut raft = Raft::new(
-        init.node_id,
-        init.node_ids,
-        variant,
-        scale,
-        storage,
-        Instant::now(),
-    );
-    raft.output(&src, json!({"type": "init_ok", "in_reply_to": init.msg_id}));
+    let mut raft = start(serde_json::from_str(&line)?, &arguments)?;
 
     loop {
-        // Every message may depend on the state, so the state must be durable first.
-        if variant != Variant::AckBeforeStore {
-            raft.storage.sync()?;
-        }
-        io::stdout().write_all(&std::mem::take(&mut raft.outbox))?;
-        if variant == Variant::AckBeforeStore {
-            raft.storage.sync()?;
-        }
+        flush(&mut raft, arguments.variant)?;
 
+        // Handle all buffered lines together, so that they share one sync.
         let timeout = raft.deadline().saturating_duration_since(Instant::now());
         let mut has_input = !input.buffer().is_empty() || wait_for_input(timeout)?;
         while has_input {
@@ -94,7 +100,39 @@ fn main() -> Result<()> {
             raft.receive(Instant::now(), serde_json::from_str(&line)?)?;
             has_input = !input.buffer().is_empty();
         }
+
         raft.tick(Instant::now());
+    }
+}
+
+/// Restores the node that `init` names, and queues its `init_ok`.
+fn start(init: Envelope<Init>, arguments: &Arguments) -> Result<Raft> {
+    let directory = std::env::var_os("SWELKIE_DATA").unwrap_or_else(|| ".".into());
+    let storage = Storage::open(directory.into(), arguments.variant)?;
+
+    let mut raft = Raft::new(
+        init.body.node_id,
+        init.body.node_ids,
+        arguments.variant,
+        arguments.timer_scale,
+        storage,
+        Instant::now(),
+    );
+    let reply = json!({"type": "init_ok", "in_reply_to": init.body.msg_id});
+    raft.output(&init.src, reply);
+    Ok(raft)
+}
+
+/// Makes the node's state durable, and sends its queued messages.
+fn flush(raft: &mut Raft, variant: Variant) -> io::Result<()> {
+    let messages = std::mem::take(&mut raft.outbox);
+    if variant == Variant::AckBeforeStore {
+        io::stdout().write_all(&messages)?;
+        raft.storage.sync()
+    } else {
+        // Every message may depend on the state, so the state must be durable first.
+        raft.storage.sync()?;
+        io::stdout().write_all(&messages)
     }
 }
 

@@ -4,13 +4,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher, RandomState};
+use std::mem::discriminant;
 use std::time::{Duration, Instant, SystemTime};
 
 use serde::Serialize;
 use serde_json::{Value, json};
+use swelkie_nodes::ErrorCode;
 
 use crate::message::{Append, Command, Entry, Envelope, Message, Operation, Request, Round, Rpc};
-use crate::storage::Storage;
+use crate::storage::{LogEnd, Storage};
 use crate::variant::Variant;
 
 const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(50);
@@ -37,6 +39,19 @@ struct Progress {
     pipelining: bool,
     /// The latest round that the follower has confirmed.
     round: Round,
+}
+
+/// A read that is served outside the log.
+struct PendingRead {
+    /// The round that a majority must confirm first, or `None` if the read needs no confirmation.
+    round: Option<u64>,
+    command: Command,
+}
+
+/// An entry that this node appended as the leader, and has not applied yet.
+struct Proposal {
+    term: u64,
+    command: Command,
 }
 
 /// A Raft node. The caller must sync `storage` before it sends `outbox`.
@@ -67,11 +82,10 @@ pub(crate) struct Raft {
     // The state of a leader.
     progress: BTreeMap<String, Progress>,
     round: Round,
-    /// Reads outside the log, each with the round that must be confirmed first.
-    reads: Vec<(u64, Command)>,
+    reads: Vec<PendingRead>,
 
-    /// The term and command of each unapplied entry that this node proposed, by index.
-    proposals: BTreeMap<usize, (u64, Command)>,
+    /// This node's proposals, by log index.
+    proposals: BTreeMap<usize, Proposal>,
     /// The `msg_id` for which each of this node's clients awaits a reply.
     waiting: BTreeMap<String, u64>,
 }
@@ -131,6 +145,7 @@ impl Raft {
                 _ => self.request_votes(),
             }
         }
+
         if self.is_leader() {
             self.advance_commit();
         }
@@ -154,33 +169,41 @@ impl Raft {
         Ok(())
     }
 
-    fn on_message(&mut self, peer: &str, Message { term, rpc }: Message) {
+    fn on_message(&mut self, peer: &str, message: Message) {
         // A lease relies on followers not electing another leader before the lease expires.
         if self.variant.uses_leases()
-            && matches!(rpc, Rpc::RequestVote { .. })
+            && matches!(message.rpc, Rpc::RequestVote { .. })
             && self.now - self.last_leader_contact < self.scaled(ELECTION_TIMEOUT)
         {
             return;
         }
-        if term > self.storage.term() {
-            self.storage.set_term_and_vote(term, None);
+
+        if message.term > self.storage.term() {
+            self.storage.set_term_and_vote(message.term, None);
             self.become_follower(None);
         }
-        let current = term == self.storage.term();
-        match rpc {
+        let is_current = message.term == self.storage.term();
+        let is_leader_of_term = is_current && self.is_leader();
+
+        match message.rpc {
             Rpc::RequestVote {
                 last_index,
                 last_term,
-            } if current => {
-                self.on_request_vote(peer, (last_term, last_index));
+            } if is_current => {
+                let candidate_end = LogEnd {
+                    term: last_term,
+                    index: last_index,
+                };
+                self.on_request_vote(peer, candidate_end);
             }
-            Rpc::Vote if current || self.variant == Variant::StaleVote => self.on_vote(peer),
-            Rpc::AppendEntries(append) if current || self.variant == Variant::StaleAppend => {
+            Rpc::Vote if is_current || self.variant == Variant::StaleVote => self.on_vote(peer),
+
+            Rpc::AppendEntries(append) if is_current || self.variant == Variant::StaleAppend => {
                 self.on_append(peer, append);
             }
             // The reply deposes the sender. It must not confirm a round of an earlier term.
             Rpc::AppendEntries(append) => self.reject(peer, append.prev_index, Round::default()),
-            Rpc::AppendOk { index, round } if current && self.is_leader() => {
+            Rpc::AppendOk { index, round } if is_leader_of_term => {
                 self.confirm(peer, round);
                 self.on_append_ok(peer, index);
             }
@@ -188,10 +211,11 @@ impl Raft {
                 prev_index,
                 retry_index,
                 round,
-            } if current && self.is_leader() => {
+            } if is_leader_of_term => {
                 self.confirm(peer, round);
                 self.on_append_rejected(peer, prev_index, retry_index);
             }
+
             // Other nodes cannot report a definite failure, because a duplicate may succeed.
             Rpc::Forward { command } if self.is_leader() => self.submit(command),
             Rpc::ForwardReply {
@@ -217,14 +241,15 @@ impl Raft {
     }
 
     fn reset_election_timer(&mut self) {
+        // Every `RandomState` has different keys, so the hash is a new random number.
         let jitter = RandomState::new().hash_one(()) as f64 / u64::MAX as f64;
         let timeout = self.scaled(ELECTION_TIMEOUT).mul_f64(1.0 + jitter);
         self.election_deadline = self.now + timeout;
     }
 
     fn start_election(&mut self) {
-        self.storage
-            .set_term_and_vote(self.storage.term() + 1, Some(&self.id));
+        let term = self.storage.term() + 1;
+        self.storage.set_term_and_vote(term, Some(&self.id));
         self.role = Role::Candidate { voters: Vec::new() };
         self.reset_election_timer();
         self.request_votes();
@@ -234,21 +259,23 @@ impl Raft {
     /// Sends or resends `request_vote` to the peers that have not voted for this node.
     fn request_votes(&mut self) {
         self.heartbeat_deadline = self.now + self.scaled(HEARTBEAT_INTERVAL);
-        let (last_term, last_index) = self.storage.last();
-        for peer in self.peers.clone() {
-            if matches!(&self.role, Role::Candidate { voters } if !voters.contains(&peer)) {
-                self.send(
-                    &peer,
-                    Rpc::RequestVote {
-                        last_index,
-                        last_term,
-                    },
-                );
-            }
+        let Role::Candidate { voters } = &self.role else {
+            return;
+        };
+        let mut undecided = self.peers.clone();
+        undecided.retain(|peer| !voters.contains(peer));
+
+        let end = self.storage.log_end();
+        for peer in undecided {
+            let request = Rpc::RequestVote {
+                last_index: end.index,
+                last_term: end.term,
+            };
+            self.send(&peer, request);
         }
     }
 
-    fn on_request_vote(&mut self, candidate: &str, last: (u64, usize)) {
+    fn on_request_vote(&mut self, candidate: &str, candidate_end: LogEnd) {
         let can_vote = match self.storage.vote() {
             Some(vote) if self.variant == Variant::DoubleVote => vote != self.id,
             Some(vote) => vote == candidate,
@@ -256,12 +283,13 @@ impl Raft {
         };
         let up_to_date = match self.variant {
             Variant::NoLogCheck => true,
-            Variant::LongestLog => last.1 >= self.storage.log().len(),
-            _ => last >= self.storage.last(),
+            Variant::LongestLog => candidate_end.index >= self.storage.log().len(),
+            _ => candidate_end >= self.storage.log_end(),
         };
+
         if can_vote && up_to_date {
-            self.storage
-                .set_term_and_vote(self.storage.term(), Some(candidate));
+            let term = self.storage.term();
+            self.storage.set_term_and_vote(term, Some(candidate));
             self.reset_election_timer();
             self.send(candidate, Rpc::Vote);
         }
@@ -272,7 +300,9 @@ impl Raft {
         let Role::Candidate { voters } = &mut self.role else {
             return;
         };
-        if !voters.iter().any(|known| known == voter) || self.variant == Variant::DuplicateVotes {
+
+        let is_new = voters.iter().all(|known| known != voter);
+        if is_new || self.variant == Variant::DuplicateVotes {
             voters.push(voter.to_owned());
         }
         if voters.len() >= majority {
@@ -282,17 +312,18 @@ impl Raft {
 
     fn become_leader(&mut self) {
         self.role = Role::Leader;
-        let sent = self.storage.log().len();
-        let initial = |peer: &String| {
-            (
-                peer.clone(),
-                Progress {
-                    sent,
-                    ..Progress::default()
-                },
-            )
-        };
-        self.progress = self.peers.iter().map(initial).collect();
+
+        // Assume that every follower has the whole log, until it rejects a request.
+        self.progress.clear();
+        for peer in &self.peers {
+            let progress = Progress {
+                sent: self.storage.log().len(),
+                ..Progress::default()
+            };
+            self.progress.insert(peer.clone(), progress);
+        }
+
+        // Reads outside the log must wait for an entry of this term to commit.
         if !self.variant.logs_reads() && self.variant != Variant::EarlyReadIndex {
             let term = self.storage.term();
             self.storage.push(Entry {
@@ -322,13 +353,16 @@ impl Raft {
         let Some(progress) = self.progress.get_mut(peer) else {
             return;
         };
-        let (log, prev_index) = (self.storage.log(), progress.sent);
-        let mut end = log.len();
-        if progress.pipelining {
-            progress.sent = end;
+        let log = self.storage.log();
+        let prev_index = progress.sent;
+
+        let end = if progress.pipelining {
+            progress.sent = log.len();
+            log.len()
         } else {
-            end = end.min(prev_index + PROBE_ENTRIES);
-        }
+            log.len().min(prev_index + PROBE_ENTRIES)
+        };
+
         let append = Append {
             prev_index,
             prev_term: self.storage.term_at(prev_index).unwrap_or(0),
@@ -342,23 +376,36 @@ impl Raft {
     fn on_append(&mut self, leader: &str, append: Append) {
         self.become_follower(Some(leader));
         self.last_leader_contact = self.now;
-        let Append {
-            prev_index,
-            prev_term,
-            entries,
-            commit,
-            round,
-        } = append;
-        let matches = self
-            .storage
-            .term_at(prev_index)
-            .is_some_and(|term| term == prev_term || self.variant == Variant::NoPrevTerm);
-        if !matches {
-            return self.reject(leader, prev_index, round);
+
+        let is_match = match self.storage.term_at(append.prev_index) {
+            Some(term) => term == append.prev_term || self.variant == Variant::NoPrevTerm,
+            None => false,
+        };
+        if !is_match {
+            self.reject(leader, append.prev_index, append.round);
+            return;
         }
+
+        let index = self.store_entries(append.prev_index, append.entries);
+
+        // Entries after `index` may differ from the leader's, so they cannot be committed yet.
+        let committable = match self.variant {
+            Variant::CommitUnmatched => self.storage.log().len(),
+            _ => index,
+        };
+        self.commit = self.commit.max(append.commit.min(committable));
+
+        let round = append.round;
+        self.send(leader, Rpc::AppendOk { index, round });
+    }
+
+    /// Stores `entries` after `prev_index`, and returns the index of the last of them. Truncates
+    /// the log only at a conflict.
+    fn store_entries(&mut self, prev_index: usize, entries: Vec<Entry>) -> usize {
         if self.variant == Variant::AlwaysTruncate {
             self.storage.truncate(prev_index);
         }
+
         let mut index = prev_index;
         for entry in entries {
             if self.storage.term_at(index + 1) != Some(entry.term) {
@@ -367,12 +414,7 @@ impl Raft {
             }
             index += 1;
         }
-        let limit = match self.variant {
-            Variant::CommitUnmatched => self.storage.log().len(),
-            _ => index,
-        };
-        self.commit = self.commit.max(commit.min(limit));
-        self.send(leader, Rpc::AppendOk { index, round });
+        index
     }
 
     /// Asks the leader to retry at the end of the log, or before the conflicting term.
@@ -382,28 +424,31 @@ impl Raft {
             Some(term) => log[..prev_index].partition_point(|entry| entry.term < term),
             None => log.len(),
         };
-        self.send(
-            leader,
-            Rpc::AppendRejected {
-                prev_index,
-                retry_index,
-                round,
-            },
-        );
+
+        let rejection = Rpc::AppendRejected {
+            prev_index,
+            retry_index,
+            round,
+        };
+        self.send(leader, rejection);
     }
 
     fn on_append_ok(&mut self, peer: &str, index: usize) {
         let Some(progress) = self.progress.get_mut(peer) else {
             return;
         };
+
         let last_index = self.storage.log().len();
         let index = index.min(last_index);
         progress.matched = match self.variant {
             Variant::AckWholeLog => last_index,
             _ => progress.matched.max(index),
         };
+
+        // The logs match, so the rest can be sent without waiting for replies.
         if index >= progress.sent {
-            (progress.sent, progress.pipelining) = (index, true);
+            progress.sent = index;
+            progress.pipelining = true;
             if index < last_index {
                 self.replicate(peer);
             }
@@ -414,9 +459,12 @@ impl Raft {
         let Some(progress) = self.progress.get_mut(peer) else {
             return;
         };
+
         // Answering outdated rejections would multiply the requests in flight.
-        if (progress.pipelining || prev_index == progress.sent) && retry_index < progress.sent {
-            (progress.sent, progress.pipelining) = (retry_index, false);
+        let may_be_latest = progress.pipelining || prev_index == progress.sent;
+        if may_be_latest && retry_index < progress.sent {
+            progress.sent = retry_index;
+            progress.pipelining = false;
             self.replicate(peer);
         }
     }
@@ -427,6 +475,8 @@ impl Raft {
             _ => self.majority(),
         };
         let index = self.reached_by(replicas, self.storage.log().len(), |peer| peer.matched);
+
+        // An entry of an earlier term could still be overwritten (section 5.4.2).
         if self.is_in_current_term(index) || self.variant == Variant::Figure8 {
             self.commit = self.commit.max(index);
         }
@@ -443,6 +493,7 @@ impl Raft {
             origin: self.id.clone(),
             request,
         };
+
         match &self.role {
             Role::Leader => self.submit(command),
             Role::Follower {
@@ -451,57 +502,68 @@ impl Raft {
                 self.send(&leader.clone(), Rpc::Forward { command });
             }
             // The failure is definite, provided that the client's request was not duplicated.
-            _ => self.reply(&command.client, msg_id, error(11, "no known leader")),
+            _ => {
+                let reply = error(ErrorCode::TemporarilyUnavailable, "no known leader");
+                self.reply(&command.client, msg_id, reply);
+            }
         }
     }
 
     /// Starts to execute a command on the leader.
     fn submit(&mut self, command: Command) {
         let is_read = matches!(command.request.operation, Operation::Read { .. });
-        if !is_read || self.variant.logs_reads() {
-            let term = self.storage.term();
-            self.storage.push(Entry {
-                term,
-                command: Some(command.clone()),
-            });
-            self.proposals
-                .insert(self.storage.log().len(), (term, command));
-            self.start_round();
-        } else if self.variant == Variant::LocalReads || self.has_lease() {
-            self.reads.push((0, command));
-        } else {
-            self.start_round();
-            self.reads.push((self.round.number, command));
+        if is_read && !self.variant.logs_reads() {
+            self.start_read(command);
+            return;
+        }
+
+        let term = self.storage.term();
+        self.storage.push(Entry {
+            term,
+            command: Some(command.clone()),
+        });
+        let index = self.storage.log().len();
+        self.proposals.insert(index, Proposal { term, command });
+        self.start_round();
+    }
+
+    /// Applies the committed entries.
+    fn apply(&mut self) {
+        while self.applied < self.commit.min(self.storage.log().len()) {
+            let entry = self.storage.log()[self.applied].clone();
+            self.applied += 1;
+            let proposal = self.proposals.remove(&self.applied);
+            self.apply_entry(entry, proposal);
         }
     }
 
-    fn apply(&mut self) {
-        while self.applied < self.commit.min(self.storage.log().len()) {
-            let Entry { term, command } = self.storage.log()[self.applied].clone();
-            self.applied += 1;
-            let proposal = self.proposals.remove(&self.applied);
-            let Some(Command {
-                client, request, ..
-            }) = command
-            else {
-                continue;
-            };
-            let is_new = self.executed.insert((client, request.msg_id));
-            if !is_new && self.variant != Variant::NoDedup {
-                continue;
+    /// Executes an entry, and responds if it is this node's `proposal` for the entry's index.
+    fn apply_entry(&mut self, entry: Entry, proposal: Option<Proposal>) {
+        let Some(command) = entry.command else {
+            return;
+        };
+        let is_new = self
+            .executed
+            .insert((command.client, command.request.msg_id));
+        if !is_new && self.variant != Variant::NoDedup {
+            return;
+        }
+
+        let operation = command.request.operation;
+        let reply = self.execute(&operation);
+
+        let Some(proposal) = proposal else {
+            return;
+        };
+        let is_proposed_entry = match self.variant {
+            // A reply of the wrong type would reveal the bug without a history check.
+            Variant::ReplyByIndex if proposal.term != entry.term => {
+                discriminant(&proposal.command.request.operation) == discriminant(&operation)
             }
-            let reply = self.execute(&request.operation);
-            match proposal {
-                Some((proposed, command)) if proposed == term => self.respond(command, reply),
-                Some((_, command)) if self.variant == Variant::ReplyByIndex => {
-                    // A reply of the wrong type would reveal the bug without a history check.
-                    let kind = std::mem::discriminant;
-                    if kind(&command.request.operation) == kind(&request.operation) {
-                        self.respond(command, reply);
-                    }
-                }
-                _ => {}
-            }
+            _ => proposal.term == entry.term,
+        };
+        if is_proposed_entry {
+            self.respond(proposal.command, reply);
         }
     }
 
@@ -510,7 +572,7 @@ impl Raft {
         match operation {
             Operation::Read { key } => match self.values.get(&key.to_string()) {
                 Some(value) => json!({"type": "read_ok", "value": value}),
-                None => error(20, "key does not exist"),
+                None => error(ErrorCode::KeyDoesNotExist, "key does not exist"),
             },
             Operation::Write { key, value } => {
                 self.values.insert(key.to_string(), value.clone());
@@ -521,34 +583,25 @@ impl Raft {
                     value.clone_from(to);
                     json!({"type": "cas_ok"})
                 }
-                Some(_) => error(22, "value does not match"),
-                None => error(20, "key does not exist"),
+                Some(_) => error(ErrorCode::PreconditionFailed, "value does not match"),
+                None => error(ErrorCode::KeyDoesNotExist, "key does not exist"),
             },
         }
     }
 
     /// Sends a reply to the client of `command`, through the node that received the request.
-    fn respond(
-        &mut self,
-        Command {
-            client,
-            origin,
-            request,
-        }: Command,
-        reply: Value,
-    ) {
-        let msg_id = request.msg_id;
-        if origin == self.id {
+    fn respond(&mut self, command: Command, reply: Value) {
+        let client = command.client;
+        let msg_id = command.request.msg_id;
+        if command.origin == self.id {
             self.reply(&client, msg_id, reply);
         } else {
-            self.send(
-                &origin,
-                Rpc::ForwardReply {
-                    client,
-                    msg_id,
-                    reply,
-                },
-            );
+            let forwarded = Rpc::ForwardReply {
+                client,
+                msg_id,
+                reply,
+            };
+            self.send(&command.origin, forwarded);
         }
     }
 
@@ -564,6 +617,17 @@ impl Raft {
 
 // Reads outside the log.
 impl Raft {
+    /// Queues a read. Without a lease, a new round must first confirm this node's leadership.
+    fn start_read(&mut self, command: Command) {
+        let round = if self.variant == Variant::LocalReads || self.has_lease() {
+            None
+        } else {
+            self.start_round();
+            Some(self.round.number)
+        };
+        self.reads.push(PendingRead { round, command });
+    }
+
     /// Records that `peer` still accepted this leader after the start of `round`.
     fn confirm(&mut self, peer: &str, mut round: Round) {
         if self.variant == Variant::LeaseFromReply {
@@ -584,13 +648,14 @@ impl Raft {
         if self.reads.is_empty() || !knows_commit {
             return;
         }
+
         let confirmed = self.reached_by(self.majority(), u64::MAX, |peer| peer.round.number);
-        for (round, command) in std::mem::take(&mut self.reads) {
-            if round <= confirmed {
-                let reply = self.execute(&command.request.operation);
-                self.respond(command, reply);
+        for read in std::mem::take(&mut self.reads) {
+            if read.round.is_none_or(|round| round <= confirmed) {
+                let reply = self.execute(&read.command.request.operation);
+                self.respond(read.command, reply);
             } else {
-                self.reads.push((round, command));
+                self.reads.push(read);
             }
         }
     }
@@ -647,13 +712,16 @@ impl Raft {
 
     /// Adds a message to the outbox.
     pub(crate) fn output(&mut self, dest: &str, body: impl Serialize) {
-        let (src, dest) = (self.id.clone(), dest.to_owned());
-        serde_json::to_writer(&mut self.outbox, &Envelope { src, dest, body })
-            .expect("messages have only string keys");
+        let envelope = Envelope {
+            src: self.id.clone(),
+            dest: dest.to_owned(),
+            body,
+        };
+        serde_json::to_writer(&mut self.outbox, &envelope).expect("messages have only string keys");
         self.outbox.push(b'\n');
     }
 }
 
-fn error(code: u32, text: &str) -> Value {
-    json!({"type": "error", "code": code, "text": text})
+fn error(code: ErrorCode, text: &str) -> Value {
+    json!({"type": "error", "code": code.code(), "text": text})
 }

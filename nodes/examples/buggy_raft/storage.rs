@@ -13,6 +13,22 @@ use crate::variant::Variant;
 const STATE: &str = "state";
 const TEMPORARY: &str = "state.tmp";
 
+/// The end of a log. The fields are ordered so that the more up-to-date log has the greater end.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct LogEnd {
+    /// The term of the last entry, or 0 if there is none.
+    pub(crate) term: u64,
+    /// The index of the last entry.
+    pub(crate) index: usize,
+}
+
+/// The state file, open for appending entries.
+struct StateFile {
+    file: File,
+    /// The number of log entries in the file.
+    entry_count: usize,
+}
+
 /// The term, vote and log. Changes are durable after [`Storage::sync`].
 pub(crate) struct Storage {
     variant: Variant,
@@ -20,8 +36,8 @@ pub(crate) struct Storage {
     term: u64,
     vote: Option<String>,
     log: Vec<Entry>,
-    /// The open file and the number of entries in it, or `None` if the file must be replaced.
-    file: Option<(File, usize)>,
+    /// The open file, or `None` if the file must be replaced.
+    file: Option<StateFile>,
 }
 
 impl Storage {
@@ -34,27 +50,27 @@ impl Storage {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
             result => result?,
         };
+
         let mut lines = bytes.split(|&byte| byte == b'\n');
         let header = lines
             .next()
             .and_then(|line| serde_json::from_slice(line).ok());
-        let (term, vote) = header.unwrap_or((0, None));
+        let (mut term, mut vote) = header.unwrap_or((0, None));
+        let log = lines
+            .map_while(|line| serde_json::from_slice(line).ok())
+            .collect();
+
+        match variant {
+            Variant::VolatileTerm => term = 0,
+            Variant::VolatileVote => vote = None,
+            _ => {}
+        }
         Ok(Storage {
             variant,
             directory,
-            term: if variant == Variant::VolatileTerm {
-                0
-            } else {
-                term
-            },
-            vote: if variant == Variant::VolatileVote {
-                None
-            } else {
-                vote
-            },
-            log: lines
-                .map_while(|line| serde_json::from_slice(line).ok())
-                .collect(),
+            term,
+            vote,
+            log,
             file: None,
         })
     }
@@ -79,17 +95,18 @@ impl Storage {
         }
     }
 
-    /// Returns the term and index of the last entry. The more up-to-date log has the greater pair.
-    pub(crate) fn last(&self) -> (u64, usize) {
-        (
-            self.log.last().map_or(0, |entry| entry.term),
-            self.log.len(),
-        )
+    /// Returns the term and index of the last entry.
+    pub(crate) fn log_end(&self) -> LogEnd {
+        LogEnd {
+            term: self.log.last().map_or(0, |entry| entry.term),
+            index: self.log.len(),
+        }
     }
 
     pub(crate) fn set_term_and_vote(&mut self, term: u64, vote: Option<&str>) {
-        if (term, vote) != (self.term, self.vote()) {
-            (self.term, self.vote) = (term, vote.map(str::to_owned));
+        if term != self.term || vote != self.vote() {
+            self.term = term;
+            self.vote = vote.map(str::to_owned);
             self.file = None;
         }
     }
@@ -108,36 +125,48 @@ impl Storage {
 
     /// Makes all changes durable.
     pub(crate) fn sync(&mut self) -> io::Result<()> {
-        match &mut self.file {
-            None => self.file = Some((self.replace()?, self.log.len())),
-            Some((file, stored)) if *stored < self.log.len() => {
-                file.write_all(&encode(&self.log[*stored..])?)?;
-                *stored = self.log.len();
-                if self.variant != Variant::NoFsync {
-                    file.sync_data()?;
-                }
-            }
-            Some(_) => {}
+        let Some(state) = &mut self.file else {
+            self.file = Some(self.replace()?);
+            return Ok(());
+        };
+
+        let new_entries = &self.log[state.entry_count..];
+        if new_entries.is_empty() {
+            return Ok(());
+        }
+
+        state.file.write_all(&encode(new_entries)?)?;
+        state.entry_count = self.log.len();
+        if self.variant != Variant::NoFsync {
+            state.file.sync_data()?;
         }
         Ok(())
     }
 
     /// Writes the whole state to a new file, and returns the file.
-    fn replace(&self) -> io::Result<File> {
+    fn replace(&self) -> io::Result<StateFile> {
+        let mut contents = encode(&[(self.term, &self.vote)])?;
+        contents.extend(encode(&self.log)?);
+
         let in_place = self.variant == Variant::RewriteInPlace;
-        let path = self
-            .directory
-            .join(if in_place { STATE } else { TEMPORARY });
+        let name = if in_place { STATE } else { TEMPORARY };
+        let path = self.directory.join(name);
         let mut file = File::create(&path)?;
-        file.write_all(&[encode(&[(self.term, &self.vote)])?, encode(&self.log)?].concat())?;
+        file.write_all(&contents)?;
         file.sync_all()?;
+
         if !in_place {
             fs::rename(path, self.directory.join(STATE))?;
         }
+        // The rename is durable only once the directory is synced.
         if self.variant != Variant::NoDirSync {
             File::open(&self.directory)?.sync_all()?;
         }
-        Ok(file)
+
+        Ok(StateFile {
+            file,
+            entry_count: self.log.len(),
+        })
     }
 }
 

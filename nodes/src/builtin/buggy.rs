@@ -14,7 +14,7 @@ use swelkie_protocol::{Body, Message, NodeId};
 
 use super::counter::Counter;
 use super::echo::Echo;
-use super::raft::Raft;
+use super::raft::{HardState, Raft};
 use super::unique_ids::UniqueIds;
 use crate::node::{Context, Effect, Node, Timer};
 use crate::requests;
@@ -52,37 +52,37 @@ macro_rules! delegate_init_and_timeout {
     };
 }
 
-/// Keeps only the queued effects for which `wanted` returns `true`.
-fn retain_effects(cx: &mut Context, mut wanted: impl FnMut(&Effect, &[NodeId]) -> bool) {
-    let Context {
-        effects, members, ..
-    } = cx;
-    effects.retain(|effect| wanted(effect, members.names()));
+/// Discards the queued messages to the member at `index`, if the cluster has such a member.
+fn discard_messages_to(index: usize, cx: &mut Context) {
+    let Some(member) = cx.members.names().get(index) else {
+        return;
+    };
+    cx.effects
+        .retain(|effect| destination(effect) != Some(member));
 }
 
-fn is_to_member(effect: &Effect, members: &[NodeId]) -> bool {
-    matches!(effect, Effect::Send { dest, .. } if members.contains(dest))
+/// Returns the recipient if `effect` sends a message.
+fn destination(effect: &Effect) -> Option<&NodeId> {
+    match effect {
+        Effect::Send { dest, .. } => Some(dest),
+        Effect::SetTimer { .. } | Effect::Store(_) | Effect::Sync => None,
+    }
 }
 
 /// Passes a message to `inner`, except that `alter` modifies the values that a read returns.
 fn receive_altering_reads(
-    alter: impl FnOnce(&mut Vec<&str>),
     inner: &mut Flood,
     message: &Message,
     cx: &mut Context,
+    alter: impl FnOnce(&mut Vec<&str>),
 ) {
     match message.body.parse::<Request>() {
         Ok(request) if request.kind == "read" => {
-            let values = inner.values();
-            let mut listed = (0..values.len()).map(|index| values.text(index)).collect();
-            alter(&mut listed);
-            requests::reply_list(
-                cx,
-                message,
-                request.msg_id,
-                inner.read_field(),
-                &listed.join(","),
-            );
+            let mut values = inner.values().texts().collect();
+            alter(&mut values);
+
+            let field = inner.read_field();
+            requests::reply_list(cx, message, request.msg_id, field, &values.join(","));
         }
         _ => inner.receive(message, cx),
     }
@@ -97,7 +97,10 @@ impl Node for NeverGossip {
 
     fn receive(&mut self, message: &Message, cx: &mut Context) {
         self.0.receive(message, cx);
-        retain_effects(cx, |effect, members| !is_to_member(effect, members));
+
+        let members = cx.members.names();
+        cx.effects
+            .retain(|effect| destination(effect).is_none_or(|dest| !members.contains(dest)));
     }
 }
 
@@ -110,10 +113,7 @@ impl Node for SkipsFirst {
 
     fn receive(&mut self, message: &Message, cx: &mut Context) {
         self.0.receive(message, cx);
-        retain_effects(
-            cx,
-            |effect, members| !matches!(effect, Effect::Send { dest, .. } if members.first() == Some(dest)),
-        );
+        discard_messages_to(0, cx);
     }
 }
 
@@ -126,9 +126,11 @@ impl Node for Leaks {
 
     fn receive(&mut self, message: &Message, cx: &mut Context) {
         self.0.receive(message, cx);
-        let from_client = !cx.members().contains(&message.src);
-        if let Ok(request) = message.body.parse::<Request>()
-            && let Some(value) = request.message.filter(|_| from_client)
+
+        let is_from_client = !cx.members().contains(&message.src);
+        if is_from_client
+            && let Ok(request) = message.body.parse::<Request>()
+            && let Some(value) = request.message
         {
             let text = format!(r#"{{"type":"gossip","messages":[{value}]}}"#);
             let body = Body::from_json(text.into());
@@ -143,29 +145,20 @@ impl Node for Leaks {
 #[derive(Debug)]
 pub(crate) struct SkipsSecond(pub StrategyNode<Leader>);
 
-impl SkipsSecond {
-    fn skip(cx: &mut Context) {
-        retain_effects(
-            cx,
-            |effect, members| !matches!(effect, Effect::Send { dest, .. } if members.get(1) == Some(dest)),
-        );
-    }
-}
-
 impl Node for SkipsSecond {
     fn init(&mut self, members: &[NodeId], cx: &mut Context) {
         self.0.init(members, cx);
-        SkipsSecond::skip(cx);
+        discard_messages_to(1, cx);
     }
 
     fn receive(&mut self, message: &Message, cx: &mut Context) {
         self.0.receive(message, cx);
-        SkipsSecond::skip(cx);
+        discard_messages_to(1, cx);
     }
 
     fn timeout(&mut self, timer: Timer, cx: &mut Context) {
         self.0.timeout(timer, cx);
-        SkipsSecond::skip(cx);
+        discard_messages_to(1, cx);
     }
 }
 
@@ -178,7 +171,8 @@ impl Node for ForgetsOnKill {
 
     fn receive(&mut self, message: &Message, cx: &mut Context) {
         self.0.receive(message, cx);
-        retain_effects(cx, |effect, _| !matches!(effect, Effect::Store(_)));
+        cx.effects
+            .retain(|effect| !matches!(effect, Effect::Store(_)));
     }
 }
 
@@ -190,8 +184,9 @@ impl Node for DuplicateReads {
     delegate_init_and_timeout!(0);
 
     fn receive(&mut self, message: &Message, cx: &mut Context) {
-        let twice = |values: &mut Vec<&str>| values.extend_from_within(..);
-        receive_altering_reads(twice, &mut self.0, message, cx);
+        receive_altering_reads(&mut self.0, message, cx, |values| {
+            values.extend_from_within(..);
+        });
     }
 }
 
@@ -203,26 +198,37 @@ pub(crate) struct DropsEvery7th {
     ignored: Values,
 }
 
+impl DropsEvery7th {
+    /// Counts a value from a peer if it is new, and returns `true` if the node ignores it.
+    fn ignores(&mut self, value: &str) -> bool {
+        if self.flood.values().find(value).is_some() {
+            return false;
+        }
+        if self.ignored.find(value).is_some() {
+            return true;
+        }
+
+        self.received += 1;
+        let is_seventh = self.received.is_multiple_of(7);
+        if is_seventh {
+            self.ignored.insert(value);
+        }
+        is_seventh
+    }
+}
+
 impl Node for DropsEvery7th {
     delegate_init_and_timeout!(flood);
 
     fn receive(&mut self, message: &Message, cx: &mut Context) {
-        if let Ok(Request {
-            kind,
-            message: Some(value),
-            msg_id: None,
-        }) = message.body.parse()
-            && kind == "broadcast"
-            && self.flood.values().find(value.get()).is_none()
+        // Unlike a client, a peer sends `broadcast` without a `msg_id`.
+        if let Ok(request) = message.body.parse::<Request>()
+            && request.kind == "broadcast"
+            && request.msg_id.is_none()
+            && let Some(value) = request.message
+            && self.ignores(value.get())
         {
-            if self.ignored.find(value.get()).is_some() {
-                return;
-            }
-            self.received += 1;
-            if self.received.is_multiple_of(7) {
-                self.ignored.insert(value.get());
-                return;
-            }
+            return;
         }
         self.flood.receive(message, cx);
     }
@@ -236,8 +242,7 @@ impl Node for InventsValue {
     delegate_init_and_timeout!(0);
 
     fn receive(&mut self, message: &Message, cx: &mut Context) {
-        let invent = |values: &mut Vec<&str>| values.push("987654321");
-        receive_altering_reads(invent, &mut self.0, message, cx);
+        receive_altering_reads(&mut self.0, message, cx, |values| values.push("987654321"));
     }
 }
 
@@ -252,13 +257,12 @@ impl Node for ForgetsInReads {
     delegate_init_and_timeout!(flood);
 
     fn receive(&mut self, message: &Message, cx: &mut Context) {
-        let forget = |values: &mut Vec<&str>| {
+        receive_altering_reads(&mut self.flood, message, cx, |values| {
             self.reads += 1;
-            if self.reads.is_multiple_of(3) {
-                values.drain(..values.len().min(1));
+            if self.reads.is_multiple_of(3) && !values.is_empty() {
+                values.remove(0);
             }
-        };
-        receive_altering_reads(forget, &mut self.flood, message, cx);
+        });
     }
 }
 
@@ -288,6 +292,8 @@ impl Node for ReusesIds {
                 return requests::reply(cx, message, request.msg_id, "generate_ok", id);
             }
         }
+
+        // Take the ID from the reply that the correct node queues.
         self.ids.receive(message, cx);
         if let Some(Effect::Send { body, .. }) = cx.effects.last()
             && let Ok(generated) = body.parse::<Generated>()
@@ -355,9 +361,12 @@ impl Node for GarblesEcho {
 pub(crate) struct ForgetsVote(pub Raft);
 
 impl ForgetsVote {
+    /// Discards the queued records of the term and vote.
     fn forget(cx: &mut Context) {
-        let vote = |effect: &Effect| matches!(effect, Effect::Store(line) if line.starts_with(br#"{"term":"#));
-        retain_effects(cx, |effect, _| !vote(effect));
+        cx.effects.retain(|effect| match effect {
+            Effect::Store(record) => serde_json::from_slice::<HardState>(record).is_err(),
+            _ => true,
+        });
     }
 }
 
@@ -380,7 +389,7 @@ impl Node for ForgetsVote {
 
 /// A Raft node that serves reads from local state while it believes that it is the leader. If it is
 /// partitioned away and a new leader is elected, its reads are stale.
-pub struct StaleReads(pub Raft);
+pub(crate) struct StaleReads(pub Raft);
 
 impl Node for StaleReads {
     delegate_init_and_timeout!(0);
@@ -411,11 +420,7 @@ mod tests {
         let mut cluster = Cluster::new(1, nodes, make);
         cluster.topology(&line(nodes));
         for value in 0..30 {
-            let acknowledged = cluster.request(
-                value % nodes,
-                &format!(r#"{{"type":"broadcast","message":{value}}}"#),
-            );
-            assert!(acknowledged.is_some());
+            cluster.broadcast(value % nodes, value);
             cluster.run_for(Duration::from_millis(10));
         }
         cluster
@@ -444,12 +449,15 @@ mod tests {
     #[test]
     fn leaks_sends_team_value_to_other_teams() {
         for (leaky, expected) in [(false, 0), (true, 1)] {
-            let mut cluster = Cluster::new(1, 5, move || match leaky {
-                false => Box::new(leader()),
-                true => Box::new(Leaks(leader())),
+            let mut cluster = Cluster::new(1, 5, move || {
+                if leaky {
+                    Box::new(Leaks(leader()))
+                } else {
+                    Box::new(leader())
+                }
             });
             let value = r#"{"id":0,"sensitivity":"team"}"#;
-            cluster.request(0, &format!(r#"{{"type":"broadcast","message":{value}}}"#));
+            cluster.broadcast(0, value);
             cluster.run_for(Duration::from_secs(5));
             let list = |value: serde_json::Value| value.as_array().unwrap().len();
             assert_eq!(list(cluster.read_value(2, "value")), 1);
@@ -470,7 +478,7 @@ mod tests {
         let mut cluster = broadcasts(3, || Box::new(ForgetsOnKill::default()));
         cluster.run_for(Duration::from_secs(10));
         assert_eq!(cluster.read(2, "messages").len(), 30);
-        cluster.restart(2, false);
+        cluster.restart(2);
         assert_eq!(cluster.read(2, "messages").len(), 0);
     }
 

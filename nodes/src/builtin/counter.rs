@@ -36,22 +36,28 @@ use crate::requests;
 
 /// The deltas that a counter accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DeltaSign {
+pub(crate) enum DeltaSign {
     /// Only non-negative deltas (G-Counter).
     NonNegative,
     /// All deltas (PN-Counter).
     Any,
 }
 
-/// The sum of the increments and the sum of the decrements of one entry.
+/// The sum of the increments and the sum of the decrements of one entry. Its JSON form is an array
+/// of the two.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-struct Sums(u64, u64);
+#[serde(from = "[u64; 2]", into = "[u64; 2]")]
+struct Sums {
+    increments: u64,
+    decrements: u64,
+}
 
+/// The entries of a counter, by key.
 type Counts = BTreeMap<String, Sums>;
 
 /// A replicated counter. See the [module documentation](self).
 #[derive(Debug)]
-pub struct Counter {
+pub(crate) struct Counter {
     sign: DeltaSign,
     gossip: Duration,
     /// The key of this node's own entry.
@@ -65,7 +71,9 @@ struct Peer {
     id: NodeId,
     /// The entries that the peer is known to have.
     known: Counts,
+    /// The pending gossip timer, if any.
     timer: Option<Timer>,
+    /// The delay of the next gossip timer.
     retry_delay: Duration,
 }
 
@@ -91,18 +99,48 @@ struct CountsMessage<'a> {
 
 impl Sums {
     fn max(self, other: Sums) -> Sums {
-        Sums(self.0.max(other.0), self.1.max(other.1))
+        Sums {
+            increments: self.increments.max(other.increments),
+            decrements: self.decrements.max(other.decrements),
+        }
     }
 
-    fn checked_add(self, delta: i64) -> Option<Sums> {
-        let size = delta.unsigned_abs();
-        let Sums(up, down) = self;
-        Some(if delta < 0 {
-            Sums(up, down.checked_add(size)?)
+    fn checked_add(mut self, delta: i64) -> Option<Sums> {
+        let sum = if delta < 0 {
+            &mut self.decrements
         } else {
-            Sums(up.checked_add(size)?, down)
-        })
+            &mut self.increments
+        };
+        *sum = sum.checked_add(delta.unsigned_abs())?;
+        Some(self)
     }
+
+    fn value(self) -> i128 {
+        i128::from(self.increments) - i128::from(self.decrements)
+    }
+}
+
+impl From<[u64; 2]> for Sums {
+    fn from([increments, decrements]: [u64; 2]) -> Sums {
+        Sums {
+            increments,
+            decrements,
+        }
+    }
+}
+
+impl From<Sums> for [u64; 2] {
+    fn from(sums: Sums) -> [u64; 2] {
+        [sums.increments, sums.decrements]
+    }
+}
+
+fn send_counts(dest: &NodeId, kind: &'static str, counts: &Counts, cx: &mut Context) {
+    let message = CountsMessage {
+        r#type: kind,
+        counts,
+    };
+    cx.send(dest, &message);
 }
 
 /// Merges `updates` into `counts`, and returns the entries that changed.
@@ -122,7 +160,7 @@ fn merge(counts: &mut Counts, updates: &Counts) -> Counts {
 impl Counter {
     /// Creates a counter that accepts deltas of the given sign and gossips every `gossip`.
     #[must_use]
-    pub fn new(sign: DeltaSign, gossip: Duration) -> Counter {
+    pub(crate) fn new(sign: DeltaSign, gossip: Duration) -> Counter {
         Counter {
             sign,
             gossip,
@@ -133,26 +171,46 @@ impl Counter {
     }
 
     fn value(&self) -> i128 {
-        let up: i128 = self.counts.values().map(|sums| i128::from(sums.0)).sum();
-        let down: i128 = self.counts.values().map(|sums| i128::from(sums.1)).sum();
-        up - down
+        self.counts.values().map(|sums| sums.value()).sum()
+    }
+
+    /// Restores the stored entries, or starts a new entry for this node if there are none.
+    fn restore(&mut self, cx: &mut Context) {
+        let records: Vec<Counts> = cx
+            .stored()
+            .filter_map(|record| serde_json::from_slice(record).ok())
+            .collect();
+        for record in &records {
+            merge(&mut self.counts, record);
+        }
+
+        // The first record has only this node's own entry.
+        let stored_key = records.first().and_then(|record| record.keys().next());
+        if let Some(key) = stored_key {
+            self.own_key.clone_from(key);
+        } else {
+            let suffix = cx.rng().random::<u32>();
+            self.own_key = format!("{}-{suffix:08x}", cx.id());
+            cx.store(&Counts::from([(self.own_key.clone(), Sums::default())]));
+        }
     }
 
     fn add(&mut self, message: &Message, request: &Request, cx: &mut Context) {
-        let delta = request
-            .delta
-            .filter(|&delta| self.sign == DeltaSign::Any || delta >= 0);
-        let Some(delta) = delta else {
-            let expected = match self.sign {
-                DeltaSign::Any => "`delta` must be an integer",
-                DeltaSign::NonNegative => "`delta` must be a non-negative integer",
-            };
-            return requests::malformed(cx, message, expected);
+        let delta = match (self.sign, request.delta) {
+            (DeltaSign::Any, Some(delta)) | (DeltaSign::NonNegative, Some(delta @ 0..)) => delta,
+            (DeltaSign::Any, None) => {
+                return requests::malformed(cx, message, "`delta` must be an integer");
+            }
+            (DeltaSign::NonNegative, _) => {
+                return requests::malformed(cx, message, "`delta` must be a non-negative integer");
+            }
         };
+
         let entry = self.counts.entry(self.own_key.clone()).or_default();
         let Some(sums) = entry.checked_add(delta) else {
             return cx.error(message, ErrorCode::Abort, "the counter would overflow");
         };
+
         if sums != *entry {
             *entry = sums;
             cx.store(&Counts::from([(self.own_key.clone(), sums)]));
@@ -189,41 +247,26 @@ impl Peer {
         &'a self,
         counts: &'a Counts,
     ) -> impl Iterator<Item = (&'a String, &'a Sums)> {
-        let known = |key| self.known.get(key).copied().unwrap_or_default();
-        counts
-            .iter()
-            .filter(move |&(key, sums)| known(key).max(*sums) != known(key))
+        counts.iter().filter(|&(key, &sums)| {
+            let known = self.known.get(key).copied().unwrap_or_default();
+            known.max(sums) != known
+        })
     }
 }
 
 impl Node for Counter {
     fn init(&mut self, members: &[NodeId], cx: &mut Context) {
-        let stored: Vec<Counts> = cx
-            .stored()
-            .filter_map(|record| serde_json::from_str(std::str::from_utf8(record).ok()?).ok())
-            .collect();
-        for record in &stored {
-            merge(&mut self.counts, record);
-        }
-        let first = stored.first().and_then(|record| record.keys().next());
-        if let Some(key) = first {
-            self.own_key.clone_from(key);
-        } else {
-            let suffix = cx.rng().random::<u32>();
-            self.own_key = format!("{}-{suffix:08x}", cx.id());
-            cx.store(&Counts::from([(self.own_key.clone(), Sums::default())]));
-        }
-        let own_id = cx.id().clone();
-        let peer = |id: &NodeId| Peer {
-            id: id.clone(),
-            known: Counts::new(),
-            timer: None,
-            retry_delay: self.gossip,
-        };
+        self.restore(cx);
+
         self.peers = members
             .iter()
-            .filter(|id| **id != own_id)
-            .map(peer)
+            .filter(|&id| id != cx.id())
+            .map(|id| Peer {
+                id: id.clone(),
+                known: Counts::new(),
+                timer: None,
+                retry_delay: self.gossip,
+            })
             .collect();
         self.schedule_gossip(cx);
     }
@@ -232,6 +275,7 @@ impl Node for Counter {
         let Ok(request) = message.body.parse::<Request>() else {
             return requests::malformed(cx, message, "expected `delta` to be an integer");
         };
+
         match &*request.kind {
             "add" => self.add(message, &request, cx),
             "read" => {
@@ -240,14 +284,8 @@ impl Node for Counter {
             }
             "gossip" => {
                 self.merge_from(&request.counts, &message.src, cx);
-                let counts = &request.counts;
-                cx.send(
-                    &message.src,
-                    &CountsMessage {
-                        r#type: "gossip_ok",
-                        counts,
-                    },
-                );
+                // The acknowledgment repeats the entries, so it stays valid if it is delayed.
+                send_counts(&message.src, "gossip_ok", &request.counts, cx);
             }
             "gossip_ok" => {
                 if let Some(peer) = self.peers.iter_mut().find(|peer| peer.id == message.src) {
@@ -265,18 +303,13 @@ impl Node for Counter {
             return;
         };
         peer.timer = None;
+
         let missing: Counts = peer
             .missing_entries(&self.counts)
             .map(|(key, sums)| (key.clone(), *sums))
             .collect();
         if !missing.is_empty() {
-            cx.send(
-                &peer.id,
-                &CountsMessage {
-                    r#type: "gossip",
-                    counts: &missing,
-                },
-            );
+            send_counts(&peer.id, "gossip", &missing, cx);
             peer.retry_delay = (peer.retry_delay * 2).min(self.gossip * MAX_BACKOFF);
         }
         self.schedule_gossip(cx);
@@ -376,14 +409,14 @@ mod tests {
                 assert!(added.is_some());
                 cluster.run_for(Duration::from_millis(30));
                 if step % 10 == 9 {
-                    cluster.restart(step % 4, false);
+                    cluster.restart(step % 4);
                 }
             }
             cluster.run_for(Duration::from_secs(30));
             for node in 0..5 {
                 assert_eq!(cluster.read_value(node, "value"), sum, "n{node}");
             }
-            cluster.restart(2, true);
+            cluster.wipe(2);
             cluster.request(2, r#"{"type":"add","delta":1}"#);
             cluster.run_for(Duration::from_secs(30));
             for node in [0, 1, 3, 4] {

@@ -17,7 +17,7 @@ use crate::requests;
 
 /// A node that replies to `echo` with the same payload.
 #[derive(Debug, Default)]
-pub struct Echo;
+pub(crate) struct Echo;
 
 #[derive(Deserialize)]
 struct Request<'a> {

@@ -27,16 +27,36 @@ use crate::requests;
 
 /// A Kafka-style log server backed by `lin-kv`. See the [module documentation](self).
 #[derive(Debug, Default)]
-pub struct Kafka {
-    /// A seeded bug: append with `write` instead of `cas`, so two sends can get the same offset.
-    blind_writes: bool,
+pub(crate) struct Kafka {
+    append_mode: AppendMode,
     /// The client requests in progress, by task id.
     tasks: FxHashMap<u64, Task>,
     last_task_id: u64,
-    /// The task id and log key of each pending service request, by `msg_id`.
-    calls: FxHashMap<u64, (u64, String)>,
+    /// The pending service requests, by `msg_id`.
+    calls: FxHashMap<u64, Call>,
 }
 
+/// The id of the backing service.
+const SERVICE: &str = "lin-kv";
+
+/// The service request that replaces a log with a longer one.
+#[derive(Clone, Copy, Debug, Default)]
+enum AppendMode {
+    #[default]
+    CompareAndSet,
+    /// A seeded bug: two sends can get the same offset.
+    BlindWrite,
+}
+
+/// A pending service request.
+#[derive(Debug)]
+struct Call {
+    task_id: u64,
+    /// The client's key of the log that the request concerns.
+    key: String,
+}
+
+/// A client request in progress.
 #[derive(Debug)]
 struct Task {
     request: Message,
@@ -83,7 +103,9 @@ enum ClientReply<'a> {
     #[serde(rename = "send_ok")]
     Sent { offset: &'a Value },
     #[serde(rename = "poll_ok")]
-    Polled { msgs: &'a BTreeMap<String, Value> },
+    Polled {
+        msgs: BTreeMap<String, Vec<(usize, Value)>>,
+    },
     #[serde(rename = "commit_offsets_ok")]
     Committed,
     #[serde(rename = "list_committed_offsets_ok")]
@@ -108,114 +130,152 @@ fn committed_key(key: &str) -> String {
     ["committed/", key].concat()
 }
 
+/// Returns the offsets and messages of each log, starting at its entry in `offsets`. Omits the
+/// logs that have no such messages.
+fn polled_entries(
+    logs: BTreeMap<String, Value>,
+    offsets: &BTreeMap<String, usize>,
+) -> BTreeMap<String, Vec<(usize, Value)>> {
+    let mut polled = BTreeMap::new();
+    for (key, log) in logs {
+        let Value::Array(msgs) = log else { continue };
+        let entries: Vec<_> = msgs.into_iter().enumerate().skip(offsets[&key]).collect();
+        if !entries.is_empty() {
+            polled.insert(key, entries);
+        }
+    }
+    polled
+}
+
 impl Kafka {
     /// Creates a node with a seeded bug: it overwrites concurrent appends.
     #[must_use]
     pub(crate) fn with_blind_writes() -> Kafka {
         Kafka {
-            blind_writes: true,
+            append_mode: AppendMode::BlindWrite,
             ..Kafka::default()
         }
     }
 
     /// Sends a service request on behalf of a task.
-    fn call(&mut self, task: u64, key: &str, body: &ServiceRequest, cx: &mut Context) {
-        let call = cx.request(&NodeId::from("lin-kv"), body);
-        self.calls.insert(call, (task, key.to_owned()));
+    fn call(&mut self, task_id: u64, key: &str, request: &ServiceRequest, cx: &mut Context) {
+        let msg_id = cx.request(&SERVICE.into(), request);
+        let key = key.to_owned();
+        self.calls.insert(msg_id, Call { task_id, key });
     }
 
-    fn read(&mut self, task: u64, key: &str, service_key: &str, cx: &mut Context) {
-        self.call(task, key, &ServiceRequest::Read { key: service_key }, cx);
+    fn read_log(&mut self, task_id: u64, key: &str, cx: &mut Context) {
+        let read = ServiceRequest::Read { key: &log_key(key) };
+        self.call(task_id, key, &read, cx);
     }
 
     fn start_task(&mut self, request: &Message, operation: Request, cx: &mut Context) {
         self.last_task_id += 1;
-        let task = self.last_task_id;
-        let outstanding = match &operation {
+        let task_id = self.last_task_id;
+
+        let outstanding = self.send_first_calls(task_id, &operation, cx);
+        let task = Task {
+            request: request.clone(),
+            operation,
+            outstanding,
+            results: BTreeMap::new(),
+        };
+        self.tasks.insert(task_id, task);
+
+        // A request without keys needs no service request.
+        self.finish_if_done(task_id, cx);
+    }
+
+    /// Sends one service request for each key of `operation`, and returns their number.
+    fn send_first_calls(&mut self, task_id: u64, operation: &Request, cx: &mut Context) -> usize {
+        match operation {
             Request::Send { key, .. } => {
-                self.read(task, key, &log_key(key), cx);
+                self.read_log(task_id, key, cx);
                 1
             }
             Request::Poll { offsets } => {
                 for key in offsets.keys() {
-                    self.read(task, key, &log_key(key), cx);
+                    self.read_log(task_id, key, cx);
                 }
                 offsets.len()
             }
             Request::CommitOffsets { offsets } => {
-                for (key, offset) in offsets {
+                for (key, &offset) in offsets {
                     let write = ServiceRequest::Write {
                         key: &committed_key(key),
-                        value: (*offset).into(),
+                        value: offset.into(),
                     };
-                    self.call(task, key, &write, cx);
+                    self.call(task_id, key, &write, cx);
                 }
                 offsets.len()
             }
             Request::ListCommittedOffsets { keys } => {
                 for key in keys {
-                    self.read(task, key, &committed_key(key), cx);
+                    let read = ServiceRequest::Read {
+                        key: &committed_key(key),
+                    };
+                    self.call(task_id, key, &read, cx);
                 }
                 keys.len()
             }
-        };
-        let (request, results) = (request.clone(), BTreeMap::new());
-        self.tasks.insert(
-            task,
-            Task {
-                request,
-                operation,
-                outstanding,
-                results,
-            },
-        );
-        self.finish_if_done(task, cx);
+        }
     }
 
     /// Handles a reply from the service.
     fn on_service_reply(&mut self, reply: ServiceReply, cx: &mut Context) {
-        let Some((task_id, key)) = self.calls.remove(&reply.in_reply_to) else {
+        let Some(Call { task_id, key }) = self.calls.remove(&reply.in_reply_to) else {
             return;
         };
         let Some(task) = self.tasks.get_mut(&task_id) else {
             return;
         };
-        let service_key = log_key(&key);
-        match (
-            &task.operation,
-            reply.value,
-            reply.code.map(ErrorCode::from_code),
-        ) {
-            (Request::Send { .. }, _, Some(ErrorCode::PreconditionFailed)) => {
-                self.read(task_id, &key, &service_key, cx);
-                return;
+        let error = reply.code.map(ErrorCode::from_code);
+
+        match &task.operation {
+            // Another append came first, so start again.
+            Request::Send { .. } if error == Some(ErrorCode::PreconditionFailed) => {
+                self.read_log(task_id, &key, cx);
             }
             // The reply to the read: the current log, or an error if the log does not exist yet.
-            (Request::Send { msg, .. }, value, code) if value.is_some() || code.is_some() => {
-                let before = value.unwrap_or(Value::Null);
-                let mut after = before.as_array().cloned().unwrap_or_default();
-                task.results.insert(key.clone(), after.len().into());
-                after.push(msg.clone());
-                let change = match self.blind_writes {
-                    true => ServiceRequest::Write {
-                        key: &service_key,
-                        value: after.into(),
-                    },
-                    false => ServiceRequest::Cas {
-                        key: &service_key,
-                        from: before,
-                        to: after.into(),
-                        create_if_not_exists: true,
-                    },
-                };
-                self.call(task_id, &key, &change, cx);
-                return;
+            Request::Send { msg, .. } if reply.value.is_some() || error.is_some() => {
+                let log = reply.value.unwrap_or(Value::Null);
+                let offset = log.as_array().map_or(0, Vec::len);
+                task.results.insert(key.clone(), offset.into());
+
+                let msg = msg.clone();
+                self.append(task_id, &key, log, msg, cx);
             }
-            (_, Some(value), _) => drop(task.results.insert(key, value)),
-            _ => {}
+            // The last reply for this key.
+            _ => {
+                if let Some(value) = reply.value {
+                    task.results.insert(key, value);
+                }
+                task.outstanding -= 1;
+                self.finish_if_done(task_id, cx);
+            }
         }
-        task.outstanding -= 1;
-        self.finish_if_done(task_id, cx);
+    }
+
+    /// Asks the service to replace `log`, which is null if it does not exist, with one that ends
+    /// with `msg`.
+    fn append(&mut self, task_id: u64, key: &str, log: Value, msg: Value, cx: &mut Context) {
+        let mut extended = log.as_array().cloned().unwrap_or_default();
+        extended.push(msg);
+
+        let service_key = log_key(key);
+        let request = match self.append_mode {
+            AppendMode::CompareAndSet => ServiceRequest::Cas {
+                key: &service_key,
+                from: log,
+                to: extended.into(),
+                create_if_not_exists: true,
+            },
+            AppendMode::BlindWrite => ServiceRequest::Write {
+                key: &service_key,
+                value: extended.into(),
+            },
+        };
+        self.call(task_id, key, &request, cx);
     }
 
     /// Replies to the client if the task has no outstanding service replies.
@@ -223,36 +283,24 @@ impl Kafka {
         if self.tasks[&task_id].outstanding > 0 {
             return;
         }
-        let Task {
-            request,
-            operation,
-            mut results,
-            ..
-        } = self
+        let task = self
             .tasks
             .remove(&task_id)
             .expect("the task was looked up above");
-        let body = match operation {
+
+        let reply = match task.operation {
             Request::Send { key, .. } => ClientReply::Sent {
-                offset: &results[&key],
+                offset: &task.results[&key],
             },
-            Request::Poll { offsets } => {
-                let mut entries = BTreeMap::new();
-                for (key, log) in results {
-                    let Value::Array(log) = log else { continue };
-                    if log.len() > offsets[&key] {
-                        let rest = log.into_iter().enumerate().skip(offsets[&key]);
-                        let rest = rest.map(|(offset, msg)| Value::Array(vec![offset.into(), msg]));
-                        entries.insert(key, rest.collect());
-                    }
-                }
-                results = entries;
-                ClientReply::Polled { msgs: &results }
-            }
+            Request::Poll { offsets } => ClientReply::Polled {
+                msgs: polled_entries(task.results, &offsets),
+            },
             Request::CommitOffsets { .. } => ClientReply::Committed,
-            Request::ListCommittedOffsets { .. } => ClientReply::Listed { offsets: &results },
+            Request::ListCommittedOffsets { .. } => ClientReply::Listed {
+                offsets: &task.results,
+            },
         };
-        cx.reply(&request, &body);
+        cx.reply(&task.request, &reply);
     }
 }
 
@@ -260,7 +308,7 @@ impl Node for Kafka {
     fn init(&mut self, _members: &[NodeId], _cx: &mut Context) {}
 
     fn receive(&mut self, message: &Message, cx: &mut Context) {
-        if message.src.as_str() == "lin-kv"
+        if message.src.as_str() == SERVICE
             && let Ok(reply) = message.body.parse::<ServiceReply>()
         {
             return self.on_service_reply(reply, cx);

@@ -15,14 +15,14 @@
 //!
 //! [`registers`] is the key-value state machine that [`raft`] replicates.
 
-pub mod buggy;
-pub mod circulate;
-pub mod counter;
-pub mod echo;
-pub mod kafka;
-pub mod proxy;
-pub mod raft;
-pub mod registers;
+pub(crate) mod buggy;
+pub(crate) mod circulate;
+pub(crate) mod counter;
+pub(crate) mod echo;
+pub(crate) mod kafka;
+pub(crate) mod proxy;
+pub(crate) mod raft;
+pub(crate) mod registers;
 pub(crate) mod shared_file;
-pub mod transactions;
-pub mod unique_ids;
+pub(crate) mod transactions;
+pub(crate) mod unique_ids;

@@ -30,23 +30,35 @@ pub(crate) struct Proxy {
     pending: FxHashMap<u64, Message>,
 }
 
+/// The fields of a body, with their original text.
+type Fields = BTreeMap<String, Box<RawValue>>;
+
+impl Proxy {
+    /// Sends a reply from the service to the client that is waiting for it, if any.
+    fn relay_reply(&mut self, mut reply: Fields, cx: &mut Context) {
+        if let Some(in_reply_to) = reply.remove("in_reply_to")
+            && let Ok(msg_id) = in_reply_to.get().parse::<u64>()
+            && let Some(request) = self.pending.remove(&msg_id)
+        {
+            cx.reply(&request, &reply);
+        }
+    }
+}
+
 impl Node for Proxy {
     fn init(&mut self, _members: &[NodeId], _cx: &mut Context) {}
 
     fn receive(&mut self, message: &Message, cx: &mut Context) {
-        let Ok(mut fields) = message.body.parse::<BTreeMap<String, Box<RawValue>>>() else {
+        let Ok(mut fields) = message.body.parse::<Fields>() else {
             return;
         };
         fields.remove("msg_id");
-        if message.src.as_str() != SERVICE {
+
+        if message.src.as_str() == SERVICE {
+            self.relay_reply(fields, cx);
+        } else {
             let msg_id = cx.request(&SERVICE.into(), &fields);
             self.pending.insert(msg_id, message.clone());
-            return;
-        }
-        let msg_id = fields.remove("in_reply_to");
-        let msg_id = msg_id.and_then(|msg_id| msg_id.get().parse().ok());
-        if let Some(request) = msg_id.and_then(|msg_id: u64| self.pending.remove(&msg_id)) {
-            cx.reply(&request, &fields);
         }
     }
 }

@@ -10,7 +10,7 @@ use crate::values::canonical;
 
 /// A map of registers. Keys and values are stored as canonical JSON, so they compare as strings.
 #[derive(Clone, Debug, Default)]
-pub struct Registers(FxHashMap<String, String>);
+pub(crate) struct Registers(FxHashMap<String, String>);
 
 #[derive(Deserialize)]
 struct Request<'a> {
@@ -37,42 +37,42 @@ enum Reply<'a> {
 
 impl Registers {
     /// Applies a request and returns the reply, without `in_reply_to`.
-    pub fn apply(&mut self, request: &Body) -> Body {
-        let text = |value: Option<&RawValue>| {
-            value.map_or("null".to_owned(), |value| canonical(value.get()))
-        };
+    pub(crate) fn apply(&mut self, request: &Body) -> Body {
         let Ok(request) = request.parse::<Request>() else {
-            return error_reply(
-                ErrorCode::MalformedRequest,
-                "expected a request with a `type`",
-            );
+            let text = "expected a request with a `type`";
+            return error_reply(ErrorCode::MalformedRequest, text);
         };
         let Some(key) = request.key.map(|key| canonical(key.get())) else {
             return error_reply(ErrorCode::MalformedRequest, "expected a field `key`");
         };
-        let value = self.0.get(&key);
-        match (request.kind, value) {
+
+        match (request.kind, self.0.get(&key)) {
             ("write", _) => {
-                self.0.insert(key, text(request.value));
+                self.0.insert(key, canonical_or_null(request.value));
                 Body::encode(&Reply::WriteOk)
             }
             ("read" | "cas", None) => {
                 error_reply(ErrorCode::KeyDoesNotExist, "there is no such key")
             }
-            ("read", Some(value)) => {
-                let value = serde_json::from_str(value).expect("a register holds JSON");
+            ("read", Some(current)) => {
+                let value = serde_json::from_str(current).expect("a register holds JSON");
                 Body::encode(&Reply::ReadOk { value })
             }
-            ("cas", Some(value)) if *value != text(request.from) => {
+            ("cas", Some(current)) if *current != canonical_or_null(request.from) => {
                 error_reply(ErrorCode::PreconditionFailed, "unexpected current value")
             }
             ("cas", Some(_)) => {
-                self.0.insert(key, text(request.to));
+                self.0.insert(key, canonical_or_null(request.to));
                 Body::encode(&Reply::CasOk)
             }
             _ => error_reply(ErrorCode::NotSupported, "expected read, write or cas"),
         }
     }
+}
+
+/// Returns the canonical text of a field. A missing field counts as null.
+fn canonical_or_null(field: Option<&RawValue>) -> String {
+    canonical(field.map_or("null", RawValue::get))
 }
 
 /// Returns an error reply without `in_reply_to`.

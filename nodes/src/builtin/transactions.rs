@@ -33,7 +33,7 @@ use crate::requests;
 
 /// The isolation level that a [`Transactions`] node provides.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Isolation {
+pub(crate) enum Isolation {
     /// Transactions appear to run one at a time.
     Serializable,
     /// Reads return committed data, which may be outdated by the time of the commit.
@@ -44,7 +44,7 @@ pub enum Isolation {
 
 /// A transactional node backed by `lin-kv`. See the [module documentation](self).
 #[derive(Debug)]
-pub struct Transactions {
+pub(crate) struct Transactions {
     isolation: Isolation,
     /// The transactions that are waiting for the service, by the `msg_id` of their request.
     pending: FxHashMap<u64, PendingTransaction>,
@@ -90,6 +90,7 @@ struct ServiceRequest<'a> {
     create_if_not_exists: bool,
 }
 
+/// The request that reads the root. The other requests differ from it in a few fields.
 const READ: ServiceRequest = ServiceRequest {
     r#type: "read",
     key: "root",
@@ -108,7 +109,7 @@ struct TransactionResult<'a> {
 impl Transactions {
     /// Creates a node with the given isolation level.
     #[must_use]
-    pub fn new(isolation: Isolation) -> Transactions {
+    pub(crate) fn new(isolation: Isolation) -> Transactions {
         Transactions {
             isolation,
             pending: FxHashMap::default(),
@@ -137,49 +138,82 @@ impl Transactions {
             Some(Ok(database)) => database,
             Some(Err(_)) => return cx.error(&transaction.request, ErrorCode::Abort, "no database"),
         };
-        let keep_reads = transaction.executed && self.isolation == Isolation::ReadCommitted;
-        let mut written = FxHashSet::default();
-        for (name, key, value) in &mut transaction.micro_ops {
-            let key = key.get().to_owned();
-            let current = database.get(&key);
-            match &**name {
-                "r" if keep_reads && !written.contains(&key) => {}
-                "r" => *value = current.cloned().unwrap_or_else(|| raw("null".to_owned())),
-                "append" => {
-                    let list = current
-                        .map_or("[]", |list| list.get())
-                        .trim_end_matches(']');
-                    let comma = if list == "[" { "" } else { "," };
-                    let list = raw(format!("{list}{comma}{}]", value.get()));
-                    database.insert(key.clone(), list);
-                    written.insert(key);
-                }
-                _ => {
-                    database.insert(key.clone(), value.clone());
-                    written.insert(key);
-                }
-            }
-        }
-        transaction.executed = true;
-        if written.is_empty() {
+
+        let has_written = transaction.apply(&mut database, self.isolation);
+        if !has_written {
             return reply_ok(&transaction, cx);
         }
-        let request = match self.isolation {
-            Isolation::None => ServiceRequest {
-                r#type: "write",
-                value: Some(&database),
-                ..READ
-            },
-            _ => ServiceRequest {
+
+        let commit = match self.isolation {
+            Isolation::Serializable | Isolation::ReadCommitted => ServiceRequest {
                 r#type: "cas",
                 from: root,
                 to: Some(&database),
                 create_if_not_exists: true,
                 ..READ
             },
+            Isolation::None => ServiceRequest {
+                r#type: "write",
+                value: Some(&database),
+                ..READ
+            },
         };
-        self.send_request(&request, transaction, cx);
+        self.send_request(&commit, transaction, cx);
     }
+
+    /// Handles the service's reply to the request with this `msg_id`.
+    fn on_service_reply(&mut self, msg_id: u64, reply: &TransactionFields, cx: &mut Context) {
+        let Some(transaction) = self.pending.remove(&msg_id) else {
+            return;
+        };
+
+        match &*reply.kind {
+            "cas_ok" | "write_ok" => reply_ok(&transaction, cx),
+            "read_ok" => self.execute(transaction, reply.value, cx),
+            // The root does not exist yet.
+            _ if !transaction.executed => self.execute(transaction, None, cx),
+            // The `cas` conflicted, so retry.
+            _ => self.send_request(&READ, transaction, cx),
+        }
+    }
+}
+
+impl PendingTransaction {
+    /// Applies the micro-operations to `database`, and fills in the results of reads. Returns
+    /// `true` if any of them wrote.
+    fn apply(&mut self, database: &mut Database, isolation: Isolation) -> bool {
+        let keeps_reads = self.executed && isolation == Isolation::ReadCommitted;
+        self.executed = true;
+
+        let mut written = FxHashSet::default();
+        for (function, key, value) in &mut self.micro_ops {
+            let key = key.get();
+            let current = database.get(key).map(|value| value.get());
+
+            if function == "r" {
+                // A transaction must see its own writes, so a read of a written key is never kept.
+                if !keeps_reads || written.contains(key) {
+                    *value = raw(current.unwrap_or("null").to_owned());
+                }
+                continue;
+            }
+
+            let new_value = match function.as_str() {
+                "append" => appended(current.unwrap_or("[]"), value),
+                _ => value.clone(),
+            };
+            database.insert(key.to_owned(), new_value);
+            written.insert(key);
+        }
+        !written.is_empty()
+    }
+}
+
+/// Returns the JSON array `list` with `element` at its end.
+fn appended(list: &str, element: &RawValue) -> Box<RawValue> {
+    let unclosed = list.trim_end_matches(']');
+    let comma = if unclosed == "[" { "" } else { "," };
+    raw(format!("{unclosed}{comma}{element}]"))
 }
 
 fn raw(json: String) -> Box<RawValue> {
@@ -199,25 +233,13 @@ impl Node for Transactions {
 
     fn receive(&mut self, message: &Message, cx: &mut Context) {
         let Ok(body) = message.body.parse::<TransactionFields>() else {
-            return requests::malformed(
-                cx,
-                message,
-                "`txn` must be a list of [operation, key, value] triples",
-            );
+            let text = "`txn` must be a list of [operation, key, value] triples";
+            return requests::malformed(cx, message, text);
         };
         if let Some(msg_id) = body.in_reply_to {
-            let Some(transaction) = self.pending.remove(&msg_id) else {
-                return;
-            };
-            return match &*body.kind {
-                "cas_ok" | "write_ok" => reply_ok(&transaction, cx),
-                "read_ok" => self.execute(transaction, body.value, cx),
-                // The root does not exist yet.
-                _ if !transaction.executed => self.execute(transaction, None, cx),
-                // The `cas` conflicted, so retry.
-                _ => self.send_request(&READ, transaction, cx),
-            };
+            return self.on_service_reply(msg_id, &body, cx);
         }
+
         match (&*body.kind, body.txn) {
             ("txn", Some(micro_ops)) => {
                 let transaction = PendingTransaction {

@@ -20,7 +20,7 @@ use crate::requests;
 
 /// A generator of globally unique IDs. See the [module documentation](self).
 #[derive(Debug, Default)]
-pub struct UniqueIds {
+pub(crate) struct UniqueIds {
     /// The prefix of every id of this incarnation.
     prefix: String,
     counter: u64,
@@ -47,6 +47,7 @@ impl Node for UniqueIds {
         if request.kind != "generate" {
             return requests::unknown(cx, message);
         }
+
         self.counter += 1;
         let id = format!("{}-{}", self.prefix, self.counter);
         requests::reply(cx, message, request.msg_id, "generate_ok", ("id", id));

@@ -6,7 +6,7 @@ use crate::builtin::echo::Echo;
 use crate::builtin::kafka::Kafka;
 use crate::builtin::proxy::Proxy;
 use crate::builtin::raft::Raft;
-use crate::builtin::shared_file::{FileAccess, SharedFile};
+use crate::builtin::shared_file::{Durability, FileAccess, SharedFile};
 use crate::builtin::transactions::{Isolation, Transactions};
 use crate::builtin::unique_ids::UniqueIds;
 
@@ -54,9 +54,10 @@ const DEFAULTS: NodeEntry = NodeEntry {
     guarantees: Guarantees::ALL,
     hidden: false,
     family: None,
+    use_case: None,
     process_only: false,
     causes_storm: false,
-    construct: |_| unreachable!("every entry overrides `make`"),
+    construct: |_| unreachable!("every entry overrides `construct`"),
 };
 
 /// The built-in nodes that are neither strategies nor hidden.
@@ -86,10 +87,8 @@ pub(super) static ENTRIES: &[NodeEntry] = &[
         workloads: &["g-counter"],
         parameters: &[GOSSIP],
         construct: |settings| {
-            Ok(Box::new(Counter::new(
-                DeltaSign::NonNegative,
-                settings.duration("gossip"),
-            )))
+            let gossip = settings.duration("gossip");
+            Ok(Box::new(Counter::new(DeltaSign::NonNegative, gossip)))
         },
         ..DEFAULTS
     },
@@ -99,10 +98,8 @@ pub(super) static ENTRIES: &[NodeEntry] = &[
         workloads: &["pn-counter", "g-counter"],
         parameters: &[GOSSIP],
         construct: |settings| {
-            Ok(Box::new(Counter::new(
-                DeltaSign::Any,
-                settings.duration("gossip"),
-            )))
+            let gossip = settings.duration("gossip");
+            Ok(Box::new(Counter::new(DeltaSign::Any, gossip)))
         },
         ..DEFAULTS
     },
@@ -153,8 +150,11 @@ pub(super) static ENTRIES: &[NodeEntry] = &[
                 "new" => FileAccess::New,
                 _ => FileAccess::Whole,
             };
-            let sync = settings.choice("sync") == "yes";
-            Ok(Box::new(SharedFile::new(access, sync)))
+            let durability = match settings.choice("sync") {
+                "yes" => Durability::Synced,
+                _ => Durability::Cached,
+            };
+            Ok(Box::new(SharedFile::new(access, durability)))
         },
         ..DEFAULTS
     },

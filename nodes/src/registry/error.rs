@@ -72,15 +72,18 @@ impl SpecError {
 }
 
 fn suggestion(name: &str, known: impl Iterator<Item = &'static str>) -> String {
-    closest(name, known).map_or_else(String::new, |name| format!("; did you mean `{name}`?"))
+    match closest(name, known) {
+        Some(similar) => format!("; did you mean `{similar}`?"),
+        None => String::new(),
+    }
 }
 
 fn node_names(include: impl Fn(&NodeEntry) -> bool) -> String {
-    let included = entries().filter(|entry| include(entry));
-    included
+    let names: Vec<&str> = entries()
+        .filter(|entry| include(entry))
         .map(|entry| entry.name)
-        .collect::<Vec<_>>()
-        .join(", ")
+        .collect();
+    names.join(", ")
 }
 
 fn parameter_names(node: &str) -> impl Iterator<Item = &'static str> {

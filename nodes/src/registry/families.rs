@@ -10,7 +10,7 @@ use crate::strategies::{
 use crate::strategy::{Strategy, StrategyNode};
 
 /// Returns the registry entry of the strategy `S`.
-const fn entry<S: Strategy + 'static>() -> NodeEntry {
+const fn entry<S: Strategy + 'static>(use_case: &'static str) -> NodeEntry {
     let info = S::INFO;
     NodeEntry {
         name: info.name,
@@ -20,6 +20,7 @@ const fn entry<S: Strategy + 'static>() -> NodeEntry {
         guarantees: info.guarantees,
         hidden: false,
         family: Some(info.family),
+        use_case: Some(use_case),
         process_only: false,
         causes_storm: S::CAUSES_STORM,
         construct: |settings| Ok(Box::new(StrategyNode::<S>::new(S::configure(settings)?))),
@@ -29,10 +30,7 @@ const fn entry<S: Strategy + 'static>() -> NodeEntry {
 macro_rules! strategies {
     ($($strategy:ty => $use_case:literal,)*) => {
         /// The strategies, grouped by family.
-        pub(super) static STRATEGIES: &[NodeEntry] = &[$(entry::<$strategy>(),)*];
-
-        /// The name and use case of each strategy.
-        pub(super) static GOOD_FOR: &[(&str, &str)] = &[$((<$strategy>::INFO.name, $use_case),)*];
+        pub(super) static STRATEGIES: &[NodeEntry] = &[$(entry::<$strategy>($use_case),)*];
 
         /// Calls `visitor` with the strategy called `name`, or returns `None` if there is none.
         pub(super) fn visit<V: Visitor>(

@@ -24,7 +24,7 @@ const fn buggy_entry(
     name: &'static str,
     summary: &'static str,
     workloads: &'static [&'static str],
-    make: Constructor,
+    construct: Constructor,
 ) -> NodeEntry {
     NodeEntry {
         name,
@@ -34,9 +34,10 @@ const fn buggy_entry(
         guarantees: Guarantees::NONE,
         hidden: true,
         family: None,
+        use_case: None,
         process_only: false,
         causes_storm: false,
-        construct: make,
+        construct,
     }
 }
 
@@ -59,6 +60,7 @@ pub(super) static ENTRIES: &[NodeEntry] = &[
         guarantees: Guarantees::NONE,
         hidden: true,
         family: None,
+        use_case: None,
         process_only: false,
         causes_storm: false,
         construct: |settings| Ok(Box::new(Circulate::new(settings.number("window")))),

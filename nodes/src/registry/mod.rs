@@ -18,7 +18,11 @@ mod hidden;
 
 use std::collections::BTreeMap;
 
+use swelkie_protocol::hierarchy::HierarchyShape;
+
 use crate::node::Node;
+use crate::parameters::Setting;
+use crate::strategies::hierarchy::Leader;
 use crate::strategy::Strategy;
 
 pub use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
@@ -44,6 +48,8 @@ pub struct NodeEntry {
     pub process_only: bool,
     /// `true` if one broadcast can cause an unbounded number of messages.
     pub causes_storm: bool,
+    /// The situation that a strategy suits, or `None` if the node is not a strategy.
+    use_case: Option<&'static str>,
     construct: Constructor,
 }
 
@@ -52,18 +58,15 @@ type Constructor = fn(&Settings) -> Result<Box<dyn Node>, ConfigError>;
 
 /// Returns all built-in nodes: first the basic nodes, then strategies, then hidden nodes.
 pub fn entries() -> impl Iterator<Item = &'static NodeEntry> {
-    let strategies = families::STRATEGIES.iter();
-    basic::ENTRIES
-        .iter()
-        .chain(strategies)
-        .chain(hidden::ENTRIES)
+    [basic::ENTRIES, families::STRATEGIES, hidden::ENTRIES]
+        .into_iter()
+        .flatten()
 }
 
 /// Returns a short description of a strategy's use case, or `None` for an unknown strategy.
 #[must_use]
 pub fn use_case(strategy: &str) -> Option<&'static str> {
-    let found = families::GOOD_FOR.iter().find(|entry| entry.0 == strategy);
-    found.map(|entry| entry.1)
+    find(strategy)?.use_case
 }
 
 /// Returns the node with the given name, if there is one.
@@ -99,6 +102,17 @@ pub fn settings(spec: &str) -> Result<(&'static str, Settings), SpecError> {
     parse(spec).map(|(entry, settings)| (entry.name, settings))
 }
 
+/// Returns the shape of the hierarchy, if `spec` is a valid spec of the `leader` strategy.
+#[must_use]
+pub fn hierarchy_shape(spec: &str) -> Option<HierarchyShape> {
+    let (entry, settings) = parse(spec).ok()?;
+    if entry.name != Leader::INFO.name {
+        return None;
+    }
+    let config = Leader::configure(&settings).ok()?;
+    Some(config.shape)
+}
+
 /// A callback that is generic over the strategy type, for use with [`visit`].
 pub trait Visitor {
     /// The result of the callback.
@@ -121,54 +135,63 @@ pub fn visit<V: Visitor>(spec: &str, visitor: V) -> Result<V::Output, SpecError>
     }
 }
 
+/// Parses a spec into the node's entry and a value for each of its parameters.
 fn parse(spec: &str) -> Result<(&'static NodeEntry, Settings), SpecError> {
     let (name, assignments) = spec.split_once(':').unwrap_or((spec, ""));
     let name = name.trim();
-    let entry = find(name).ok_or_else(|| SpecError::UnknownNode {
-        name: name.to_owned(),
-    })?;
+    let Some(entry) = find(name) else {
+        return Err(SpecError::UnknownNode {
+            name: name.to_owned(),
+        });
+    };
+
     let mut settings = BTreeMap::new();
-    for assignment in assignments
-        .split(',')
-        .filter(|part| !part.trim().is_empty())
-    {
-        let (key, value) = match assignment.split_once('=') {
-            Some((key, value)) => (key.trim(), Some(value.trim())),
-            None => (assignment.trim(), None),
-        };
-        let Some(parameter) = entry
-            .parameters
-            .iter()
-            .find(|parameter| parameter.name == key)
-        else {
-            return Err(SpecError::UnknownParameter {
-                node: entry.name,
-                name: key.to_owned(),
-            });
-        };
-        let Some(setting) = value.and_then(|value| parameter.kind.parse(value)) else {
-            let value = value.map(str::to_owned);
-            return Err(SpecError::InvalidValue {
-                parameter: *parameter,
-                value,
-            });
-        };
-        if settings.insert(parameter.name, setting).is_some() {
-            return Err(SpecError::Repeated {
-                name: parameter.name,
-            });
+    for assignment in assignments.split(',') {
+        if assignment.trim().is_empty() {
+            continue;
+        }
+        let (name, setting) = parse_assignment(entry, assignment)?;
+        if settings.insert(name, setting).is_some() {
+            return Err(SpecError::Repeated { name });
         }
     }
+
     for parameter in entry.parameters {
-        let default = || {
-            parameter
-                .kind
-                .parse(parameter.default)
-                .expect("a default is valid")
-        };
-        settings.entry(parameter.name).or_insert_with(default);
+        settings.entry(parameter.name).or_insert_with(|| {
+            let default = parameter.kind.parse(parameter.default);
+            default.expect("a default is valid")
+        });
     }
     Ok((entry, Settings(settings)))
+}
+
+/// Parses `PARAMETER=VALUE` into the name and value of one of the node's parameters.
+fn parse_assignment(
+    entry: &NodeEntry,
+    assignment: &str,
+) -> Result<(&'static str, Setting), SpecError> {
+    let (name, value) = match assignment.split_once('=') {
+        Some((name, value)) => (name.trim(), Some(value.trim())),
+        None => (assignment.trim(), None),
+    };
+
+    let parameter = entry
+        .parameters
+        .iter()
+        .find(|parameter| parameter.name == name)
+        .ok_or_else(|| SpecError::UnknownParameter {
+            node: entry.name,
+            name: name.to_owned(),
+        })?;
+
+    let setting = value
+        .and_then(|value| parameter.kind.parse(value))
+        .ok_or_else(|| SpecError::InvalidValue {
+            parameter: *parameter,
+            value: value.map(str::to_owned),
+        })?;
+
+    Ok((parameter.name, setting))
 }
 
 #[cfg(test)]

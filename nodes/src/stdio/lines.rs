@@ -31,6 +31,7 @@ impl Lines {
 
     /// Performs one read. Returns `false` at the end of the input.
     pub(super) fn fill(&mut self, input: &mut impl Read) -> io::Result<bool> {
+        // Move the partial line to the front, and grow the buffer if that line fills it.
         self.buffer.copy_within(self.start..self.end, 0);
         self.end -= self.start;
         self.scanned -= self.start;
@@ -38,6 +39,7 @@ impl Lines {
         if self.end == self.buffer.len() {
             self.buffer.resize(self.end * 2, 0);
         }
+
         match input.read(&mut self.buffer[self.end..]) {
             Ok(read) => {
                 self.end += read;
@@ -54,6 +56,7 @@ impl Lines {
             self.scanned = self.end;
             return None;
         };
+
         let line = self.start..self.scanned + offset;
         self.start = line.end + 1;
         self.scanned = self.start;
@@ -62,6 +65,7 @@ impl Lines {
 
     /// Returns the remaining bytes, which have no newline, if there are any.
     pub(super) fn rest(&self) -> Option<&[u8]> {
-        Some(&self.buffer[self.start..self.end]).filter(|rest| !rest.is_empty())
+        let rest = &self.buffer[self.start..self.end];
+        (!rest.is_empty()).then_some(rest)
     }
 }

@@ -58,6 +58,10 @@ const STORE_FILE: &str = "store.jsonl";
 const DATA_VARIABLE: &str = "SWELKIE_DATA";
 /// The number of buffered output bytes above which output is flushed early.
 const FLUSH_THRESHOLD: usize = 1 << 20;
+/// The longest single wait for input. macOS rejects a timeout above 2^31 ms.
+const MAX_POLL_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
+/// The number of bytes of an invalid line that are quoted on stderr.
+const MAX_EXCERPT_BYTES: usize = 200;
 
 /// Runs a node on stdin and stdout until stdin ends or stdout is closed.
 ///
@@ -66,64 +70,84 @@ const FLUSH_THRESHOLD: usize = 1 << 20;
 /// fails. A broken pipe is a normal exit and not an error.
 pub fn run(node: Box<dyn Node>) -> io::Result<()> {
     let seed = seed()?;
+
+    // Bypass the buffers of `Stdin` and `Stdout`. `poll` cannot see input that is already buffered.
     let input = File::from(io::stdin().as_fd().try_clone_to_owned()?);
     let output = File::from(io::stdout().as_fd().try_clone_to_owned()?);
-    let tracer = SpanRecorder::from_environment()?;
-    let data = std::env::var_os(DATA_VARIABLE).filter(|name| !name.is_empty());
-    let host = Host::new(node, seed, Vec::new());
-    let process = StdioNode::new(host, data.map(PathBuf::from));
-    match serve(process, tracer, input, output) {
+
+    let recorder = SpanRecorder::from_environment()?;
+    let data_directory = std::env::var_os(DATA_VARIABLE)
+        .filter(|path| !path.is_empty())
+        .map(PathBuf::from);
+    let process = StdioNode::new(Host::new(node, seed, Vec::new()), data_directory);
+
+    match serve(process, recorder, input, output) {
         Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(()),
         result => result,
     }
 }
 
+/// Returns the seed in `SWELKIE_SEED`, or a random seed if the variable is unset.
 fn seed() -> io::Result<Seed> {
-    let Some(text) = std::env::var_os("SWELKIE_SEED") else {
+    let Some(value) = std::env::var_os("SWELKIE_SEED") else {
         // `RandomState` is seeded by the operating system, which avoids a dependency.
         return Ok(Seed(RandomState::new().hash_one(std::process::id())));
     };
-    let number = text.to_str().and_then(|text| text.parse().ok());
-    number.map(Seed).ok_or_else(|| {
-        let text = format!("invalid SWELKIE_SEED {text:?}: expected an integer from 0 to 2^64-1");
-        io::Error::new(ErrorKind::InvalidInput, text)
-    })
+
+    match value.to_str().map(str::parse) {
+        Some(Ok(number)) => Ok(Seed(number)),
+        _ => Err(io::Error::new(
+            ErrorKind::InvalidInput,
+            format!("invalid SWELKIE_SEED {value:?}: expected an integer from 0 to 2^64-1"),
+        )),
+    }
 }
 
 /// Runs a node's event loop on any pollable input and any output.
 fn serve(
     mut process: StdioNode,
-    tracer: Option<SpanRecorder>,
+    recorder: Option<SpanRecorder>,
     mut input: impl Read + AsFd,
     mut output: impl Write,
 ) -> io::Result<()> {
-    let start = Instant::now();
-    let clock = || Time::ZERO + start.elapsed();
+    let clock = Clock(Instant::now());
     let mut lines = Lines::new();
+
     loop {
-        let due = process.next_timer().map(|time| time.since(clock()));
-        if wait(input.as_fd(), due, tracer.as_ref())? {
-            let span = info_span!("read").entered();
-            let is_open = lines.fill(&mut input)?;
-            drop(span);
-            let now = clock();
+        let timeout = process.next_timer().map(|due| due.since(clock.now()));
+        if wait(input.as_fd(), timeout, recorder.as_ref())? {
+            let is_open = info_span!("read").in_scope(|| lines.fill(&mut input))?;
+
+            let now = clock.now();
             while let Some(line) = lines.next() {
                 process.handle_line(now, line)?;
                 if process.output.len() > FLUSH_THRESHOLD {
                     process.flush(&mut output)?;
                 }
             }
+
             if !is_open {
-                if let Some(rest) = lines.rest() {
-                    process.handle_line(now, rest)?;
+                if let Some(unterminated) = lines.rest() {
+                    process.handle_line(now, unterminated)?;
                 }
                 return process.flush(&mut output);
             }
         }
+
+        // A node without timers does not need to read the clock again.
         if process.next_timer().is_some() {
-            process.fire(clock());
+            process.fire(clock.now());
         }
         process.flush(&mut output)?;
+    }
+}
+
+/// The node's clock, which reads zero at the given instant.
+struct Clock(Instant);
+
+impl Clock {
+    fn now(&self) -> Time {
+        Time::ZERO + self.0.elapsed()
     }
 }
 
@@ -132,13 +156,14 @@ fn serve(
 fn wait(
     input: BorrowedFd,
     timeout: Option<Duration>,
-    tracer: Option<&SpanRecorder>,
+    recorder: Option<&SpanRecorder>,
 ) -> io::Result<bool> {
-    let Some(tracer) = tracer else {
+    let Some(recorder) = recorder else {
         return readable(input, timeout);
     };
+
     let _span = info_span!(trace::IDLE).entered();
-    tracer.flush()?;
+    recorder.flush()?;
     // Block here even without a timer, so that the wait does not count as reading.
     readable(input, Some(timeout.unwrap_or(Duration::MAX)))
 }
@@ -148,11 +173,12 @@ fn readable(input: BorrowedFd, timeout: Option<Duration>) -> io::Result<bool> {
     let Some(timeout) = timeout else {
         return Ok(true); // the read itself will block
     };
-    // macOS rejects a timeout above 2^31 ms. The caller waits again if nothing is due.
-    let timeout = timeout.min(Duration::from_secs(86_400));
-    let timespec = Timespec::try_from(timeout).expect("a day fits in a timespec");
-    let mut input = [PollFd::new(&input, PollFlags::IN)];
-    match poll(&mut input, Some(&timespec)) {
+
+    // If the wait ends early, the caller finds that nothing is due and waits again.
+    let timespec =
+        Timespec::try_from(timeout.min(MAX_POLL_TIMEOUT)).expect("a day fits in a timespec");
+    let mut fds = [PollFd::new(&input, PollFlags::IN)];
+    match poll(&mut fds, Some(&timespec)) {
         Ok(ready) => Ok(ready > 0),
         Err(rustix::io::Errno::INTR) => Ok(false),
         Err(error) => Err(error.into()),
@@ -188,20 +214,19 @@ impl StdioNode {
     }
 
     /// Parses one line of input and delivers it to the node.
-    fn handle_line(&mut self, now: Time, handle_line: &[u8]) -> io::Result<()> {
+    fn handle_line(&mut self, now: Time, line: &[u8]) -> io::Result<()> {
         self.line_number += 1;
-        let span = info_span!("parse").entered();
-        let message = envelope::read(handle_line);
-        drop(span);
-        match message {
+
+        let parsed = info_span!("parse").in_scope(|| envelope::read(line));
+        match parsed {
             Ok(message) => {
                 let _span = info_span!("handle").entered();
                 self.restore(&message)?;
                 self.host.deliver(now, &message);
                 self.apply_effects();
             }
-            Err(_) if handle_line.trim_ascii().is_empty() => {}
-            Err(error) => report_invalid_line(self.line_number, handle_line, &error),
+            Err(_) if line.trim_ascii().is_empty() => {}
+            Err(error) => report_invalid_line(self.line_number, line, &error),
         }
         Ok(())
     }
@@ -211,12 +236,15 @@ impl StdioNode {
         let Some(data) = &self.data else {
             return Ok(());
         };
-        if let Some(id) = host::assigned_id(message) {
-            let (store, stored) = NodeStore::open(&data.join(id.file_name()).join(STORE_FILE))?;
-            self.host.restore(stored);
-            self.store = Some(store);
-            self.data = None;
-        }
+        let Some(id) = host::assigned_id(message) else {
+            return Ok(());
+        };
+
+        let path = data.join(id.file_name()).join(STORE_FILE);
+        let (store, records) = NodeStore::open(&path)?;
+        self.host.restore(records);
+        self.store = Some(store);
+        self.data = None;
         Ok(())
     }
 
@@ -240,12 +268,12 @@ impl StdioNode {
                 Effect::SetTimer { timer, at } => self.timers.push(Reverse((at, timer))),
                 Effect::Store(line) => {
                     if let Some(store) = &mut self.store {
-                        store.pending.extend_from_slice(&line);
+                        store.append(&line);
                     }
                 }
                 Effect::Sync => {
                     if let Some(store) = &mut self.store {
-                        store.sync = true;
+                        store.request_sync();
                     }
                 }
             }
@@ -254,14 +282,13 @@ impl StdioNode {
 
     /// Writes the pending records and then the output, so that no reply precedes its record.
     fn flush(&mut self, output: &mut impl Write) -> io::Result<()> {
-        if let Some(store) = self
-            .store
-            .as_mut()
-            .filter(|store| !store.pending.is_empty())
+        if let Some(store) = &mut self.store
+            && store.has_pending()
         {
             let _span = info_span!("store").entered();
             store.write()?;
         }
+
         if self.output.is_empty() {
             return Ok(());
         }
@@ -274,8 +301,13 @@ impl StdioNode {
 
 /// Reports an invalid line of input on stderr.
 fn report_invalid_line(number: u64, line: &[u8], error: &serde_json::Error) {
-    let excerpt = String::from_utf8_lossy(&line[..line.len().min(200)]);
-    let ellipsis = if line.len() > 200 { "…" } else { "" };
+    let excerpt = String::from_utf8_lossy(&line[..line.len().min(MAX_EXCERPT_BYTES)]);
+    let ellipsis = if line.len() > MAX_EXCERPT_BYTES {
+        "…"
+    } else {
+        ""
+    };
+
     // If stderr is closed, there is nowhere to report that.
     let _ = writeln!(
         io::stderr(),

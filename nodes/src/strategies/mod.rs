@@ -4,26 +4,29 @@
 //! |---|---|
 //! | `anti_entropy` | periodically reconcile the set of rumors with a peer |
 //! | [`flood`] | forward each new rumor to all neighbors |
-//! | [`lifetime`] | let rumors expire, or contact nodes outside the neighborhood |
-//! | [`rumor`] | rumor mongering: spread a rumor until losing interest in it |
-//! | [`sample`] | forward to a random sample of peers |
-//! | [`hierarchy`] | route through a hierarchy of team leaders |
+//! | `lifetime` | let rumors expire, or contact nodes outside the neighborhood |
+//! | `rumor` | rumor mongering: spread a rumor until losing interest in it |
+//! | `sample` | forward to a random sample of peers |
+//! | `hierarchy` | route through a hierarchy of team leaders |
 //! | `shared_with` | store which peers each rumor has been shared with |
-//! | [`state`] | carry a hop limit or a visited list in the message |
-//! | [`tree`] | broadcast along a tree: a hub, or Plumtree |
+//! | `state` | carry a hop limit or a visited list in the message |
+//! | `tree` | broadcast along a tree: a hub, or Plumtree |
 //!
 //! The documentation of each strategy covers its algorithm, parameters, message cost, fault
 //! tolerance and references. See [`strategy`](crate::strategy) for the trait that they implement.
 
+mod among;
 pub(crate) mod anti_entropy;
 pub mod flood;
-pub mod hierarchy;
-pub mod lifetime;
-pub mod rumor;
-pub mod sample;
+pub(crate) mod hierarchy;
+pub(crate) mod lifetime;
+pub(crate) mod rumor;
+pub(crate) mod sample;
 pub(crate) mod shared_with;
-pub mod state;
-pub mod tree;
+pub(crate) mod state;
+pub(crate) mod tree;
+
+use among::Among;
 
 /// The workloads that every strategy supports. Both disseminate a grow-only set.
-pub const WORKLOADS: &[&str] = &["broadcast", "g-set"];
+pub(crate) const WORKLOADS: &[&str] = &["broadcast", "g-set"];

@@ -57,14 +57,18 @@ impl<'a, S: Strategy> SharedContext<'a, S> {
     /// Returns the context for node `id`, with its neighbors and its own row of known rumors.
     pub fn for_node(&mut self, id: Peer, neighbors: Neighbors<'a>) -> &mut Context<'a, S> {
         let parts = &mut self.cx.parts;
-        (parts.id, parts.row, parts.neighbors) = (id, id, neighbors);
+        parts.id = id;
+        parts.row = id;
+        parts.neighbors = neighbors;
         &mut self.cx
     }
 
     /// Returns `true` if a handler has queued any effect.
     #[must_use]
     pub fn has_effects(&self) -> bool {
-        !(self.cx.parts.effects.is_empty() && self.cx.parts.payloads.records.is_empty())
+        // A queued message always has destinations in `effects`.
+        let parts = &self.cx.parts;
+        !parts.effects.is_empty() || !parts.payloads.records.is_empty()
     }
 }
 
@@ -177,20 +181,55 @@ impl<'a, S: Strategy> Context<'a, S> {
         self.parts.names.attributes(rumor)
     }
 
+    /// Returns `true` if this node knows the rumor with this key.
+    pub(crate) fn has_key(&self, key: u64) -> bool {
+        self.find(key).is_some_and(|rumor| self.has(rumor))
+    }
+
+    /// Returns the keys of the rumors that this node knows.
+    pub(crate) fn known_keys(&self) -> impl Iterator<Item = u64> + use<'_, 'a, S> {
+        self.known().map(|rumor| self.key(rumor))
+    }
+
+    /// Returns the known rumors whose keys are in `keys`, in the order of `keys`.
+    pub(crate) fn find_known(&self, keys: &[u64]) -> Vec<Rumor> {
+        keys.iter()
+            .filter_map(|&key| self.find(key))
+            .filter(|&rumor| self.has(rumor))
+            .collect()
+    }
+
+    /// Returns the rumors that this node knows and whose keys are not in `sorted_keys`.
+    pub(crate) fn known_except(&self, sorted_keys: &[u64]) -> Vec<Rumor> {
+        self.known()
+            .filter(|&rumor| sorted_keys.binary_search(&self.key(rumor)).is_err())
+            .collect()
+    }
+
+    /// [Delivers](Context::deliver) each of `rumors`, and returns those that are new.
+    pub(crate) fn deliver_all(&mut self, rumors: &[Rumor]) -> Vec<Rumor> {
+        let mut new = Vec::new();
+        for &rumor in rumors {
+            if self.deliver(rumor) {
+                new.push(rumor);
+            }
+        }
+        new
+    }
+
     /// Sends `message` to `dest`.
     pub fn send(&mut self, dest: Peer, message: S::Message) {
+        let first = self.parts.effects.dests.len();
         self.parts.effects.dests.push(dest);
-        self.push_multicast(self.parts.effects.dests.len() - 1, message);
+        self.push_multicast(first, message);
     }
 
     /// Queues `message` for the destinations that were appended from index `first` on.
     fn push_multicast(&mut self, first: usize, message: S::Message) {
         let count = (self.parts.effects.dests.len() - first) as u32;
         if count > 0 {
-            self.parts
-                .payloads
-                .multicasts
-                .push(Multicast { message, count });
+            let multicast = Multicast { message, count };
+            self.parts.payloads.multicasts.push(multicast);
         }
     }
 
@@ -245,8 +284,11 @@ impl<'a, S: Strategy> Context<'a, S> {
 
     /// Returns a random peer from `among`, or `None` if the set is empty.
     pub fn pick(&mut self, among: Neighbors) -> Option<Peer> {
-        let len = among.len();
-        (len > 0).then(|| among.get(sample::below(self.parts.rng, len)))
+        if among.is_empty() {
+            return None;
+        }
+        let index = sample::below(self.parts.rng, among.len());
+        Some(among.get(index))
     }
 
     /// Returns `count` distinct random peers from `among`, or all of them if there are fewer.
@@ -281,8 +323,8 @@ impl<'a, S: Strategy> Context<'a, S> {
     /// Schedules a call of [`Strategy::on_timer`] with `tag` at the start of the next
     /// [cycle](Context::cycle) of length `interval`. Use this timer for all periodic work.
     pub fn set_cycle_timer(&mut self, interval: Duration, tag: Tag) {
-        let nanos = nanos(interval).max(1);
-        let remaining = nanos - self.now().nanos() % nanos;
+        let period = nanos(interval).max(1);
+        let remaining = period - self.now().nanos() % period;
         self.parts.effects.timers.push((remaining, tag));
     }
 

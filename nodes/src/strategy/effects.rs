@@ -49,8 +49,9 @@ impl Effects {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         // Uses one branch instead of four, because this runs after every delivery.
-        let rumors = self.delivered.len() | self.withdrawn.len();
-        rumors | self.dests.len() | self.timers.len() == 0
+        let lengths =
+            self.delivered.len() | self.withdrawn.len() | self.dests.len() | self.timers.len();
+        lengths == 0
     }
 
     /// Removes all effects, keeping the allocated memory.

@@ -3,7 +3,21 @@
 //! Each node has a row of 2^k bits, and the rows are packed. With one rumor, a million nodes take
 //! 125 KB, so the only random memory access of a simulated broadcast stays in the CPU cache.
 
+use std::ops::Range;
+
 use super::{Peer, Rumor};
+
+const WORD_BITS: u64 = u64::BITS as u64;
+
+/// The position of one node's row. A row is either part of one word or a run of whole words.
+struct Row {
+    /// The words that contain the row.
+    words: Range<usize>,
+    /// The position of the row's first bit in its first word.
+    offset: u64,
+    /// The bits of each word that belong to the row, after a shift by `offset`.
+    mask: u64,
+}
 
 /// The rumors that each node knows, as a bit matrix with one row per node.
 #[derive(Clone, Debug, Default)]
@@ -21,7 +35,7 @@ impl KnownRumors {
         let shift = rumors.max(1).next_power_of_two().trailing_zeros();
         let bits = u64::from(nodes) << shift;
         KnownRumors {
-            words: vec![0; bits.div_ceil(64) as usize],
+            words: vec![0; bits.div_ceil(WORD_BITS) as usize],
             nodes,
             shift,
         }
@@ -32,6 +46,7 @@ impl KnownRumors {
         if rumors <= 1 << self.shift {
             return;
         }
+
         let mut wider = KnownRumors::new(self.nodes, rumors);
         for node in (0..self.nodes).map(Peer) {
             for rumor in self.rumors(node) {
@@ -47,9 +62,10 @@ impl KnownRumors {
     /// May panic if `node` is out of range or `rumor` exceeds the capacity.
     pub fn insert(&mut self, node: Peer, rumor: Rumor) -> bool {
         let bit = self.bit(node, rumor);
-        let word = &mut self.words[(bit >> 6) as usize];
-        let mask = 1 << (bit & 63);
+        let word = &mut self.words[(bit / WORD_BITS) as usize];
+        let mask = 1 << (bit % WORD_BITS);
         let new = *word & mask == 0;
+
         // Most received rumors are duplicates. Skipping the write for them means that the next
         // read does not have to wait for it.
         if new {
@@ -62,21 +78,24 @@ impl KnownRumors {
     #[must_use]
     pub fn contains(&self, node: Peer, rumor: Rumor) -> bool {
         let bit = self.bit(node, rumor);
-        self.words[(bit >> 6) as usize] >> (bit & 63) & 1 == 1
+        let word = self.words[(bit / WORD_BITS) as usize];
+        word & (1 << (bit % WORD_BITS)) != 0
     }
 
     /// Returns the rumors that `node` knows, in ascending order.
     pub fn rumors(&self, node: Peer) -> impl Iterator<Item = Rumor> + use<'_> {
-        let first = u64::from(node.0) << self.shift;
-        let row = 1u64 << self.shift;
-        // A row that is narrower than a word shares the word with other rows.
-        let (start, width) = (first >> 6, row.div_ceil(64));
-        let mask = if row < 64 { (1 << row) - 1 } else { u64::MAX };
-        let offset = if row < 64 { first & 63 } else { 0 };
-        (0..width).flat_map(move |index| {
-            let word = self.words[(start + index) as usize] >> offset & mask;
-            set_bits(word).map(move |bit| Rumor(index as u32 * 64 + bit))
-        })
+        let Row {
+            words,
+            offset,
+            mask,
+        } = self.row(node);
+        self.words[words]
+            .iter()
+            .enumerate()
+            .flat_map(move |(index, word)| {
+                let first_rumor = index as u32 * u64::BITS;
+                set_bits((word >> offset) & mask).map(move |bit| Rumor(first_rumor + bit))
+            })
     }
 
     /// Returns the number of rumors that `node` knows.
@@ -87,13 +106,9 @@ impl KnownRumors {
 
     /// Clears the row of `node`.
     pub fn clear_node(&mut self, node: Peer) {
-        let first = u64::from(node.0) << self.shift;
-        let row = 1u64 << self.shift;
-        if row < 64 {
-            self.words[(first >> 6) as usize] &= !(((1 << row) - 1) << (first & 63));
-        } else {
-            let start = (first >> 6) as usize;
-            self.words[start..start + (row >> 6) as usize].fill(0);
+        let row = self.row(node);
+        for word in &mut self.words[row.words] {
+            *word &= !(row.mask << row.offset);
         }
     }
 
@@ -102,6 +117,18 @@ impl KnownRumors {
         self.words.fill(0);
     }
 
+    fn row(&self, node: Peer) -> Row {
+        let first_bit = u64::from(node.0) << self.shift;
+        let row_bits = 1u64 << self.shift;
+        let first_word = (first_bit / WORD_BITS) as usize;
+        Row {
+            words: first_word..first_word + row_bits.div_ceil(WORD_BITS) as usize,
+            offset: first_bit % WORD_BITS,
+            mask: u64::MAX >> WORD_BITS.saturating_sub(row_bits),
+        }
+    }
+
+    /// Returns the position in the matrix of the bit for `node` and `rumor`.
     fn bit(&self, node: Peer, rumor: Rumor) -> u64 {
         debug_assert!(rumor.0 >> self.shift == 0, "{rumor:?} exceeds the capacity");
         (u64::from(node.0) << self.shift) + u64::from(rumor.0)
@@ -111,8 +138,11 @@ impl KnownRumors {
 /// Returns the positions of the set bits of `word`, in ascending order.
 fn set_bits(mut word: u64) -> impl Iterator<Item = u32> {
     std::iter::from_fn(move || {
-        let bit = (word != 0).then(|| word.trailing_zeros())?;
-        word &= word - 1;
+        if word == 0 {
+            return None;
+        }
+        let bit = word.trailing_zeros();
+        word &= word - 1; // clears the lowest set bit
         Some(bit)
     })
 }

@@ -39,6 +39,7 @@ impl<'a> Neighbors<'a> {
     #[must_use]
     pub fn get(self, index: u32) -> Peer {
         match self {
+            // Members from `except` on are shifted by one.
             Neighbors::Others { except, .. } => Peer(index + u32::from(index >= except.0)),
             Neighbors::Listed(peers) => peers[index as usize],
         }
@@ -53,9 +54,8 @@ impl<'a> Neighbors<'a> {
     #[must_use]
     pub fn position(self, peer: Peer) -> Option<u32> {
         match self {
-            Neighbors::Others { except, size } => {
-                (peer != except && peer.0 < size).then(|| peer.0 - u32::from(peer > except))
-            }
+            Neighbors::Others { .. } if !self.contains(peer) => None,
+            Neighbors::Others { except, .. } => Some(peer.0 - u32::from(peer > except)),
             Neighbors::Listed(peers) => {
                 let index = peers.iter().position(|&listed| listed == peer)?;
                 Some(index as u32)

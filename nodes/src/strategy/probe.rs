@@ -44,8 +44,8 @@ impl Names for PlainNames {
 
     fn find(&self, key: u64) -> Option<Rumor> {
         static BY_KEY: LazyLock<BTreeMap<u64, Rumor>> = LazyLock::new(|| {
-            let rumors = (0..20_000).map(Rumor);
-            rumors
+            (0..20_000)
+                .map(Rumor)
                 .map(|rumor| (PlainNames::default().key(rumor), rumor))
                 .collect()
         });
@@ -57,8 +57,10 @@ impl Names for PlainNames {
     }
 }
 
-/// A single node under test. Methods that call a handler return the messages that it sent, each as
-/// its destinations and its `Debug` text.
+/// The messages that a handler sent, each as its destinations and its `Debug` text.
+pub(crate) type Sent = Vec<(Vec<u32>, String)>;
+
+/// A single node under test. Methods that call a handler return the messages that it sent.
 pub(crate) struct Probe<S: Strategy> {
     pub node: S,
     pub config: S::Config,
@@ -81,6 +83,7 @@ impl<S: Strategy> Probe<S> {
         let (name, settings) = registry::settings(spec).expect("the spec is valid");
         assert_eq!(name, S::INFO.name);
         let config = S::configure(&settings).expect("the parameters are consistent");
+
         let mut probe = Probe {
             node: S::new(&config),
             config,
@@ -99,18 +102,18 @@ impl<S: Strategy> Probe<S> {
     }
 
     /// Delivers a broadcast from a client.
-    pub(crate) fn broadcast(&mut self, rumor: u32) -> Vec<(Vec<u32>, String)> {
+    pub(crate) fn broadcast(&mut self, rumor: u32) -> Sent {
         self.known.insert(self.id, Rumor(rumor));
         self.call(|node, cx| node.on_broadcast(Rumor(rumor), cx))
     }
 
     /// Delivers a message from a peer.
-    pub(crate) fn receive(&mut self, from: u32, message: S::Message) -> Vec<(Vec<u32>, String)> {
+    pub(crate) fn receive(&mut self, from: u32, message: S::Message) -> Sent {
         self.call(|node, cx| node.on_receive(Peer(from), &message, cx))
     }
 
     /// Advances the clock to the next timer and fires it. Does nothing if no timer is pending.
-    pub(crate) fn wait(&mut self) -> Vec<(Vec<u32>, String)> {
+    pub(crate) fn wait(&mut self) -> Sent {
         self.timers.sort_unstable();
         if self.timers.is_empty() {
             return Vec::new();
@@ -125,11 +128,10 @@ impl<S: Strategy> Probe<S> {
         self.known.rumors(self.id).map(|rumor| rumor.0).collect()
     }
 
-    pub(crate) fn call(
-        &mut self,
-        handler: impl FnOnce(&mut S, &mut Context<S>),
-    ) -> Vec<(Vec<u32>, String)> {
-        let (mut effects, mut payloads) = (Effects::default(), Payloads::default());
+    /// Runs a handler, and records its timers and records.
+    pub(crate) fn call(&mut self, handler: impl FnOnce(&mut S, &mut Context<S>)) -> Sent {
+        let mut effects = Effects::default();
+        let mut payloads = Payloads::default();
         let mut scratch = Scratch::default();
         let neighbors = match self.neighbors.as_slice() {
             [] => Neighbors::Others {
@@ -138,6 +140,7 @@ impl<S: Strategy> Probe<S> {
             },
             listed => Neighbors::Listed(listed),
         };
+
         let mut context = Context::new(ContextParts {
             config: &self.config,
             id: self.id,
@@ -154,18 +157,21 @@ impl<S: Strategy> Probe<S> {
             scratch: &mut scratch,
         });
         handler(&mut self.node, &mut context);
-        for (after, tag) in effects.timers {
-            self.timers
-                .push((self.now + Duration::from_nanos(after), tag));
+
+        for (delay_nanos, tag) in effects.timers {
+            let deadline = self.now + Duration::from_nanos(delay_nanos);
+            self.timers.push((deadline, tag));
         }
-        let records = payloads.records.iter();
-        self.records
-            .extend(records.map(|record| format!("{record:?}")));
-        let mut dests = effects.dests.into_iter().map(|peer| peer.0);
-        let sent = payloads.multicasts.iter().map(|multicast| {
-            let dests = dests.by_ref().take(multicast.count as usize).collect();
-            (dests, format!("{:?}", multicast.message))
-        });
-        sent.collect()
+        for record in &payloads.records {
+            self.records.push(format!("{record:?}"));
+        }
+
+        let mut all_dests = effects.dests.into_iter().map(|peer| peer.0);
+        let mut sent = Vec::new();
+        for multicast in &payloads.multicasts {
+            let dests = all_dests.by_ref().take(multicast.count as usize).collect();
+            sent.push((dests, format!("{:?}", multicast.message)));
+        }
+        sent
     }
 }

@@ -10,6 +10,16 @@ use swelkie_protocol::Rng;
 
 use super::{Neighbors, Peer};
 
+/// The largest population whose drawn peers fit in a bit mask.
+const MAX_MASK_POPULATION: u32 = u64::BITS;
+/// The largest sample that is drawn by rejection, which searches the sample for duplicates.
+const MAX_REJECTION_SAMPLE: u32 = 32;
+
+/// The number of random bits from which [`sample_with_mask`] draws one candidate.
+const LANE_BITS: u32 = 16;
+const LANE_MASK: u32 = (1 << LANE_BITS) - 1;
+const LANES_PER_WORD: u32 = u64::BITS / LANE_BITS;
+
 /// Reusable scratch memory for sampling.
 #[derive(Clone, Debug, Default)]
 pub struct Scratch {
@@ -25,6 +35,9 @@ pub(super) fn below(rng: &mut Rng, bound: u32) -> u32 {
     loop {
         let product = u64::from(rng.next_u32()) * u64::from(bound);
         let low = product as u32;
+
+        // Reject the 2^32 mod `bound` lowest values, which would bias the result. That remainder is
+        // less than `bound`, so the first comparison almost always avoids the division.
         if low >= bound || low >= bound.wrapping_neg() % bound {
             return (product >> 32) as u32;
         }
@@ -42,12 +55,14 @@ pub(super) fn distinct(
     out: &mut Vec<Peer>,
 ) {
     let except = except.filter(|&peer| among.contains(peer));
-    let (len, available) = (among.len(), among.len() - u32::from(except.is_some()));
+    let available = among.len() - u32::from(except.is_some());
+
     if count >= available {
         out.extend(among.iter().filter(|&peer| Some(peer) != except));
-    } else if len <= 64 {
+    } else if among.len() <= MAX_MASK_POPULATION {
         sample_with_mask(among, count, except, rng, out);
-    } else if count <= 32.min(len / 4) {
+    } else if count <= MAX_REJECTION_SAMPLE.min(among.len() / 4) {
+        // At most a quarter of the candidates are duplicates.
         sample_by_rejection(among, count, except, rng, out);
     } else {
         sample_by_shuffle(among, count, except, rng, &mut scratch.permutation, out);
@@ -64,30 +79,32 @@ pub(super) fn distinct_excluding(
     scratch: &mut Scratch,
     out: &mut Vec<Peer>,
 ) {
-    let allowed = |peer: &Peer| excluded.binary_search(peer).is_err();
     let len = among.len();
+
     // Use rejection sampling if the sample is small and most of a large population is allowed.
-    let is_small_sample = count <= 32.min(len / 8) && excluded.len() <= len as usize / 2;
-    if is_small_sample && len > 64 {
+    let is_small_sample = count <= MAX_REJECTION_SAMPLE.min(len / 8);
+    let is_mostly_allowed = excluded.len() <= len as usize / 2;
+    if len > MAX_MASK_POPULATION && is_small_sample && is_mostly_allowed {
         let first = out.len();
         while out.len() - first < count as usize {
             let peer = among.get(below(rng, len));
-            if allowed(&peer) && !out[first..].contains(&peer) {
+            if excluded.binary_search(&peer).is_err() && !out[first..].contains(&peer) {
                 out.push(peer);
             }
         }
         return;
     }
+
+    // Otherwise, list the allowed peers. The list is moved because `distinct` borrows `scratch`.
     let mut candidates = std::mem::take(&mut scratch.candidates);
-    candidates.extend(among.iter().filter(allowed));
-    distinct(
-        Neighbors::Listed(&candidates),
-        count,
-        None,
-        rng,
-        scratch,
-        out,
+    candidates.extend(
+        among
+            .iter()
+            .filter(|peer| excluded.binary_search(peer).is_err()),
     );
+    let allowed = Neighbors::Listed(&candidates);
+    distinct(allowed, count, None, rng, scratch, out);
+
     candidates.clear();
     scratch.candidates = candidates;
 }
@@ -103,35 +120,55 @@ fn sample_with_mask(
 ) {
     // A local copy of the generator can stay in registers.
     let mut stream = rng.clone();
-    let mut drawn = except
-        .and_then(|peer| among.position(peer))
-        .map_or(0, |index| 1u64 << index);
-    let (bound, count, first) = (among.len(), count as usize, out.len());
+    let bound = among.len();
+
+    // Bit i is set if the peer at index i must not be drawn (again).
+    let mut drawn: u64 = match except.and_then(|peer| among.position(peer)) {
+        Some(index) => 1 << index,
+        None => 0,
+    };
+    let sample = append_placeholders(out, count as usize);
+    let mut filled = 0;
+
+    let mut random_bits = 0;
+    let mut lanes_left = 0;
+    while filled < sample.len() {
+        if lanes_left == 0 {
+            random_bits = stream.next_u64();
+            lanes_left = LANES_PER_WORD;
+        }
+        let lane = random_bits as u32 & LANE_MASK;
+        random_bits >>= LANE_BITS;
+        lanes_left -= 1;
+
+        // Lemire's method, as in `below`, with one lane instead of 32 bits.
+        let product = lane * bound;
+        let low = product & LANE_MASK;
+        if low < bound && low < (1 << LANE_BITS) % bound {
+            continue;
+        }
+        let index = product >> LANE_BITS;
+
+        // A duplicate does not advance `filled`, so the next candidate overwrites it. This avoids
+        // an unpredictable branch.
+        let is_new = (drawn >> index) & 1 == 0;
+        sample[filled] = among.get(index);
+        filled += usize::from(is_new);
+        drawn |= 1 << index;
+    }
+
+    *rng = stream;
+}
+
+/// Appends `count` arbitrary peers to `out`, and returns them for the caller to overwrite.
+fn append_placeholders(out: &mut Vec<Peer>, count: usize) -> &mut [Peer] {
+    let first = out.len();
     // Extending by a fixed size compiles to a few stores, whereas `resize` is a function call.
     while out.len() < first + count {
         out.extend_from_slice(&[Peer(0); 8]);
     }
     out.truncate(first + count);
-    let picked = &mut out[first..];
-    let (mut len, mut word, mut lanes) = (0, 0, 0);
-    while len < picked.len() {
-        if lanes == 0 {
-            (word, lanes) = (stream.next_u64(), 4);
-        }
-        // Lemire's method, with 16 bits.
-        let product = (word & 0xffff) as u32 * bound;
-        (word, lanes) = (word >> 16, lanes - 1);
-        let low = product & 0xffff;
-        if low < bound && low < (1 << 16) % bound {
-            continue;
-        }
-        // A duplicate does not advance `len`, so the next candidate overwrites it.
-        let index = product >> 16;
-        picked[len] = among.get(index);
-        len += usize::from(drawn >> index & 1 == 0);
-        drawn |= 1 << index;
-    }
-    *rng = stream;
+    &mut out[first..]
 }
 
 /// Draws a small sample of a large population by rejecting duplicates.
@@ -142,20 +179,29 @@ fn sample_by_rejection(
     rng: &mut Rng,
     out: &mut Vec<Peer>,
 ) {
+    const FILTER_WORDS: usize = 16;
+
+    // A local copy of the generator can stay in registers.
     let mut stream = rng.clone();
-    let (len, first) = (among.len(), out.len());
+    let len = among.len();
+    let first = out.len();
     out.reserve(count as usize);
-    // A filter on the low ten bits of the drawn peers, which avoids most searches of `out`.
-    let mut seen = [0u64; 16];
+
+    // A bit set of the low ten bits of the drawn peers, which avoids most searches of `out`.
+    let mut filter = [0u64; FILTER_WORDS];
     while out.len() - first < count as usize {
         let peer = among.get(below(&mut stream, len));
-        let (word, bit) = (&mut seen[peer.index() / 64 % 16], 1 << (peer.0 % 64));
-        let drawn = *word & bit != 0 && out[first..].contains(&peer);
+
+        let word = &mut filter[(peer.0 / u64::BITS) as usize % FILTER_WORDS];
+        let bit = 1 << (peer.0 % u64::BITS);
+        let is_duplicate = *word & bit != 0 && out[first..].contains(&peer);
         *word |= bit;
-        if !drawn && Some(peer) != except {
+
+        if !is_duplicate && Some(peer) != except {
             out.push(peer);
         }
     }
+
     *rng = stream;
 }
 
@@ -168,17 +214,20 @@ fn sample_by_shuffle(
     permutation: &mut Vec<u32>,
     out: &mut Vec<Peer>,
 ) {
-    let (mut stream, len) = (rng.clone(), among.len());
+    // A local copy of the generator can stay in registers.
+    let mut stream = rng.clone();
+    let len = among.len();
     if permutation.len() != len as usize {
         permutation.clear();
         permutation.extend(0..len);
     }
-    let (mut remaining, mut index) = (count, 0);
+
+    let mut remaining = count;
+    let mut index = 0;
     while remaining > 0 {
-        permutation.swap(
-            index as usize,
-            (index + below(&mut stream, len - index)) as usize,
-        );
+        let chosen = index + below(&mut stream, len - index);
+        permutation.swap(index as usize, chosen as usize);
+
         let peer = among.get(permutation[index as usize]);
         if Some(peer) != except {
             out.push(peer);
@@ -186,6 +235,7 @@ fn sample_by_shuffle(
         }
         index += 1;
     }
+
     *rng = stream;
 }
 
@@ -200,30 +250,37 @@ pub(super) fn bernoulli(
     rng: &mut Rng,
     out: &mut Vec<Peer>,
 ) {
-    let len = u64::from(among.len());
     if probability <= 0.0 {
         return;
     }
-    let log = (-probability.min(1.0)).ln_1p();
+    let len = u64::from(among.len());
+    let log_miss_probability = (-probability.min(1.0)).ln_1p();
+
     let mut index = 0u64;
     loop {
-        // Uniform on (0, 1], so that the logarithm is finite.
-        let uniform = ((rng.next_u64() >> 11) + 1) as f64 * (1.0 / (1u64 << 53) as f64);
-        let jump = if probability < 1.0 {
-            uniform.ln() / log
-        } else {
-            0.0
-        };
-        index = index.saturating_add(jump as u64);
+        // The number of peers before the next selected one has a geometric distribution.
+        let uniform = positive_uniform(rng);
+        if probability < 1.0 {
+            let skipped = uniform.ln() / log_miss_probability;
+            index = index.saturating_add(skipped as u64);
+        }
         if index >= len {
             return;
         }
+
         let peer = among.get(index as u32);
         if Some(peer) != except {
             out.push(peer);
         }
         index += 1;
     }
+}
+
+/// Returns a uniform number in (0, 1], whose logarithm is always finite.
+fn positive_uniform(rng: &mut Rng) -> f64 {
+    const STEP: f64 = 1.0 / (1u64 << f64::MANTISSA_DIGITS) as f64;
+    let mantissa = rng.next_u64() >> (u64::BITS - f64::MANTISSA_DIGITS);
+    (mantissa + 1) as f64 * STEP
 }
 
 #[cfg(test)]
@@ -247,7 +304,9 @@ mod tests {
             seen.sort_unstable();
             seen.dedup();
             assert_eq!(seen.len(), out.len(), "a peer was drawn twice");
-            out.iter().for_each(|peer| counts[peer.index()] += 1);
+            for peer in &out {
+                counts[peer.index()] += 1;
+            }
         }
         assert_eq!(counts[me.index()], 0, "the node drew itself");
         counts.remove(me.index());

@@ -5,7 +5,7 @@ mod protocol_nodes;
 mod stats;
 mod strategy_nodes;
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde_json::json;
@@ -22,7 +22,7 @@ pub(crate) use strategy_nodes::StrategyCluster;
 pub(crate) struct TestBench {
     host: Host,
     now: Time,
-    timers: BTreeMap<(Time, Timer), ()>,
+    timers: BTreeSet<(Time, Timer)>,
     /// The contents of the node's store.
     pub stored: Vec<u8>,
 }
@@ -43,7 +43,7 @@ impl TestBench {
         let mut bench = TestBench {
             host: Host::new(Box::new(node), seed, stored.clone()),
             now: Time::ZERO,
-            timers: BTreeMap::new(),
+            timers: BTreeSet::new(),
             stored,
         };
         let sent = bench.receive("c0", &init(name, members));
@@ -59,7 +59,7 @@ impl TestBench {
 
     /// Advances the clock to the earliest timer and fires it.
     pub(crate) fn wait(&mut self) -> Vec<String> {
-        let ((time, timer), ()) = self.timers.pop_first().expect("a timer is set");
+        let (time, timer) = self.timers.pop_first().expect("a timer is set");
         self.now = time;
         self.host.fire(time, timer);
         self.effects()
@@ -78,7 +78,9 @@ impl TestBench {
         for effect in self.host.drain() {
             match effect {
                 Effect::Send { dest, body } => texts.push(format!("{dest} {body:?}")),
-                Effect::SetTimer { timer, at } => drop(self.timers.insert((at, timer), ())),
+                Effect::SetTimer { timer, at } => {
+                    self.timers.insert((at, timer));
+                }
                 Effect::Sync => {}
                 Effect::Store(line) => {
                     self.stored.extend_from_slice(&line);
@@ -105,8 +107,20 @@ fn init(name: &str, members: &[&str]) -> String {
 
 /// Returns the neighbors of each node in a line topology.
 pub(crate) fn line(nodes: usize) -> Vec<Vec<usize>> {
-    let neighbors = |node: usize| [node.checked_sub(1), (node + 1 < nodes).then_some(node + 1)];
     (0..nodes)
-        .map(|node| neighbors(node).into_iter().flatten().collect())
+        .map(|node| {
+            (0..nodes)
+                .filter(|other| other.abs_diff(node) == 1)
+                .collect()
+        })
         .collect()
+}
+
+/// Returns the size of a slow test: `full` if `SWELKIE_FULL_TESTS` is set, and otherwise `quick`.
+pub(crate) fn test_size<T>(quick: T, full: T) -> T {
+    if std::env::var_os("SWELKIE_FULL_TESTS").is_some() {
+        full
+    } else {
+        quick
+    }
 }

@@ -3,6 +3,7 @@
 //! The client's messages arrive immediately and are never lost.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 
 use serde_json::json;
 use swelkie_protocol::{Body, Message, NodeId, Peer, Seed};
@@ -110,17 +111,23 @@ impl Cluster<ProtocolNodes> {
         nodes.members = (0..size)
             .map(|node| nodes.spawn(node, 0, Vec::new()))
             .collect();
+
         let network = Network::new(seed.fork("network"));
         let mut cluster = Cluster { nodes, network };
-        (0..size).for_each(|node| cluster.init(node));
+        for node in 0..size {
+            cluster.init(node);
+        }
         cluster
     }
 
     /// Sends `topology` to every node.
     pub(crate) fn topology(&mut self, neighbors: &[Vec<usize>]) {
         let ids = &self.nodes.ids;
-        let to_ids = |nodes: &Vec<usize>| nodes.iter().map(|&node| &ids[node]).collect::<Vec<_>>();
-        let map: BTreeMap<_, _> = ids.iter().zip(neighbors.iter().map(to_ids)).collect();
+        let mut map: BTreeMap<&NodeId, Vec<&NodeId>> = BTreeMap::new();
+        for (id, listed) in ids.iter().zip(neighbors) {
+            map.insert(id, listed.iter().map(|&node| &ids[node]).collect());
+        }
+
         let body = json!({"type": "topology", "topology": map}).to_string();
         for node in 0..self.nodes.ids.len() {
             self.request(node, &body);
@@ -138,6 +145,12 @@ impl Cluster<ProtocolNodes> {
         self.nodes.replies.remove(&msg_id)
     }
 
+    /// Broadcasts `value`, which must be JSON, and asserts that the node acknowledges it.
+    pub(crate) fn broadcast(&mut self, node: usize, value: impl Display) {
+        let body = format!(r#"{{"type":"broadcast","message":{value}}}"#);
+        assert!(self.request(node, &body).is_some(), "no reply to {body}");
+    }
+
     /// Reads a node, and returns the integers in the reply's `field`, sorted.
     pub(crate) fn read(&mut self, node: usize, field: &str) -> Vec<i64> {
         let mut values: Vec<i64> = serde_json::from_value(self.read_value(node, field)).unwrap();
@@ -152,20 +165,25 @@ impl Cluster<ProtocolNodes> {
         body.parse::<serde_json::Value>().unwrap()[field].take()
     }
 
-    /// Kills a node and restarts it. The node keeps its store unless `wipe` is set.
-    pub(crate) fn restart(&mut self, node: usize, wipe: bool) {
+    /// Kills a node and restarts it with its store.
+    pub(crate) fn restart(&mut self, node: usize) {
         let killed = &self.nodes.members[node];
-        let stored = if wipe {
-            Vec::new()
-        } else {
-            killed.stored.clone()
-        };
-        self.nodes.members[node] = self.nodes.spawn(node, killed.incarnation + 1, stored);
+        let restarted = self
+            .nodes
+            .spawn(node, killed.incarnation + 1, killed.stored.clone());
+        self.nodes.members[node] = restarted;
         self.network.cancel_timers(Peer(node as u32));
+
         self.init(node);
         if let Some(topology) = self.nodes.topology.clone() {
             self.request(node, &topology);
         }
+    }
+
+    /// Kills a node and restarts it with an empty store.
+    pub(crate) fn wipe(&mut self, node: usize) {
+        self.nodes.members[node].stored.clear();
+        self.restart(node);
     }
 
     fn init(&mut self, node: usize) {

@@ -48,12 +48,15 @@ impl<S: Strategy> StrategyNodes<S> {
         network: &mut Network<Self>,
         handler: impl FnOnce(&mut S, &mut Context<S>),
     ) {
-        let (mut effects, mut payloads) = (Effects::default(), Payloads::default());
-        let (names, size) = (PlainNames::default(), self.strategies.len() as u32);
+        let mut effects = Effects::default();
+        let mut payloads = Payloads::default();
+        let names = PlainNames::default();
+        let size = self.strategies.len() as u32;
         let neighbors = match self.neighbors.get(node.index()) {
             Some(listed) => Neighbors::Listed(listed),
             None => Neighbors::Others { except: node, size },
         };
+
         let mut context = Context::new(ContextParts {
             config: &self.config,
             id: node,
@@ -107,7 +110,7 @@ impl<S: Strategy> Nodes for StrategyNodes<S> {
             message = Rc::new(wire::decode(&json, &mut PlainNames::default()).expect(&json));
         }
         self.call(to, network, |strategy, cx| {
-            strategy.on_receive(from, &message, cx)
+            strategy.on_receive(from, &message, cx);
         });
     }
 
@@ -144,38 +147,52 @@ impl<S: Strategy> StrategyCluster<S> {
             scratch: Scratch::default(),
         };
         let mut network = Network::new(seed.rng());
-        (0..size).for_each(|node| nodes.start(Peer(node), &mut network));
+        for node in 0..size {
+            nodes.start(Peer(node), &mut network);
+        }
         Cluster { nodes, network }
     }
 
     /// Broadcasts a rumor from a client of `node`.
     pub(crate) fn broadcast(&mut self, node: u32, rumor: u32) {
         let Cluster { nodes, network } = self;
-        let (node, rumor) = (Peer(node), Rumor(rumor));
+        let node = Peer(node);
+        let rumor = Rumor(rumor);
+
         nodes.known.reserve(rumor.0 + 1);
         if nodes.known.insert(node, rumor) {
             nodes.deliveries.push((network.now, node, rumor));
             nodes.call(node, network, |strategy, cx| {
-                strategy.on_broadcast(rumor, cx)
+                strategy.on_broadcast(rumor, cx);
             });
         }
     }
 
-    /// Kills a node and restarts it. The node keeps its rumors and records unless `wipe` is set.
-    pub(crate) fn restart(&mut self, node: u32, wipe: bool) {
+    /// Kills a node and restarts it with its rumors and records.
+    pub(crate) fn restart(&mut self, node: u32) {
         let Cluster { nodes, network } = self;
         let node = Peer(node);
         network.cancel_timers(node);
         nodes.strategies[node.index()] = S::new(&nodes.config);
-        if wipe {
-            nodes.known.clear_node(node);
-            nodes.records[node.index()].clear();
-        }
+
         for json in nodes.records[node.index()].clone() {
             let record = wire::decode(&json, &mut PlainNames::default()).expect(&json);
             nodes.call(node, network, |strategy, cx| strategy.on_record(record, cx));
         }
         nodes.start(node, network);
+    }
+
+    /// Kills a node and restarts it without rumors or records.
+    pub(crate) fn wipe(&mut self, node: u32) {
+        self.nodes.known.clear_node(Peer(node));
+        self.nodes.records[node as usize].clear();
+        self.restart(node);
+    }
+
+    /// Returns the time of the last delivery of a new rumor.
+    pub(crate) fn last_delivery(&self) -> Time {
+        let (time, ..) = self.nodes.deliveries.last().expect("the origin delivers");
+        *time
     }
 
     /// Starts a round on one node by firing its `Tag(0)` timer early, and delivers all messages.

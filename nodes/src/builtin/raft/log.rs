@@ -40,51 +40,76 @@ struct LogTail<'a> {
     entries: Vec<&'a RawValue>,
 }
 
+/// An entry together with its JSON encoding, which is kept because it is sent many times.
+#[derive(Debug)]
+struct EncodedEntry {
+    entry: Entry,
+    json: Box<RawValue>,
+}
+
+impl EncodedEntry {
+    fn parse(json: &RawValue) -> Option<EncodedEntry> {
+        Some(EncodedEntry {
+            entry: serde_json::from_str(json.get()).ok()?,
+            json: json.to_owned(),
+        })
+    }
+}
+
 /// The replicated log. Indices start at 1, and index 0 denotes the position before the first entry.
-///
-/// Each entry is kept with its JSON encoding, because it is sent many times.
 #[derive(Debug, Default)]
-pub(super) struct Log(Vec<(Entry, Box<RawValue>)>);
+pub(super) struct Log {
+    entries: Vec<EncodedEntry>,
+}
 
 impl Log {
     /// Restores the state that earlier incarnations stored.
     pub(super) fn restore(cx: &Context) -> (HardState, Log) {
-        let (mut hard_state, mut log) = (HardState::default(), Log::default());
-        for record in cx.stored().flat_map(std::str::from_utf8) {
-            if let Ok(LogTail { after, entries }) = serde_json::from_str(record) {
-                log.0.truncate(after);
-                log.0.extend(entries.into_iter().map_while(parse_entry));
-            } else if let Ok(stored) = serde_json::from_str(record) {
+        let mut hard_state = HardState::default();
+        let mut entries = Vec::new();
+        for record in cx.stored() {
+            if let Ok(tail) = serde_json::from_slice::<LogTail>(record) {
+                entries.truncate(tail.after);
+                entries.extend(tail.entries.into_iter().map_while(EncodedEntry::parse));
+            } else if let Ok(stored) = serde_json::from_slice(record) {
                 hard_state = stored;
             }
         }
-        (hard_state, log)
+        (hard_state, Log { entries })
     }
 
     /// Returns the number of entries, which is also the last index.
     pub(super) fn len(&self) -> usize {
-        self.0.len()
+        self.entries.len()
     }
 
     /// Returns the term of an entry: 0 for index 0, and `None` beyond the end of the log.
     pub(super) fn term(&self, index: usize) -> Option<u64> {
         match index {
             0 => Some(0),
-            _ => self.0.get(index - 1).map(|(entry, _)| entry.term),
+            _ => self
+                .entries
+                .get(index - 1)
+                .map(|encoded| encoded.entry.term),
         }
+    }
+
+    /// Returns the term of the last entry, or 0 if the log is empty.
+    pub(super) fn last_term(&self) -> u64 {
+        self.entries.last().map_or(0, |encoded| encoded.entry.term)
     }
 
     /// Returns the entry at `index`, which must be in `1..=len`.
     pub(super) fn entry(&self, index: usize) -> &Entry {
-        &self.0[index - 1].0
+        &self.entries[index - 1].entry
     }
 
     /// Returns up to `limit` entries that follow `index`.
     pub(crate) fn entries_after(&self, index: usize, limit: usize) -> Vec<&RawValue> {
-        self.0[index..]
+        self.entries[index..]
             .iter()
             .take(limit)
-            .map(|(_, json)| &**json)
+            .map(|encoded| &*encoded.json)
             .collect()
     }
 
@@ -98,23 +123,32 @@ impl Log {
         entries: &[&RawValue],
         cx: &mut Context,
     ) -> usize {
-        let parsed: Vec<_> = entries.iter().copied().map_while(parse_entry).collect();
-        let end = after + parsed.len();
-        let matching = parsed.iter().zip(after + 1..);
-        let matching = matching
-            .take_while(|((entry, _), index)| self.term(*index) == Some(entry.term))
-            .count();
-        if matching < parsed.len() {
-            let (after, entries) = (after + matching, entries[matching..parsed.len()].to_vec());
-            cx.store(&LogTail { after, entries });
-            cx.sync();
-            self.0.truncate(after);
-            self.0.extend(parsed.into_iter().skip(matching));
-        }
-        end
-    }
-}
+        let parsed: Vec<_> = entries
+            .iter()
+            .copied()
+            .map_while(EncodedEntry::parse)
+            .collect();
+        let last_index = after + parsed.len();
 
-fn parse_entry(json: &RawValue) -> Option<(Entry, Box<RawValue>)> {
-    Some((serde_json::from_str(json.get()).ok()?, json.to_owned()))
+        // The number of leading entries that the log already has.
+        let matching = parsed
+            .iter()
+            .zip(after + 1..)
+            .take_while(|(encoded, index)| self.term(*index) == Some(encoded.entry.term))
+            .count();
+        if matching == parsed.len() {
+            return last_index;
+        }
+
+        let tail = LogTail {
+            after: after + matching,
+            entries: entries[matching..parsed.len()].to_vec(),
+        };
+        cx.store(&tail);
+        cx.sync();
+
+        self.entries.truncate(tail.after);
+        self.entries.extend(parsed.into_iter().skip(matching));
+        last_index
+    }
 }

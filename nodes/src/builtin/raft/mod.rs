@@ -31,10 +31,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use swelkie_protocol::{Body, ErrorCode, Message, NodeId, Time};
 
-use self::log::{Entry, HardState, Log};
+use self::log::{Entry, Log};
 use super::registers::{Registers, error_reply};
 use crate::node::{Context, Node, Timer};
 use crate::requests;
+
+pub(super) use self::log::HardState;
 
 /// The number of heartbeats per minimum election timeout.
 const HEARTBEATS_PER_TIMEOUT: u32 = 5;
@@ -42,7 +44,7 @@ const HEARTBEATS_PER_TIMEOUT: u32 = 5;
 const MAX_BATCH: usize = 1_000;
 
 /// A Raft node. See the [module documentation](self).
-pub struct Raft {
+pub(crate) struct Raft {
     election_timeout: Duration,
     /// The other nodes.
     peers: Vec<NodeId>,
@@ -76,6 +78,15 @@ struct FollowerProgress {
     sent: usize,
     /// The index of the last entry that the follower is known to have stored.
     stored: usize,
+}
+
+/// The entries that a leader sends to a follower.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Replication {
+    /// The entries that have not been sent yet. If there are none, no message is sent.
+    Unsent,
+    /// All unacknowledged entries. A message is sent even if there are none.
+    Heartbeat,
 }
 
 /// The fields that all messages share. Client requests have no term.
@@ -117,6 +128,22 @@ struct AppendReply {
     rejected: bool,
 }
 
+impl AppendReply {
+    fn accepted(stored: usize) -> AppendReply {
+        AppendReply {
+            stored,
+            rejected: false,
+        }
+    }
+
+    fn rejected(stored: usize) -> AppendReply {
+        AppendReply {
+            stored,
+            rejected: true,
+        }
+    }
+}
+
 /// A client request that a follower forwards to the leader, or the leader's reply to it.
 #[derive(Serialize, Deserialize)]
 struct Forwarded {
@@ -136,7 +163,7 @@ struct WithTerm<T> {
 impl Raft {
     /// Creates a node with the given minimum election timeout.
     #[must_use]
-    pub fn new(election_timeout: Duration) -> Raft {
+    pub(crate) fn new(election_timeout: Duration) -> Raft {
         Raft {
             election_timeout,
             peers: Vec::new(),
@@ -153,15 +180,16 @@ impl Raft {
     }
 
     fn send(&self, peer: &NodeId, kind: &'static str, content: impl Serialize, cx: &mut Context) {
-        let term = self.hard_state.term;
-        cx.send(
-            peer,
-            &WithTerm {
-                r#type: kind,
-                term,
-                content,
-            },
-        );
+        let message = WithTerm {
+            r#type: kind,
+            term: self.hard_state.term,
+            content,
+        };
+        cx.send(peer, &message);
+    }
+
+    fn is_leader(&self) -> bool {
+        matches!(self.role, RaftRole::Leader(_))
     }
 
     /// Picks a new random election deadline.
@@ -170,6 +198,7 @@ impl Raft {
         self.election_deadline = cx.now() + cx.rng().random_range(self.election_timeout..longest);
     }
 
+    /// Stores a new term and vote, and becomes a follower without a known leader.
     fn enter_term(&mut self, hard_state: HardState, cx: &mut Context) {
         self.hard_state = hard_state;
         cx.store(&self.hard_state);
@@ -178,6 +207,7 @@ impl Raft {
         self.leader = None;
     }
 
+    /// Starts an election in the next term.
     fn campaign(&mut self, cx: &mut Context) {
         let own_id = cx.id().clone();
         let hard_state = HardState {
@@ -187,38 +217,33 @@ impl Raft {
         self.enter_term(hard_state, cx);
         self.reset_election_timer(cx);
         self.role = RaftRole::Candidate(FxHashSet::default());
+
+        let request = RequestVote {
+            last_term: self.log.last_term(),
+            last_index: self.log.len(),
+        };
         for peer in &self.peers {
-            let last_index = self.log.len();
-            let last_term = self.log.term(last_index).expect("the last entry");
-            self.send(
-                peer,
-                "candidacy",
-                RequestVote {
-                    last_term,
-                    last_index,
-                },
-                cx,
-            );
+            self.send(peer, "candidacy", &request, cx);
         }
         self.record_vote(own_id, cx);
     }
 
     fn on_request_vote(&mut self, candidate: &NodeId, request: &RequestVote, cx: &mut Context) {
-        let last_index = self.log.len();
-        let is_up_to_date = (request.last_term, request.last_index)
-            >= (self.log.term(last_index).unwrap_or(0), last_index);
-        let can_vote = self
-            .hard_state
-            .vote
-            .as_ref()
-            .is_none_or(|vote| vote == candidate);
-        if is_up_to_date && can_vote {
-            self.hard_state.vote = Some(candidate.clone());
-            cx.store(&self.hard_state);
-            cx.sync();
-            self.reset_election_timer(cx);
-            self.send(candidate, "vote", (), cx);
+        // Logs compare by their last terms, and then by their lengths (section 5.4.1).
+        let is_up_to_date =
+            (request.last_term, request.last_index) >= (self.log.last_term(), self.log.len());
+        let previous_vote = self.hard_state.vote.as_ref();
+        let can_vote = previous_vote.is_none_or(|vote| vote == candidate);
+        if !is_up_to_date || !can_vote {
+            return;
         }
+
+        self.hard_state.vote = Some(candidate.clone());
+        cx.store(&self.hard_state);
+        cx.sync();
+
+        self.reset_election_timer(cx);
+        self.send(candidate, "vote", (), cx);
     }
 
     fn record_vote(&mut self, voter: NodeId, cx: &mut Context) {
@@ -227,13 +252,21 @@ impl Raft {
             return;
         };
         votes.insert(voter);
-        if votes.len() < majority {
-            return;
+        if votes.len() >= majority {
+            self.become_leader(cx);
         }
-        let sent = self.log.len();
-        let progress = |peer: &NodeId| (peer.clone(), FollowerProgress { sent, stored: 0 });
-        self.role = RaftRole::Leader(self.peers.iter().map(progress).collect());
+    }
+
+    fn become_leader(&mut self, cx: &mut Context) {
+        // Assume that every follower has the whole log, until it rejects an entry.
+        let progress = FollowerProgress {
+            sent: self.log.len(),
+            stored: 0,
+        };
+        let followers = self.peers.iter().map(|peer| (peer.clone(), progress));
+        self.role = RaftRole::Leader(followers.collect());
         self.leader = Some(cx.id().clone());
+
         // A leader commits entries of earlier terms by committing a no-op of its own term.
         let no_op = RawValue::from_string("{}".to_owned()).expect("JSON");
         self.propose(NodeId::default(), cx.id().clone(), no_op, cx);
@@ -246,6 +279,7 @@ impl Raft {
 
 /// Log replication.
 impl Raft {
+    /// Appends a request that `node` received from `client` to the leader's log.
     fn propose(&mut self, client: NodeId, node: NodeId, request: Box<RawValue>, cx: &mut Context) {
         let entry = Entry {
             term: self.hard_state.term,
@@ -253,34 +287,38 @@ impl Raft {
             node,
             request,
         };
-        let entry = serde_json::value::to_raw_value(&entry).expect("an entry serializes");
-        self.log.splice(self.log.len(), &[&entry], cx);
-        self.replicate(cx);
+        let json = serde_json::value::to_raw_value(&entry).expect("an entry serializes");
+        self.log.splice(self.log.len(), &[&json], cx);
+
+        self.replicate(Replication::Unsent, cx);
+        // In a cluster of one node, the leader alone is a majority.
         self.commit(cx);
     }
 
-    /// Sends every follower the entries that it has not been sent yet.
-    fn replicate(&mut self, cx: &mut Context) {
+    /// Sends entries to every follower.
+    fn replicate(&mut self, replication: Replication, cx: &mut Context) {
         for peer in self.peers.clone() {
-            self.send_entries(&peer, false, cx);
+            self.send_entries(&peer, replication, cx);
         }
     }
 
-    /// Sends a follower its unsent entries or, for a heartbeat, all unacknowledged ones.
-    fn send_entries(&mut self, peer: &NodeId, is_heartbeat: bool, cx: &mut Context) {
+    /// Sends one batch of entries to a follower.
+    fn send_entries(&mut self, peer: &NodeId, replication: Replication, cx: &mut Context) {
         let RaftRole::Leader(followers) = &mut self.role else {
             return;
         };
         let progress = followers.get_mut(peer).expect("a peer");
-        if is_heartbeat {
+        if replication == Replication::Heartbeat {
             progress.sent = progress.stored;
         }
+
         let prev_index = progress.sent;
         let entries = self.log.entries_after(prev_index, MAX_BATCH);
-        if entries.is_empty() && !is_heartbeat {
+        if entries.is_empty() && replication == Replication::Unsent {
             return;
         }
         progress.sent += entries.len();
+
         let append = AppendEntries {
             prev_index,
             prev_term: self.log.term(prev_index).expect("an entry that was sent"),
@@ -294,16 +332,18 @@ impl Raft {
         self.role = RaftRole::Follower;
         self.leader = Some(leader.clone());
         self.reset_election_timer(cx);
+
         if self.log.term(append.prev_index) != Some(append.prev_term) {
-            let stored = self.log.len().min(append.prev_index.saturating_sub(1));
-            let rejected = true;
-            return self.send(leader, "appended", AppendReply { stored, rejected }, cx);
+            let may_match = self.log.len().min(append.prev_index.saturating_sub(1));
+            self.send(leader, "appended", AppendReply::rejected(may_match), cx);
+            return;
         }
+
+        // Entries after `stored` may differ from the leader's, so they cannot be committed yet.
         let stored = self.log.splice(append.prev_index, &append.entries, cx);
         self.commit_index = self.commit_index.max(append.leader_commit.min(stored));
         self.apply_committed(cx);
-        let rejected = false;
-        self.send(leader, "appended", AppendReply { stored, rejected }, cx);
+        self.send(leader, "appended", AppendReply::accepted(stored), cx);
     }
 
     fn on_append_reply(&mut self, follower: &NodeId, reply: &AppendReply, cx: &mut Context) {
@@ -311,6 +351,7 @@ impl Raft {
             return;
         };
         let progress = followers.get_mut(follower).expect("a peer");
+
         if reply.rejected {
             // A hint below the known match index comes from a stale reply or a wiped store.
             if reply.stored < progress.stored {
@@ -321,7 +362,8 @@ impl Raft {
             progress.stored = progress.stored.max(reply.stored);
             progress.sent = progress.sent.max(progress.stored);
         }
-        self.send_entries(follower, false, cx);
+
+        self.send_entries(follower, Replication::Unsent, cx);
         self.commit(cx);
     }
 
@@ -331,6 +373,7 @@ impl Raft {
         let RaftRole::Leader(followers) = &self.role else {
             return;
         };
+
         let mut stored: Vec<usize> = self
             .peers
             .iter()
@@ -339,6 +382,7 @@ impl Raft {
         stored.push(self.log.len());
         stored.sort_unstable();
         let majority_index = stored[stored.len() - self.majority()];
+
         if majority_index > self.commit_index
             && self.log.term(majority_index) == Some(self.hard_state.term)
         {
@@ -350,26 +394,33 @@ impl Raft {
     fn apply_committed(&mut self, cx: &mut Context) {
         while self.last_applied < self.commit_index {
             self.last_applied += 1;
-            let entry = self.log.entry(self.last_applied);
-            let request = Body::from_json(entry.request.get().to_owned().into());
-            let msg_id = request.header().ok().and_then(|header| header.msg_id);
-            let Some(msg_id) = msg_id else { continue };
-            if let Ok(id) = msg_id.get().parse() {
-                let last_msg_id = self.last_msg_ids.entry(entry.client.clone()).or_default();
-                if id <= *last_msg_id {
-                    continue;
-                }
-                *last_msg_id = id;
+            self.apply_entry(self.last_applied, cx);
+        }
+    }
+
+    /// Applies an entry to the state machine, unless it is a no-op or a duplicate.
+    fn apply_entry(&mut self, index: usize, cx: &mut Context) {
+        let entry = self.log.entry(index);
+        let request = to_body(&entry.request);
+        let Some(msg_id) = msg_id(&request) else {
+            return;
+        };
+
+        // A client's ids increase, so a request with an id that is not greater is a duplicate.
+        if let Ok(id) = msg_id.get().parse() {
+            let last_msg_id = self.last_msg_ids.entry(entry.client.clone()).or_default();
+            if id <= *last_msg_id {
+                return;
             }
-            let reply = self
-                .registers
-                .apply(&request)
-                .with_field("in_reply_to", msg_id.get());
-            let is_leader = matches!(self.role, RaftRole::Leader(_));
-            // Earlier leaders replied to their own entries, or those clients have timed out.
-            if is_leader && entry.term == self.hard_state.term {
-                self.send_reply(&entry.node, &entry.client, reply, cx);
-            }
+            *last_msg_id = id;
+        }
+
+        let result = self.registers.apply(&request);
+
+        // Earlier leaders replied to their own entries, or those clients have timed out.
+        if self.is_leader() && entry.term == self.hard_state.term {
+            let reply = result.with_field("in_reply_to", msg_id.get());
+            self.send_reply(&entry.node, &entry.client, reply, cx);
         }
     }
 }
@@ -378,7 +429,10 @@ impl Raft {
 impl Raft {
     /// Serves a read from local state if this node is the leader. Only a buggy node may do this.
     pub(super) fn read_locally(&mut self, read: &Body) -> Option<Body> {
-        matches!(self.role, RaftRole::Leader(_)).then(|| self.registers.apply(read))
+        if !self.is_leader() {
+            return None;
+        }
+        Some(self.registers.apply(read))
     }
 
     fn on_client_request(&mut self, message: &Message, cx: &mut Context) {
@@ -386,42 +440,96 @@ impl Raft {
             return;
         };
         let client = message.src.clone();
+
         match &self.leader {
             Some(leader) if leader == cx.id() => self.propose(client, cx.id().clone(), request, cx),
             Some(leader) => {
-                let body = request;
-                self.send(leader, "propose", Forwarded { client, body }, cx);
+                let forwarded = Forwarded {
+                    client,
+                    body: request,
+                };
+                self.send(leader, "propose", forwarded, cx);
             }
-            None => cx.error(
-                message,
-                ErrorCode::TemporarilyUnavailable,
-                "there is no leader yet",
-            ),
+            None => {
+                let text = "there is no leader yet";
+                cx.error(message, ErrorCode::TemporarilyUnavailable, text);
+            }
         }
     }
 
     /// Handles a request that a follower forwarded because it believes that this node leads.
     fn on_forwarded_request(&mut self, node: &NodeId, forwarded: Forwarded, cx: &mut Context) {
-        if matches!(self.role, RaftRole::Leader(_)) {
-            return self.propose(forwarded.client, node.clone(), forwarded.body, cx);
+        if self.is_leader() {
+            self.propose(forwarded.client, node.clone(), forwarded.body, cx);
+            return;
         }
+
         // The outcome is indeterminate: a duplicate may have arrived while this node led.
-        let request = Body::from_json(forwarded.body.get().to_owned().into());
-        if let Some(msg_id) = request.header().ok().and_then(|header| header.msg_id) {
-            let error = error_reply(ErrorCode::Crash, "the leader has changed");
-            let error = error.with_field("in_reply_to", msg_id.get());
-            self.send_reply(node, &forwarded.client, error, cx);
+        let request = to_body(&forwarded.body);
+        if let Some(msg_id) = msg_id(&request) {
+            let reply = error_reply(ErrorCode::Crash, "the leader has changed")
+                .with_field("in_reply_to", msg_id.get());
+            self.send_reply(node, &forwarded.client, reply, cx);
         }
     }
 
     /// Sends a reply to the client through the node that received the request.
     fn send_reply(&self, node: &NodeId, client: &NodeId, reply: Body, cx: &mut Context) {
         if node == cx.id() {
-            return cx.send_body(client, reply);
+            cx.send_body(client, reply);
+        } else {
+            let forwarded = Forwarded {
+                client: client.clone(),
+                body: reply.parse().expect("a reply is JSON"),
+            };
+            self.send(node, "answer", forwarded, cx);
         }
-        let client = client.clone();
-        let body = reply.parse().expect("JSON");
-        self.send(node, "answer", Forwarded { client, body }, cx);
+    }
+}
+
+fn to_body(json: &RawValue) -> Body {
+    Body::from_json(json.get().to_owned().into())
+}
+
+fn msg_id(request: &Body) -> Option<&RawValue> {
+    request.header().ok()?.msg_id
+}
+
+/// Messages between nodes.
+impl Raft {
+    /// Handles a message from a peer, or returns an error if its fields do not match its type.
+    fn on_peer_message(
+        &mut self,
+        message: &Message,
+        header: &MessageHeader,
+        cx: &mut Context,
+    ) -> serde_json::Result<()> {
+        let Message { src, body, .. } = message;
+        let term = header.term;
+        if term > self.hard_state.term {
+            self.enter_term(HardState { term, vote: None }, cx);
+        }
+        let is_stale = term < self.hard_state.term;
+
+        match &*header.kind {
+            // Client requests and their replies do not belong to a term.
+            "propose" => self.on_forwarded_request(src, body.parse()?, cx),
+            "answer" => {
+                let answer: Forwarded = body.parse()?;
+                cx.send_body(&answer.client, to_body(&answer.body));
+            }
+
+            // The rejection informs the stale leader of the newer term.
+            "append" if is_stale => self.send(src, "appended", AppendReply::rejected(0), cx),
+            _ if is_stale => {}
+
+            "candidacy" => self.on_request_vote(src, &body.parse()?, cx),
+            "vote" => self.record_vote(src.clone(), cx),
+            "append" => self.on_append_entries(src, body.parse()?, cx),
+            "appended" => self.on_append_reply(src, &body.parse()?, cx),
+            _ => {}
+        }
+        Ok(())
     }
 }
 
@@ -430,6 +538,7 @@ impl Node for Raft {
         (self.hard_state, self.log) = Log::restore(cx);
         let others = members.iter().filter(|&id| id != cx.id());
         self.peers = others.cloned().collect();
+
         self.reset_election_timer(cx);
         if self.peers.is_empty() {
             self.campaign(cx);
@@ -438,62 +547,23 @@ impl Node for Raft {
     }
 
     fn receive(&mut self, message: &Message, cx: &mut Context) {
-        let (src, body) = (&message.src, &message.body);
-        let Ok(MessageHeader { kind, term }) = body.parse::<MessageHeader>() else {
+        let Ok(header) = message.body.parse::<MessageHeader>() else {
             return;
         };
-        if !self.peers.contains(src) {
-            return match &*kind {
-                "read" | "write" | "cas" => self.on_client_request(message, cx),
-                _ => requests::unknown(cx, message),
-            };
-        }
-        if term > self.hard_state.term {
-            self.enter_term(HardState { term, vote: None }, cx);
-        }
-        let current = term == self.hard_state.term;
-        match &*kind {
-            "propose" => {
-                if let Ok(forwarded) = body.parse() {
-                    self.on_forwarded_request(src, forwarded, cx);
-                }
-            }
-            "answer" => {
-                if let Ok(Forwarded { client, body }) = body.parse() {
-                    cx.send_body(&client, Body::from_json(body.get().to_owned().into()));
-                }
-            }
-            "append" if !current => {
-                // The rejection informs the stale leader of the newer term.
-                let (stored, rejected) = (0, true);
-                self.send(src, "appended", AppendReply { stored, rejected }, cx);
-            }
-            _ if !current => {}
-            "candidacy" => {
-                if let Ok(request) = body.parse() {
-                    self.on_request_vote(src, &request, cx);
-                }
-            }
-            "vote" => self.record_vote(src.clone(), cx),
-            "append" => {
-                if let Ok(append) = body.parse() {
-                    self.on_append_entries(src, append, cx);
-                }
-            }
-            "appended" => {
-                if let Ok(reply) = body.parse() {
-                    self.on_append_reply(src, &reply, cx);
-                }
-            }
-            _ => {}
+
+        if self.peers.contains(&message.src) {
+            // A malformed message is ignored, like a lost one.
+            let _ = self.on_peer_message(message, &header, cx);
+        } else if matches!(&*header.kind, "read" | "write" | "cas") {
+            self.on_client_request(message, cx);
+        } else {
+            requests::unknown(cx, message);
         }
     }
 
     fn timeout(&mut self, _timer: Timer, cx: &mut Context) {
-        if matches!(self.role, RaftRole::Leader(_)) {
-            for peer in self.peers.clone() {
-                self.send_entries(&peer, true, cx);
-            }
+        if self.is_leader() {
+            self.replicate(Replication::Heartbeat, cx);
         } else if cx.now() >= self.election_deadline {
             self.campaign(cx);
         }

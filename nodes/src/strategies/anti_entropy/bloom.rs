@@ -39,10 +39,11 @@ use serde::{Deserialize, Serialize};
 
 use super::hash::mix;
 use super::{
-    AMONG, AntiEntropy, BATCH, Digest, DigestReply, FLOW, Flow, INTERVAL, KeyRange, PEER, Summary,
+    AMONG, AntiEntropy, BATCH, Digest, DigestReply, Entry, FLOW, Flow, INTERVAL, KeyRange, PEER,
+    Summary,
 };
 use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
-use crate::strategy::{Context, NoRecord, Rumor, StrategyInfo, Wire, wire};
+use crate::strategy::{Context, NoRecord, StrategyInfo, Wire, wire};
 
 /// The Bloom filter digest. See the [module documentation](self).
 #[derive(Clone, Copy, Debug, Default)]
@@ -66,22 +67,26 @@ pub(crate) struct Filter {
 
 /// The limit on bits set per key. More would not improve any filter that fits in a message.
 const MAX_HASHES: u32 = 64;
+/// The size of a key in bits. A filter with more bits per key is larger than the list of keys.
+const KEY_BITS: usize = u64::BITS as usize;
 
 impl Filter {
-    /// Builds a filter of the keys in `entries`, with `bits` bits per key.
-    fn new(span: KeyRange, entries: &[(u64, Rumor)], bits: usize, salt: u64) -> Filter {
-        let keys = || entries.iter().map(|&(key, _)| key);
-        let hashes = (bits as f64 * LN_2).round() as u32;
+    /// Builds a filter of the keys in `entries`.
+    fn new(span: KeyRange, entries: &[Entry], bits_per_key: usize, salt: u64) -> Filter {
+        // This number of hashes minimizes the rate of false positives.
+        let hashes = (bits_per_key as f64 * LN_2).round() as u32;
+        let summary: Summary = entries.iter().map(|entry| entry.key).collect();
         let mut filter = Filter {
             span,
-            hash: keys().collect::<Summary>().hash,
+            hash: summary.hash,
             salt,
             hashes: hashes.clamp(1, MAX_HASHES),
-            bits: vec![0; (entries.len() * bits).div_ceil(8)],
+            bits: vec![0; (entries.len() * bits_per_key).div_ceil(8)],
         };
-        for key in keys() {
-            for bit in filter.positions(key) {
-                filter.bits[bit >> 3] |= 1 << (bit & 7);
+
+        for entry in entries {
+            for bit in filter.positions(entry.key) {
+                filter.bits[bit / 8] |= 1 << (bit % 8);
             }
         }
         filter
@@ -89,20 +94,25 @@ impl Filter {
 
     /// Returns `false` if `key` is certainly not in the filter.
     fn may_contain(&self, key: u64) -> bool {
-        !self.bits.is_empty()
-            && self
-                .positions(key)
-                .all(|bit| self.bits[bit >> 3] >> (bit & 7) & 1 == 1)
+        if self.bits.is_empty() {
+            return false;
+        }
+        self.positions(key)
+            .all(|bit| self.bits[bit / 8] & (1 << (bit % 8)) != 0)
     }
 
     /// Returns the bits that `key` sets: an arithmetic progression modulo 2^32, scaled to fit.
     fn positions(&self, key: u64) -> impl Iterator<Item = usize> + use<> {
         let mixed = mix(key ^ self.salt);
-        let (start, step) = (mixed as u32, (mixed >> 32) as u32 | 1);
-        let len = self.bits.len() as u64 * 8;
-        let points =
-            (0..self.hashes).map(move |index| start.wrapping_add(step.wrapping_mul(index)));
-        points.map(move |point| ((u64::from(point) * len) >> 32) as usize)
+        let start = mixed as u32;
+        // An odd step does not repeat a point.
+        let step = (mixed >> 32) as u32 | 1;
+        let bit_count = self.bits.len() as u64 * 8;
+
+        (0..self.hashes).map(move |index| {
+            let point = start.wrapping_add(step.wrapping_mul(index));
+            ((u64::from(point) * bit_count) >> 32) as usize
+        })
     }
 }
 
@@ -115,16 +125,18 @@ impl Wire for Filter {
 /// Appends filters of `entries` to the reply, each of at most `batch` 64-bit words.
 fn push_filters(
     span: KeyRange,
-    entries: &[(u64, Rumor)],
+    entries: &[Entry],
     flow: Flow,
     cx: &mut Context<AntiEntropy<Bloom>>,
     out: &mut DigestReply<Filter>,
 ) {
     let config = cx.config();
-    let bits = config.digest;
-    let max_keys = (config.batch.saturating_mul(64) / bits).max(1);
-    for (span, chunk) in span.split(entries, max_keys) {
-        let filter = Filter::new(span, chunk, bits, cx.rng().next_u64());
+    let bits_per_key = config.digest;
+    let max_keys = (config.batch.saturating_mul(KEY_BITS) / bits_per_key).max(1);
+
+    for (chunk_span, chunk) in span.split(entries, max_keys, |entry| entry.key) {
+        let salt = cx.rng().next_u64();
+        let filter = Filter::new(chunk_span, chunk, bits_per_key, salt);
         out.digests.push((flow, filter));
     }
 }
@@ -150,13 +162,14 @@ impl Digest for Bloom {
         guarantees: Guarantees::ALL,
     };
 
+    /// The number of filter bits per key.
     type Config = usize;
     type Message = Filter;
     type Record = NoRecord;
 
     fn configure(settings: &Settings) -> Result<usize, ConfigError> {
         let bits = settings.number("bits");
-        if bits > 64 {
+        if bits > KEY_BITS {
             return Err(ConfigError::FilterTooLarge(bits));
         }
         Ok(bits)
@@ -186,15 +199,19 @@ impl Digest for Bloom {
         out: &mut DigestReply<Filter>,
     ) {
         let entries = remote.span.entries(cx);
-        let summary: Summary = entries.iter().map(|&(key, _)| key).collect();
+        let summary: Summary = entries.iter().map(|entry| entry.key).collect();
         if summary.hash == remote.hash {
             return;
         }
+
         if flow.pull {
-            let missing = entries.iter().filter(|&&(key, _)| !remote.may_contain(key));
-            out.missing.extend(missing.map(|&(_, rumor)| rumor));
+            let missing = entries
+                .iter()
+                .filter(|entry| !remote.may_contain(entry.key));
+            out.missing.extend(missing.map(|entry| entry.rumor));
         }
         if flow.push {
+            // A filter cannot show what this node lacks, so ask the peer to compare in turn.
             push_filters(remote.span, &entries, Flow::PULL, cx, out);
         }
     }
@@ -203,13 +220,16 @@ impl Digest for Bloom {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::strategy::Peer;
+    use crate::strategy::{Peer, Rumor};
     use crate::testing::StrategyCluster;
     use swelkie_protocol::Seed;
 
-    fn keyed(range: std::ops::Range<u32>) -> Vec<(u64, Rumor)> {
+    fn keyed(range: std::ops::Range<u32>) -> Vec<Entry> {
         range
-            .map(|number| (mix(number.into()), Rumor(number)))
+            .map(|number| Entry {
+                key: mix(number.into()),
+                rumor: Rumor(number),
+            })
             .collect()
     }
 
@@ -223,12 +243,12 @@ mod tests {
                 assert!(
                     keyed(0..5_000)
                         .iter()
-                        .all(|&(key, _)| filter.may_contain(key))
+                        .all(|entry| filter.may_contain(entry.key))
                 );
                 let others = keyed(5_000..15_000);
                 false_positives += others
                     .iter()
-                    .filter(|&&(key, _)| filter.may_contain(key))
+                    .filter(|entry| filter.may_contain(entry.key))
                     .count();
             }
             // The theoretical rates are 0.092, 0.0082 and 0.00007.
@@ -243,7 +263,7 @@ mod tests {
     fn false_positives_depend_on_the_salt() {
         let hidden = |salt| -> Vec<u64> {
             let filter = Filter::new(KeyRange::FULL, &keyed(0..1_000), 5, salt);
-            let others = keyed(1_000..2_000).into_iter().map(|(key, _)| key);
+            let others = keyed(1_000..2_000).into_iter().map(|entry| entry.key);
             others.filter(|&key| filter.may_contain(key)).collect()
         };
         let (first, second) = (hidden(mix(1)), hidden(mix(2)));

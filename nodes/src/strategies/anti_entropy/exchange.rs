@@ -26,7 +26,11 @@ use rand::RngExt as _;
 
 use super::{Flow, Message, Summary};
 use crate::parameters::{ConfigError, Settings};
+use crate::strategies::Among;
 use crate::strategy::{Context, Peer, Rumor, Strategy, StrategyInfo, Tag, Wire};
+
+/// The tag of the timer that starts each round.
+const ROUND: Tag = Tag(0);
 
 /// A compact description of a node's set of rumors, which peers compare to find differences.
 pub(crate) trait Digest: Sized + Send {
@@ -140,8 +144,7 @@ pub(crate) struct Config<C> {
     interval: Duration,
     flow: Flow,
     round_robin: bool,
-    /// `true` if peers are chosen only from the topology's neighbors.
-    neighbors_only: bool,
+    among: Among,
     /// The maximum number of rumors, or 64-bit words of a digest, in one message.
     pub batch: usize,
     /// The digest's own parameters.
@@ -158,19 +161,20 @@ impl<D: Digest> AntiEntropy<D> {
     /// Chooses the peer for the next round.
     fn choose_peer(&mut self, cx: &mut Context<Self>) -> Option<Peer> {
         let config = cx.config();
-        let among = match config.neighbors_only {
-            true => cx.neighbors(),
-            false => cx.others(),
-        };
+        let among = config.among.peers(cx);
         if !config.round_robin {
             return cx.pick(among);
         }
-        let len = among.len();
-        if len == 0 {
+        if among.is_empty() {
             return None;
         }
-        // Start at a random index. Otherwise all nodes would contact the same peer.
-        let index = self.next.unwrap_or_else(|| cx.rng().random_range(0..len)) % len;
+
+        let next = match self.next {
+            Some(next) => next,
+            // Start at a random index. Otherwise all nodes would contact the same peer.
+            None => cx.rng().random_range(0..among.len()),
+        };
+        let index = next % among.len();
         self.next = Some(index + 1);
         Some(among.get(index))
     }
@@ -178,34 +182,35 @@ impl<D: Digest> AntiEntropy<D> {
     /// Starts an exchange with `peer`.
     fn start_exchange(&mut self, peer: Peer, cx: &mut Context<Self>) {
         let flow = cx.config().flow;
-        if !flow.pull && self.summary.count == 0 {
+        let only_pushes = !flow.pull;
+        if only_pushes && self.summary.count == 0 {
             return;
         }
-        if D::ASK_FIRST || !flow.pull {
+
+        // To push, this node needs the peer's digest. To pull, it can send its own.
+        if D::ASK_FIRST || only_pushes {
             let hash = D::ASK_WITH_HASH.then_some(self.summary.hash);
-            return cx.send(peer, Message::Ask { flow, hash });
+            cx.send(peer, Message::Ask { flow, hash });
+        } else {
+            let mut reply = DigestReply::default();
+            self.digest.describe(flow, self.summary, cx, &mut reply);
+            self.send_reply(peer, reply, cx);
         }
-        let mut reply = DigestReply::default();
-        self.digest.describe(flow, self.summary, cx, &mut reply);
-        self.send_reply(peer, reply, cx);
     }
 
+    /// Delivers the rumors that a digest received, and sends the rest of its output to `peer`.
     fn send_reply(&mut self, peer: Peer, reply: DigestReply<D::Message>, cx: &mut Context<Self>) {
         for rumor in reply.received {
             self.deliver(rumor, cx);
         }
+
         let batch = cx.config().batch;
         let rumors = truncate_randomly(reply.missing, batch, cx);
-        let wanted = truncate_randomly(reply.wanted, batch, cx);
-        if !rumors.is_empty() || !wanted.is_empty() {
-            cx.send(
-                peer,
-                Message::Rumors {
-                    rumors,
-                    wants: wanted,
-                },
-            );
+        let wants = truncate_randomly(reply.wanted, batch, cx);
+        if !rumors.is_empty() || !wants.is_empty() {
+            cx.send(peer, Message::Rumors { rumors, wants });
         }
+
         for (flow, digest) in reply.digests {
             cx.send(peer, Message::Digest { flow, digest });
         }
@@ -255,7 +260,7 @@ impl<D: Digest> Strategy for AntiEntropy<D> {
                 _ => Flow::PUSH_PULL,
             },
             round_robin: settings.choice("peer") == "round-robin",
-            neighbors_only: settings.choice("among") == "neighbours",
+            among: Among::from_settings(settings),
             batch: settings.number("batch"),
             digest: D::configure(settings)?,
         })
@@ -279,7 +284,7 @@ impl<D: Digest> Strategy for AntiEntropy<D> {
             self.insert(rumor, cx);
         }
         self.digest.start(cx);
-        cx.set_cycle_timer(cx.config().interval, Tag(0));
+        cx.set_cycle_timer(cx.config().interval, ROUND);
     }
 
     fn on_broadcast(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
@@ -290,6 +295,7 @@ impl<D: Digest> Strategy for AntiEntropy<D> {
     fn on_receive(&mut self, from: Peer, message: &Self::Message, cx: &mut Context<Self>) {
         let mut reply = DigestReply::default();
         match message {
+            // The sets are equal.
             Message::Ask { hash, .. } if *hash == Some(self.summary.hash) => {}
             Message::Ask { flow, .. } => {
                 let flow = flow.reversed();
@@ -299,15 +305,11 @@ impl<D: Digest> Strategy for AntiEntropy<D> {
                 self.digest
                     .compare(*flow, digest, self.summary, cx, &mut reply);
             }
-            Message::Rumors {
-                rumors,
-                wants: wanted,
-            } => {
+            Message::Rumors { rumors, wants } => {
                 for &rumor in rumors {
                     self.deliver(rumor, cx);
                 }
-                let wanted = wanted.iter().filter_map(|&key| cx.find(key));
-                reply.missing = wanted.filter(|&rumor| cx.has(rumor)).collect();
+                reply.missing = cx.find_known(wants);
             }
         }
         self.send_reply(from, reply, cx);
@@ -317,6 +319,6 @@ impl<D: Digest> Strategy for AntiEntropy<D> {
         if let Some(peer) = self.choose_peer(cx) {
             self.start_exchange(peer, cx);
         }
-        cx.set_cycle_timer(cx.config().interval, Tag(0));
+        cx.set_cycle_timer(cx.config().interval, ROUND);
     }
 }

@@ -80,8 +80,9 @@ impl<const HASH_FIRST: bool> Digest for KeyList<HASH_FIRST> {
         cx: &mut Context<AntiEntropy<Self>>,
         out: &mut DigestReply<Listing>,
     ) {
-        let listings = Listing::all(cx).into_iter();
-        out.digests.extend(listings.map(|listing| (flow, listing)));
+        for listing in Listing::all(cx) {
+            out.digests.push((flow, listing));
+        }
     }
 
     fn compare(

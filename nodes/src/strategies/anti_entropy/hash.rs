@@ -11,7 +11,9 @@ pub(super) fn mix(number: u64) -> u64 {
 
 /// Returns the contribution of `key` to the hash of a set.
 pub(super) fn weight(key: u64) -> u64 {
-    mix(key ^ 0x5377_656c_6b69_6521)
+    // An arbitrary salt, which makes a weight independent of other uses of `mix` on the same key.
+    const SALT: u64 = u64::from_be_bytes(*b"Swelkie!");
+    mix(key ^ SALT)
 }
 
 /// The hash and size of a set, maintained incrementally.
@@ -37,7 +39,9 @@ impl Summary {
 impl FromIterator<u64> for Summary {
     fn from_iter<I: IntoIterator<Item = u64>>(keys: I) -> Summary {
         let mut summary = Summary::default();
-        keys.into_iter().for_each(|key| summary.insert(key));
+        for key in keys {
+            summary.insert(key);
+        }
         summary
     }
 }

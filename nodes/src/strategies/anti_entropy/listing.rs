@@ -5,6 +5,13 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use super::{AntiEntropy, Digest, DigestReply, Flow};
 use crate::strategy::{Context, Rumor, Wire, wire};
 
+/// A rumor with its key. Entries are ordered by key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Entry {
+    pub key: u64,
+    pub rumor: Rumor,
+}
+
 /// An inclusive range of the key space.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct KeyRange {
@@ -22,33 +29,43 @@ impl KeyRange {
     };
 
     /// Returns the node's keys and rumors in this range, sorted by key.
-    pub(crate) fn entries<D: Digest>(self, cx: &Context<AntiEntropy<D>>) -> Vec<(u64, Rumor)> {
-        let keyed = cx.known().map(|rumor| (cx.key(rumor), rumor));
-        let mut entries: Vec<_> = keyed
-            .filter(|&(key, _)| (self.from..=self.to).contains(&key))
+    pub(crate) fn entries<D: Digest>(self, cx: &Context<AntiEntropy<D>>) -> Vec<Entry> {
+        let mut entries: Vec<Entry> = cx
+            .known()
+            .map(|rumor| Entry {
+                key: cx.key(rumor),
+                rumor,
+            })
+            .filter(|entry| (self.from..=self.to).contains(&entry.key))
             .collect();
         entries.sort_unstable();
         entries
     }
 
-    /// Splits `entries`, which must be sorted, into chunks of at most `bound`. The ranges of the
-    /// chunks partition this range.
-    pub(crate) fn split(
+    /// Splits `items`, which must be sorted by `key`, into chunks of at most `bound`. The ranges of
+    /// the chunks partition this range, so there is one empty chunk if there are no items.
+    pub(crate) fn split<T>(
         self,
-        entries: &[(u64, Rumor)],
+        items: &[T],
         bound: usize,
-    ) -> impl Iterator<Item = (KeyRange, &[(u64, Rumor)])> {
-        let chunks = entries.len().div_ceil(bound).max(1);
+        key: impl Fn(&T) -> u64,
+    ) -> impl Iterator<Item = (KeyRange, &[T])> {
+        let chunk_count = items.len().div_ceil(bound).max(1);
         let mut from = self.from;
-        (0..chunks).map(move |index| {
-            let chunk = &entries[index * bound..entries.len().min((index + 1) * bound)];
-            let to = match chunk.last() {
-                Some(&(key, _)) if index + 1 < chunks => key,
-                _ => self.to,
+
+        (0..chunk_count).map(move |index| {
+            let start = index * bound;
+            let end = items.len().min(start + bound);
+            let is_last = index + 1 == chunk_count;
+            let to = if is_last {
+                self.to
+            } else {
+                key(&items[end - 1])
             };
+
             let span = KeyRange { from, to };
             from = to.wrapping_add(1);
-            (span, chunk)
+            (span, &items[start..end])
         })
     }
 }
@@ -83,12 +100,13 @@ impl Listing {
     /// Returns all of the node's keys, in listings of at most `batch` keys.
     pub(crate) fn all<D: Digest>(cx: &Context<AntiEntropy<D>>) -> Vec<Listing> {
         let entries = KeyRange::FULL.entries(cx);
-        let chunks = KeyRange::FULL.split(&entries, cx.config().batch);
-        let listings = chunks.map(|(span, chunk)| Listing {
-            span,
-            keys: chunk.iter().map(|&(key, _)| key).collect(),
-        });
-        listings.collect()
+        KeyRange::FULL
+            .split(&entries, cx.config().batch, |entry| entry.key)
+            .map(|(span, chunk)| Listing {
+                span,
+                keys: chunk.iter().map(|entry| entry.key).collect(),
+            })
+            .collect()
     }
 
     /// Compares this listing from a peer with the node's set, and appends the differences to `out`.
@@ -104,21 +122,20 @@ impl Listing {
 
 /// Appends the differences between two sorted key lists to `out`: the rumors that the peer lacks if
 /// it pulls, and the keys that this node lacks if the peer pushes.
-pub(super) fn diff_keys<M>(
-    remote: &[u64],
-    local: &[(u64, Rumor)],
-    flow: Flow,
-    out: &mut DigestReply<M>,
-) {
+pub(super) fn diff_keys<M>(remote: &[u64], local: &[Entry], flow: Flow, out: &mut DigestReply<M>) {
     if flow.pull {
-        let missing = local
-            .iter()
-            .filter(|(key, _)| remote.binary_search(key).is_err());
-        out.missing.extend(missing.map(|&(_, rumor)| rumor));
+        for entry in local {
+            if remote.binary_search(&entry.key).is_err() {
+                out.missing.push(entry.rumor);
+            }
+        }
     }
     if flow.push {
-        let unknown = |key: &u64| local.binary_search_by_key(key, |&(key, _)| key).is_err();
-        out.wanted.extend(remote.iter().copied().filter(unknown));
+        for key in remote {
+            if local.binary_search_by_key(key, |entry| entry.key).is_err() {
+                out.wanted.push(*key);
+            }
+        }
     }
 }
 
@@ -135,19 +152,13 @@ mod tests {
     #[test]
     fn split_partitions_range_into_bounded_chunks() {
         for count in [0, 1, 9, 10, 11, 95] {
-            let entries: Vec<(u64, Rumor)> = (0..count)
-                .map(|index| (index * 7 + 3, Rumor(index as u32)))
-                .collect();
+            let entries: Vec<u64> = (0..count).map(|index| index * 7 + 3).collect();
             let mut next = 0;
             let mut seen = Vec::new();
-            for (span, chunk) in KeyRange::FULL.split(&entries, 10) {
+            for (span, chunk) in KeyRange::FULL.split(&entries, 10, |&key| key) {
                 assert_eq!(span.from, next);
                 assert!(chunk.len() <= 10);
-                assert!(
-                    chunk
-                        .iter()
-                        .all(|&(key, _)| span.from <= key && key <= span.to)
-                );
+                assert!(chunk.iter().all(|&key| span.from <= key && key <= span.to));
                 seen.extend_from_slice(chunk);
                 next = span.to.wrapping_add(1);
             }
@@ -158,7 +169,10 @@ mod tests {
 
     #[test]
     fn diff_respects_the_flow() {
-        let entries: Vec<(u64, Rumor)> = [2, 4, 6].map(|key| (key, Rumor(key as u32))).to_vec();
+        let entries = [2, 4, 6].map(|key| Entry {
+            key,
+            rumor: Rumor(key as u32),
+        });
         for (flow, missing, wanted) in [
             (Flow::PUSH_PULL, vec![Rumor(2), Rumor(6)], vec![1, 9]),
             (Flow::PULL, vec![Rumor(2), Rumor(6)], vec![]),

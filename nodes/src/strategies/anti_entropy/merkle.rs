@@ -36,7 +36,9 @@ use serde::{Deserialize, Serialize};
 
 use super::hash::{mix, weight};
 use super::listing::diff_keys;
-use super::{AMONG, AntiEntropy, BATCH, Digest, DigestReply, FLOW, Flow, INTERVAL, PEER, Summary};
+use super::{
+    AMONG, AntiEntropy, BATCH, Digest, DigestReply, Entry, FLOW, Flow, INTERVAL, PEER, Summary,
+};
 use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
 use crate::strategy::{Context, NoRecord, Rumor, StrategyInfo, Wire, wire};
 
@@ -44,10 +46,12 @@ use crate::strategy::{Context, NoRecord, Rumor, StrategyInfo, Wire, wire};
 #[derive(Clone, Debug)]
 pub(crate) struct Merkle {
     /// The keys and rumors in each bucket of the last level, sorted by hashed key.
-    leaves: Vec<Vec<(u64, Rumor)>>,
+    leaves: Vec<Vec<Entry>>,
+    /// The number of entries in all leaves.
     count: usize,
     /// The hashes of the buckets of each level, starting at level 1.
     levels: Vec<Vec<u64>>,
+    /// The average number of entries per leaf above which the tree gains a level.
     leaf_size: usize,
 }
 
@@ -62,39 +66,78 @@ const MAX_DEPTH: u32 = u64::BITS / BITS_PER_LEVEL;
 /// hashed keys.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum BucketDigest {
-    /// The hashes of the 16 children of each bucket.
     #[serde(rename = "hashes")]
-    Hashes {
-        /// The level of the buckets. Level 0 is the whole set.
-        level: u32,
-        /// The prefixes of the buckets.
-        #[serde(rename = "parts", with = "wire::keys")]
-        buckets: Vec<u64>,
-        /// The children's hashes, 16 per bucket.
-        #[serde(with = "wire::keys")]
-        hashes: Vec<u64>,
-    },
-    /// The keys in each bucket.
+    Hashes(ChildHashes),
     #[serde(rename = "have")]
-    Keys {
-        /// The level of the buckets.
-        level: u32,
-        /// The prefixes of the buckets.
-        #[serde(rename = "parts", with = "wire::keys")]
-        buckets: Vec<u64>,
-        /// The number of keys in each bucket.
-        counts: Vec<u64>,
-        /// The keys of all buckets, concatenated.
-        #[serde(with = "wire::keys")]
-        keys: Vec<u64>,
-    },
+    Keys(BucketKeys),
+}
+
+/// The hashes of the 16 children of each of some buckets.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ChildHashes {
+    /// The level of the buckets. Level 0 is the whole set.
+    level: u32,
+    /// The prefixes of the buckets.
+    #[serde(rename = "parts", with = "wire::keys")]
+    buckets: Vec<u64>,
+    /// The children's hashes, 16 per bucket.
+    #[serde(with = "wire::keys")]
+    hashes: Vec<u64>,
+}
+
+/// The keys in each of some buckets.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct BucketKeys {
+    /// The level of the buckets.
+    level: u32,
+    /// The prefixes of the buckets.
+    #[serde(rename = "parts", with = "wire::keys")]
+    buckets: Vec<u64>,
+    /// The number of keys in each bucket.
+    counts: Vec<u64>,
+    /// The keys of all buckets, concatenated.
+    #[serde(with = "wire::keys")]
+    keys: Vec<u64>,
+}
+
+impl BucketKeys {
+    fn new(level: u32) -> BucketKeys {
+        BucketKeys {
+            level,
+            buckets: Vec::new(),
+            counts: Vec::new(),
+            keys: Vec::new(),
+        }
+    }
+
+    fn push(&mut self, bucket: u64, keys: &[u64]) {
+        self.buckets.push(bucket);
+        self.counts.push(keys.len() as u64);
+        self.keys.extend_from_slice(keys);
+    }
+
+    fn is_empty(&self) -> bool {
+        self.buckets.is_empty()
+    }
+
+    /// Returns the number of 64-bit words that count toward the `batch` limit.
+    fn words(&self) -> usize {
+        self.buckets.len() + self.keys.len()
+    }
 }
 
 /// Returns the bucket of `level` that contains a hashed key.
 fn bucket_of(hashed_key: u64, level: u32) -> u64 {
+    // At level 0, the shift is by all 64 bits, which overflows.
     hashed_key
         .checked_shr(u64::BITS - BITS_PER_LEVEL * level)
         .unwrap_or(0)
+}
+
+/// Returns `true` if all `buckets` are prefixes of `level`, which must be less than `MAX_DEPTH`.
+fn buckets_exist(level: u32, buckets: &[u64]) -> bool {
+    let bucket_count = 1 << (BITS_PER_LEVEL * level);
+    buckets.iter().all(|&bucket| bucket < bucket_count)
 }
 
 impl Merkle {
@@ -104,58 +147,72 @@ impl Merkle {
 
     fn add(&mut self, key: u64, rumor: Rumor) {
         let hashed_key = mix(key);
-        let index = bucket_of(hashed_key, self.depth()) as usize;
-        let leaf = &mut self.leaves[index];
-        match leaf.binary_search_by_key(&hashed_key, |entry| mix(entry.0)) {
-            Ok(index) => leaf[index] = (key, rumor),
-            Err(index) => {
-                leaf.insert(index, (key, rumor));
+        let entry = Entry { key, rumor };
+
+        let leaf_index = bucket_of(hashed_key, self.depth()) as usize;
+        let leaf = &mut self.leaves[leaf_index];
+        match leaf.binary_search_by_key(&hashed_key, |other| mix(other.key)) {
+            Ok(position) => leaf[position] = entry,
+            Err(position) => {
+                leaf.insert(position, entry);
                 self.count += 1;
             }
         }
+
         for (level, hashes) in (1..).zip(&mut self.levels) {
             let hash = &mut hashes[bucket_of(hashed_key, level) as usize];
             *hash = hash.wrapping_add(weight(key));
         }
-        if self.count > self.leaf_size.saturating_mul(self.leaves.len())
-            && self.depth() + 1 < MAX_DEPTH
-        {
-            let level = self.depth() + 1;
-            let mut hashes = vec![0u64; 1 << (BITS_PER_LEVEL * level)];
-            let mut leaves = vec![Vec::new(); hashes.len()];
-            for &(key, rumor) in self.leaves.iter().flatten() {
-                let index = bucket_of(mix(key), level) as usize;
-                hashes[index] = hashes[index].wrapping_add(weight(key));
-                leaves[index].push((key, rumor));
-            }
-            self.leaves = leaves;
-            self.levels.push(hashes);
+
+        let capacity = self.leaf_size.saturating_mul(self.leaves.len());
+        if self.count > capacity && self.depth() + 1 < MAX_DEPTH {
+            self.add_level();
         }
     }
 
+    /// Splits each leaf into 16. The new leaves are sorted, because the old ones were.
+    fn add_level(&mut self) {
+        let level = self.depth() + 1;
+        let bucket_count = 1 << (BITS_PER_LEVEL * level);
+        let mut hashes = vec![0u64; bucket_count];
+        let mut leaves = vec![Vec::new(); bucket_count];
+
+        for &entry in self.leaves.iter().flatten() {
+            let index = bucket_of(mix(entry.key), level) as usize;
+            hashes[index] = hashes[index].wrapping_add(weight(entry.key));
+            leaves[index].push(entry);
+        }
+
+        self.leaves = leaves;
+        self.levels.push(hashes);
+    }
+
     /// Returns the keys and rumors in a bucket, sorted by hashed key.
-    fn entries(&self, level: u32, bucket: u64) -> impl Iterator<Item = (u64, Rumor)> {
+    fn entries(&self, level: u32, bucket: u64) -> impl Iterator<Item = Entry> {
         // The peer's tree may have another depth, so the bucket is part of a leaf or many leaves.
-        let extra_bits = BITS_PER_LEVEL * level.saturating_sub(self.depth());
-        let missing_bits = BITS_PER_LEVEL * self.depth().saturating_sub(level);
-        let leaves =
-            &self.leaves[(bucket >> extra_bits << missing_bits) as usize..][..1 << missing_bits];
-        let entries = leaves.iter().flatten().copied();
-        entries.filter(move |entry| extra_bits == 0 || bucket_of(mix(entry.0), level) == bucket)
+        let is_part_of_leaf = level > self.depth();
+        let shift = BITS_PER_LEVEL * level.abs_diff(self.depth());
+        let leaves = if is_part_of_leaf {
+            let leaf = (bucket >> shift) as usize;
+            leaf..leaf + 1
+        } else {
+            (bucket << shift) as usize..((bucket + 1) << shift) as usize
+        };
+
+        self.leaves[leaves]
+            .iter()
+            .flatten()
+            .copied()
+            .filter(move |entry| !is_part_of_leaf || bucket_of(mix(entry.key), level) == bucket)
     }
 
     /// Returns the hash of a bucket.
     fn hash(&self, level: u32, bucket: u64) -> u64 {
-        match level
-            .checked_sub(1)
-            .and_then(|index| self.levels.get(index as usize))
-        {
-            Some(hashes) => hashes[bucket as usize],
-            None => {
-                let keys = self.entries(level, bucket).map(|(key, _)| key);
-                keys.collect::<Summary>().hash
-            }
+        if (1..=self.depth()).contains(&level) {
+            return self.levels[level as usize - 1][bucket as usize];
         }
+        let summary: Summary = self.entries(level, bucket).map(|entry| entry.key).collect();
+        summary.hash
     }
 
     /// Appends digests of `buckets` to the reply. Each message holds at most `batch` 64-bit words,
@@ -169,50 +226,89 @@ impl Merkle {
         out: &mut DigestReply<BucketDigest>,
     ) {
         if level < self.depth() {
-            for chunk in buckets.chunks((batch / ARITY as usize).max(1)) {
-                let level_hashes = &self.levels[level as usize];
-                let mut hashes = Vec::with_capacity(chunk.len() * ARITY as usize);
-                for bucket in chunk {
-                    hashes.extend_from_slice(
-                        &level_hashes[(bucket * ARITY) as usize..][..ARITY as usize],
-                    );
-                }
-                let buckets = chunk.to_vec();
-                let digest = BucketDigest::Hashes {
-                    level,
-                    buckets,
-                    hashes,
-                };
-                out.digests.push((flow, digest));
+            let buckets_per_message = (batch / ARITY as usize).max(1);
+            for chunk in buckets.chunks(buckets_per_message) {
+                let hashes = self.child_hashes(level, chunk);
+                out.digests.push((flow, BucketDigest::Hashes(hashes)));
             }
-            return;
+        } else {
+            for keys in self.list_keys(level, buckets, batch) {
+                out.digests.push((flow, BucketDigest::Keys(keys)));
+            }
         }
-        let (mut chunk, mut counts, mut keys) = (Vec::new(), Vec::new(), Vec::new());
-        let mut bucket_keys = Vec::new();
+    }
+
+    /// Returns the hashes of the children of `buckets`, which must not be leaves.
+    fn child_hashes(&self, level: u32, buckets: &[u64]) -> ChildHashes {
+        // `levels` starts at level 1, so this is the level below the buckets.
+        let children = &self.levels[level as usize];
+        let arity = ARITY as usize;
+
+        let mut hashes = Vec::with_capacity(buckets.len() * arity);
         for &bucket in buckets {
-            self.entries(level, bucket)
-                .for_each(|(key, _)| bucket_keys.push(key));
-            if !chunk.is_empty() && keys.len() + chunk.len() + bucket_keys.len() >= batch {
-                let digest = BucketDigest::Keys {
-                    level,
-                    buckets: std::mem::take(&mut chunk),
-                    counts: std::mem::take(&mut counts),
-                    keys: std::mem::take(&mut keys),
-                };
-                out.digests.push((flow, digest));
-            }
-            chunk.push(bucket);
-            counts.push(bucket_keys.len() as u64);
-            keys.append(&mut bucket_keys);
+            let first = bucket as usize * arity;
+            hashes.extend_from_slice(&children[first..first + arity]);
         }
-        if !chunk.is_empty() {
-            let digest = BucketDigest::Keys {
-                level,
-                buckets: chunk,
-                counts,
-                keys,
-            };
-            out.digests.push((flow, digest));
+        ChildHashes {
+            level,
+            buckets: buckets.to_vec(),
+            hashes,
+        }
+    }
+
+    /// Returns the keys in `buckets`, in messages of at most `batch` words or a single bucket.
+    fn list_keys(&self, level: u32, buckets: &[u64], batch: usize) -> Vec<BucketKeys> {
+        let mut messages = Vec::new();
+        let mut current = BucketKeys::new(level);
+        let mut keys = Vec::new();
+
+        for &bucket in buckets {
+            keys.clear();
+            keys.extend(self.entries(level, bucket).map(|entry| entry.key));
+
+            if !current.is_empty() && current.words() + keys.len() >= batch {
+                messages.push(current);
+                current = BucketKeys::new(level);
+            }
+            current.push(bucket, &keys);
+        }
+
+        if !current.is_empty() {
+            messages.push(current);
+        }
+        messages
+    }
+
+    /// Returns the children whose hashes differ between the peer's tree and this one.
+    fn differing_children(&self, remote: &ChildHashes) -> Vec<u64> {
+        remote
+            .buckets
+            .iter()
+            .flat_map(|bucket| bucket * ARITY..(bucket + 1) * ARITY)
+            .zip(&remote.hashes)
+            .filter(|&(child, &hash)| self.hash(remote.level + 1, child) != hash)
+            .map(|(child, _)| child)
+            .collect()
+    }
+
+    /// Compares the peer's keys with this tree's, and appends the differences to `out`.
+    fn compare_keys(&self, remote: &BucketKeys, flow: Flow, out: &mut DigestReply<BucketDigest>) {
+        let mut unread = remote.keys.as_slice();
+        let mut local = Vec::new();
+
+        for (&bucket, &count) in remote.buckets.iter().zip(&remote.counts) {
+            // The counts of a malformed message may exceed its keys.
+            let (keys, rest) = unread.split_at(unread.len().min(count as usize));
+            unread = rest;
+
+            // Buckets are sorted by hashed key, but `diff_keys` needs both sides sorted by key.
+            let mut remote_keys = keys.to_vec();
+            remote_keys.sort_unstable();
+            local.clear();
+            local.extend(self.entries(remote.level, bucket));
+            local.sort_unstable();
+
+            diff_keys(&remote_keys, &local, flow, out);
         }
     }
 }
@@ -239,6 +335,7 @@ impl Digest for Merkle {
     };
     const ASK_FIRST: bool = true;
 
+    /// The maximum average number of rumors per leaf.
     type Config = usize;
     type Message = BucketDigest;
     type Record = NoRecord;
@@ -279,45 +376,12 @@ impl Digest for Merkle {
         out: &mut DigestReply<BucketDigest>,
     ) {
         match remote {
-            BucketDigest::Hashes {
-                level,
-                buckets,
-                hashes,
-            } => {
-                let children = buckets
-                    .iter()
-                    .flat_map(|bucket| bucket * ARITY..(bucket + 1) * ARITY);
-                let differing = children.zip(hashes);
-                let differing =
-                    differing.filter(|&(bucket, &hash)| self.hash(level + 1, bucket) != hash);
-                let differing: Vec<u64> = differing.map(|(bucket, _)| bucket).collect();
-                self.describe_buckets(
-                    level + 1,
-                    &differing,
-                    flow.reversed(),
-                    cx.config().batch,
-                    out,
-                );
+            BucketDigest::Hashes(hashes) => {
+                let differing = self.differing_children(hashes);
+                let batch = cx.config().batch;
+                self.describe_buckets(hashes.level + 1, &differing, flow.reversed(), batch, out);
             }
-            BucketDigest::Keys {
-                level,
-                buckets,
-                counts,
-                keys,
-            } => {
-                let (mut rest, mut local) = (&keys[..], Vec::new());
-                for (&bucket, &count) in buckets.iter().zip(counts) {
-                    let (remote_keys, others) = rest.split_at(rest.len().min(count as usize));
-                    rest = others;
-                    let mut remote_keys = remote_keys.to_vec();
-                    remote_keys.sort_unstable();
-                    local.clear();
-                    self.entries(*level, bucket)
-                        .for_each(|entry| local.push(entry));
-                    local.sort_unstable();
-                    diff_keys(&remote_keys, &local, flow, out);
-                }
-            }
+            BucketDigest::Keys(keys) => self.compare_keys(keys, flow, out),
         }
     }
 }
@@ -325,15 +389,15 @@ impl Digest for Merkle {
 impl Wire for BucketDigest {
     /// Checks that every bucket exists in the tree.
     fn is_valid(&self) -> bool {
-        let (level, buckets, levels) = match self {
+        match self {
             // The hashes belong to the next level, which must exist too.
-            BucketDigest::Hashes { level, buckets, .. } => (*level, buckets, MAX_DEPTH - 1),
-            BucketDigest::Keys { level, buckets, .. } => (*level, buckets, MAX_DEPTH),
-        };
-        level < levels
-            && buckets
-                .iter()
-                .all(|bucket| bucket >> (BITS_PER_LEVEL * level) == 0)
+            BucketDigest::Hashes(ChildHashes { level, buckets, .. }) => {
+                *level < MAX_DEPTH - 1 && buckets_exist(*level, buckets)
+            }
+            BucketDigest::Keys(BucketKeys { level, buckets, .. }) => {
+                *level < MAX_DEPTH && buckets_exist(*level, buckets)
+            }
+        }
     }
 }
 
@@ -347,7 +411,9 @@ mod tests {
 
     fn tree(keys: std::ops::Range<u64>, leaf_size: usize) -> Merkle {
         let mut tree = Merkle::new(&leaf_size);
-        keys.for_each(|key| tree.add(key, Rumor(key as u32)));
+        for key in keys {
+            tree.add(key, Rumor(key as u32));
+        }
         tree
     }
 
@@ -358,7 +424,7 @@ mod tests {
         for level in 0..5 {
             let mut count = 0;
             for bucket in 0..1 << (BITS_PER_LEVEL * level) {
-                let keys: Vec<u64> = deep.entries(level, bucket).map(|(key, _)| key).collect();
+                let keys: Vec<u64> = deep.entries(level, bucket).map(|entry| entry.key).collect();
                 assert!(
                     keys.iter()
                         .all(|&key| super::bucket_of(mix(key), level) == bucket)
@@ -384,8 +450,12 @@ mod tests {
         for (local_count, remote_count) in [(3_000, 3), (3, 3_000), (0, 700), (520, 500)] {
             let mut cluster =
                 StrategyCluster::<AntiEntropy<Merkle>>::from_spec("merkle:batch=10000", 2, Seed(3));
-            (0..local_count).for_each(|rumor| cluster.broadcast(0, rumor));
-            (0..remote_count).for_each(|rumor| cluster.broadcast(1, rumor * 5));
+            for rumor in 0..local_count {
+                cluster.broadcast(0, rumor);
+            }
+            for rumor in 0..remote_count {
+                cluster.broadcast(1, rumor * 5);
+            }
             cluster.exchange(0);
             let common = (0..remote_count)
                 .filter(|rumor| rumor * 5 < local_count)

@@ -53,7 +53,7 @@ pub(crate) use bloom::Bloom;
 pub(crate) use exchange::{AntiEntropy, Digest, DigestReply};
 pub(crate) use full_set::{FullSet, SetHash};
 pub(crate) use hash::Summary;
-pub(crate) use listing::{KeyRange, Listing};
+pub(crate) use listing::{Entry, KeyRange, Listing};
 pub(crate) use merkle::Merkle;
 pub(crate) use message::{Flow, Message};
 pub(crate) use scuttlebutt::Scuttlebutt;

@@ -8,7 +8,7 @@ use swelkie_protocol::Seed;
 use super::{AntiEntropy, Bloom, Digest, FullSet, Merkle, Message, Scuttlebutt, SetHash};
 use crate::registry;
 use crate::strategy::probe::Probe;
-use crate::strategy::{Peer, Rumor, Strategy, StrategyNode};
+use crate::strategy::{Peer, Rumor};
 use crate::testing::{Cluster, StrategyCluster, line};
 
 /// Calls a generic function with every digest's type.
@@ -42,8 +42,9 @@ fn check_convergence_rate<D: Digest>(nodes: u32) {
         let mut cluster = StrategyCluster::<AntiEntropy<D>>::from_spec(&spec, nodes, Seed(3));
         for node in 0..nodes - nodes / 10 {
             cluster.nodes.known.insert(Peer(node), Rumor(0));
-            cluster.restart(node, false);
+            cluster.restart(node);
         }
+
         let mut fraction = 0.1;
         let mut counts = Vec::new();
         while fraction > 0.0 {
@@ -51,12 +52,14 @@ fn check_convergence_rate<D: Digest>(nodes: u32) {
             let n = f64::from(nodes);
             let expected = n * next_uninformed_fraction(flow, fraction, n);
             let uninformed = nodes as usize - cluster.reached(0);
+
             // The variance is at most Poisson's. Allow 4.5 standard deviations plus half a node.
             let bound = 4.5 * expected.sqrt() + 0.5;
             assert!(
                 (uninformed as f64 - expected).abs() <= bound,
                 "{spec}: {uninformed} of {nodes} uninformed, expected {expected:.1} ± {bound:.1}"
             );
+
             fraction = uninformed as f64 / n;
             counts.push(format!("{uninformed} ({expected:.1})"));
             assert!(counts.len() < 20, "{spec}: {counts:?}");
@@ -110,6 +113,7 @@ fn check_message_size_bound<D: Digest>() {
         for rumor in 0..2_000 {
             cluster.broadcast(0, rumor);
         }
+
         for _ in 0..20 {
             cluster.round(|message| {
                 assert!(!matches!(message, Message::Rumors { rumors, .. } if rumors.len() > batch));
@@ -117,6 +121,7 @@ fn check_message_size_bound<D: Digest>() {
                 false
             });
         }
+
         // A 64-bit word takes 11 base64 characters, and digests have a minimum size.
         let bound = 300 + 14 * batch.max(60);
         let largest = cluster.nodes.message_sizes.iter().flatten().max().unwrap();
@@ -139,8 +144,12 @@ fn message_size_is_bounded() {
 fn exchange_bytes<D: Digest>(count: u32, differences: u32) -> usize {
     let mut cluster = StrategyCluster::<AntiEntropy<D>>::from_spec(D::INFO.name, 2, Seed(1));
     let batch = std::mem::replace(&mut cluster.nodes.config.batch, 100_000);
-    (0..count).for_each(|rumor| cluster.broadcast(rumor % 2, rumor));
-    (0..3).for_each(|_| cluster.exchange(0));
+    for rumor in 0..count {
+        cluster.broadcast(rumor % 2, rumor);
+    }
+    for _ in 0..3 {
+        cluster.exchange(0);
+    }
     assert!(cluster.all_know(count));
     for rumor in count..count + differences {
         cluster.broadcast(rumor % 2, rumor);
@@ -219,16 +228,6 @@ fn empty_push_only_node_sends_nothing() {
     assert_eq!(probe.wait()[0].1, expected);
 }
 
-fn protocol_cluster<D: Digest + 'static>() -> Cluster {
-    let make = || -> Box<dyn crate::node::Node> {
-        let (_, settings) = registry::settings(D::INFO.name).expect("the spec is valid");
-        Box::new(StrategyNode::<AntiEntropy<D>>::new(
-            AntiEntropy::<D>::configure(&settings).expect("the parameters are consistent"),
-        ))
-    };
-    Cluster::new(11, 7, make)
-}
-
 fn assert_all_read(cluster: &mut Cluster, name: &str, count: i64) {
     for node in 0..7 {
         let expected: Vec<i64> = (0..count).collect();
@@ -236,28 +235,34 @@ fn assert_all_read(cluster: &mut Cluster, name: &str, count: i64) {
     }
 }
 
+fn broadcast_five(cluster: &mut Cluster, node: usize, next_value: &mut u32) {
+    for _ in 0..5 {
+        cluster.broadcast(node, *next_value);
+        *next_value += 1;
+    }
+}
+
 /// Checks convergence when nodes are killed before they send, and wiped after they have sent.
 fn check_kills_and_wipes<D: Digest + 'static>() {
-    let mut cluster = protocol_cluster::<D>();
+    let mut cluster = Cluster::new(11, 7, || registry::build(D::INFO.name).unwrap());
     cluster.topology(&line(7));
-    let mut value = 0;
-    let mut broadcast = |cluster: &mut Cluster, node: usize| {
-        cluster.request(
-            node,
-            &format!(r#"{{"type":"broadcast","message":{value}}}"#),
-        );
-        value += 1;
-    };
+    let mut next_value = 0;
+
     for node in 0..7 {
-        (0..5).for_each(|_| broadcast(&mut cluster, node));
-        cluster.restart(node, false);
+        broadcast_five(&mut cluster, node, &mut next_value);
+        cluster.restart(node);
     }
     cluster.run_for(Duration::from_secs(2));
     assert_all_read(&mut cluster, D::INFO.name, 35);
+
     // An origin loses its storage, including its own sequence numbers.
     for round in 0..3 {
-        cluster.restart(2, round != 1);
-        (0..5).for_each(|_| broadcast(&mut cluster, 2));
+        if round == 1 {
+            cluster.restart(2);
+        } else {
+            cluster.wipe(2);
+        }
+        broadcast_five(&mut cluster, 2, &mut next_value);
         cluster.run_for(Duration::from_secs(2));
         assert_all_read(&mut cluster, D::INFO.name, 40 + round * 5);
     }
@@ -278,17 +283,15 @@ fn check_steady_state_cost<D: Digest>() {
         cluster.round(|_| false);
     }
     assert!(cluster.all_know(50));
-    let (sent, rumors_sent) = (cluster.sent(), cluster.nodes.rumors_sent);
+
+    let sent_before = cluster.sent();
+    let rumors_before = cluster.nodes.rumors_sent;
     cluster.round(|_| false);
-    assert_eq!(
-        (
-            cluster.sent() - sent,
-            cluster.nodes.rumors_sent - rumors_sent
-        ),
-        (5, 0),
-        "{}: expected one message per node and round",
-        D::INFO.name
-    );
+
+    // One message per node, without rumors.
+    let name = D::INFO.name;
+    assert_eq!(cluster.sent() - sent_before, 5, "{name}");
+    assert_eq!(cluster.nodes.rumors_sent, rumors_before, "{name}");
 }
 
 #[test]
@@ -304,29 +307,35 @@ fn exchange_size_scales_as_documented() {
         .map(|d| format!("{:>8}", format!("d={d}")))
         .concat();
     println!("{:<12}{d}{d}", "");
+
     let full = measure_row::<FullSet>();
     let hash = measure_row::<SetHash>();
     let bloom = measure_row::<Bloom>();
     let merkle = measure_row::<Merkle>();
     let scuttlebutt = measure_row::<Scuttlebutt>();
+
     // `full-set` is linear in N, regardless of the differences.
     for (small, large) in full[0].into_iter().zip(full[1]) {
         assert!((8..12).contains(&(large / small)));
     }
+
     // `set-hash` costs one hash for equal sets, and all keys for any difference.
     for n in 0..2 {
         assert!(hash[n][0] < 100);
         assert!(hash[n][1] > full[n][1] * 9 / 10);
     }
+
     // A Bloom filter is also linear in N, but a sixth of the size.
     for (n, count) in [1_000, 10_000].into_iter().enumerate() {
         assert!((count..count * 2).contains(&bloom[n][0]));
         assert!(bloom[n][3] < full[n][3] / 2);
     }
+
     // A Merkle tree grows with the differences, and by one level when N grows 16-fold.
     assert!(merkle[1][0] < 100 && merkle[1][1] < 2 * merkle[0][1]);
     assert!(merkle[1][1] < merkle[1][2] && merkle[1][2] < merkle[1][3]);
     assert!(merkle[1][2] < bloom[1][2] / 4 && merkle[1][3] < full[1][3] / 3);
+
     // Scuttlebutt sends one number per origin, and each difference once.
     for [d0, d1, _, d100] in scuttlebutt {
         assert!(d0 < 150 && d1 < d0 + 300 && d100 < d1 + 100 * 8);

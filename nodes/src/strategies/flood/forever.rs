@@ -89,7 +89,7 @@ mod tests {
     fn storm(nodes: usize, topology: &[Vec<usize>], hops: u64) -> (usize, usize) {
         let mut cluster = Cluster::new(7, nodes, || registry::build("flood-forever").unwrap());
         cluster.topology(topology);
-        cluster.request(0, r#"{"type":"broadcast","message":1}"#);
+        cluster.broadcast(0, 1);
         cluster.run_for(Duration::from_millis(hops));
         let sent = cluster.sent();
         assert!(!cluster.is_idle(), "the storm should never end");

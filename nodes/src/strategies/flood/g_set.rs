@@ -114,7 +114,7 @@ mod tests {
                 assert!(added.is_some());
                 cluster.run_for(Duration::from_millis(30));
                 if value % 10 == 9 {
-                    cluster.restart(value % 4, false);
+                    cluster.restart(value % 4);
                 }
             }
             cluster.run_for(Duration::from_secs(30));

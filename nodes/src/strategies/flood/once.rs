@@ -141,10 +141,7 @@ mod tests {
         let mut cluster = Cluster::new(7, 6, || Box::new(node()));
         cluster.topology(&line(6));
         for value in 0..30 {
-            cluster.request(
-                value % 6,
-                &format!(r#"{{"type":"broadcast","message":{value}}}"#),
-            );
+            cluster.broadcast(value % 6, value);
         }
         cluster.run_for(Duration::from_secs(1));
         for node in 0..6 {

@@ -93,8 +93,7 @@ impl Strategy for OwnFile {
     }
 
     fn on_receive(&mut self, from: Peer, message: &Batch, cx: &mut Context<Self>) {
-        let mut new = message.rumors.clone();
-        new.retain(|&rumor| cx.deliver(rumor));
+        let new = cx.deliver_all(&message.rumors);
         if !new.is_empty() {
             cx.send_to_all(cx.neighbors(), Some(from), Batch { rumors: new });
         }
@@ -152,8 +151,7 @@ mod tests {
         cluster.topology(&line(5));
         cluster.set_partitioned(true);
         for value in 0..20 {
-            let body = format!(r#"{{"type":"broadcast","message":{value}}}"#);
-            assert!(cluster.request(value % 5, &body).is_some());
+            cluster.broadcast(value % 5, value);
         }
         cluster.run_for(Duration::from_millis(100));
         cluster.set_partitioned(false);
@@ -161,8 +159,9 @@ mod tests {
     }
 
     fn read_counts(cluster: &mut Cluster) -> Vec<usize> {
-        let mut read = |node| cluster.read(node, "messages").len();
-        (0..5).map(&mut read).collect()
+        (0..5)
+            .map(|node| cluster.read(node, "messages").len())
+            .collect()
     }
 
     #[test]
@@ -170,7 +169,7 @@ mod tests {
         let mut cluster = cluster_after_partition();
         cluster.run_for(Duration::from_secs(60));
         assert_eq!(read_counts(&mut cluster), [4; 5]);
-        cluster.restart(2, false);
+        cluster.restart(2);
         cluster.run_for(Duration::from_secs(60));
         // Every node receives the values in n2's file, but n2 receives nothing from the others.
         assert_eq!(read_counts(&mut cluster), [8, 8, 4, 8, 8]);

@@ -125,11 +125,21 @@ struct Backlog {
 #[derive(Clone, Copy, Debug)]
 struct MissingRumor {
     rumor: Rumor,
-    /// The time at which the rumor was last sent, or `NEVER`.
-    sent_at: Time,
+    last_sent: LastSent,
 }
 
-const NEVER: Time = Time::MAX;
+/// The time at which a rumor was last sent to a peer, if ever. This takes half the memory of an
+/// `Option<Time>`, and the lab keeps one for each message in flight.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct LastSent(Time);
+
+impl LastSent {
+    const NEVER: LastSent = LastSent(Time::MAX);
+
+    fn time(self) -> Option<Time> {
+        (self != LastSent::NEVER).then_some(self.0)
+    }
+}
 
 impl<M: Policy> Replica<M> {
     fn peers<'a>(cx: &Context<'a, Self>) -> Neighbors<'a> {
@@ -160,37 +170,65 @@ impl<M: Policy> Replica<M> {
 
     /// Sends or queues new rumors for all peers except the one that they came from.
     fn forward(&mut self, new: Vec<Rumor>, from: Option<Peer>, cx: &mut Context<Self>) {
-        let sent_at = if M::EAGER { cx.now() } else { NEVER };
         let peers = Self::peers(cx);
+        let last_sent = if M::EAGER {
+            LastSent(cx.now())
+        } else {
+            LastSent::NEVER
+        };
+
         for peer in peers.iter().filter(|&peer| Some(peer) != from) {
-            let entry = self.backlog(peer, cx);
-            new.iter()
-                .for_each(|&rumor| entry.mark_missing(rumor, sent_at));
+            let backlog = self.backlog(peer, cx);
+            for &rumor in &new {
+                backlog.mark_missing(rumor, last_sent);
+            }
         }
+
         if M::EAGER {
             cx.send_to_all(peers, from, ReplicaMessage::Gossip { rumors: new });
         }
     }
 
+    /// Delivers and acknowledges a peer's rumors, and forwards the new ones.
+    fn on_gossip(&mut self, from: Peer, rumors: &[Rumor], cx: &mut Context<Self>) {
+        let new = cx.deliver_all(rumors);
+
+        // The sender evidently has these rumors. Only already known ones can be in its backlog.
+        if new.len() < rumors.len()
+            && let Ok(index) = self.find(from)
+        {
+            self.backlogs[index].mark_received(rumors);
+        }
+
+        if !new.is_empty() {
+            self.forward(new, Some(from), cx);
+        }
+        let rumors = rumors.to_vec();
+        cx.send(from, ReplicaMessage::Ack { rumors });
+    }
+
     /// Marks every known rumor as missing at every current peer, and stops sending to former peers.
     fn resync(&mut self, cx: &mut Context<Self>) {
         let peers = Self::peers(cx);
-        for entry in &mut self.backlogs {
-            if !peers.contains(entry.peer) {
-                entry.missing.clear();
+
+        // A former peer's emptied backlog is removed when its timer fires.
+        for backlog in &mut self.backlogs {
+            if !peers.contains(backlog.peer) {
+                backlog.missing.clear();
             }
         }
+
         let known: Vec<Rumor> = cx.known().collect();
         if known.is_empty() {
             return;
         }
         for peer in peers.iter() {
-            let entry = self.backlog(peer, cx);
-            known
-                .iter()
-                .for_each(|&rumor| entry.mark_missing(rumor, NEVER));
+            let backlog = self.backlog(peer, cx);
+            for &rumor in &known {
+                backlog.mark_missing(rumor, LastSent::NEVER);
+            }
             if M::EAGER {
-                entry.send_due(cx);
+                backlog.send_due(cx);
             }
         }
     }
@@ -207,25 +245,28 @@ impl Backlog {
         }
     }
 
-    /// Records that the peer may lack `rumor`, which was last sent at `sent_at`.
-    fn mark_missing(&mut self, rumor: Rumor, sent_at: Time) {
-        let missing = MissingRumor { rumor, sent_at };
+    /// Records that the peer may lack `rumor`, unless that is already recorded.
+    fn mark_missing(&mut self, rumor: Rumor, last_sent: LastSent) {
+        let missing = MissingRumor { rumor, last_sent };
+
+        // A new rumor usually has the highest number, which saves the search.
         if self.missing.last().is_none_or(|last| last.rumor < rumor) {
-            return self.missing.push(missing);
-        }
-        if let Err(index) = self.position(rumor) {
+            self.missing.push(missing);
+        } else if let Err(index) = self.position(rumor) {
             self.missing.insert(index, missing);
         }
     }
 
     /// Records that the peer has `rumors`.
     fn mark_received(&mut self, rumors: &[Rumor]) {
+        // Most messages have one rumor, which needs no sorted copy.
         if let [rumor] = rumors {
             if let Ok(index) = self.position(*rumor) {
                 self.missing.remove(index);
             }
             return;
         }
+
         let mut sorted = rumors.to_vec();
         sorted.sort_unstable();
         self.missing
@@ -239,30 +280,39 @@ impl Backlog {
 
     /// Sends a batch of unsent or overdue rumors. Returns `true` if there were any.
     fn send_due<M: Policy>(&mut self, cx: &mut Context<Replica<M>>) -> bool {
-        let (now, Config { interval, batch }) = (cx.now(), *cx.config());
-        let overdue = |missing: &&mut MissingRumor| {
-            missing.sent_at == NEVER || now.since(missing.sent_at) >= interval
-        };
+        let now = cx.now();
+        let Config { interval, batch } = *cx.config();
+
+        let due = self.missing.iter_mut().filter(|missing| {
+            let sent_at = missing.last_sent.time();
+            sent_at.is_none_or(|sent_at| now.since(sent_at) >= interval)
+        });
         let mut rumors = Vec::new();
-        for missing in self.missing.iter_mut().filter(overdue).take(batch) {
+        for missing in due.take(batch) {
             rumors.push(missing.rumor);
-            missing.sent_at = now;
+            missing.last_sent = LastSent(now);
         }
         self.last_batch_full = rumors.len() == batch;
-        let has_rumors = !rumors.is_empty();
-        if has_rumors {
-            cx.send(self.peer, ReplicaMessage::Gossip { rumors });
+
+        if rumors.is_empty() {
+            return false;
         }
-        has_rumors
+        cx.send(self.peer, ReplicaMessage::Gossip { rumors });
+        true
     }
 
     /// Handles the retry timer: resends the overdue rumors and sets the timer again.
     fn retry<M: Policy>(&mut self, cx: &mut Context<Replica<M>>) {
-        let unresponsive =
-            !self.acked && self.missing.iter().any(|missing| missing.sent_at != NEVER);
-        if self.send_due(cx) && unresponsive {
+        let is_unresponsive = !self.acked
+            && self
+                .missing
+                .iter()
+                .any(|missing| missing.last_sent.time().is_some());
+        let has_sent = self.send_due(cx);
+        if has_sent && is_unresponsive {
             self.doublings = (self.doublings + 1).min(MAX_DOUBLINGS);
         }
+
         self.acked = false;
         let wait = cx.config().interval.saturating_mul(1 << self.doublings);
         cx.set_timer(wait, Tag(self.peer.0));
@@ -271,6 +321,7 @@ impl Backlog {
     /// Handles an acknowledgment of `rumors`.
     fn on_ack<M: Policy>(&mut self, rumors: &[Rumor], cx: &mut Context<Replica<M>>) {
         self.mark_received(rumors);
+
         // Send immediately if the peer has recovered, or if the last batch was full.
         let send_now = self.last_batch_full || self.doublings > 0;
         self.acked = true;
@@ -321,24 +372,7 @@ impl<M: Policy> Strategy for Replica<M> {
 
     fn on_receive(&mut self, from: Peer, message: &ReplicaMessage, cx: &mut Context<Self>) {
         match message {
-            ReplicaMessage::Gossip { rumors } => {
-                let mut new = Vec::new();
-                for &rumor in rumors {
-                    if cx.deliver(rumor) {
-                        new.push(rumor);
-                    }
-                }
-                if new.len() < rumors.len()
-                    && let Ok(index) = self.find(from)
-                {
-                    self.backlogs[index].mark_received(rumors);
-                }
-                if !new.is_empty() {
-                    self.forward(new, Some(from), cx);
-                }
-                let rumors = rumors.clone();
-                cx.send(from, ReplicaMessage::Ack { rumors });
-            }
+            ReplicaMessage::Gossip { rumors } => self.on_gossip(from, rumors, cx),
             ReplicaMessage::Ack { rumors } => {
                 if let Ok(index) = self.find(from) {
                     self.backlogs[index].on_ack(rumors, cx);
@@ -348,6 +382,7 @@ impl<M: Policy> Strategy for Replica<M> {
     }
 
     fn on_timer(&mut self, tag: Tag, cx: &mut Context<Self>) {
+        // The tag of a retry timer is its peer's number.
         let Ok(index) = self.find(Peer(tag.0)) else {
             return;
         };
@@ -356,6 +391,8 @@ impl<M: Policy> Strategy for Replica<M> {
         } else {
             self.backlogs[index].retry(cx);
         }
+
+        // Free the allocation, because the lab runs up to a million mostly idle nodes.
         if self.backlogs.is_empty() {
             self.backlogs = Vec::new();
         }

@@ -255,10 +255,7 @@ mod tests {
             let mut cluster = cluster(seed);
             cluster.set_loss(0.5);
             for value in 0..30 {
-                cluster.request(
-                    value % 5,
-                    &format!(r#"{{"type":"broadcast","message":{value}}}"#),
-                );
+                cluster.broadcast(value % 5, value);
                 cluster.run_for(Duration::from_millis(20));
             }
             cluster.run_for(Duration::from_secs(30));

@@ -2,6 +2,6 @@
 //!
 //! - [`leader`]: routes each rumor up through the leaders and back down, within its audience.
 
-pub mod leader;
+pub(crate) mod leader;
 
-pub use leader::Leader;
+pub(crate) use leader::Leader;

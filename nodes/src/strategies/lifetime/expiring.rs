@@ -45,7 +45,7 @@ use crate::strategy::{Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo, Ta
 
 /// The `expiring` strategy. See the [module documentation](self).
 #[derive(Debug, Default)]
-pub struct Expiring {
+pub(crate) struct Expiring {
     live: Vec<LiveRumor>,
     /// `true` if the timer for the next interval is pending.
     timer_armed: bool,
@@ -60,7 +60,7 @@ struct LiveRumor {
 
 /// The parameters of [`Expiring`].
 #[derive(Clone, Copy, Debug)]
-pub struct Config {
+pub(crate) struct Config {
     lifetime: Option<Duration>,
     interval: Duration,
     fanout: u32,
@@ -72,7 +72,7 @@ pub struct Config {
 /// A message that carries unexpired rumors and their ages.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "aging")]
-pub struct AgedRumors {
+pub(crate) struct AgedRumors {
     /// The rumors.
     #[serde(rename = "messages", with = "wire::rumors")]
     pub rumors: Vec<Rumor>,
@@ -143,7 +143,7 @@ impl Strategy for Expiring {
         Ok(Config {
             lifetime,
             interval: settings.duration("interval"),
-            fanout: u32::try_from(settings.number("fanout")).unwrap_or(u32::MAX),
+            fanout: settings.number_u32("fanout"),
             transit,
             keep_expired: settings.choice("shown") == "forever",
         })
@@ -154,10 +154,10 @@ impl Strategy for Expiring {
     }
 
     fn on_broadcast(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
-        let config = cx.config();
-        let expires_at = config
-            .lifetime
-            .map_or(Time::MAX, |lifetime| cx.now() + lifetime);
+        let expires_at = match cx.config().lifetime {
+            Some(lifetime) => cx.now() + lifetime,
+            None => Time::MAX,
+        };
         self.flood(vec![LiveRumor { rumor, expires_at }], None, cx);
     }
 
@@ -178,14 +178,8 @@ impl Strategy for Expiring {
 
     fn on_timer(&mut self, _tag: Tag, cx: &mut Context<Self>) {
         self.timer_armed = false;
-        let now = cx.now();
-        let keep_expired = cx.config().keep_expired;
-        self.live.retain(|live| {
-            if live.expires_at <= now && !keep_expired {
-                cx.withdraw(live.rumor);
-            }
-            live.expires_at > now
-        });
+        self.remove_expired(cx);
+
         if !self.live.is_empty() {
             let message = aged_rumors(&self.live, cx);
             cx.send_to_sample(cx.neighbors(), cx.config().fanout, None, message);
@@ -195,6 +189,16 @@ impl Strategy for Expiring {
 }
 
 impl Expiring {
+    /// Stops resending the expired rumors, and hides them from clients if so configured.
+    fn remove_expired(&mut self, cx: &mut Context<Self>) {
+        let now = cx.now();
+        for expired in self.live.extract_if(.., |live| live.expires_at <= now) {
+            if !cx.config().keep_expired {
+                cx.withdraw(expired.rumor);
+            }
+        }
+    }
+
     /// Starts tracking `new` rumors, and sends them to all neighbors other than `except`.
     fn flood(&mut self, new: Vec<LiveRumor>, except: Option<Peer>, cx: &mut Context<Self>) {
         if !new.is_empty() {
@@ -221,23 +225,28 @@ fn expiry_time(age: u64, cx: &Context<Expiring>) -> Option<Time> {
     };
     let age = Duration::from_micros(age).saturating_add(cx.config().transit);
     let remaining = lifetime.checked_sub(age)?;
-    (remaining > Duration::ZERO).then(|| cx.now() + remaining)
+    if remaining.is_zero() {
+        return None;
+    }
+    Some(cx.now() + remaining)
 }
 
 /// Builds a message with the current ages of the `live` rumors.
-fn aged_rumors(live: &[LiveRumor], cx: &Context<Expiring>) -> AgedRumors {
-    let age = |live: &LiveRumor| {
-        let remaining = live.expires_at - cx.now();
-        let lifetime = cx.config().lifetime;
-        let age = lifetime.map_or(Duration::ZERO, |lifetime| {
-            lifetime.saturating_sub(remaining)
-        });
-        u64::try_from(age.as_micros()).unwrap_or(u64::MAX)
-    };
+fn aged_rumors(rumors: &[LiveRumor], cx: &Context<Expiring>) -> AgedRumors {
     AgedRumors {
-        rumors: live.iter().map(|live| live.rumor).collect(),
-        ages: live.iter().map(age).collect(),
+        rumors: rumors.iter().map(|live| live.rumor).collect(),
+        ages: rumors.iter().map(|live| age_micros(live, cx)).collect(),
     }
+}
+
+/// Returns the age of a rumor in microseconds. Rumors that never expire do not age.
+fn age_micros(live: &LiveRumor, cx: &Context<Expiring>) -> u64 {
+    let Some(lifetime) = cx.config().lifetime else {
+        return 0;
+    };
+    let remaining = live.expires_at - cx.now();
+    let age = lifetime.saturating_sub(remaining);
+    u64::try_from(age.as_micros()).unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]
@@ -288,7 +297,7 @@ mod tests {
             let mut cluster = Cluster::new(7, 5, make);
             cluster.topology(&line(5));
             cluster.set_partitioned(true);
-            cluster.request(0, r#"{"type":"broadcast","message":7}"#);
+            cluster.broadcast(0, 7);
             cluster.run_for(Duration::from_millis(partition_ms));
             cluster.set_partitioned(false);
             cluster.run_for(Duration::from_secs(10));
@@ -307,14 +316,14 @@ mod tests {
         let make = || registry::build("expiring:shown=lifetime").expect("the spec is valid");
         let mut cluster = Cluster::new(7, 5, make);
         for value in [1, 2] {
-            cluster.request(0, &format!(r#"{{"type":"broadcast","message":{value}}}"#));
+            cluster.broadcast(0, value);
             cluster.run_for(Duration::from_millis(600));
         }
         assert_eq!(cluster.read(3, "value"), [2]);
         cluster.run_for(Duration::from_millis(600));
         assert_eq!(cluster.read(3, "value"), [0i64; 0]);
         // The node still knows the expired value, so a second broadcast has no effect.
-        cluster.request(3, r#"{"type":"broadcast","message":1}"#);
+        cluster.broadcast(3, 1);
         assert_eq!(cluster.read(3, "value"), [0i64; 0]);
     }
 

@@ -3,8 +3,8 @@
 //! - [`expiring`]: resends each rumor until its time to live expires.
 //! - [`strangers`]: occasionally contacts nodes outside the neighborhood.
 
-pub mod expiring;
-pub mod strangers;
+pub(crate) mod expiring;
+pub(crate) mod strangers;
 
-pub use expiring::Expiring;
-pub use strangers::Strangers;
+pub(crate) use expiring::Expiring;
+pub(crate) use strangers::Strangers;

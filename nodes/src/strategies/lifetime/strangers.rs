@@ -40,16 +40,19 @@ use serde::{Deserialize, Serialize};
 use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
 use crate::strategy::{Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo, Tag, Wire, wire};
 
+/// The number of random members that a node tries when it looks for a stranger.
+const STRANGER_DRAWS: u32 = 32;
+
 /// The `strangers` strategy. See the [module documentation](self).
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Strangers {
+pub(crate) struct Strangers {
     /// The wrapping sum of the keys of all known rumors.
     digest: u64,
 }
 
 /// The parameters of [`Strangers`].
 #[derive(Clone, Copy, Debug)]
-pub struct Config {
+pub(crate) struct Config {
     leap: f64,
     interval: Option<Duration>,
 }
@@ -57,7 +60,7 @@ pub struct Config {
 /// A message of the `strangers` strategy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Message {
+pub(crate) enum Message {
     /// Rumors that are new or that the receiver lacks, and a request for missing ones.
     #[serde(rename = "news")]
     Gossip {
@@ -131,50 +134,28 @@ impl Strategy for Strangers {
     }
 
     fn start(&mut self, cx: &mut Context<Self>) {
-        let keys = cx.known().map(|rumor| cx.key(rumor));
-        self.digest = keys.fold(0, u64::wrapping_add);
+        self.digest = cx.known_keys().fold(0, u64::wrapping_add);
         self.arm_timer(cx);
     }
 
     fn on_broadcast(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
-        self.digest = self.digest.wrapping_add(cx.key(rumor));
-        Strangers::forward(vec![rumor], None, cx);
+        self.spread(vec![rumor], None, cx);
     }
 
     fn on_receive(&mut self, from: Peer, message: &Message, cx: &mut Context<Self>) {
         match message {
             Message::Gossip { rumors, wanted } => {
-                let mut new = Vec::new();
-                for &rumor in rumors {
-                    if cx.deliver(rumor) {
-                        self.digest = self.digest.wrapping_add(cx.key(rumor));
-                        new.push(rumor);
-                    }
+                let new = cx.deliver_all(rumors);
+                self.spread(new, Some(from), cx);
+                Strangers::send_gossip(from, cx.find_known(wanted), Vec::new(), cx);
+            }
+            Message::Greet { digest } => {
+                if *digest != self.digest {
+                    let keys = cx.known_keys().collect();
+                    cx.send(from, Message::Have { keys });
                 }
-                Strangers::forward(new, Some(from), cx);
-                let wanted = wanted.iter().filter_map(|&key| cx.find(key));
-                let rumors: Vec<Rumor> = wanted.filter(|&rumor| cx.has(rumor)).collect();
-                Strangers::send_gossip(from, rumors, Vec::new(), cx);
             }
-            Message::Greet { digest } if *digest == self.digest => {}
-            Message::Greet { .. } => {
-                let keys = cx.known().map(|rumor| cx.key(rumor)).collect();
-                cx.send(from, Message::Have { keys });
-            }
-            Message::Have { keys: remote_keys } => {
-                let mut remote_keys = remote_keys.clone();
-                remote_keys.sort_unstable();
-                let is_missing =
-                    |rumor: &Rumor| remote_keys.binary_search(&cx.key(*rumor)).is_err();
-                let rumors: Vec<Rumor> = cx.known().filter(is_missing).collect();
-                let known = |key: u64| cx.find(key).is_some_and(|rumor| cx.has(rumor));
-                let wanted = remote_keys
-                    .iter()
-                    .copied()
-                    .filter(|&key| !known(key))
-                    .collect();
-                Strangers::send_gossip(from, rumors, wanted, cx);
-            }
+            Message::Have { keys } => Strangers::reconcile(from, keys, cx),
         }
     }
 
@@ -194,23 +175,44 @@ impl Strangers {
         }
     }
 
-    /// Forwards new rumors to the neighbors and, with probability `leap`, to a stranger.
-    fn forward(rumors: Vec<Rumor>, from: Option<Peer>, cx: &mut Context<Self>) {
+    /// Adds new rumors to the digest, and forwards them to the neighbors and, with probability
+    /// `leap`, to a stranger.
+    fn spread(&mut self, rumors: Vec<Rumor>, from: Option<Peer>, cx: &mut Context<Self>) {
         if rumors.is_empty() {
             return;
         }
+        for &rumor in &rumors {
+            self.digest = self.digest.wrapping_add(cx.key(rumor));
+        }
+
         let leap = cx.config().leap;
         let stranger = if cx.rng().random_bool(leap) {
             pick_stranger(cx)
         } else {
             None
         };
-        let dests = cx.neighbors().iter().chain(stranger);
+
+        let dests = cx
+            .neighbors()
+            .iter()
+            .chain(stranger)
+            .filter(|&peer| Some(peer) != from);
         let wanted = Vec::new();
-        cx.send_to(
-            dests.filter(|&peer| Some(peer) != from),
-            Message::Gossip { rumors, wanted },
-        );
+        cx.send_to(dests, Message::Gossip { rumors, wanted });
+    }
+
+    /// Sends `peer`, whose rumors have `keys`, the rumors that it lacks, and requests those that
+    /// this node lacks.
+    fn reconcile(peer: Peer, keys: &[u64], cx: &mut Context<Self>) {
+        let mut remote_keys = keys.to_vec();
+        remote_keys.sort_unstable();
+
+        let missing = cx.known_except(&remote_keys);
+        let wanted = remote_keys
+            .into_iter()
+            .filter(|&key| !cx.has_key(key))
+            .collect();
+        Strangers::send_gossip(peer, missing, wanted, cx);
     }
 
     fn send_gossip(to: Peer, rumors: Vec<Rumor>, wanted: Vec<u64>, cx: &mut Context<Self>) {
@@ -220,16 +222,21 @@ impl Strangers {
     }
 }
 
-/// Returns a random non-neighbor. Returns `None` if there is none, or if 32 draws find none, which
-/// can happen when nearly all members are neighbors.
+/// Returns a random non-neighbor. Returns `None` if there is none, or if [`STRANGER_DRAWS`] draws
+/// find none, which can happen when nearly all members are neighbors.
 fn pick_stranger(cx: &mut Context<Strangers>) -> Option<Peer> {
     let neighbors = cx.neighbors();
-    if neighbors.len() + 1 >= cx.size() {
+    if neighbors.len() >= cx.others().len() {
         return None;
     }
-    (0..32)
-        .filter_map(|_| cx.pick(cx.others()))
-        .find(|&peer| !neighbors.contains(peer))
+
+    for _ in 0..STRANGER_DRAWS {
+        let peer = cx.pick(cx.others())?;
+        if !neighbors.contains(peer) {
+            return Some(peer);
+        }
+    }
+    None
 }
 
 #[cfg(test)]
@@ -307,28 +314,25 @@ mod tests {
         (0..size).map(neighbors).collect()
     }
 
+    /// Returns the mean number of hops in which a rumor reaches a whole ring of 400 nodes.
+    fn hops_around_ring(leap: &str) -> f64 {
+        let spec = format!("strangers:interval=never,leap={leap}");
+        let mut hops = Vec::new();
+        for seed in 0..50 {
+            let mut cluster =
+                StrategyCluster::<Strangers>::with_topology(&spec, 400, ring(400), Seed(seed));
+            cluster.broadcast(0, 0);
+            cluster.run_for(Duration::from_secs(2));
+            assert_eq!(cluster.reached(0), 400);
+            hops.push((cluster.last_delivery().nanos() / LATENCY.as_nanos() as u64) as f64);
+        }
+        Mean::from_samples(&hops).mean
+    }
+
     #[test]
     fn shortcuts_shorten_paths_in_a_ring() {
-        let hops = |leap: &str| {
-            let spec = format!("strangers:interval=never,leap={leap}");
-            let hops: Vec<f64> = (0..50)
-                .map(|seed| {
-                    let mut cluster = StrategyCluster::<Strangers>::with_topology(
-                        &spec,
-                        400,
-                        ring(400),
-                        Seed(seed),
-                    );
-                    cluster.broadcast(0, 0);
-                    cluster.run_for(Duration::from_secs(2));
-                    assert_eq!(cluster.reached(0), 400);
-                    let last = cluster.nodes.deliveries.last().unwrap().0;
-                    (last.nanos() / LATENCY.as_nanos() as u64) as f64
-                })
-                .collect();
-            Mean::from_samples(&hops).mean
-        };
-        let (without, with) = (hops("0"), hops("10%"));
+        let without = hops_around_ring("0");
+        let with = hops_around_ring("10%");
         println!("hops around a ring of 400: {without}, with shortcuts {with}");
         assert!((without - 200.0).abs() < 1e-9);
         assert!(with < 50.0);
@@ -338,11 +342,10 @@ mod tests {
     fn only_strangers_bridge_a_disconnected_overlay() {
         for (spec, reached) in [("strangers", 60), ("strangers:interval=never,leap=0", 30)] {
             let mut topology = ring(30);
-            let second_ring = ring(30);
-            let second_ring = second_ring
-                .iter()
-                .map(|neighbors| neighbors.iter().map(|id| Peer(id.0 + 30)));
-            topology.extend(second_ring.map(Iterator::collect));
+            for neighbors in ring(30) {
+                topology.push(neighbors.iter().map(|peer| Peer(peer.0 + 30)).collect());
+            }
+
             let mut cluster =
                 StrategyCluster::<Strangers>::with_topology(spec, 60, topology, Seed(5));
             cluster.set_loss(if reached == 60 { 0.3 } else { 0.0 });
@@ -367,15 +370,14 @@ mod tests {
         cluster.topology(&line(6));
         cluster.set_partitioned(true);
         for value in 0..20 {
-            let body = format!(r#"{{"type":"broadcast","message":{value}}}"#);
-            cluster.request(value % 6, &body);
+            cluster.broadcast(value % 6, value);
         }
-        cluster.request(0, r#"{"type":"broadcast","message":99}"#);
+        cluster.broadcast(0, 99);
         cluster.run_for(Duration::from_millis(500));
         for node in 1..6 {
-            cluster.restart(node, false);
+            cluster.restart(node);
         }
-        cluster.restart(0, true);
+        cluster.wipe(0);
         cluster.set_partitioned(false);
         cluster.set_loss(0.3);
         // A pull takes four messages, so only 0.7^4 = 24% succeed. Allow 50 rounds.

@@ -3,50 +3,76 @@
 use std::time::Duration;
 
 use crate::parameters::{Kind, Parameter, Settings};
+use crate::strategies::Among;
 
 /// The parameters of rumor mongering, covering all variants in section 1.4 of Demers et al.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Config {
+pub(crate) struct Config {
     /// `true` if the caller sends its hot rumors.
     pub(super) push: bool,
     /// `true` if the caller requests the peer's hot rumors.
     pub(super) pull: bool,
-    /// `true` if only unnecessary contacts reduce interest, and `false` if all do (blind).
-    pub(super) feedback: bool,
-    /// `true` to lose interest with probability 1/k (coin), and `false` after k cycles (counter).
-    pub(super) coin: bool,
-    /// The coin's or counter's parameter. If 0, interest is never lost.
-    pub(super) k: u32,
+    pub(super) interest: Interest,
+    pub(super) loss: Loss,
+    /// The length of a cycle.
     pub(super) interval: Duration,
-    /// `true` if peers are chosen only from the topology's neighbors.
-    pub(super) neighbors_only: bool,
-    /// The connection limit: the number of calls that a node accepts per cycle, or 0 for no limit.
-    pub(super) limit: u32,
+    pub(super) among: Among,
+    /// The connection limit, if any: the number of calls that a node accepts per cycle.
+    pub(super) limit: Option<u32>,
     /// The hunt limit: the number of rejected calls that a node may replace per cycle.
     pub(super) hunt: u32,
+}
+
+/// The cycles that reduce a node's interest in a rumor.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Interest {
+    /// The cycles with only unnecessary contacts.
+    Feedback,
+    /// All cycles with a contact.
+    Blind,
+}
+
+/// The rule by which a node loses interest in a rumor, in the cycles that [`Interest`] selects.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Loss {
+    /// Interest is never lost.
+    Never,
+    /// Interest is lost after `k` such cycles.
+    Counter { k: u32 },
+    /// Interest is lost with probability 1/`k` in each such cycle.
+    Coin { k: u32 },
 }
 
 impl Config {
     /// Reads the parameters of a node spec.
     pub(super) fn from_settings(settings: &Settings) -> Config {
-        let number = |name| u32::try_from(settings.number(name)).unwrap_or(u32::MAX);
         let direction = settings.choice("direction");
+        let interest = match settings.choice("interest") {
+            "blind" => Interest::Blind,
+            _ => Interest::Feedback,
+        };
+        let loss = match (settings.choice("loss"), settings.number_u32("k")) {
+            (_, 0) => Loss::Never,
+            ("coin", k) => Loss::Coin { k },
+            (_, k) => Loss::Counter { k },
+        };
+        let limit = settings.number_u32("limit");
+
         Config {
             push: direction != "pull",
             pull: direction != "push",
-            feedback: settings.choice("interest") == "feedback",
-            coin: settings.choice("loss") == "coin",
-            k: number("k"),
+            interest,
+            loss,
             interval: settings.duration("interval"),
-            neighbors_only: settings.choice("among") == "neighbours",
-            limit: number("limit"),
-            hunt: number("hunt"),
+            among: Among::from_settings(settings),
+            limit: (limit > 0).then_some(limit),
+            hunt: settings.number_u32("hunt"),
         }
     }
 
     /// Returns `true` if a receiver must report which rumors it already knew.
     pub(super) fn needs_feedback(&self) -> bool {
-        self.feedback && self.k > 0
+        self.interest == Interest::Feedback && self.loss != Loss::Never
     }
 }
 

@@ -3,7 +3,7 @@
 use rand::RngExt as _;
 use swelkie_protocol::Rng;
 
-use super::config::Config;
+use super::config::{Config, Interest, Loss};
 use crate::strategy::Rumor;
 
 /// A node's hot rumors, in ascending order.
@@ -21,11 +21,16 @@ struct HotRumor {
     contacts: Contacts,
 }
 
+/// The contacts of one cycle that concerned a hot rumor.
 #[derive(Debug, Default)]
 struct Contacts {
+    /// `true` if this node pushed the rumor in a call.
     called: bool,
+    /// `true` if this node answered a pull.
     answered: bool,
+    /// `true` if some peer needed the rumor.
     needed: bool,
+    /// `true` if some peer already knew the rumor.
     unnecessary: bool,
 }
 
@@ -63,21 +68,27 @@ impl HotList {
 
     /// Returns the rumors to push in a call: those that were hot when `cycle` started.
     pub(super) fn call(&mut self, cycle: u64) -> Vec<Rumor> {
-        self.select(cycle, |hot| {
+        let mut pushed = Vec::new();
+        for hot in self.learned_before(cycle) {
             hot.contacts.called = true;
-            true
-        })
+            pushed.push(hot.rumor);
+        }
+        pushed
     }
 
     /// Returns the rumors to send in reply to a pull, except those that the caller `pushed`. For
     /// the pushed rumors, the contact counts as unnecessary.
     pub(super) fn answer(&mut self, cycle: u64, pushed: &[Rumor]) -> Vec<Rumor> {
-        self.select(cycle, |hot| {
+        let mut pulled = Vec::new();
+        for hot in self.learned_before(cycle) {
             hot.contacts.answered = true;
-            let caller_knows = pushed.contains(&hot.rumor);
-            hot.contacts.unnecessary |= caller_knows;
-            !caller_knows
-        })
+            if pushed.contains(&hot.rumor) {
+                hot.contacts.unnecessary = true;
+            } else {
+                pulled.push(hot.rumor);
+            }
+        }
+        pulled
     }
 
     /// Discounts this cycle's call, because the peer rejected it.
@@ -100,28 +111,11 @@ impl HotList {
 
     /// Ends the cycle, and removes the rumors in which the node loses interest.
     pub(crate) fn end_cycle(&mut self, config: &Config, rng: &mut Rng) {
-        self.0.retain_mut(|hot| {
-            let contacts = std::mem::take(&mut hot.contacts);
-            let reduces_interest = if config.feedback {
-                if contacts.needed {
-                    hot.count = 0;
-                }
-                contacts.unnecessary && !contacts.needed
-            } else {
-                contacts.called || contacts.answered
-            };
-            !reduces_interest || hot.stays_hot(config, rng)
-        });
+        self.0.retain_mut(|hot| hot.end_cycle(config, rng));
     }
 
-    fn select(&mut self, cycle: u64, mut include: impl FnMut(&mut HotRumor) -> bool) -> Vec<Rumor> {
-        let mut selected = Vec::new();
-        for hot in &mut self.0 {
-            if hot.learned_in < cycle && include(hot) {
-                selected.push(hot.rumor);
-            }
-        }
-        selected
+    fn learned_before(&mut self, cycle: u64) -> impl Iterator<Item = &mut HotRumor> {
+        self.0.iter_mut().filter(move |hot| hot.learned_in < cycle)
     }
 
     fn position(&self, rumor: Rumor) -> Result<usize, usize> {
@@ -130,15 +124,29 @@ impl HotList {
 }
 
 impl HotRumor {
-    /// Tosses the coin or advances the counter. Returns `true` if the rumor stays hot.
-    fn stays_hot(&mut self, config: &Config, rng: &mut Rng) -> bool {
-        if config.k == 0 {
+    /// Evaluates and clears the contacts of the cycle. Returns `true` if the rumor stays hot.
+    fn end_cycle(&mut self, config: &Config, rng: &mut Rng) -> bool {
+        let contacts = std::mem::take(&mut self.contacts);
+        let reduces_interest = match config.interest {
+            Interest::Feedback if contacts.needed => {
+                // The counter counts only consecutive cycles.
+                self.count = 0;
+                false
+            }
+            Interest::Feedback => contacts.unnecessary,
+            Interest::Blind => contacts.called || contacts.answered,
+        };
+        if !reduces_interest {
             return true;
         }
-        if config.coin {
-            return rng.random_range(0..config.k) > 0;
+
+        match config.loss {
+            Loss::Never => true,
+            Loss::Coin { k } => rng.random_range(0..k) > 0,
+            Loss::Counter { k } => {
+                self.count += 1;
+                self.count < k
+            }
         }
-        self.count += 1;
-        self.count < config.k
     }
 }

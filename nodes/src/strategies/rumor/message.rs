@@ -6,7 +6,7 @@ use crate::strategy::{Rumor, Wire, wire};
 
 /// A message of a contact between two nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Contact {
+pub(crate) enum Contact {
     /// The caller's message, which pushes rumors, pulls them, or both.
     #[serde(rename = "rumor_call")]
     Call {
@@ -34,7 +34,7 @@ pub enum Contact {
 
 /// Feedback on the rumors received in a contact, by key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Feedback {
+pub(crate) struct Feedback {
     /// The rumors that the node first learned in this cycle.
     #[serde(with = "wire::keys")]
     pub needed: Vec<u64>,
@@ -45,7 +45,7 @@ pub struct Feedback {
 
 impl Feedback {
     /// Returns `true` if there is no feedback on any rumor.
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.needed.is_empty() && self.unnecessary.is_empty()
     }
 }

@@ -9,10 +9,8 @@
 mod config;
 mod hot;
 mod message;
-pub mod monger;
+pub(crate) mod monger;
 #[cfg(test)]
 mod tests;
 
-pub use config::Config;
-pub use message::Contact;
-pub use monger::Monger;
+pub(crate) use monger::Monger;

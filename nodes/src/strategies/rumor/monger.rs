@@ -52,14 +52,16 @@ use crate::strategy::{Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo, Ta
 
 /// The `rumor` strategy. See the [module documentation](self).
 #[derive(Debug, Default)]
-pub struct Monger {
+pub(crate) struct Monger {
     hot: HotList,
     /// `true` if the timer for the next cycle is pending.
     timer_armed: bool,
     /// The number of rejected calls that may still be replaced in this cycle.
     hunts_left: u32,
-    /// The cycle of the latest incoming call, and the number of calls received in that cycle.
-    accepted: (u64, u32),
+    /// The cycle of the latest incoming call.
+    last_call_cycle: u64,
+    /// The number of calls received in `last_call_cycle`.
+    calls_received: u32,
 }
 
 const CYCLE: Tag = Tag(0);
@@ -79,7 +81,7 @@ impl Strategy for Monger {
 
     fn configure(settings: &Settings) -> Result<Config, ConfigError> {
         let config = Config::from_settings(settings);
-        if config.hunt > 0 && config.limit == 0 {
+        if config.hunt > 0 && config.limit.is_none() {
             return Err(ConfigError::HuntWithoutLimit);
         }
         Ok(config)
@@ -105,8 +107,8 @@ impl Strategy for Monger {
             Contact::Call { rumors, pull } => self.on_call(from, rumors, *pull, cx),
             Contact::Answer { rumors, feedback } => {
                 self.apply_feedback(feedback, cx);
-                let feedback = self.deliver_rumors(rumors, cx);
-                Self::send_answer(from, Vec::new(), feedback, cx);
+                let own_feedback = self.deliver_rumors(rumors, cx);
+                Self::send_answer(from, Vec::new(), own_feedback, cx);
             }
             Contact::Busy => {
                 self.hot.cancel_call();
@@ -122,8 +124,11 @@ impl Strategy for Monger {
         self.timer_armed = false;
         let config = cx.config();
         self.hot.end_cycle(config, cx.rng());
+
         self.hunts_left = config.hunt;
         self.call(cx);
+
+        // A node that pulls calls in every cycle, because it cannot know what it lacks.
         if config.pull || !self.hot.is_empty() {
             self.arm_timer(cx);
         }
@@ -145,10 +150,7 @@ impl Monger {
     /// Calls a random peer, at the start of a cycle or after a rejection.
     fn call(&mut self, cx: &mut Context<Self>) {
         let Config {
-            push,
-            pull,
-            neighbors_only,
-            ..
+            push, pull, among, ..
         } = *cx.config();
         let rumors = if push {
             self.hot.call(Self::cycle(cx))
@@ -158,12 +160,8 @@ impl Monger {
         if rumors.is_empty() && !pull {
             return;
         }
-        let among = if neighbors_only {
-            cx.neighbors()
-        } else {
-            cx.others()
-        };
-        if let Some(peer) = cx.pick(among) {
+
+        if let Some(peer) = cx.pick(among.peers(cx)) {
             cx.send(peer, Contact::Call { rumors, pull });
         }
     }
@@ -172,6 +170,7 @@ impl Monger {
         if !self.admit_call(cx) {
             return cx.send(from, Contact::Busy);
         }
+
         let feedback = self.deliver_rumors(rumors, cx);
         let hot = if pull {
             self.hot.answer(Self::cycle(cx), rumors)
@@ -181,36 +180,44 @@ impl Monger {
         Self::send_answer(from, hot, feedback, cx);
     }
 
+    /// Counts an incoming call, and returns `true` if it is within the connection limit.
     fn admit_call(&mut self, cx: &Context<Self>) -> bool {
-        let limit = cx.config().limit;
-        if limit == 0 {
+        let Some(limit) = cx.config().limit else {
             return true;
-        }
+        };
+
         let cycle = Self::cycle(cx);
-        if self.accepted.0 != cycle {
-            self.accepted = (cycle, 0);
+        if self.last_call_cycle != cycle {
+            self.last_call_cycle = cycle;
+            self.calls_received = 0;
         }
-        self.accepted.1 = self.accepted.1.saturating_add(1);
-        self.accepted.1 <= limit
+        self.calls_received = self.calls_received.saturating_add(1);
+        self.calls_received <= limit
     }
 
     /// Delivers `rumors`, and returns the feedback for their sender.
     fn deliver_rumors(&mut self, rumors: &[Rumor], cx: &mut Context<Self>) -> Feedback {
+        let mut feedback = Feedback::default();
         if rumors.is_empty() {
-            return Feedback::default();
+            return feedback;
         }
         let needs_feedback = cx.config().needs_feedback();
         let cycle = Self::cycle(cx);
-        let mut feedback = Feedback::default();
+
         for &rumor in rumors {
-            let new = cx.deliver(rumor);
-            if new {
+            let is_new = cx.deliver(rumor);
+            if is_new {
                 self.hot.add(rumor, cycle);
                 self.arm_timer(cx);
             }
-            if needs_feedback && (new || self.hot.is_new(rumor, cycle)) {
+            if !needs_feedback {
+                continue;
+            }
+
+            // As in the paper's synchronous cycles, every contact in the first cycle is needed.
+            if is_new || self.hot.is_new(rumor, cycle) {
                 feedback.needed.push(cx.key(rumor));
-            } else if needs_feedback {
+            } else {
                 feedback.unnecessary.push(cx.key(rumor));
             }
         }

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use swelkie_protocol::{Seed, Time};
 
-use super::message::Feedback;
-use super::{Contact, Monger};
+use super::Monger;
+use super::message::{Contact, Feedback};
 use crate::strategy::probe::Probe;
 use crate::strategy::{Names as _, Rumor};
 use crate::testing::{Cluster, Mean, StrategyCluster};
@@ -56,7 +56,9 @@ fn pushes_hot_rumors_until_counter_expires() {
             &[5]
         };
         assert_eq!(message, format!("{:?}", call(rumors, false)));
-        let unnecessary: Vec<u32> = (rumors.iter().copied())
+        let unnecessary: Vec<u32> = rumors
+            .iter()
+            .copied()
             .filter(|rumor| !needed.contains(rumor))
             .collect();
         let feedback = answer(&probe, &[], needed, &unnecessary);
@@ -170,15 +172,23 @@ fn json_values_spread_only_while_hot() {
     assert!((0..9).all(|node| cluster.read_value(node, "value") == all));
     // Half of the nodes restart and lose the value. It is no longer hot, so they never regain it.
     for node in 0..5 {
-        cluster.restart(node, false);
+        cluster.restart(node);
     }
     cluster.run_for(Duration::from_secs(5));
     assert_eq!(cluster.read(0, "value"), [0i64; 0]);
 }
 
+/// Returns the number of the cycle in which the last node learned the rumor.
+fn last_cycle(cluster: &StrategyCluster<Monger>) -> f64 {
+    (cluster.last_delivery().nanos() / CYCLE.as_nanos() as u64) as f64
+}
+
 /// Returns each trial's residue, traffic (rumors sent per node) and cycle of the last delivery.
 fn measure(spec: &str, size: u32) -> [Vec<f64>; 3] {
-    let mut samples = [const { Vec::new() }; 3];
+    let mut residues = Vec::new();
+    let mut traffic = Vec::new();
+    let mut last_cycles = Vec::new();
+
     for trial in 0..TRIALS {
         let mut cluster = StrategyCluster::<Monger>::from_spec(spec, size, Seed(trial).child(spec));
         cluster.broadcast(0, 0);
@@ -193,18 +203,13 @@ fn measure(spec: &str, size: u32) -> [Vec<f64>; 3] {
                 0
             };
         }
-        let n = f64::from(size);
-        let last = cluster
-            .nodes
-            .deliveries
-            .last()
-            .expect("the origin delivers")
-            .0;
-        samples[0].push(1.0 - cluster.reached(0) as f64 / n);
-        samples[1].push(cluster.nodes.rumors_sent as f64 / n);
-        samples[2].push((last.nanos() / CYCLE.as_nanos() as u64) as f64);
+
+        let nodes = f64::from(size);
+        residues.push(1.0 - cluster.reached(0) as f64 / nodes);
+        traffic.push(cluster.nodes.rumors_sent as f64 / nodes);
+        last_cycles.push(last_cycle(&cluster));
     }
-    samples
+    [residues, traffic, last_cycles]
 }
 
 /// A published value, and the magnitude of its last digit.
@@ -291,13 +296,7 @@ fn si_epidemic_rounds_match_theory() {
                     while cluster.nodes.deliveries.len() < size as usize {
                         cluster.run_for(CYCLE);
                     }
-                    let last = cluster
-                        .nodes
-                        .deliveries
-                        .last()
-                        .expect("the origin delivers")
-                        .0;
-                    (last.nanos() / CYCLE.as_nanos() as u64) as f64
+                    last_cycle(&cluster)
                 })
                 .collect();
             let mean = Mean::from_samples(&rounds);
@@ -307,32 +306,36 @@ fn si_epidemic_rounds_match_theory() {
     }
 }
 
+/// Returns −ln s / m for the residue s and the accepted calls per node m. Random pushes achieve 1.
+fn efficiency(options: &str) -> f64 {
+    let spec = format!("rumor:interest=blind,loss=coin,k=4,{options}");
+    let mut missed = 0.0;
+    let mut accepted = 0.0;
+
+    for trial in 0..TRIALS {
+        let mut cluster = StrategyCluster::<Monger>::from_spec(&spec, 1000, Seed(trial));
+        cluster.broadcast(0, 0);
+        cluster.run_for(CYCLE * 300);
+        assert!(cluster.is_idle());
+
+        missed += 1000.0 - cluster.reached(0) as f64;
+        // The blind variant sends no feedback, so every message without a rumor is a rejection.
+        let rejected = cluster.sent() - cluster.nodes.rumors_sent;
+        accepted += (cluster.nodes.rumors_sent - rejected) as f64;
+    }
+
+    let nodes = 1000.0 * TRIALS as f64;
+    -(missed / nodes).ln() / (accepted / nodes)
+}
+
 #[test]
 fn connection_limit_and_hunting_reduce_residue() {
     // Section 1.4 of the paper: accepted calls reach distinct nodes, so for the same number of
     // calls the residue is less than the e^(−m) of random pushes. With hunting, the calls
     // approach a permutation of the nodes.
-    let efficiency = |options: &str| {
-        let spec = format!("rumor:interest=blind,loss=coin,k=4,{options}");
-        let (mut missed, mut accepted) = (0.0, 0.0);
-        for trial in 0..TRIALS {
-            let mut cluster = StrategyCluster::<Monger>::from_spec(&spec, 1000, Seed(trial));
-            cluster.broadcast(0, 0);
-            cluster.run_for(CYCLE * 300);
-            assert!(cluster.is_idle());
-            missed += 1000.0 - cluster.reached(0) as f64;
-            // The blind variant sends no feedback, so every message without a rumor is a rejection.
-            let rejected = cluster.sent() - cluster.nodes.rumors_sent;
-            accepted += (cluster.nodes.rumors_sent - rejected) as f64;
-        }
-        let nodes = 1000.0 * TRIALS as f64;
-        -(missed / nodes).ln() / (accepted / nodes)
-    };
-    let (unlimited, limited, hunting) = (
-        efficiency("limit=0"),
-        efficiency("limit=1"),
-        efficiency("limit=1,hunt=9"),
-    );
+    let unlimited = efficiency("limit=0");
+    let limited = efficiency("limit=1");
+    let hunting = efficiency("limit=1,hunt=9");
     println!("-ln s / m: {unlimited:.3}, with a limit {limited:.3}, hunting {hunting:.3}");
     assert!((unlimited - 1.0).abs() < 0.03, "{unlimited}");
     assert!(limited > 1.1 && hunting > limited + 0.03);

@@ -21,43 +21,55 @@
 //! IEEE TPDS 14 (2003): a fanout of ln n + c reaches all n nodes with probability exp(−e^(−c)).
 
 use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
+use crate::strategies::Among;
 use crate::strategies::flood::once::Push;
 use crate::strategy::{Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo};
 
 /// The `sample` strategy. See the [module documentation](self).
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Sample;
+pub(crate) struct Sample;
 
 /// The parameters of [`Sample`].
 #[derive(Clone, Copy, Debug)]
-pub struct Config {
+pub(crate) struct Config {
     size: SampleSize,
-    /// `true` if peers are sampled only from the topology's neighbors.
-    neighbors_only: bool,
+    among: Among,
     /// `true` if the sample may include the rumor's sender.
     include_sender: bool,
 }
 
+/// The number of peers in a sample.
 #[derive(Clone, Copy, Debug)]
-enum SampleSize {
+pub(super) enum SampleSize {
+    /// A fixed number of peers.
     Fixed(u32),
+    /// Each peer, independently with this probability.
     Bernoulli(f64),
+}
+
+impl SampleSize {
+    /// Reads the `fanout` and `share` parameters of a node spec.
+    pub(super) fn from_settings(settings: &Settings) -> SampleSize {
+        let probability = settings.fraction("share");
+        if probability > 0.0 {
+            SampleSize::Bernoulli(probability)
+        } else {
+            SampleSize::Fixed(settings.number_u32("fanout"))
+        }
+    }
 }
 
 impl Sample {
     // A separate function, so that `on_receive` is small enough to inline into the driver's loop.
     fn forward(rumor: Rumor, from: Option<Peer>, cx: &mut Context<Self>) {
         let config = cx.config();
-        let among = if config.neighbors_only {
-            cx.neighbors()
-        } else {
-            cx.others()
-        };
-        let except = from.filter(|_| !config.include_sender);
+        let among = config.among.peers(cx);
+        let except = if config.include_sender { None } else { from };
+
         match config.size {
             SampleSize::Fixed(count) => cx.send_to_sample(among, count, except, Push { rumor }),
             SampleSize::Bernoulli(probability) => {
-                cx.send_with_probability(among, probability, except, Push { rumor })
+                cx.send_with_probability(among, probability, except, Push { rumor });
             }
         }
     }
@@ -102,14 +114,9 @@ impl Strategy for Sample {
     type Record = NoRecord;
 
     fn configure(settings: &Settings) -> Result<Config, ConfigError> {
-        let probability = settings.fraction("share");
         Ok(Config {
-            size: if probability > 0.0 {
-                SampleSize::Bernoulli(probability)
-            } else {
-                SampleSize::Fixed(u32::try_from(settings.number("fanout")).unwrap_or(u32::MAX))
-            },
-            neighbors_only: settings.choice("among") == "neighbours",
+            size: SampleSize::from_settings(settings),
+            among: Among::from_settings(settings),
             include_sender: settings.choice("back") == "yes",
         })
     }

@@ -30,11 +30,11 @@ use crate::strategy::{Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo, Wi
 
 /// The `gossip` strategy. See the [module documentation](self).
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Gossip;
+pub(crate) struct Gossip;
 
 /// The parameters of [`Gossip`].
 #[derive(Clone, Copy, Debug)]
-pub struct Config {
+pub(crate) struct Config {
     probability: f64,
     certain_hops: u32,
 }
@@ -42,7 +42,7 @@ pub struct Config {
 /// A message that carries one rumor and its hop count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "gossip")]
-pub struct Message {
+pub(crate) struct Message {
     /// The rumor.
     #[serde(rename = "message", with = "wire::rumor")]
     pub rumor: Rumor,
@@ -85,7 +85,7 @@ impl Strategy for Gossip {
     fn configure(settings: &Settings) -> Result<Config, ConfigError> {
         Ok(Config {
             probability: settings.fraction("share"),
-            certain_hops: u32::try_from(settings.number("sure")).unwrap_or(u32::MAX),
+            certain_hops: settings.number_u32("sure"),
         })
     }
 
@@ -121,7 +121,7 @@ impl Gossip {
 mod tests {
     use super::*;
     use crate::strategy::probe::Probe;
-    use crate::testing::{Mean, StrategyCluster};
+    use crate::testing::{Mean, StrategyCluster, line};
     use std::time::Duration;
     use swelkie_protocol::Seed;
 
@@ -154,9 +154,10 @@ mod tests {
 
     #[test]
     fn line_reliability_matches_theory() {
-        let line = |id: u32| [id.checked_sub(1), (id < 9).then_some(id + 1)];
-        let line = (0..10).map(|id| line(id).into_iter().flatten().map(Peer).collect());
-        let line: Vec<Vec<Peer>> = line.collect();
+        let line: Vec<Vec<Peer>> = line(10)
+            .into_iter()
+            .map(|neighbors| neighbors.into_iter().map(|id| Peer(id as u32)).collect())
+            .collect();
         let reached: Vec<f64> = (0..4000)
             .map(|seed| {
                 let mut cluster = StrategyCluster::<Gossip>::with_topology(

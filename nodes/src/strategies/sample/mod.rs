@@ -5,12 +5,12 @@
 //! - [`gossip`]: samples rumors, by forwarding each one with a probability.
 //! - [`views`]: samples a neighborhood in advance, and floods over it.
 
-pub mod fanout;
-pub mod gossip;
-pub mod rounds;
-pub mod views;
+pub(crate) mod fanout;
+pub(crate) mod gossip;
+pub(crate) mod rounds;
+pub(crate) mod views;
 
-pub use fanout::Sample;
-pub use gossip::Gossip;
-pub use rounds::SampleRounds;
-pub use views::RandomViews;
+pub(crate) use fanout::Sample;
+pub(crate) use gossip::Gossip;
+pub(crate) use rounds::SampleRounds;
+pub(crate) use views::RandomViews;

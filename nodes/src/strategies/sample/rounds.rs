@@ -32,32 +32,34 @@ use std::time::Duration;
 
 use rand::RngExt as _;
 use serde::{Deserialize, Serialize};
+use swelkie_protocol::Rng;
 
+use super::fanout::SampleSize;
 use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
+use crate::strategies::Among;
 use crate::strategy::{Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo, Tag, Wire, wire};
 
 /// The `sample-rounds` strategy. See the [module documentation](self).
 #[derive(Debug, Default)]
-pub struct SampleRounds {
+pub(crate) struct SampleRounds {
     /// The rumors learned in this round. A timer is pending whenever this is non-empty.
     pending: Vec<Rumor>,
 }
 
 /// The parameters of [`SampleRounds`].
 #[derive(Clone, Copy, Debug)]
-pub struct Config {
-    fanout: u32,
-    /// If positive, the probability of selecting each peer, which overrides `fanout`.
-    probability: f64,
+pub(crate) struct Config {
+    size: SampleSize,
+    /// The probability that a selected peer receives a given rumor.
     subset: f64,
     interval: Duration,
-    neighbors_only: bool,
+    among: Among,
 }
 
 /// A message that carries the new rumors of one round.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "news")]
-pub struct Batch {
+pub(crate) struct Batch {
     /// The rumors.
     #[serde(rename = "messages", with = "wire::rumors")]
     pub rumors: Vec<Rumor>,
@@ -115,11 +117,10 @@ impl Strategy for SampleRounds {
 
     fn configure(settings: &Settings) -> Result<Config, ConfigError> {
         Ok(Config {
-            fanout: u32::try_from(settings.number("fanout")).unwrap_or(u32::MAX),
-            probability: settings.fraction("share"),
+            size: SampleSize::from_settings(settings),
             subset: settings.fraction("subset"),
             interval: settings.duration("interval"),
-            neighbors_only: settings.choice("among") == "neighbours",
+            among: Among::from_settings(settings),
         })
     }
 
@@ -140,35 +141,11 @@ impl Strategy for SampleRounds {
     }
 
     fn on_timer(&mut self, _tag: Tag, cx: &mut Context<Self>) {
-        let pending = std::mem::take(&mut self.pending);
-        let config = *cx.config();
-        let among = if config.neighbors_only {
-            cx.neighbors()
+        let rumors = std::mem::take(&mut self.pending);
+        if cx.config().subset < 1.0 {
+            send_subsets(&rumors, cx);
         } else {
-            cx.others()
-        };
-        if config.subset < 1.0 {
-            let peers = if config.probability > 0.0 {
-                let candidates = among.iter();
-                candidates
-                    .filter(|_| cx.rng().random_bool(config.probability))
-                    .collect()
-            } else {
-                cx.pick_many(among, config.fanout)
-            };
-            for peer in peers {
-                let subset = pending.iter().copied();
-                let subset: Vec<Rumor> = subset
-                    .filter(|_| cx.rng().random_bool(config.subset))
-                    .collect();
-                if !subset.is_empty() {
-                    cx.send(peer, Batch { rumors: subset });
-                }
-            }
-        } else if config.probability > 0.0 {
-            cx.send_with_probability(among, config.probability, None, Batch { rumors: pending });
-        } else {
-            cx.send_to_sample(among, config.fanout, None, Batch { rumors: pending });
+            send_all(rumors, cx);
         }
     }
 }
@@ -180,6 +157,46 @@ impl SampleRounds {
         }
         self.pending.push(rumor);
     }
+}
+
+/// Sends all of `rumors` to a sample of the peers.
+fn send_all(rumors: Vec<Rumor>, cx: &mut Context<SampleRounds>) {
+    let among = cx.config().among.peers(cx);
+    let batch = Batch { rumors };
+    match cx.config().size {
+        SampleSize::Fixed(count) => cx.send_to_sample(among, count, None, batch),
+        SampleSize::Bernoulli(probability) => {
+            cx.send_with_probability(among, probability, None, batch);
+        }
+    }
+}
+
+/// Sends an independent random subset of `rumors` to each peer of a sample.
+fn send_subsets(rumors: &[Rumor], cx: &mut Context<SampleRounds>) {
+    let config = cx.config();
+    let among = config.among.peers(cx);
+    let peers = match config.size {
+        SampleSize::Fixed(count) => cx.pick_many(among, count),
+        SampleSize::Bernoulli(probability) => random_subset(among.iter(), probability, cx.rng()),
+    };
+
+    for peer in peers {
+        let subset = random_subset(rumors.iter().copied(), config.subset, cx.rng());
+        if !subset.is_empty() {
+            cx.send(peer, Batch { rumors: subset });
+        }
+    }
+}
+
+/// Returns each of `items` independently with the given probability.
+fn random_subset<T>(items: impl Iterator<Item = T>, probability: f64, rng: &mut Rng) -> Vec<T> {
+    let mut subset = Vec::new();
+    for item in items {
+        if rng.random_bool(probability) {
+            subset.push(item);
+        }
+    }
+    subset
 }
 
 #[cfg(test)]

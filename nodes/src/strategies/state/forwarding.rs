@@ -1,7 +1,8 @@
 //! The forwarding parameters that `hop-limit` and `visited` share.
 
 use crate::parameters::{Kind, Parameter, Settings};
-use crate::strategy::{Context, Neighbors, Rumor, Strategy};
+use crate::strategies::Among;
+use crate::strategy::{Context, Rumor, Strategy};
 
 pub(super) const FANOUT: Parameter = Parameter {
     name: "fanout",
@@ -27,30 +28,21 @@ pub(super) const MEMORY: Parameter = Parameter {
 pub(super) struct Forwarding {
     /// The maximum number of peers to forward to.
     pub fanout: u32,
-    /// `true` if rumors are forwarded only to the topology's neighbors.
-    neighbors_only: bool,
+    pub among: Among,
     /// `true` if only the first copy of a rumor is forwarded.
     suppress_duplicates: bool,
 }
 
 impl Forwarding {
     pub(crate) fn from_settings(settings: &Settings) -> Forwarding {
-        let fanout = match settings.number(FANOUT.name) {
+        let fanout = match settings.number_u32(FANOUT.name) {
             0 => u32::MAX,
-            fanout => u32::try_from(fanout).unwrap_or(u32::MAX),
+            fanout => fanout,
         };
         Forwarding {
             fanout,
-            neighbors_only: settings.choice(AMONG.name) == "neighbours",
+            among: Among::from_settings(settings),
             suppress_duplicates: settings.choice(MEMORY.name) == "yes",
-        }
-    }
-
-    pub(super) fn among<'a, S: Strategy>(&self, cx: &Context<'a, S>) -> Neighbors<'a> {
-        if self.neighbors_only {
-            cx.neighbors()
-        } else {
-            cx.others()
         }
     }
 

@@ -39,11 +39,11 @@ use crate::strategy::{Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo, Wi
 
 /// The `hop-limit` strategy. See the [module documentation](self).
 #[derive(Clone, Copy, Debug, Default)]
-pub struct HopLimit;
+pub(crate) struct HopLimit;
 
 /// The parameters of [`HopLimit`].
 #[derive(Clone, Copy, Debug)]
-pub struct Config {
+pub(crate) struct Config {
     hops: u32,
     forwarding: Forwarding,
 }
@@ -51,7 +51,7 @@ pub struct Config {
 /// A message that carries one rumor and its remaining hops.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "broadcast")]
-pub struct Message {
+pub(crate) struct Message {
     /// The rumor.
     #[serde(rename = "message", with = "wire::rumor")]
     pub rumor: Rumor,
@@ -66,17 +66,13 @@ impl Wire for Message {
 }
 
 impl HopLimit {
-    /// Forwards `rumor` if `hops`, the number of hops that remain before sending, is positive.
-    fn forward(rumor: Rumor, hops: u32, from: Option<Peer>, cx: &mut Context<Self>) {
-        if let Some(hops) = hops.checked_sub(1) {
-            let forwarding = &cx.config().forwarding;
-            cx.send_to_sample(
-                forwarding.among(cx),
-                forwarding.fanout,
-                from,
-                Message { rumor, hops },
-            );
-        }
+    /// Forwards `rumor` if it has any hops left.
+    fn forward(rumor: Rumor, hops_left: u32, from: Option<Peer>, cx: &mut Context<Self>) {
+        let Some(hops) = hops_left.checked_sub(1) else {
+            return;
+        };
+        let Forwarding { fanout, among, .. } = cx.config().forwarding;
+        cx.send_to_sample(among.peers(cx), fanout, from, Message { rumor, hops });
     }
 }
 
@@ -105,7 +101,7 @@ impl Strategy for HopLimit {
 
     fn configure(settings: &Settings) -> Result<Config, ConfigError> {
         Ok(Config {
-            hops: u32::try_from(settings.number("hops")).unwrap_or(u32::MAX),
+            hops: settings.number_u32("hops"),
             forwarding: Forwarding::from_settings(settings),
         })
     }
@@ -180,7 +176,7 @@ mod tests {
     fn reached(spec: &'static str, nodes: usize) -> (usize, usize) {
         let mut cluster = Cluster::new(7, nodes, move || registry::build(spec).unwrap());
         cluster.topology(&line(nodes));
-        cluster.request(0, r#"{"type":"broadcast","message":1}"#);
+        cluster.broadcast(0, 1);
         cluster.run_for(Duration::from_secs(1));
         let read = |node| cluster.read(node, "messages").len();
         ((0..nodes).map(read).sum(), cluster.sent())

@@ -5,8 +5,8 @@
 //!   carry a hop limit.
 
 mod forwarding;
-pub mod hop_limit;
-pub mod visited;
+pub(crate) mod hop_limit;
+pub(crate) mod visited;
 
-pub use hop_limit::HopLimit;
-pub use visited::Visited;
+pub(crate) use hop_limit::HopLimit;
+pub(crate) use visited::Visited;

@@ -68,10 +68,12 @@ use crate::strategy::{Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo, Ta
 const HUB: Peer = Peer(0);
 /// The target time between the arrival of a timed batch and the hub's flush, in microseconds.
 const MARGIN: u64 = 5_000;
+/// The tag of the only timer, which flushes the pending rumors.
+const FLUSH: Tag = Tag(0);
 
 /// The `hub` strategy. See the [module documentation](self).
 #[derive(Clone, Debug, Default)]
-pub struct Hub {
+pub(crate) struct Hub {
     /// The rumors that have not been forwarded yet. A timer is set whenever this is non-empty.
     pending: Vec<Rumor>,
     /// At the hub, the timed batches that have arrived since the last flush.
@@ -88,22 +90,56 @@ struct BatchTimes {
     arrived: u64,
 }
 
+impl BatchTimes {
+    /// Returns the sender's deadline for a flush at time `flushed`: it could have sent the batch
+    /// later by as long as the batch waited.
+    fn deadline(self, flushed: u64) -> Deadline {
+        let waited = flushed.saturating_sub(self.arrived);
+        Deadline {
+            node: self.from,
+            time: self.sent.saturating_add(waited),
+        }
+    }
+}
+
 /// The parameters of [`Hub`].
 #[derive(Clone, Copy, Debug)]
-pub struct Config {
+pub(crate) struct Config {
     down: Duration,
+    /// `true` if nodes time their batches to arrive just before the hub flushes.
     timed: bool,
+}
+
+impl Config {
+    /// Returns the time between the hub's flushes in microseconds, which is at least 1.
+    fn period(&self) -> u64 {
+        (self.down.as_micros() as u64).max(1)
+    }
 }
 
 /// A message of the `hub` strategy. Times are in microseconds on the non-hub node's clock.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "WireMessage", into = "WireMessage")]
-pub enum Message {
-    /// New rumors for the hub, with the send time if `up=timed`.
-    Up(Vec<Rumor>, Option<u64>),
-    /// New rumors from the hub. If `up=timed`, it also lists each sender with the latest send time
-    /// that would have made this flush.
-    Down(Vec<Rumor>, Vec<(Peer, u64)>),
+pub(crate) enum Message {
+    /// New rumors for the hub.
+    Up {
+        rumors: Vec<Rumor>,
+        /// The send time, if `up=timed`.
+        sent: Option<u64>,
+    },
+    /// New rumors from the hub.
+    Down {
+        rumors: Vec<Rumor>,
+        /// The deadline of each node whose timed batch is part of this flush.
+        deadlines: Vec<Deadline>,
+    },
+}
+
+/// The latest time at which a node could have sent a batch that made the hub's flush.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Deadline {
+    node: Peer,
+    time: u64,
 }
 
 /// The wire format of a [`Message`], in which timed messages have their own types.
@@ -135,17 +171,17 @@ enum WireMessage {
 impl From<Message> for WireMessage {
     fn from(message: Message) -> Self {
         match message {
-            Message::Up(rumors, None) => Self::Up { rumors },
-            Message::Up(rumors, Some(sent)) => Self::UpTimed { rumors, sent },
-            Message::Down(rumors, times) if times.is_empty() => Self::Down { rumors },
-            Message::Down(rumors, times) => {
-                let (from, times) = times.into_iter().unzip();
-                Self::DownTimed {
-                    rumors,
-                    from,
-                    times,
-                }
-            }
+            Message::Up { rumors, sent: None } => Self::Up { rumors },
+            Message::Up {
+                rumors,
+                sent: Some(sent),
+            } => Self::UpTimed { rumors, sent },
+            Message::Down { rumors, deadlines } if deadlines.is_empty() => Self::Down { rumors },
+            Message::Down { rumors, deadlines } => Self::DownTimed {
+                rumors,
+                from: deadlines.iter().map(|deadline| deadline.node).collect(),
+                times: deadlines.iter().map(|deadline| deadline.time).collect(),
+            },
         }
     }
 }
@@ -153,14 +189,27 @@ impl From<Message> for WireMessage {
 impl From<WireMessage> for Message {
     fn from(message: WireMessage) -> Self {
         match message {
-            WireMessage::Up { rumors } => Self::Up(rumors, None),
-            WireMessage::UpTimed { rumors, sent } => Self::Up(rumors, Some(sent)),
-            WireMessage::Down { rumors } => Self::Down(rumors, Vec::new()),
+            WireMessage::Up { rumors } => Self::Up { rumors, sent: None },
+            WireMessage::UpTimed { rumors, sent } => Self::Up {
+                rumors,
+                sent: Some(sent),
+            },
+            WireMessage::Down { rumors } => Self::Down {
+                rumors,
+                deadlines: Vec::new(),
+            },
             WireMessage::DownTimed {
                 rumors,
                 from,
                 times,
-            } => Self::Down(rumors, from.into_iter().zip(times).collect()),
+            } => {
+                let deadlines = from
+                    .into_iter()
+                    .zip(times)
+                    .map(|(node, time)| Deadline { node, time })
+                    .collect();
+                Self::Down { rumors, deadlines }
+            }
         }
     }
 }
@@ -168,30 +217,34 @@ impl From<WireMessage> for Message {
 impl Wire for Message {
     fn rumor_count(&self) -> usize {
         match self {
-            Message::Up(rumors, _) | Message::Down(rumors, _) => rumors.len(),
+            Message::Up { rumors, .. } | Message::Down { rumors, .. } => rumors.len(),
         }
     }
 }
 
 impl Hub {
     /// Queues `rumors`. If the queue was empty, schedules a flush or flushes immediately.
-    fn enqueue(&mut self, rumors: impl IntoIterator<Item = Rumor>, cx: &mut Context<Self>) {
-        let idle = self.pending.is_empty();
-        self.pending.extend(rumors);
-        if !idle || self.pending.is_empty() {
+    fn enqueue(&mut self, rumors: &[Rumor], cx: &mut Context<Self>) {
+        let is_flush_scheduled = !self.pending.is_empty();
+        self.pending.extend_from_slice(rumors);
+        if is_flush_scheduled || rumors.is_empty() {
             return;
         }
-        let Config { down, timed } = *cx.config();
-        if cx.id() == HUB {
-            let phase = timed.then_some(0);
-            cx.set_timer(
-                phase.map_or(down, |phase| time_until_phase(phase, cx)),
-                Tag(0),
-            );
-        } else if let Some(phase) = self.phase {
-            cx.set_timer(time_until_phase(phase, cx), Tag(0));
+
+        match self.flush_delay(cx) {
+            Some(delay) => cx.set_timer(delay, FLUSH),
+            None => self.flush(cx),
+        }
+    }
+
+    /// Returns the time for which this node collects rumors, or `None` if it sends them at once.
+    fn flush_delay(&self, cx: &Context<Self>) -> Option<Duration> {
+        if cx.id() != HUB {
+            self.phase.map(|phase| time_until_phase(phase, cx))
+        } else if cx.config().timed {
+            Some(time_until_phase(0, cx))
         } else {
-            self.flush(cx);
+            Some(cx.config().down)
         }
     }
 
@@ -199,24 +252,51 @@ impl Hub {
     fn flush(&mut self, cx: &mut Context<Self>) {
         let rumors = std::mem::take(&mut self.pending);
         let now = micros(cx.now());
+
         if cx.id() == HUB {
-            let deadlines = self.arrivals.drain(..).map(|arrival| {
-                let waited = now.saturating_sub(arrival.arrived);
-                (arrival.from, arrival.sent.saturating_add(waited))
-            });
-            let deadlines = deadlines.collect();
-            cx.send_to_all(cx.others(), None, Message::Down(rumors, deadlines));
+            let deadlines = self
+                .arrivals
+                .drain(..)
+                .map(|batch| batch.deadline(now))
+                .collect();
+            cx.send_to_all(cx.others(), None, Message::Down { rumors, deadlines });
         } else {
-            cx.send(HUB, Message::Up(rumors, cx.config().timed.then_some(now)));
+            let sent = cx.config().timed.then_some(now);
+            cx.send(HUB, Message::Up { rumors, sent });
         }
+    }
+
+    /// Records the arrival of a timed batch at the hub. Only a node's latest batch counts.
+    fn record_arrival(&mut self, from: Peer, sent: u64, cx: &Context<Self>) {
+        let arrived = micros(cx.now());
+        self.arrivals.retain(|batch| batch.from != from);
+        self.arrivals.push(BatchTimes {
+            from,
+            sent,
+            arrived,
+        });
+    }
+
+    /// Sets the phase to [`MARGIN`] before this node's deadline, if the hub reported one.
+    fn lock_phase(&mut self, deadlines: &[Deadline], cx: &Context<Self>) {
+        let Some(deadline) = deadlines.iter().find(|deadline| deadline.node == cx.id()) else {
+            return;
+        };
+        let period = cx.config().period();
+        self.phase = Some(subtract_modulo(deadline.time, MARGIN, period));
     }
 }
 
 /// Returns the time until the node's clock next equals `phase` modulo the hub's period.
 fn time_until_phase(phase: u64, cx: &Context<Hub>) -> Duration {
-    let period = (cx.config().down.as_micros() as u64).max(1);
-    let past = (micros(cx.now()) + period - phase % period) % period;
-    Duration::from_micros(period - past)
+    let period = cx.config().period();
+    let elapsed = subtract_modulo(micros(cx.now()), phase, period);
+    Duration::from_micros(period - elapsed)
+}
+
+/// Returns `left - right` modulo `modulus`.
+fn subtract_modulo(left: u64, right: u64, modulus: u64) -> u64 {
+    (left % modulus + modulus - right % modulus) % modulus
 }
 
 fn micros(time: Time) -> u64 {
@@ -261,33 +341,23 @@ impl Strategy for Hub {
     }
 
     fn on_broadcast(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
-        self.enqueue([rumor], cx);
+        self.enqueue(&[rumor], cx);
     }
 
     fn on_receive(&mut self, from: Peer, message: &Message, cx: &mut Context<Self>) {
         match message {
-            Message::Up(rumors, sent) => {
+            Message::Up { rumors, sent } => {
                 if let Some(sent) = *sent {
-                    let arrived = micros(cx.now());
-                    self.arrivals.retain(|arrival| arrival.from != from);
-                    self.arrivals.push(BatchTimes {
-                        from,
-                        sent,
-                        arrived,
-                    });
+                    self.record_arrival(from, sent, cx);
                 }
-                let new = rumors.iter().copied().filter(|&rumor| cx.deliver(rumor));
-                let new: Vec<Rumor> = new.collect();
-                self.enqueue(new, cx);
+                let new = cx.deliver_all(rumors);
+                self.enqueue(&new, cx);
             }
-            Message::Down(rumors, deadlines) => {
+            Message::Down { rumors, deadlines } => {
                 for &rumor in rumors {
                     cx.deliver(rumor);
                 }
-                let period = (cx.config().down.as_micros() as u64).max(1);
-                if let Some((_, time)) = deadlines.iter().find(|(peer, _)| *peer == cx.id()) {
-                    self.phase = Some((time % period + period - MARGIN % period) % period);
-                }
+                self.lock_phase(deadlines, cx);
             }
         }
     }
@@ -304,7 +374,15 @@ mod tests {
     use crate::testing::Cluster;
 
     fn up(rumors: &[u32], sent: Option<u64>) -> Message {
-        Message::Up(rumors.iter().copied().map(Rumor).collect(), sent)
+        let rumors = rumors.iter().copied().map(Rumor).collect();
+        Message::Up { rumors, sent }
+    }
+
+    fn down(rumors: &[u32], deadlines: &[Deadline]) -> Message {
+        Message::Down {
+            rumors: rumors.iter().copied().map(Rumor).collect(),
+            deadlines: deadlines.to_vec(),
+        }
     }
 
     #[test]
@@ -313,7 +391,7 @@ mod tests {
         assert_eq!(probe.receive(2, up(&[7], None)), []);
         assert_eq!(probe.receive(3, up(&[8, 7], None)), []);
         assert_eq!(probe.broadcast(5), []);
-        let expected = "Down([Rumor(7), Rumor(8), Rumor(5)], [])".to_owned();
+        let expected = format!("{:?}", down(&[7, 8, 5], &[]));
         assert_eq!(probe.wait(), [(vec![1, 2, 3], expected)]);
         assert_eq!(probe.now, Time::ZERO + Duration::from_millis(50));
         assert_eq!(probe.receive(2, up(&[7], None)), []);
@@ -324,13 +402,10 @@ mod tests {
     fn spokes_send_only_to_the_hub() {
         let mut probe = Probe::<Hub>::new("hub", 4);
         probe.id = Peer(2);
-        let expected = |rumor: u32| vec![(vec![0], format!("Up([Rumor({rumor})], None)"))];
+        let expected = |rumor: u32| vec![(vec![0], format!("{:?}", up(&[rumor], None)))];
         assert_eq!(probe.broadcast(5), expected(5));
         assert_eq!(probe.broadcast(6), expected(6));
-        assert_eq!(
-            probe.receive(0, Message::Down(vec![Rumor(9)], Vec::new())),
-            []
-        );
+        assert_eq!(probe.receive(0, down(&[9], &[])), []);
         assert_eq!(probe.known(), [5, 6, 9]);
         assert!(probe.timers.is_empty());
     }
@@ -345,14 +420,18 @@ mod tests {
         let sent = node.broadcast(1);
         assert_eq!(
             sent,
-            [(vec![0], "Up([Rumor(1)], Some(1050000))".to_owned())]
+            [(vec![0], format!("{:?}", up(&[1], Some(1_050_000))))]
         );
         hub.now = Time::ZERO + Duration::from_millis(80);
         hub.receive(1, up(&[1], Some(1_050_000)));
-        let expected = "Down([Rumor(1)], [(Peer(1), 1170000)])".to_owned();
+        let deadline = Deadline {
+            node: Peer(1),
+            time: 1_170_000,
+        };
+        let expected = format!("{:?}", down(&[1], &[deadline]));
         assert_eq!(hub.wait(), [(vec![1, 2], expected)]);
         assert_eq!(hub.now, Time::ZERO + Duration::from_millis(200));
-        node.receive(0, Message::Down(vec![Rumor(1)], vec![(Peer(1), 1_170_000)]));
+        node.receive(0, down(&[1], &[deadline]));
 
         node.now = Time::ZERO + Duration::from_millis(1230);
         assert_eq!(node.broadcast(2), []);
@@ -370,8 +449,7 @@ mod tests {
 
     fn broadcast(cluster: &mut Cluster, values: usize) {
         for value in 0..values {
-            let body = format!(r#"{{"type":"broadcast","message":{value}}}"#);
-            cluster.request(value % 6, &body);
+            cluster.broadcast(value % 6, value);
             cluster.run_for(Duration::from_millis(20));
         }
         cluster.run_for(Duration::from_secs(2));

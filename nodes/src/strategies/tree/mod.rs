@@ -4,10 +4,10 @@
 //! - [`hub_acked`]: a hub with storage, acknowledgments and failover.
 //! - [`plumtree`]: an epidemic broadcast tree over HyParView's partial views.
 
-pub mod hub;
-pub mod hub_acked;
-pub mod plumtree;
+pub(crate) mod hub;
+pub(crate) mod hub_acked;
+pub(crate) mod plumtree;
 
-pub use hub::Hub;
-pub use hub_acked::HubAcked;
-pub use plumtree::Plumtree;
+pub(crate) use hub::Hub;
+pub(crate) use hub_acked::HubAcked;
+pub(crate) use plumtree::Plumtree;

@@ -6,7 +6,7 @@
 
 use swelkie_protocol::{Rng, Time};
 
-use super::{NodeState, ROW, Topology};
+use super::{EncodedMulticast, NodeState, ROW, Topology};
 use crate::node::Clocks;
 use crate::strategy::{
     Context, ContextParts, Neighbors, Payloads, Peer, Rumor, Strategy, Tag, Wire, wire,
@@ -55,15 +55,52 @@ impl<S: Strategy> TypedHandlers<S> {
     /// Encodes the queued records and messages, and moves them to `state`.
     fn encode_payloads(&mut self, state: &mut NodeState) {
         for record in self.payloads.records.drain(..) {
-            state
-                .records
-                .push(wire::encode(&record, &state.table).into_bytes());
+            let json = wire::encode(&record, &state.table);
+            state.records.push(json.into_bytes());
         }
         for multicast in self.payloads.multicasts.drain(..) {
-            let text = wire::encode(&multicast.message, &state.table).into_bytes();
-            state.messages.push((text, multicast.count));
+            state.messages.push(EncodedMulticast {
+                json: wire::encode(&multicast.message, &state.table),
+                dest_count: multicast.count,
+            });
         }
     }
+}
+
+/// Returns the context in which a handler of this node runs.
+fn context<'a, S: Strategy>(
+    config: &'a S::Config,
+    payloads: &'a mut Payloads<S>,
+    state: &'a mut NodeState,
+    now: Time,
+    rng: &'a mut Rng,
+) -> Context<'a, S> {
+    let size = state.table.member_count();
+    let neighbors = match &state.topology {
+        Topology::Unknown => Neighbors::Listed(&[]),
+        Topology::Absent => Neighbors::Others {
+            except: state.me,
+            size,
+        },
+        Topology::Listed(peers) => Neighbors::Listed(peers),
+    };
+
+    Context::new(ContextParts {
+        config,
+        id: state.me,
+        size,
+        now,
+        // `now` is already a reading of this node's clock.
+        clocks: Clocks::Synchronized,
+        neighbors,
+        rng,
+        known: &mut state.known,
+        row: ROW,
+        names: &state.table,
+        effects: &mut state.effects,
+        payloads,
+        scratch: &mut state.scratch,
+    })
 }
 
 /// Decodes a message or a record. Returns `None` if it is malformed.
@@ -75,52 +112,39 @@ fn decode<T: Wire>(text: &str, state: &mut NodeState) -> Option<T> {
 
 impl<S: Strategy> Handlers for TypedHandlers<S> {
     fn handle(&mut self, state: &mut NodeState, now: Time, rng: &mut Rng, event: StrategyInput) {
-        let (mut message, mut record) = (None, None);
+        let TypedHandlers {
+            config,
+            strategy,
+            payloads,
+        } = self;
+
+        // Decoding interns values in `state`, so it must finish before the context borrows `state`.
         match event {
-            StrategyInput::Message(_, text) => message = decode::<S::Message>(text, state),
-            StrategyInput::Record(line) => record = decode::<S::Record>(line, state),
-            _ => {}
-        }
-        let (me, size) = (state.me, state.table.member_count());
-        let mut cx = Context::new(ContextParts {
-            config: &self.config,
-            id: me,
-            size,
-            now,
-            // `now` is already a reading of this node's clock.
-            clocks: Clocks::Synchronized,
-            neighbors: match &state.topology {
-                Topology::Unknown => Neighbors::Listed(&[]),
-                Topology::Absent => Neighbors::Others { except: me, size },
-                Topology::Listed(peers) => Neighbors::Listed(peers),
-            },
-            rng,
-            known: &mut state.known,
-            row: ROW,
-            names: &state.table,
-            effects: &mut state.effects,
-            payloads: &mut self.payloads,
-            scratch: &mut state.scratch,
-        });
-        let strategy = &mut self.strategy;
-        match event {
-            StrategyInput::Start => strategy.start(&mut cx),
-            StrategyInput::Neighbors => strategy.on_neighbors(&mut cx),
-            StrategyInput::Broadcast(rumor) => strategy.on_broadcast(rumor, &mut cx),
-            StrategyInput::Timer(tag) => strategy.on_timer(tag, &mut cx),
-            StrategyInput::Message(from, _) => {
-                if let Some(message) = &message {
-                    strategy.on_receive(from, message, &mut cx);
+            StrategyInput::Start => strategy.start(&mut context(config, payloads, state, now, rng)),
+            StrategyInput::Neighbors => {
+                strategy.on_neighbors(&mut context(config, payloads, state, now, rng));
+            }
+            StrategyInput::Broadcast(rumor) => {
+                strategy.on_broadcast(rumor, &mut context(config, payloads, state, now, rng));
+            }
+            StrategyInput::Timer(tag) => {
+                strategy.on_timer(tag, &mut context(config, payloads, state, now, rng));
+            }
+            StrategyInput::Message(from, json) => {
+                if let Some(message) = decode(json, state) {
+                    let mut cx = context(config, payloads, state, now, rng);
+                    strategy.on_receive(from, &message, &mut cx);
                 }
             }
-            StrategyInput::Record(_) => {
-                if let Some(record) = record.take() {
-                    strategy.on_record(record, &mut cx);
+            StrategyInput::Record(json) => {
+                if let Some(record) = decode(json, state) {
+                    strategy.on_record(record, &mut context(config, payloads, state, now, rng));
                 }
             }
         }
+
         // Most messages are duplicates, which cause no effects.
-        if !(self.payloads.multicasts.is_empty() && self.payloads.records.is_empty()) {
+        if !payloads.multicasts.is_empty() || !payloads.records.is_empty() {
             self.encode_payloads(state);
         }
     }

@@ -32,7 +32,8 @@ use swelkie_protocol::{Body, Message, NodeId};
 
 use super::{Effects, KnownRumors, Names, Peer, Scratch, Strategy, Tag};
 use crate::node::{Context, Node, Timer};
-use crate::{requests, values::Values};
+use crate::requests::{self, Operation};
+use crate::values::Values;
 use handlers::{Handlers, StrategyInput, TypedHandlers};
 use rumor_table::RumorTable;
 
@@ -52,12 +53,21 @@ struct NodeState {
     effects: Effects,
     /// Encoded records that are waiting to be stored.
     records: Vec<Vec<u8>>,
-    /// Encoded messages that are waiting to be sent, each with its number of destinations.
-    messages: Vec<(Vec<u8>, u32)>,
+    /// Encoded messages that are waiting to be sent.
+    messages: Vec<EncodedMulticast>,
     scratch: Scratch,
     /// `true` if delivered rumors are stored.
     durable: bool,
 }
+
+/// A message for the next `dest_count` entries of [`Effects::dests`].
+struct EncodedMulticast {
+    json: String,
+    dest_count: u32,
+}
+
+/// The number of rumors that [`KnownRumors`] initially has room for: one word.
+const INITIAL_RUMOR_CAPACITY: u32 = 64;
 
 /// The node's row in its [`KnownRumors`] matrix, which has no other rows.
 const ROW: Peer = Peer(0);
@@ -65,7 +75,9 @@ const ROW: Peer = Peer(0);
 /// A node's knowledge of the topology.
 #[derive(Debug, PartialEq, Eq)]
 enum Topology {
+    /// No client request has arrived yet.
     Unknown,
+    /// The workload has no topology, so all other members are neighbors.
     Absent,
     Listed(Vec<Peer>),
 }
@@ -110,7 +122,7 @@ impl<S: Strategy> StrategyNode<S> {
     pub fn new(config: S::Config) -> StrategyNode<S> {
         let state = NodeState {
             table: RumorTable::default(),
-            known: KnownRumors::new(1, 64),
+            known: KnownRumors::new(1, INITIAL_RUMOR_CAPACITY),
             me: Peer(0),
             topology: Topology::Unknown,
             timers: FxHashMap::default(),
@@ -163,10 +175,13 @@ impl NodeState {
     fn call(&mut self, strategy: &mut dyn Handlers, cx: &mut Context, event: StrategyInput) {
         let now = cx.now();
         strategy.handle(self, now, cx.rng(), event);
+
+        // Most messages are duplicates, which cause no effects.
         let effects = &self.effects;
         if effects.delivered.is_empty() && effects.withdrawn.is_empty() && self.records.is_empty() {
             return;
         }
+
         for rumor in self.effects.delivered.drain(..) {
             self.table.show(rumor);
             if self.durable {
@@ -175,10 +190,12 @@ impl NodeState {
                 cx.store(&StoredLine::Rumor(value));
             }
         }
+
         if !self.effects.withdrawn.is_empty() {
             self.table.hide(&self.effects.withdrawn);
             self.effects.withdrawn.clear();
         }
+
         for line in self.records.drain(..) {
             cx.store_line(line);
         }
@@ -189,16 +206,17 @@ impl NodeState {
         if self.messages.is_empty() && self.effects.timers.is_empty() {
             return;
         }
+
         let mut dests = self.effects.dests.drain(..);
-        for (text, count) in self.messages.drain(..) {
-            let body = Body::from_json(text.into());
-            for dest in dests.by_ref().take(count as usize) {
+        for multicast in self.messages.drain(..) {
+            let body = Body::from_json(multicast.json.into());
+            for dest in dests.by_ref().take(multicast.dest_count as usize) {
                 cx.send_body(self.table.name(dest), body.clone());
             }
         }
-        drop(dests);
-        for (after, tag) in self.effects.timers.drain(..) {
-            let timer = cx.set_timer(Duration::from_nanos(after));
+
+        for (delay_nanos, tag) in self.effects.timers.drain(..) {
+            let timer = cx.set_timer(Duration::from_nanos(delay_nanos));
             self.timers.insert(timer, tag);
         }
     }
@@ -226,52 +244,72 @@ impl NodeState {
         cx: &mut Context,
     ) {
         let Ok(request) = requests::Request::parse(&message.body) else {
-            return requests::malformed(cx, message, requests::INVALID_TOPOLOGY);
-        };
-        let msg_id = request.msg_id;
-        let kind = &*request.kind;
-        if kind == "topology" {
-            if let Some(neighbors) = requests::reply_topology(cx, message, msg_id, request.topology)
-                && self.set_neighbors(&neighbors)
-            {
-                cx.store(&StoredLine::Neighbors(StoredNeighbors::Listed(neighbors)));
-                self.notify_neighbors(strategy, cx);
-            }
+            requests::malformed(cx, message, requests::INVALID_TOPOLOGY);
             return;
-        }
-        if matches!(self.topology, Topology::Unknown) {
+        };
+        let operation = request.operation();
+
+        // A workload that has a topology sends it before any other request.
+        if self.topology == Topology::Unknown && !matches!(operation, Operation::Topology) {
             self.topology = Topology::Absent;
             cx.store(&StoredLine::Neighbors(StoredNeighbors::All));
             self.notify_neighbors(strategy, cx);
         }
-        match (kind, request.message, request.element) {
-            ("broadcast", Some(value), _) => {
+
+        match operation {
+            Operation::Topology => {
+                let neighbors =
+                    requests::reply_topology(cx, message, request.msg_id, request.topology);
+                if let Some(neighbors) = neighbors {
+                    self.on_topology(strategy, neighbors, cx);
+                }
+            }
+            Operation::Insert { value, reply_type } => {
+                // The value is stored first, then acknowledged, and then sent to peers.
                 self.broadcast(strategy, value, cx);
-                requests::ok(cx, message, msg_id, "broadcast_ok");
+                requests::ok(cx, message, request.msg_id, reply_type);
                 self.send(cx);
             }
-            ("add", _, Some(value)) => {
-                self.broadcast(strategy, value, cx);
-                requests::ok(cx, message, msg_id, "add_ok");
-                self.send(cx);
+            Operation::Read => {
+                let field = self.topology.read_field();
+                requests::reply_list(
+                    cx,
+                    message,
+                    request.msg_id,
+                    field,
+                    self.table.visible_json(),
+                );
             }
-            ("read", _, _) => {
-                let visible = self.table.visible_json();
-                requests::reply_list(cx, message, msg_id, self.topology.read_field(), visible);
-            }
-            ("broadcast", None, _) => {
-                requests::malformed(cx, message, "missing field `message`");
-            }
-            ("add", _, None) => requests::malformed(cx, message, "missing field `element`"),
-            _ => requests::unknown(cx, message),
+            Operation::Malformed(text) => requests::malformed(cx, message, text),
+            Operation::Unknown => requests::unknown(cx, message),
         }
     }
 
-    /// Sets the node's neighbors. Returns `true` if they changed.
-    fn set_neighbors(&mut self, neighbors: &[NodeId]) -> bool {
-        let peers = neighbors.iter().filter_map(|id| self.table.peer(id));
-        let topology = Topology::Listed(peers.filter(|&peer| peer != self.me).collect());
-        std::mem::replace(&mut self.topology, topology) != self.topology
+    /// Stores the neighbors from a `topology` request and notifies the strategy, if they changed.
+    fn on_topology(
+        &mut self,
+        strategy: &mut dyn Handlers,
+        neighbors: Vec<NodeId>,
+        cx: &mut Context,
+    ) {
+        let topology = self.resolve_neighbors(&neighbors);
+        if topology == self.topology {
+            return;
+        }
+
+        self.topology = topology;
+        cx.store(&StoredLine::Neighbors(StoredNeighbors::Listed(neighbors)));
+        self.notify_neighbors(strategy, cx);
+    }
+
+    /// Returns the topology with these neighbors, ignoring this node and ids that are not members.
+    fn resolve_neighbors(&self, neighbors: &[NodeId]) -> Topology {
+        let peers = neighbors
+            .iter()
+            .filter_map(|id| self.table.peer(id))
+            .filter(|&peer| peer != self.me)
+            .collect();
+        Topology::Listed(peers)
     }
 
     fn notify_neighbors(&mut self, strategy: &mut dyn Handlers, cx: &mut Context) {
@@ -281,25 +319,30 @@ impl NodeState {
 
     /// Restores the state that earlier incarnations stored.
     fn restore(&mut self, strategy: &mut dyn Handlers, cx: &mut Context) {
+        // The lines are copied because the strategy's handler needs `cx` mutably.
         let lines: Vec<Vec<u8>> = cx.stored().map(<[u8]>::to_vec).collect();
-        for line in lines {
-            let Ok(line) = std::str::from_utf8(&line) else {
-                continue;
-            };
-            match serde_json::from_str(line) {
-                Ok(StoredLine::Rumor(value)) => {
-                    let rumor = self.table.intern_rumor(value.get());
-                    self.reserve_rumors();
-                    if self.known.insert(ROW, rumor) {
-                        self.table.show(rumor);
-                    }
-                }
-                Ok(StoredLine::Neighbors(StoredNeighbors::All)) => self.topology = Topology::Absent,
-                Ok(StoredLine::Neighbors(StoredNeighbors::Listed(neighbors))) => {
-                    self.set_neighbors(&neighbors);
-                }
-                Err(_) => self.call(strategy, cx, StrategyInput::Record(line)),
+        for line in &lines {
+            if let Ok(json) = std::str::from_utf8(line) {
+                self.restore_line(strategy, json, cx);
             }
+        }
+    }
+
+    fn restore_line(&mut self, strategy: &mut dyn Handlers, json: &str, cx: &mut Context) {
+        match serde_json::from_str(json) {
+            Ok(StoredLine::Rumor(value)) => {
+                let rumor = self.table.intern_rumor(value.get());
+                self.reserve_rumors();
+                if self.known.insert(ROW, rumor) {
+                    self.table.show(rumor);
+                }
+            }
+            Ok(StoredLine::Neighbors(StoredNeighbors::All)) => self.topology = Topology::Absent,
+            Ok(StoredLine::Neighbors(StoredNeighbors::Listed(neighbors))) => {
+                self.topology = self.resolve_neighbors(&neighbors);
+            }
+            // Any other line is one of the strategy's own records.
+            Err(_) => self.call(strategy, cx, StrategyInput::Record(json)),
         }
     }
 
@@ -307,8 +350,11 @@ impl NodeState {
         self.table.set_members(Arc::clone(&cx.members));
         self.me = self.table.peer(cx.id()).unwrap_or_default();
         self.restore(strategy, cx);
+
         self.call(strategy, cx, StrategyInput::Start);
         self.send(cx);
+
+        // The topology was restored, and the harness may not send it again.
         if self.topology != Topology::Unknown {
             self.notify_neighbors(strategy, cx);
         }

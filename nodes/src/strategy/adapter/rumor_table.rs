@@ -42,8 +42,10 @@ impl RumorTable {
     /// Computes any missing keys and returns the keys of all rumors.
     fn keys(&self) -> RefMut<'_, RumorKeys> {
         let mut keys = self.keys.borrow_mut();
-        for index in keys.by_rumor.len() as u32..self.values.len() {
-            let key = Seed(0).child(&canonical(self.values.text(index))).0;
+        let first_missing = keys.by_rumor.len() as u32;
+        for index in first_missing..self.values.len() {
+            // Deriving a seed is a stable hash, so all nodes compute the same key.
+            let Seed(key) = Seed(0).child(&canonical(self.values.text(index)));
             keys.by_rumor.push(key);
             keys.by_key.insert(key, Rumor(index));
         }
@@ -163,21 +165,25 @@ fn parse_attributes(json: &str) -> Option<Attributes> {
         #[serde(borrow, default)]
         sensitivity: Option<&'a RawValue>,
     }
-    /// Returns the contents of a JSON string, or the text of any other value.
-    fn unquote(json: &RawValue) -> Cow<'_, str> {
-        serde_json::from_str(json.get()).unwrap_or(Cow::Borrowed(json.get()))
-    }
+
     let labels: Labels = serde_json::from_str(json).ok()?;
     let priority = labels
         .priority
-        .and_then(|json| Priority::parse(&unquote(json)));
-    let sensitivity = labels.sensitivity;
-    let sensitivity = sensitivity.and_then(|json| Sensitivity::parse(&unquote(json)));
+        .and_then(|label| Priority::parse(&unquote(label)));
+    let sensitivity = labels
+        .sensitivity
+        .and_then(|label| Sensitivity::parse(&unquote(label)));
+
     let attributes = Attributes {
         priority: priority.unwrap_or_default(),
         sensitivity: sensitivity.unwrap_or_default(),
     };
     (attributes != Attributes::default()).then_some(attributes)
+}
+
+/// Returns the contents of a JSON string, or the text of any other value.
+fn unquote(json: &RawValue) -> Cow<'_, str> {
+    serde_json::from_str(json.get()).unwrap_or(Cow::Borrowed(json.get()))
 }
 
 #[cfg(test)]
@@ -211,16 +217,17 @@ mod tests {
 
     #[test]
     fn equal_values_have_equal_keys() {
-        let (mut first, mut second) = (RumorTable::default(), RumorTable::default());
-        let (a, b) = (
-            first.intern_rumor(r#"{"a":1,"b":2}"#),
-            first.intern_rumor("5"),
-        );
+        let mut first = RumorTable::default();
+        let object = first.intern_rumor(r#"{"a":1,"b":2}"#);
+        let number = first.intern_rumor("5");
+
+        let mut second = RumorTable::default();
         second.intern_rumor("\"x\"");
-        let c = second.intern_rumor(r#"{"b": 2,"a": 1}"#);
-        assert_eq!(first.key(a), second.key(c));
-        assert_ne!(first.key(a), first.key(b));
-        assert_eq!(second.find(first.key(a)), Some(c));
-        assert_eq!(second.find(first.key(b)), None);
+        let same_object = second.intern_rumor(r#"{"b": 2,"a": 1}"#);
+
+        assert_eq!(first.key(object), second.key(same_object));
+        assert_ne!(first.key(object), first.key(number));
+        assert_eq!(second.find(first.key(object)), Some(same_object));
+        assert_eq!(second.find(first.key(number)), None);
     }
 }

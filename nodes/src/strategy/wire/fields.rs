@@ -4,7 +4,6 @@
 //! [`decode`](super::decode), and panic elsewhere.
 #![expect(missing_docs, reason = "serde defines these functions' contracts")]
 
-use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
 use serde_json::value::RawValue;
 use swelkie_protocol::NodeId;
@@ -12,9 +11,15 @@ use swelkie_protocol::NodeId;
 use super::{DECODING, ENCODING};
 use crate::strategy::{Peer, Rumor};
 
+fn find_peer(id: &str) -> Option<Peer> {
+    DECODING.with(|names| names.find_peer(id))
+}
+
 /// A rumor, as the exact text of its value.
 pub mod rumor {
-    use super::*;
+    use super::{
+        DECODING, Deserialize, Deserializer, ENCODING, RawValue, Rumor, Serialize, Serializer, ser,
+    };
 
     pub fn serialize<S: Serializer>(rumor: &Rumor, serializer: S) -> Result<S::Ok, S::Error> {
         ENCODING.with(|names| {
@@ -32,7 +37,7 @@ pub mod rumor {
 
 /// A list of rumors. `null` is an empty list.
 pub mod rumors {
-    use super::*;
+    use super::{Deserialize, Deserializer, Rumor, Serialize, Serializer, rumor};
 
     #[derive(Serialize, Deserialize)]
     #[serde(transparent)]
@@ -50,7 +55,9 @@ pub mod rumors {
 
 /// A peer, as its node id. An id that belongs to no member is an error.
 pub mod peer {
-    use super::*;
+    use super::{
+        Deserialize, Deserializer, ENCODING, NodeId, Peer, Serialize, Serializer, de, find_peer,
+    };
 
     pub fn serialize<S: Serializer>(peer: &Peer, serializer: S) -> Result<S::Ok, S::Error> {
         ENCODING.with(|names| names.peer_id(*peer).serialize(serializer))
@@ -58,15 +65,14 @@ pub mod peer {
 
     pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Peer, D::Error> {
         let id = NodeId::deserialize(deserializer)?;
-        DECODING
-            .with(|names| names.find_peer(id.as_str()))
+        find_peer(id.as_str())
             .ok_or_else(|| de::Error::invalid_value(de::Unexpected::Str(id.as_str()), &"a member"))
     }
 }
 
 /// A list of peers. Ids that belong to no member are skipped, and `null` is an empty list.
 pub mod peers {
-    use super::*;
+    use super::{Deserialize, Deserializer, ENCODING, NodeId, Peer, Serializer, find_peer};
 
     pub fn serialize<S: Serializer>(peers: &[Peer], serializer: S) -> Result<S::Ok, S::Error> {
         ENCODING.with(|names| serializer.collect_seq(peers.iter().map(|&peer| names.peer_id(peer))))
@@ -74,14 +80,16 @@ pub mod peers {
 
     pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Peer>, D::Error> {
         let ids = Option::<Vec<NodeId>>::deserialize(deserializer)?.unwrap_or_default();
-        let member = |id: &NodeId| DECODING.with(|names| names.find_peer(id.as_str()));
-        Ok(ids.iter().filter_map(member).collect())
+        let members = ids.iter().filter_map(|id| find_peer(id.as_str()));
+        Ok(members.collect())
     }
 }
 
 /// Bytes, as a base64 string.
 pub mod bytes {
-    use super::*;
+    use base64::prelude::{BASE64_STANDARD, Engine as _};
+
+    use super::{Deserialize, Deserializer, Serialize, Serializer, de};
 
     pub fn serialize<S: Serializer>(bytes: &[u8], serializer: S) -> Result<S::Ok, S::Error> {
         BASE64_STANDARD.encode(bytes).serialize(serializer)
@@ -96,7 +104,7 @@ pub mod bytes {
 /// A list of 64-bit keys or hashes, as little-endian [`bytes`]. Many JSON libraries
 /// round numbers above 2^53.
 pub mod keys {
-    use super::*;
+    use super::{Deserializer, Serializer, de};
 
     pub fn serialize<S: Serializer>(keys: &[u64], serializer: S) -> Result<S::Ok, S::Error> {
         let words: Vec<_> = keys.iter().map(|key| key.to_le_bytes()).collect();
@@ -114,7 +122,7 @@ pub mod keys {
 
 /// One 64-bit key or hash, encoded like [`keys`].
 pub mod key {
-    use super::*;
+    use super::{Deserializer, Serializer, de, keys};
 
     pub fn serialize<S: Serializer>(key: &u64, serializer: S) -> Result<S::Ok, S::Error> {
         keys::serialize(&[*key], serializer)

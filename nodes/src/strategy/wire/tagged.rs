@@ -44,11 +44,13 @@ pub(crate) fn tag_of(json: &str) -> Result<Cow<'_, str>, Error> {
         #[serde(borrow)]
         r#type: Cow<'a, str>,
     }
+
     // Built-in nodes write the tag first, which saves a pass over the other fields.
     if let Some(rest) = json.strip_prefix(r#"{"type":"#) {
         let Str(tag) = Str::deserialize(&mut serde_json::Deserializer::from_str(rest))?;
         return Ok(tag);
     }
+
     Ok(serde_json::from_str::<Header>(json)?.r#type)
 }
 
@@ -121,11 +123,12 @@ impl<S: Serializer> Serializer for TagSerializer<S> {
             #[serde(flatten)]
             fields: &'a T,
         }
-        Object {
+
+        let object = Object {
             r#type: variant,
             fields,
-        }
-        .serialize(self.0)
+        };
+        object.serialize(self.0)
     }
 
     /// A map has no name, so it must contain its own `type` entry.

@@ -68,36 +68,104 @@ pub(crate) struct Scuttlebutt {
 /// A version vector or a set of deltas, encoded as parallel lists.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Versions {
-    /// The lengths of the sender's logs.
     #[serde(rename = "versions")]
-    Vector {
-        /// The range of incarnation ids that is covered. The sender has no other logs in it.
-        span: KeyRange,
-        /// The ids of the incarnations.
-        #[serde(rename = "lives", with = "wire::keys")]
-        incarnations: Vec<u64>,
-        /// The length of each incarnation's log.
-        lengths: Vec<u64>,
-    },
-    /// Log entries that the receiver lacks, and a request for those that the sender lacks.
+    Vector(VersionVector),
     #[serde(rename = "deltas")]
-    Deltas {
-        /// The id of each delta's incarnation.
-        #[serde(rename = "lives", with = "wire::keys")]
-        incarnations: Vec<u64>,
-        /// The sequence number of each delta's first rumor.
-        firsts: Vec<u64>,
-        /// The number of rumors in each delta.
-        counts: Vec<u64>,
-        /// The rumors of all deltas, concatenated.
-        #[serde(with = "wire::rumors")]
-        rumors: Vec<Rumor>,
-        /// The incarnations whose logs are longer at the receiver than at the sender.
-        #[serde(with = "wire::keys")]
-        behind: Vec<u64>,
-        /// The length of each log in `behind` at the sender.
-        lengths: Vec<u64>,
-    },
+    Deltas(Deltas),
+}
+
+/// The lengths of the sender's logs.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct VersionVector {
+    /// The range of incarnation ids that is covered. The sender has no other logs in it.
+    span: KeyRange,
+    /// The ids of the incarnations.
+    #[serde(rename = "lives", with = "wire::keys")]
+    incarnations: Vec<u64>,
+    /// The length of each incarnation's log.
+    lengths: Vec<u64>,
+}
+
+/// Log entries that the receiver lacks, and a request for those that the sender lacks.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Deltas {
+    /// The id of each delta's incarnation.
+    #[serde(rename = "lives", with = "wire::keys")]
+    incarnations: Vec<u64>,
+    /// The sequence number of each delta's first rumor.
+    firsts: Vec<u64>,
+    /// The number of rumors in each delta.
+    counts: Vec<u64>,
+    /// The rumors of all deltas, concatenated.
+    #[serde(with = "wire::rumors")]
+    rumors: Vec<Rumor>,
+    /// The incarnations whose logs are longer at the receiver than at the sender.
+    #[serde(with = "wire::keys")]
+    behind: Vec<u64>,
+    /// The length of each log in `behind` at the sender.
+    lengths: Vec<u64>,
+}
+
+/// Consecutive entries of one incarnation's log.
+struct Delta<'a> {
+    incarnation: u64,
+    /// The sequence number of the first rumor.
+    first: u64,
+    rumors: &'a [Rumor],
+}
+
+/// The length of one incarnation's log at some node.
+#[derive(Clone, Copy)]
+struct Version {
+    incarnation: u64,
+    length: u64,
+}
+
+impl Deltas {
+    fn push(&mut self, delta: &Delta) {
+        self.incarnations.push(delta.incarnation);
+        self.firsts.push(delta.first);
+        self.counts.push(delta.rumors.len() as u64);
+        self.rumors.extend_from_slice(delta.rumors);
+    }
+
+    /// Requests the entries that follow the sender's `version`.
+    fn request(&mut self, version: Version) {
+        self.behind.push(version.incarnation);
+        self.lengths.push(version.length);
+    }
+
+    /// Returns `true` if the message neither carries nor requests any entry.
+    fn is_empty(&self) -> bool {
+        self.incarnations.is_empty() && self.behind.is_empty()
+    }
+
+    fn iter(&self) -> impl Iterator<Item = Delta<'_>> {
+        let mut unread = self.rumors.as_slice();
+        let headers = self.incarnations.iter().zip(&self.firsts).zip(&self.counts);
+        headers.map(move |((&incarnation, &first), &count)| {
+            // The counts of a malformed message may exceed its rumors.
+            let (rumors, rest) = unread.split_at(unread.len().min(count as usize));
+            unread = rest;
+            Delta {
+                incarnation,
+                first,
+                rumors,
+            }
+        })
+    }
+
+    /// Returns the sender's versions of the logs from which it requests entries.
+    fn requests(&self) -> Vec<Version> {
+        self.behind
+            .iter()
+            .zip(&self.lengths)
+            .map(|(&incarnation, &length)| Version {
+                incarnation,
+                length,
+            })
+            .collect()
+    }
 }
 
 /// A stored record of rumors that were appended to an incarnation's log.
@@ -112,8 +180,10 @@ pub(crate) struct LogAppend {
 }
 
 impl Scuttlebutt {
-    fn length(&self, incarnation: u64) -> usize {
-        self.logs.get(&incarnation).map_or(0, Vec::len)
+    fn length(&self, incarnation: u64) -> u64 {
+        self.logs
+            .get(&incarnation)
+            .map_or(0, |log| log.len() as u64)
     }
 
     /// Appends `rumors` to an incarnation's log, and stores a record of the append.
@@ -134,69 +204,114 @@ impl Scuttlebutt {
         self.append(incarnation, rumors, cx);
     }
 
-    /// Builds deltas of at most `batch` rumors in total, from pairs of an incarnation and the first
-    /// sequence number to send. Returns `None` if there is nothing to send or request.
-    fn deltas(
+    /// Returns the local log entries that follow `version`.
+    fn entries_after(&self, version: Version) -> &[Rumor] {
+        match self.logs.get(&version.incarnation) {
+            Some(log) => skip(log, version.length),
+            None => &[],
+        }
+    }
+
+    /// Returns the entries that follow the peer's versions, up to `batch` rumors in total.
+    fn deltas_after(
         &self,
-        mut from: Vec<(u64, usize)>,
-        behind: &[u64],
+        mut remote: Vec<Version>,
         cx: &mut Context<AntiEntropy<Self>>,
-    ) -> Option<Versions> {
-        let mut budget = cx.config().batch;
-        if !from.is_empty() {
+    ) -> Deltas {
+        if !remote.is_empty() {
             // Start at a random log, so that the limit does not always skip the same logs.
-            let first = cx.rng().random_range(0..from.len());
-            from.rotate_left(first);
+            let first = cx.rng().random_range(0..remote.len());
+            remote.rotate_left(first);
         }
-        let (mut incarnations, mut firsts, mut counts) = (Vec::new(), Vec::new(), Vec::new());
-        let mut rumors = Vec::new();
-        for (incarnation, first) in from {
-            let rest = self.logs.get(&incarnation).and_then(|log| log.get(first..));
-            let delta = rest.unwrap_or_default();
-            let delta = &delta[..delta.len().min(budget)];
-            if delta.is_empty() {
-                continue;
+
+        let mut deltas = Deltas::default();
+        for version in remote {
+            let missing = self.entries_after(version);
+            let budget = cx.config().batch - deltas.rumors.len();
+            let rumors = &missing[..missing.len().min(budget)];
+            if !rumors.is_empty() {
+                deltas.push(&Delta {
+                    incarnation: version.incarnation,
+                    first: version.length,
+                    rumors,
+                });
             }
-            incarnations.push(incarnation);
-            firsts.push(first as u64);
-            counts.push(delta.len() as u64);
-            rumors.extend_from_slice(delta);
-            budget -= delta.len();
         }
-        let lengths = behind
-            .iter()
-            .map(|&incarnation| self.length(incarnation) as u64);
-        (!incarnations.is_empty() || !behind.is_empty()).then(|| Versions::Deltas {
+        deltas
+    }
+
+    /// Returns the reply to a peer's version vector: the entries that the peer lacks if it pulls,
+    /// and requests for the entries that this node lacks if the peer pushes.
+    fn answer_vector(
+        &self,
+        flow: Flow,
+        vector: &VersionVector,
+        cx: &mut Context<AntiEntropy<Self>>,
+    ) -> Deltas {
+        let VersionVector {
+            span,
             incarnations,
-            firsts,
-            counts,
-            rumors,
-            behind: behind.to_vec(),
-            lengths: lengths.collect(),
-        })
+            lengths,
+        } = vector;
+        let remote_lengths: BTreeMap<u64, u64> = incarnations
+            .iter()
+            .copied()
+            .zip(lengths.iter().copied())
+            .collect();
+
+        let mut outdated = Vec::new();
+        if flow.pull {
+            // A malformed span may be reversed, which would make `range` panic.
+            for (&incarnation, log) in self.logs.range(span.from..=span.to.max(span.from)) {
+                let length = remote_lengths.get(&incarnation).copied().unwrap_or(0);
+                if length < log.len() as u64 {
+                    outdated.push(Version {
+                        incarnation,
+                        length,
+                    });
+                }
+            }
+        }
+        let mut reply = self.deltas_after(outdated, cx);
+
+        if flow.push {
+            for (&incarnation, &remote_length) in &remote_lengths {
+                let length = self.length(incarnation);
+                if length < remote_length {
+                    reply.request(Version {
+                        incarnation,
+                        length,
+                    });
+                }
+            }
+        }
+        reply
     }
 
     /// Applies deltas to the local logs, and returns the appended rumors. Skips entries that are
     /// already present or that would leave a gap.
-    fn apply_deltas(
-        &mut self,
-        deltas: impl Iterator<Item = (u64, u64, u64)>,
-        mut rumors: &[Rumor],
-        cx: &mut Context<AntiEntropy<Self>>,
-    ) -> Vec<Rumor> {
+    fn apply_deltas(&mut self, deltas: &Deltas, cx: &mut Context<AntiEntropy<Self>>) -> Vec<Rumor> {
         let mut appended = Vec::new();
-        for (incarnation, first, count) in deltas {
-            let (delta, rest) = rumors.split_at(rumors.len().min(count as usize));
-            rumors = rest;
-            let overlap = (self.length(incarnation) as u64).checked_sub(first);
-            let new = overlap.and_then(|overlap| delta.get(usize::try_from(overlap).ok()?..));
-            if let Some(new) = new.filter(|new| !new.is_empty()) {
-                self.append(incarnation, new, cx);
+        for delta in deltas.iter() {
+            let length = self.length(delta.incarnation);
+            if delta.first > length {
+                continue;
+            }
+
+            let new = skip(delta.rumors, length - delta.first);
+            if !new.is_empty() {
+                self.append(delta.incarnation, new, cx);
                 appended.extend_from_slice(new);
             }
         }
         appended
     }
+}
+
+/// Returns the rumors after the first `count`, or none if there are fewer.
+fn skip(rumors: &[Rumor], count: u64) -> &[Rumor] {
+    let start = count.min(rumors.len() as u64);
+    &rumors[start as usize..]
 }
 
 impl Digest for Scuttlebutt {
@@ -229,11 +344,14 @@ impl Digest for Scuttlebutt {
     }
 
     fn start(&mut self, cx: &mut Context<AntiEntropy<Self>>) {
+        // A kill may have come between storing a rumor and storing its sequence number.
         let numbered: FxHashSet<Rumor> = self.logs.values().flatten().copied().collect();
-        let is_unnumbered = |rumor: &Rumor| !numbered.contains(rumor);
-        let rumors: Vec<Rumor> = cx.known().filter(is_unnumbered).collect();
-        if !rumors.is_empty() {
-            self.assign_sequence_numbers(&rumors, cx);
+        let unnumbered: Vec<Rumor> = cx
+            .known()
+            .filter(|rumor| !numbered.contains(rumor))
+            .collect();
+        if !unnumbered.is_empty() {
+            self.assign_sequence_numbers(&unnumbered, cx);
         }
     }
 
@@ -248,25 +366,17 @@ impl Digest for Scuttlebutt {
         cx: &mut Context<AntiEntropy<Self>>,
         out: &mut DigestReply<Versions>,
     ) {
-        // `split` uses only the keys, so the rumors are placeholders.
-        let logs: Vec<(u64, Rumor)> = self
-            .logs
-            .keys()
-            .map(|&incarnation| (incarnation, Rumor(0)))
-            .collect();
-        for (span, chunk) in KeyRange::FULL.split(&logs, cx.config().batch.div_ceil(2)) {
-            let incarnations: Vec<u64> =
-                chunk.iter().map(|&(incarnation, _)| incarnation).collect();
-            let lengths = incarnations
-                .iter()
-                .map(|&incarnation| self.length(incarnation) as u64)
-                .collect();
-            let vector = Versions::Vector {
+        // Each log takes two words: its id and its length.
+        let logs_per_message = cx.config().batch.div_ceil(2);
+        let incarnations: Vec<u64> = self.logs.keys().copied().collect();
+
+        for (span, chunk) in KeyRange::FULL.split(&incarnations, logs_per_message, |&id| id) {
+            let vector = VersionVector {
                 span,
-                incarnations,
-                lengths,
+                incarnations: chunk.to_vec(),
+                lengths: chunk.iter().map(|&id| self.length(id)).collect(),
             };
-            out.digests.push((flow, vector));
+            out.digests.push((flow, Versions::Vector(vector)));
         }
     }
 
@@ -278,59 +388,26 @@ impl Digest for Scuttlebutt {
         cx: &mut Context<AntiEntropy<Self>>,
         out: &mut DigestReply<Versions>,
     ) {
-        let (from, behind) = match remote {
-            Versions::Vector {
-                span,
-                incarnations,
-                lengths,
-            } => {
-                let remote_lengths: BTreeMap<u64, u64> = incarnations
-                    .iter()
-                    .copied()
-                    .zip(lengths.iter().copied())
-                    .collect();
-                let local = self.logs.range(span.from..=span.to.max(span.from));
-                let ahead = local.filter_map(|(&incarnation, log)| {
-                    let length = remote_lengths.get(&incarnation).copied().unwrap_or(0);
-                    let length = usize::try_from(length).ok()?;
-                    (log.len() > length).then_some((incarnation, length))
-                });
-                let ahead: Vec<_> = ahead.filter(|_| flow.pull).collect();
-                let behind = remote_lengths.iter().filter(|&(&incarnation, &length)| {
-                    flow.push && length > self.length(incarnation) as u64
-                });
-                (ahead, behind.map(|(&incarnation, _)| incarnation).collect())
-            }
-            Versions::Deltas {
-                incarnations,
-                firsts,
-                counts,
-                rumors,
-                behind,
-                lengths,
-            } => {
-                let deltas = incarnations.iter().zip(firsts).zip(counts);
-                let deltas =
-                    deltas.map(|((&incarnation, &first), &count)| (incarnation, first, count));
-                out.received = self.apply_deltas(deltas, rumors, cx);
-                let lengths = lengths
-                    .iter()
-                    .filter_map(|&length| usize::try_from(length).ok());
-                (behind.iter().copied().zip(lengths).collect(), Vec::new())
+        let reply = match remote {
+            Versions::Vector(vector) => self.answer_vector(flow, vector, cx),
+            Versions::Deltas(deltas) => {
+                out.received = self.apply_deltas(deltas, cx);
+                self.deltas_after(deltas.requests(), cx)
             }
         };
-        // The reply keeps the requested direction, which is reversed from this node's side.
-        let deltas = self.deltas(from, &behind, cx);
-        out.digests
-            .extend(deltas.map(|deltas| (flow.reversed(), deltas)));
+
+        if !reply.is_empty() {
+            // The reply keeps the requested direction, which is reversed from this node's side.
+            out.digests.push((flow.reversed(), Versions::Deltas(reply)));
+        }
     }
 }
 
 impl Wire for Versions {
     fn rumor_count(&self) -> usize {
         match self {
-            Versions::Vector { .. } => 0,
-            Versions::Deltas { rumors, .. } => rumors.len(),
+            Versions::Vector(_) => 0,
+            Versions::Deltas(deltas) => deltas.rumors.len(),
         }
     }
 }

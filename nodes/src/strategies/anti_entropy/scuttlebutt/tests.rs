@@ -20,14 +20,14 @@ fn deltas(
 ) -> Message<Versions> {
     Message::Digest {
         flow: Flow::PUSH,
-        digest: Versions::Deltas {
+        digest: Versions::Deltas(Deltas {
             incarnations: incarnations.to_vec(),
             firsts: firsts.to_vec(),
             counts: counts.to_vec(),
             rumors: rumors.iter().copied().map(Rumor).collect(),
             behind: Vec::new(),
             lengths: Vec::new(),
-        },
+        }),
     }
 }
 
@@ -35,7 +35,9 @@ fn deltas(
 fn stores_consecutive_sequence_numbers() {
     let mut probe = Probe::<AntiEntropy<Scuttlebutt>>::new("scuttlebutt", 3);
     assert!(probe.records.is_empty());
-    (0..3).for_each(|rumor| drop(probe.broadcast(rumor)));
+    for rumor in 0..3 {
+        probe.broadcast(rumor);
+    }
     assert_eq!(probe.records.len(), 3);
     let incarnation = probe.records[0]
         .split_once(", first")
@@ -70,7 +72,9 @@ fn ignores_gaps_and_duplicates() {
 #[test]
 fn sends_each_difference_once() {
     let mut cluster = cluster(2);
-    (0..100).for_each(|rumor| cluster.broadcast(rumor % 2, rumor));
+    for rumor in 0..100 {
+        cluster.broadcast(rumor % 2, rumor);
+    }
     cluster.exchange(0);
     assert!(cluster.all_know(100));
     assert_eq!((cluster.sent(), cluster.nodes.rumors_sent), (3, 100));
@@ -82,13 +86,19 @@ fn sends_each_difference_once() {
 #[test]
 fn restart_keeps_logs_and_starts_another() {
     let mut cluster = cluster(3);
-    (0..60).for_each(|rumor| cluster.broadcast(rumor % 3, rumor));
-    (0..12).for_each(|_| cluster.round(|_| false));
+    for rumor in 0..60 {
+        cluster.broadcast(rumor % 3, rumor);
+    }
+    for _ in 0..12 {
+        cluster.round(|_| false);
+    }
     assert!(cluster.all_know(60));
     cluster.nodes.rumors_sent = 0;
-    cluster.restart(1, false);
+    cluster.restart(1);
     cluster.broadcast(1, 60);
-    (0..12).for_each(|_| cluster.round(|_| false));
+    for _ in 0..12 {
+        cluster.round(|_| false);
+    }
     assert!(cluster.all_know(61));
     // Two nodes may send the rumor to the third in the same round.
     assert!(
@@ -101,13 +111,21 @@ fn restart_keeps_logs_and_starts_another() {
 #[test]
 fn wiped_origin_never_reuses_sequence_numbers() {
     let mut cluster = cluster(3);
-    (0..30).for_each(|rumor| cluster.broadcast(1, rumor));
-    (0..12).for_each(|_| cluster.round(|_| false));
+    for rumor in 0..30 {
+        cluster.broadcast(1, rumor);
+    }
+    for _ in 0..12 {
+        cluster.round(|_| false);
+    }
     for (incarnation, count) in [(1, 45), (2, 60)] {
-        cluster.restart(1, true);
+        cluster.wipe(1);
         // Broadcast immediately, before the node can learn about its previous incarnation.
-        (count - 15..count).for_each(|rumor| cluster.broadcast(1, rumor));
-        (0..12).for_each(|_| cluster.round(|_| false));
+        for rumor in count - 15..count {
+            cluster.broadcast(1, rumor);
+        }
+        for _ in 0..12 {
+            cluster.round(|_| false);
+        }
         assert!(cluster.all_know(count));
         assert_eq!(
             cluster.nodes.strategies[1].digest().logs.len(),
@@ -119,10 +137,14 @@ fn wiped_origin_never_reuses_sequence_numbers() {
 #[test]
 fn renumbers_rumors_after_truncated_storage() {
     let mut cluster = cluster(2);
-    (0..10).for_each(|rumor| cluster.broadcast(0, rumor));
+    for rumor in 0..10 {
+        cluster.broadcast(0, rumor);
+    }
     cluster.nodes.records[0].truncate(7);
-    cluster.restart(0, false);
-    (0..6).for_each(|_| cluster.round(|_| false));
+    cluster.restart(0);
+    for _ in 0..6 {
+        cluster.round(|_| false);
+    }
     assert!(cluster.all_know(10));
     assert_eq!(cluster.nodes.known.count(Peer(1)), 10);
     let lengths: Vec<usize> = cluster.nodes.strategies[1]

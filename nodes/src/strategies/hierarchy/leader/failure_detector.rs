@@ -1,10 +1,7 @@
 //! Failure detection: retries, deadlines, suspicion and pings.
 
-use swelkie_protocol::Time;
-
-use super::link::PeerLink;
 use super::{Config, Leader, Message, hierarchy};
-use crate::strategy::{Context, Peer, Priority, Tag};
+use crate::strategy::{Context, Peer, Priority};
 
 /// The maximum interval between pings to a suspected peer, as a multiple of `retry`.
 const MAX_PING_BACKOFF: u32 = 4;
@@ -16,8 +13,9 @@ impl Leader {
         link.mark_alive(cx.now(), cx.config().timeout);
         if self.suspected.remove(&peer) {
             link.next_ping = None;
-            let missed = self.links[&peer].unacknowledged();
-            self.send_reliably([(peer, missed)], cx);
+            let missed = link.unacknowledged();
+            self.send_reliably(peer, &missed, cx);
+            // The peer may lead again, and then needs every rumor.
             self.forward_known(cx);
         }
     }
@@ -25,57 +23,76 @@ impl Leader {
     /// Suspects `peer`, and pings it until it replies.
     fn suspect(&mut self, peer: Peer, cx: &mut Context<Self>) {
         self.suspected.insert(peer);
-        let (now, retry) = (cx.now(), cx.config().retry);
+        cx.send(peer, Message::Ping);
+
+        let retry = cx.config().retry;
+        let next_ping = cx.now() + retry;
         let link = self.links.entry(peer).or_default();
         link.ping_interval = retry;
-        link.next_ping = Some(now + retry);
-        arm_timer(link, peer, now + retry, cx);
-        cx.send(peer, Message::Ping);
+        link.next_ping = Some(next_ping);
+        link.arm_timer(peer, next_ping, cx);
+
+        // The peer may have been a leader, whose successor needs every rumor.
         self.forward_known(cx);
     }
 
     /// Handles another node's list of suspects. If a suspect leads one of this node's units and has
     /// not sent anything recently, pings it and shortens its deadline to `retry`.
-    pub(super) fn on_suspects(&mut self, suspected: &[Peer], cx: &mut Context<Self>) {
-        let (me, now, hierarchy) = (cx.id(), cx.now(), hierarchy(cx));
+    pub(super) fn on_suspects(&mut self, suspects: &[Peer], cx: &mut Context<Self>) {
+        let now = cx.now();
         let Config { retry, timeout, .. } = *cx.config();
-        for &peer in suspected.iter().filter(|&&peer| peer != me) {
-            let mut levels = 1..=hierarchy.depth();
-            let leads = levels.any(|level| self.leader(hierarchy.unit(me, level)) == peer);
-            let link = self.links.entry(peer).or_default();
-            let recently_seen = link
-                .last_seen
-                .is_some_and(|last_seen| now < last_seen + timeout);
-            if leads && !recently_seen && !self.suspected.contains(&peer) {
-                let grace_deadline = now + retry;
-                link.deadline = Some(
-                    link.deadline
-                        .map_or(grace_deadline, |deadline| deadline.min(grace_deadline)),
-                );
-                arm_timer(link, peer, grace_deadline, cx);
-                cx.send(peer, Message::Ping);
+
+        for &peer in suspects {
+            if peer == cx.id() || self.suspected.contains(&peer) || !self.is_own_leader(peer, cx) {
+                continue;
             }
+            let link = self.links.entry(peer).or_default();
+            if link.last_seen.is_some_and(|seen| now < seen + timeout) {
+                continue;
+            }
+
+            let grace_deadline = now + retry;
+            if link
+                .deadline
+                .is_none_or(|deadline| grace_deadline < deadline)
+            {
+                link.deadline = Some(grace_deadline);
+            }
+            link.arm_timer(peer, grace_deadline, cx);
+            cx.send(peer, Message::Ping);
         }
+    }
+
+    /// Returns `true` if `peer` leads one of the units that this node belongs to.
+    fn is_own_leader(&self, peer: Peer, cx: &Context<Self>) -> bool {
+        let hierarchy = hierarchy(cx);
+        (1..=hierarchy.depth()).any(|level| self.leader(hierarchy.unit(cx.id(), level)) == peer)
     }
 
     /// Handles an acknowledgment. If the peer must forward any of the rumors, schedules one ping
     /// after `watch` to check that it stayed up to do so.
     pub(super) fn on_ack(&mut self, peer: Peer, keys: &[u64], cx: &mut Context<Self>) {
-        let me = cx.id();
-        let team = hierarchy(cx).unit(me, 1);
-        let is_forwarder = !(team.contains(peer) && self.leader(team) == me);
         let now = cx.now();
         let Config { timeout, watch, .. } = *cx.config();
+
+        // A member of the team that this node leads has nobody to forward to.
+        let team = hierarchy(cx).unit(cx.id(), 1);
+        let is_own_follower = team.contains(peer) && self.leader(team) == cx.id();
+
         let link = self.links.entry(peer).or_default();
         let mut must_forward = false;
         for rumor in keys.iter().filter_map(|&key| cx.find(key)) {
             link.mark_acked(rumor);
-            must_forward |= is_forwarder && cx.attributes(rumor).priority != Priority::Urgent;
+            // The origin of an urgent rumor sends it to the whole audience.
+            if !is_own_follower && cx.attributes(rumor).priority != Priority::Urgent {
+                must_forward = true;
+            }
         }
         link.mark_alive(now, timeout);
+
         if must_forward {
             link.next_ping = Some(now + watch);
-            arm_timer(link, peer, now + watch, cx);
+            link.arm_timer(peer, now + watch, cx);
         }
     }
 
@@ -86,37 +103,44 @@ impl Leader {
         let Some(link) = self.links.get_mut(&peer) else {
             return;
         };
+
+        // Timers cannot be canceled, so this one may have been replaced.
         if link.timer_at.is_none_or(|due| now < due) {
             return;
         }
         link.timer_at = None;
-        let suspected = self.suspected.contains(&peer);
+
+        let is_suspected = self.suspected.contains(&peer);
         if link.next_ping.is_some_and(|due| due <= now) {
             cx.send(peer, Message::Ping);
-            link.ping_interval = (link.ping_interval * 2).min(retry * MAX_PING_BACKOFF);
-            link.next_ping = suspected.then(|| now + link.ping_interval);
             link.deadline.get_or_insert(now + timeout);
+            link.ping_interval = (link.ping_interval * 2).min(retry * MAX_PING_BACKOFF);
+            // Only a suspected peer is pinged repeatedly.
+            link.next_ping = is_suspected.then_some(now + link.ping_interval);
         }
-        if !suspected {
-            if link.deadline.is_some_and(|due| due <= now) {
-                return self.suspect(peer, cx);
+
+        if is_suspected {
+            if let Some(next_ping) = link.next_ping {
+                link.arm_timer(peer, next_ping, cx);
             }
-            let overdue = link.overdue(now, retry);
-            if !overdue.is_empty() {
-                self.send_reliably([(peer, overdue)], cx);
-            }
-        }
-        let link = self.links.entry(peer).or_default();
-        if let Some(wake_at) = link.next_wakeup(suspected, retry) {
-            arm_timer(link, peer, wake_at, cx);
+        } else if link.deadline.is_some_and(|due| due <= now) {
+            self.suspect(peer, cx);
+        } else {
+            self.resend_overdue(peer, cx);
         }
     }
-}
 
-/// Sets the timer of `peer` for `wake_at`, unless it is already set for that time or earlier.
-pub(super) fn arm_timer(link: &mut PeerLink, peer: Peer, wake_at: Time, cx: &mut Context<Leader>) {
-    if link.timer_at.is_none_or(|armed| wake_at < armed) {
-        link.timer_at = Some(wake_at);
-        cx.set_timer(wake_at.since(cx.now()), Tag(peer.0));
+    /// Resends the overdue rumors of a peer that is not suspected, and sets its timer again.
+    fn resend_overdue(&mut self, peer: Peer, cx: &mut Context<Self>) {
+        let retry = cx.config().retry;
+        let overdue = self.links[&peer].overdue(cx.now(), retry);
+        if !overdue.is_empty() {
+            self.send_reliably(peer, &overdue, cx);
+        }
+
+        let link = self.links.entry(peer).or_default();
+        if let Some(wake_at) = link.next_wakeup(retry) {
+            link.arm_timer(peer, wake_at, cx);
+        }
     }
 }

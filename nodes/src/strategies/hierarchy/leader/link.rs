@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use swelkie_protocol::Time;
 
-use crate::strategy::Rumor;
+use crate::strategy::{Context, Peer, Rumor, Strategy, Tag};
 
 /// The delivery and liveness state of one peer.
 #[derive(Debug, Default)]
@@ -71,11 +71,11 @@ impl PeerLink {
 
     /// Returns the queued rumors that are due.
     pub(crate) fn due_batch(&self, now: Time) -> Vec<Rumor> {
-        let due = self
-            .batch
+        self.batch
             .iter()
-            .filter(|&(_, &not_before)| not_before <= now);
-        due.map(|(&rumor, _)| rumor).collect()
+            .filter(|&(_, &not_before)| not_before <= now)
+            .map(|(&rumor, _)| rumor)
+            .collect()
     }
 
     /// Returns `true` if any rumor is queued for a batch.
@@ -85,11 +85,11 @@ impl PeerLink {
 
     /// Returns the unacknowledged rumors that were sent at least `retry` ago.
     pub(super) fn overdue(&self, now: Time, retry: Duration) -> Vec<Rumor> {
-        let late = self
-            .unacked
+        self.unacked
             .iter()
-            .filter(|&(_, &sent_at)| sent_at + retry <= now);
-        late.map(|(&rumor, _)| rumor).collect()
+            .filter(|&(_, &sent_at)| sent_at + retry <= now)
+            .map(|(&rumor, _)| rumor)
+            .collect()
     }
 
     /// Returns all unacknowledged rumors.
@@ -97,11 +97,26 @@ impl PeerLink {
         self.unacked.keys().copied().collect()
     }
 
-    /// Returns the time of the next retry, deadline or ping. A suspected peer is only pinged.
-    pub(super) fn next_wakeup(&self, suspected: bool, retry: Duration) -> Option<Time> {
+    /// Returns the time of the next retry, deadline or ping.
+    pub(super) fn next_wakeup(&self, retry: Duration) -> Option<Time> {
         let next_retry = self.unacked.values().min().map(|&sent_at| sent_at + retry);
-        let wakeups = [next_retry, self.deadline].into_iter().flatten();
-        wakeups.filter(|_| !suspected).chain(self.next_ping).min()
+        [next_retry, self.deadline, self.next_ping]
+            .into_iter()
+            .flatten()
+            .min()
+    }
+
+    /// Sets the timer of `peer` for `wake_at`, unless it is already set for that time or earlier.
+    pub(super) fn arm_timer<S: Strategy>(
+        &mut self,
+        peer: Peer,
+        wake_at: Time,
+        cx: &mut Context<S>,
+    ) {
+        if self.timer_at.is_none_or(|armed| wake_at < armed) {
+            self.timer_at = Some(wake_at);
+            cx.set_timer(wake_at.since(cx.now()), Tag(peer.0));
+        }
     }
 }
 
@@ -120,6 +135,6 @@ impl RumorSet {
 
     fn contains(&self, rumor: Rumor) -> bool {
         let word = self.0.get(rumor.index() / 64);
-        word.is_some_and(|word| word >> (rumor.0 % 64) & 1 == 1)
+        word.is_some_and(|word| word & (1 << (rumor.0 % 64)) != 0)
     }
 }

@@ -13,7 +13,7 @@ use crate::strategy::{Peer, Rumor, Wire, wire};
 /// A message between nodes of the hierarchy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Message {
+pub(crate) enum Message {
     /// A batch of rumors.
     Gossip {
         /// The rumors.

@@ -75,14 +75,13 @@ use swelkie_protocol::hierarchy::{Hierarchy, HierarchyShape, Unit};
 
 use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
 use crate::strategy::{Context, NoRecord, Peer, Priority, Rumor, Strategy, StrategyInfo, Tag};
-use failure_detector::arm_timer;
 use link::PeerLink;
 
-pub use message::Message;
+pub(crate) use message::Message;
 
 /// The `leader` strategy. See the [module documentation](self).
 #[derive(Debug, Default)]
-pub struct Leader {
+pub(crate) struct Leader {
     /// The state of each peer that this node has dealt with.
     links: BTreeMap<Peer, PeerLink>,
     /// The peers whose reply is overdue.
@@ -93,7 +92,7 @@ pub struct Leader {
 
 /// The parameters of [`Leader`].
 #[derive(Clone, Copy, Debug)]
-pub struct Config {
+pub(crate) struct Config {
     /// The shape of the hierarchy.
     pub shape: HierarchyShape,
     retry: Duration,
@@ -106,9 +105,6 @@ pub struct Config {
 const BATCH: Tag = Tag(u32::MAX);
 /// The maximum number of rumors per message.
 const MAX_BATCH: usize = 1000;
-
-/// The rumors to send to each peer immediately.
-type Outbox = BTreeMap<Peer, Vec<Rumor>>;
 
 fn hierarchy(cx: &Context<Leader>) -> Hierarchy {
     Hierarchy::new(cx.config().shape, cx.size())
@@ -125,7 +121,9 @@ impl Leader {
     /// Returns the peers to which this node forwards a rumor whose audience is its unit of `level`:
     /// the leaders of the children of each unit that it leads, and then its own leader.
     fn forwarding_targets(&self, level: u8, cx: &Context<Self>) -> Vec<Peer> {
-        let (hierarchy, me) = (hierarchy(cx), cx.id());
+        let hierarchy = hierarchy(cx);
+        let me = cx.id();
+
         let mut targets = Vec::new();
         for unit in (1..=level).map(|level| hierarchy.unit(me, level)) {
             let leader = self.leader(unit);
@@ -133,33 +131,40 @@ impl Leader {
                 targets.push(leader);
                 break;
             }
-            let leaders = hierarchy.children(unit).map(|child| match child.level {
+
+            // A child of level 0 is a single member, which is a target even if it is suspected.
+            let child_leaders = hierarchy.children(unit).map(|child| match child.level {
                 0 => Peer(child.first),
                 _ => self.leader(child),
             });
-            targets.extend(leaders.filter(|&leader| leader != me));
+            targets.extend(child_leaders.filter(|&peer| peer != me));
         }
         targets
     }
 
     /// Sends `rumors` to the peers that need them, or queues them for a batch, by priority.
-    fn forward(&mut self, rumors: impl Iterator<Item = Rumor>, cx: &mut Context<Self>) {
-        let (hierarchy, now, batch) = (hierarchy(cx), cx.now(), cx.config().batch);
-        let mut targets_by_level: Vec<Option<Vec<Peer>>> =
-            vec![None; usize::from(hierarchy.depth()) + 1];
-        let mut outbox = Outbox::new();
-        for rumor in rumors {
+    fn forward(&mut self, rumors: &[Rumor], cx: &mut Context<Self>) {
+        let hierarchy = hierarchy(cx);
+        let now = cx.now();
+        let batch = cx.config().batch;
+
+        // The targets depend only on the audience's level, so they are computed once per level.
+        let mut targets_by_level = vec![None; usize::from(hierarchy.depth()) + 1];
+        let mut send_now: BTreeMap<Peer, Vec<Rumor>> = BTreeMap::new();
+
+        for &rumor in rumors {
             let attributes = cx.attributes(rumor);
             let level = hierarchy.audience_level(attributes.sensitivity);
             let targets = targets_by_level[usize::from(level)]
                 .get_or_insert_with(|| self.forwarding_targets(level, cx));
-            for &peer in &*targets {
+
+            for &peer in targets.iter() {
                 let link = self.links.entry(peer).or_default();
                 if link.is_acked_or_pending(rumor) {
                     continue;
                 }
                 match attributes.priority {
-                    Priority::Normal => outbox.entry(peer).or_default().push(rumor),
+                    Priority::Normal => send_now.entry(peer).or_default().push(rumor),
                     Priority::Bulk => link.enqueue(rumor, now),
                     // The origin sends an urgent rumor to the whole audience, so this is a backup.
                     // Wait longer before sending upward, because the leader usually sends its
@@ -169,29 +174,31 @@ impl Leader {
                 }
             }
         }
-        self.send_reliably(outbox, cx);
+
+        for (peer, rumors) in send_now {
+            self.send_reliably(peer, &rumors, cx);
+        }
         self.set_batch_timer(cx);
     }
 
-    /// Sends rumors to each peer, and schedules retries until they are acknowledged.
-    fn send_reliably(
-        &mut self,
-        outbox: impl IntoIterator<Item = (Peer, Vec<Rumor>)>,
-        cx: &mut Context<Self>,
-    ) {
+    /// Sends `rumors` to `peer`, and schedules retries until they are acknowledged.
+    fn send_reliably(&mut self, peer: Peer, rumors: &[Rumor], cx: &mut Context<Self>) {
+        self.await_ack(peer, rumors, cx);
+        for chunk in rumors.chunks(MAX_BATCH) {
+            cx.send(peer, self.gossip(chunk));
+        }
+    }
+
+    /// Records that `rumors` are being sent to `peer`, and sets the timer for their retry.
+    fn await_ack(&mut self, peer: Peer, rumors: &[Rumor], cx: &mut Context<Self>) {
         let now = cx.now();
         let Config { retry, timeout, .. } = *cx.config();
-        for (peer, rumors) in outbox {
-            let link = self.links.entry(peer).or_default();
-            for &rumor in &rumors {
-                link.mark_sent(rumor, now, timeout);
-            }
-            arm_timer(link, peer, now + retry, cx);
-            for chunk in rumors.chunks(MAX_BATCH) {
-                let message = self.gossip(chunk);
-                cx.send(peer, message);
-            }
+
+        let link = self.links.entry(peer).or_default();
+        for &rumor in rumors {
+            link.mark_sent(rumor, now, timeout);
         }
+        link.arm_timer(peer, now + retry, cx);
     }
 
     fn gossip(&self, rumors: &[Rumor]) -> Message {
@@ -203,17 +210,14 @@ impl Leader {
 
     /// Sends `rumor` directly to its whole audience.
     fn send_to_audience(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
-        let (me, sensitivity) = (cx.id(), cx.attributes(rumor).sensitivity);
-        let audience = hierarchy(cx).audience(me, sensitivity);
-        let now = cx.now();
-        let Config { retry, timeout, .. } = *cx.config();
-        for peer in audience.members().filter(|&peer| peer != me) {
-            let link = self.links.entry(peer).or_default();
-            link.mark_sent(rumor, now, timeout);
-            arm_timer(link, peer, now + retry, cx);
+        let me = cx.id();
+        let audience = hierarchy(cx).audience(me, cx.attributes(rumor).sensitivity);
+        let recipients: Vec<Peer> = audience.members().filter(|&peer| peer != me).collect();
+
+        for &peer in &recipients {
+            self.await_ack(peer, &[rumor], cx);
         }
-        let message = self.gossip(&[rumor]);
-        cx.send_to(audience.members().filter(|&peer| peer != me), message);
+        cx.send_to(recipients, self.gossip(&[rumor]));
     }
 
     fn set_batch_timer(&mut self, cx: &mut Context<Self>) {
@@ -223,14 +227,19 @@ impl Leader {
         }
     }
 
+    /// Handles the batch timer: sends the queued rumors that are due.
     fn send_batch(&mut self, cx: &mut Context<Self>) {
         let now = cx.now();
-        let due = self
+        let due: Vec<(Peer, Vec<Rumor>)> = self
             .links
             .iter()
-            .map(|(&peer, link)| (peer, link.due_batch(now)));
-        let due: Vec<_> = due.filter(|(_, rumors)| !rumors.is_empty()).collect();
-        self.send_reliably(due, cx);
+            .map(|(&peer, link)| (peer, link.due_batch(now)))
+            .filter(|(_, rumors)| !rumors.is_empty())
+            .collect();
+        for (peer, rumors) in due {
+            self.send_reliably(peer, &rumors, cx);
+        }
+
         self.batching = false;
         self.set_batch_timer(cx);
     }
@@ -238,21 +247,21 @@ impl Leader {
     /// Forwards all known rumors again, so that new leaders get what their predecessors had.
     fn forward_known(&mut self, cx: &mut Context<Self>) {
         let known: Vec<Rumor> = cx.known().collect();
-        self.forward(known.into_iter(), cx);
+        self.forward(&known, cx);
     }
 
     fn on_gossip(&mut self, from: Peer, rumors: &[Rumor], cx: &mut Context<Self>) {
         let keys = rumors.iter().map(|&rumor| cx.key(rumor)).collect();
         cx.send(from, Message::Ack { keys });
+
+        // The sender has these rumors, so they are not forwarded back to it.
         let link = self.links.entry(from).or_default();
-        let mut new = Vec::new();
         for &rumor in rumors {
             link.mark_acked(rumor);
-            if cx.deliver(rumor) {
-                new.push(rumor);
-            }
         }
-        self.forward(new.into_iter(), cx);
+
+        let new = cx.deliver_all(rumors);
+        self.forward(&new, cx);
     }
 }
 
@@ -272,19 +281,6 @@ const fn count(name: &'static str, default: &'static str, summary: &'static str)
         default,
         summary,
     }
-}
-
-/// Returns the shape of the hierarchy that `settings` describe.
-fn shape(settings: &Settings) -> Result<HierarchyShape, ConfigError> {
-    let number = |name| u32::try_from(settings.number(name)).unwrap_or(u32::MAX);
-    HierarchyShape::new(number("team"), number("branching")).map_err(ConfigError::from)
-}
-
-/// Returns the shape of the hierarchy, if `spec` is a valid spec of this strategy.
-#[must_use]
-pub fn shape_from_spec(spec: &str) -> Option<HierarchyShape> {
-    let (name, settings) = crate::registry::settings(spec).ok()?;
-    (name == Leader::INFO.name).then(|| shape(&settings).ok())?
 }
 
 impl Strategy for Leader {
@@ -322,8 +318,10 @@ impl Strategy for Leader {
     type Record = NoRecord;
 
     fn configure(settings: &Settings) -> Result<Config, ConfigError> {
+        let team = settings.number_u32("team");
+        let branching = settings.number_u32("branching");
         Ok(Config {
-            shape: shape(settings)?,
+            shape: HierarchyShape::new(team, branching)?,
             retry: settings.duration("retry"),
             timeout: settings.duration("timeout"),
             batch: settings.duration("batch"),
@@ -343,7 +341,7 @@ impl Strategy for Leader {
         if cx.attributes(rumor).priority == Priority::Urgent {
             self.send_to_audience(rumor, cx);
         }
-        self.forward([rumor].into_iter(), cx);
+        self.forward(&[rumor], cx);
     }
 
     fn on_receive(&mut self, from: Peer, message: &Message, cx: &mut Context<Self>) {
@@ -353,9 +351,7 @@ impl Strategy for Leader {
                 self.on_gossip(from, rumors, cx);
                 self.on_suspects(suspected, cx);
             }
-            Message::Ack { keys } => {
-                self.on_ack(from, keys, cx);
-            }
+            Message::Ack { keys } => self.on_ack(from, keys, cx),
             Message::Ping => cx.send(from, Message::Pong),
             Message::Pong => {}
         }

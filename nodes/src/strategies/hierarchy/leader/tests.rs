@@ -4,11 +4,9 @@ use rand::RngExt;
 use swelkie_protocol::Seed;
 
 use super::*;
-use crate::strategy::probe::Probe;
+use crate::strategy::probe::{Probe, Sent};
 use crate::strategy::{Attributes, Sensitivity, StrategyNode};
 use crate::testing::{Cluster, TestBench};
-
-type Sent = Vec<(Vec<u32>, String)>;
 
 fn probe(spec: &str, id: u32, size: u32) -> Probe<Leader> {
     let mut probe = Probe::<Leader>::new(spec, size);
@@ -292,7 +290,8 @@ impl RandomWalk {
 
     fn new(seed: u64) -> RandomWalk {
         let mut rng = Seed(seed).rng();
-        let (team, branching) = (rng.random_range(1..5), rng.random_range(2..4));
+        let team = rng.random_range(1..5);
+        let branching = rng.random_range(2..4);
         let size = rng.random_range(1..40);
         let spec = format!("leader:team={team},branching={branching}");
         let mut probe = probe(&spec, rng.random_range(0..size), size);
@@ -317,11 +316,13 @@ impl RandomWalk {
     }
 
     fn step(&mut self) {
-        let (id, size) = (self.probe.id.0, self.probe.size);
+        let Peer(id) = self.probe.id;
+        let size = self.probe.size;
         let rumor = self.rng.random_range(0..Self::RUMORS);
         // Only members of a rumor's audience send messages about it.
         let from = self.rng.random_range(self.audience(rumor).range());
         let suspected = self.rng.random_range(0..=size);
+
         let sent = match self.rng.random_range(0..5) {
             0 if !self.probe.known().contains(&rumor) => self.probe.broadcast(rumor),
             1 if from != id => {
@@ -338,19 +339,23 @@ impl RandomWalk {
             3 if suspected % size != id => self.probe.receive(suspected % size, Message::Pong),
             _ => self.probe.wait(),
         };
-        for (dests, message) in sent
-            .iter()
-            .filter(|(_, message)| message.starts_with("Gossip"))
-        {
-            let is_carried = |rumor: &u32| message.contains(&format!("Rumor({rumor})"));
-            for rumor in (0..Self::RUMORS).filter(is_carried) {
+        self.assert_within_audience(&sent);
+    }
+
+    fn assert_within_audience(&self, sent: &Sent) {
+        for (dests, message) in sent {
+            // Only gossip contains rumors. Acknowledgments contain keys.
+            let carried =
+                (0..Self::RUMORS).filter(|rumor| message.contains(&format!("Rumor({rumor})")));
+            for rumor in carried {
                 let audience = self.audience(rumor);
-                let is_allowed = |&dest: &u32| dest != id && audience.contains(Peer(dest));
-                assert!(
-                    dests.iter().all(is_allowed),
-                    "seed {}: {message} to {dests:?}",
-                    self.seed
-                );
+                for dest in dests.iter().copied().map(Peer) {
+                    assert!(
+                        dest != self.probe.id && audience.contains(dest),
+                        "seed {}: {message} to {dests:?}",
+                        self.seed
+                    );
+                }
             }
         }
     }
@@ -378,7 +383,8 @@ impl Trial {
 
     fn broadcast(&mut self, times: usize) {
         for _ in 0..times {
-            let (id, priority) = (self.values, PRIORITIES[self.values % 3]);
+            let id = self.values;
+            let priority = PRIORITIES[id % 3];
             let value = format!(r#"{{"id":{id},"priority":"{priority}"}}"#);
             let body = format!(r#"{{"type":"broadcast","message":{value}}}"#);
             let acknowledged = self.cluster.request(id * 7 % self.nodes, &body);
@@ -419,7 +425,7 @@ fn acknowledged_values_survive_killing_all_nodes() {
         trial.cluster.set_partitioned(true);
         trial.broadcast(30);
         for node in 0..9 {
-            trial.cluster.restart(node, false);
+            trial.cluster.restart(node);
         }
         trial.cluster.set_partitioned(false);
         trial.cluster.run_for(Duration::from_secs(5));
@@ -432,7 +438,7 @@ fn wiped_node_loses_unreplicated_values() {
     let mut trial = Trial::new(1, 9);
     trial.cluster.set_partitioned(true);
     trial.broadcast(9);
-    trial.cluster.restart(0, true);
+    trial.cluster.wipe(0);
     trial.cluster.set_partitioned(false);
     trial.cluster.run_for(Duration::from_secs(10));
     assert!(trial.read_count(5) < 9);

@@ -44,7 +44,7 @@ use crate::strategy::{Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo, Ta
 
 /// The `views` strategy. See the [module documentation](self).
 #[derive(Debug, Default)]
-pub struct RandomViews {
+pub(crate) struct RandomViews {
     /// The peers that this node picked.
     outbound: Vec<Peer>,
     /// The links from peers that picked this node.
@@ -67,7 +67,7 @@ struct InboundLink {
 
 /// The parameters of [`RandomViews`].
 #[derive(Clone, Copy, Debug)]
-pub struct Config {
+pub(crate) struct Config {
     picks: u32,
     symmetric: bool,
     redraw: Option<Duration>,
@@ -76,7 +76,7 @@ pub struct Config {
 
 /// A message of the `views` strategy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Message {
+pub(crate) enum Message {
     /// A new rumor.
     #[serde(rename = "broadcast")]
     Push {
@@ -101,6 +101,9 @@ pub enum Message {
 
 const REDRAW: Tag = Tag(0);
 const RETRY: Tag = Tag(1);
+
+/// The maximum number of times that `retry` doubles. With the default, that is about 6 seconds.
+const MAX_DOUBLINGS: u32 = 6;
 
 impl Wire for Message {
     fn rumor_count(&self) -> usize {
@@ -152,7 +155,7 @@ impl Strategy for RandomViews {
 
     fn configure(settings: &Settings) -> Result<Config, ConfigError> {
         Ok(Config {
-            picks: u32::try_from(settings.number("picks")).unwrap_or(u32::MAX),
+            picks: settings.number_u32("picks"),
             symmetric: settings.choice("links") == "symmetric",
             redraw: settings.period("redraw"),
             retry: settings.duration("retry"),
@@ -176,12 +179,18 @@ impl Strategy for RandomViews {
             Message::Push { rumor } => self.on_rumor(*rumor, from, cx),
             Message::Link { joins } => {
                 self.accept(from, cx);
-                let rumors = cx.known().filter(|_| *joins).collect();
+                let rumors = if *joins {
+                    cx.known().collect()
+                } else {
+                    Vec::new()
+                };
                 cx.send(from, Message::Linked { rumors });
             }
             Message::Linked { rumors } => {
                 self.unconfirmed.retain(|&peer| peer != from);
-                self.joined |= self.unconfirmed.is_empty();
+                if self.unconfirmed.is_empty() {
+                    self.joined = true;
+                }
                 for &rumor in rumors {
                     self.on_rumor(rumor, from, cx);
                 }
@@ -192,8 +201,9 @@ impl Strategy for RandomViews {
     fn on_timer(&mut self, tag: Tag, cx: &mut Context<Self>) {
         match tag {
             REDRAW => self.draw_view(cx),
-            _ if self.unconfirmed.is_empty() => self.attempts = 0,
-            _ => self.request_links(cx),
+            RETRY if self.unconfirmed.is_empty() => self.attempts = 0,
+            RETRY => self.request_links(cx),
+            _ => unreachable!("no timer has {tag:?}"),
         }
     }
 }
@@ -203,25 +213,31 @@ impl RandomViews {
     fn draw_view(&mut self, cx: &mut Context<Self>) {
         let config = cx.config();
         self.outbound = cx.pick_many(cx.others(), config.picks);
+
         let now = cx.now();
         self.inbound.retain(|link| link.expires_at > now);
+
         if config.symmetric {
             self.unconfirmed.clone_from(&self.outbound);
             if self.attempts == 0 {
                 self.request_links(cx);
             } else {
+                // The retry timer of the previous view is still pending.
                 self.send_link_requests(cx);
             }
         }
+
         if let Some(redraw) = config.redraw {
             cx.set_cycle_timer(redraw, REDRAW);
         }
     }
 
+    /// Requests the unconfirmed links, and sets the timer for the next attempt.
     fn request_links(&mut self, cx: &mut Context<Self>) {
         self.send_link_requests(cx);
-        // The backoff is capped at 64 times `retry`, or about 6 seconds by default.
-        cx.set_timer(cx.config().retry * (1 << self.attempts.min(6)), RETRY);
+
+        let doublings = self.attempts.min(MAX_DOUBLINGS);
+        cx.set_timer(cx.config().retry * (1 << doublings), RETRY);
         self.attempts += 1;
     }
 
@@ -230,11 +246,12 @@ impl RandomViews {
         cx.send_to(self.unconfirmed.iter().copied(), Message::Link { joins });
     }
 
+    /// Adds or renews the inbound link from `peer`.
     fn accept(&mut self, peer: Peer, cx: &Context<Self>) {
-        let expires_at = cx
-            .config()
-            .redraw
-            .map_or(Time::MAX, |period| cx.now() + period);
+        let expires_at = match cx.config().redraw {
+            Some(period) => cx.now() + period,
+            None => Time::MAX,
+        };
         match self.inbound.iter_mut().find(|link| link.peer == peer) {
             Some(link) => link.expires_at = expires_at,
             None => self.inbound.push(InboundLink { peer, expires_at }),
@@ -248,16 +265,16 @@ impl RandomViews {
     }
 
     fn forward(&self, rumor: Rumor, except: Option<Peer>, cx: &mut Context<Self>) {
-        let (outbound, now) = (&self.outbound, cx.now());
-        let inbound = self.inbound.iter().filter(|link| link.expires_at > now);
-        let inbound_only = inbound
-            .map(|link| link.peer)
-            .filter(|peer| !outbound.contains(peer));
-        let view = outbound.iter().copied().chain(inbound_only);
-        cx.send_to(
-            view.filter(|&peer| Some(peer) != except),
-            Message::Push { rumor },
-        );
+        let now = cx.now();
+        let inbound_only = self
+            .inbound
+            .iter()
+            .filter(|link| link.expires_at > now && !self.outbound.contains(&link.peer))
+            .map(|link| link.peer);
+        let view = self.outbound.iter().copied().chain(inbound_only);
+
+        let dests = view.filter(|&peer| Some(peer) != except);
+        cx.send_to(dests, Message::Push { rumor });
     }
 }
 

@@ -67,13 +67,12 @@ fn restarted_node_catches_up() {
         registry::build("views").expect("the spec is valid")
     });
     for value in 0..20 {
-        let body = format!(r#"{{"type":"broadcast","message":{value}}}"#);
-        cluster.request(value % 9, &body);
+        cluster.broadcast(value % 9, value);
     }
     cluster.run_for(Duration::from_secs(1));
     let all: Vec<i64> = (0..20).collect();
     for node in 0..9 {
-        cluster.restart(node, false);
+        cluster.restart(node);
         cluster.run_for(Duration::from_secs(1));
         assert_eq!(cluster.read(node, "value"), all, "n{node}");
     }
@@ -100,17 +99,19 @@ fn run_broadcasts(
 #[test]
 fn two_picks_cost_three_messages_per_node() {
     for (size, hops) in [(25, 3.8), (100, 5.3), (1000, 7.7), (10_000, 10.0)] {
-        let (mut messages, mut last) = (Vec::new(), Vec::new());
+        let mut messages = Vec::new();
+        let mut last = Vec::new();
         let trials = (TRIALS * 1000 / u64::from(size)).clamp(4, 1000);
         for seed in 0..trials {
             let cluster = run_broadcasts("views", size, 1, 0.0, seed);
             assert_eq!(cluster.reached(0), size as usize, "n = {size}, seed {seed}");
             messages.push(cluster.nodes.rumors_sent as f64 / f64::from(size));
-            let elapsed =
-                cluster.nodes.deliveries.last().unwrap().0 - cluster.nodes.deliveries[0].0;
+            let elapsed = cluster.last_delivery() - cluster.nodes.deliveries[0].0;
             last.push((elapsed.as_nanos() / LATENCY.as_nanos()) as f64);
         }
-        let (messages, last) = (Mean::from_samples(&messages), Mean::from_samples(&last));
+
+        let messages = Mean::from_samples(&messages);
+        let last = Mean::from_samples(&last);
         println!("n = {size}, {trials} trials: messages {messages:?}, hops {last:?}");
         // In a larger cluster, fewer links are picked by both ends.
         let links = 2.0 - 2.0 / f64::from(size - 1);
@@ -137,20 +138,23 @@ fn more_picks_mask_message_loss() {
     }
 }
 
+/// Broadcasts 8 rumors among 200 nodes, and returns the nodes that each rumor missed.
+fn missed(spec: &str) -> Vec<Vec<Peer>> {
+    let cluster = run_broadcasts(spec, 200, 8, 0.0, 1);
+    let known = &cluster.nodes.known;
+    (0..8)
+        .map(Rumor)
+        .map(|rumor| {
+            (0..200)
+                .map(Peer)
+                .filter(|&peer| !known.contains(peer, rumor))
+                .collect()
+        })
+        .collect()
+}
+
 #[test]
 fn directed_views_miss_same_nodes_until_redrawn() {
-    let missed = |spec: &str| {
-        let cluster = run_broadcasts(spec, 200, 8, 0.0, 1);
-        (0..8)
-            .map(|rumor| {
-                let received = |peer: &Peer| {
-                    let mut all = cluster.nodes.deliveries.iter();
-                    all.any(|(_, id, delivered)| id == peer && delivered.0 == rumor)
-                };
-                (0..200).map(Peer).filter(|peer| !received(peer)).collect()
-            })
-            .collect::<Vec<Vec<Peer>>>()
-    };
     let never = missed("views:links=directed");
     assert!(!never[0].is_empty());
     assert!(never.iter().all(|peers| *peers == never[0]));

@@ -47,6 +47,7 @@ use serde::{Deserialize, Serialize};
 use swelkie_protocol::Time;
 
 use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
+use crate::strategies::Among;
 use crate::strategy::{Context, Neighbors, Peer, Rumor, Strategy, StrategyInfo, Tag, Wire, wire};
 
 /// The `shared-with` strategy. See the [module documentation](self).
@@ -63,9 +64,18 @@ pub(crate) struct SharedWith {
 struct Holders {
     /// The peers that count as having the rumor, in ascending order.
     peers: Vec<Peer>,
-    /// The peers that have not acknowledged the rumor yet, with the time at which it was sent.
-    unacked: Vec<(Peer, Time)>,
+    /// The latest send to each peer that has not acknowledged the rumor yet.
+    unacked: Vec<UnackedSend>,
 }
+
+#[derive(Debug)]
+struct UnackedSend {
+    to: Peer,
+    sent_at: Time,
+}
+
+/// The tag of the timer that starts each round.
+const ROUND: Tag = Tag(0);
 
 /// The parameters of [`SharedWith`].
 #[derive(Clone, Copy, Debug)]
@@ -76,7 +86,7 @@ pub(crate) struct Config {
     interval: Duration,
     retry: Duration,
     batch: usize,
-    neighbors_only: bool,
+    among: Among,
 }
 
 /// A message of the `shared-with` strategy.
@@ -128,29 +138,42 @@ impl Holders {
 
     /// Adds `peer` to the set. Returns `true` if it was not already present.
     fn insert(&mut self, peer: Peer) -> bool {
-        self.unacked.retain(|&(recipient, _)| recipient != peer);
-        let position = self.peers.binary_search(&peer);
-        if let Err(index) = position {
-            self.peers.insert(index, peer);
+        self.unacked.retain(|send| send.to != peer);
+        match self.peers.binary_search(&peer) {
+            Ok(_) => false,
+            Err(index) => {
+                self.peers.insert(index, peer);
+                true
+            }
         }
-        position.is_err()
+    }
+
+    /// Records that the rumor is being sent to `peer`, which must acknowledge it.
+    fn await_ack(&mut self, peer: Peer, now: Time) {
+        self.unacked.retain(|send| send.to != peer);
+        self.unacked.push(UnackedSend {
+            to: peer,
+            sent_at: now,
+        });
     }
 
     /// Returns `true` if `peer` is not in the set and no acknowledgment is expected from it now.
     fn is_due(&self, peer: Peer, now: Time, retry: Duration) -> bool {
-        let awaits_ack =
-            |&(recipient, sent_at): &(Peer, Time)| recipient == peer && now.since(sent_at) < retry;
-        !self.contains(peer) && !self.unacked.iter().any(awaits_ack)
+        if self.contains(peer) {
+            return false;
+        }
+        let is_awaited = self
+            .unacked
+            .iter()
+            .any(|send| send.to == peer && now.since(send.sent_at) < retry);
+        !is_awaited
     }
 }
 
 impl SharedWith {
+    /// Returns the peers that a complete set contains.
     fn among<'a>(cx: &Context<'a, Self>) -> Neighbors<'a> {
-        if cx.config().neighbors_only {
-            cx.neighbors()
-        } else {
-            cx.others()
-        }
+        cx.config().among.peers(cx)
     }
 
     /// Reopens the sets of all known rumors, because any of them may need to be sent.
@@ -167,35 +190,47 @@ impl SharedWith {
             return;
         }
         self.timer_armed = true;
-        cx.set_cycle_timer(cx.config().interval, Tag(0));
+        cx.set_cycle_timer(cx.config().interval, ROUND);
     }
 
-    /// Adds `with` to the sets of `rumors`, and stores the change.
-    fn add_holder(&mut self, with: Peer, rumors: &[Rumor], cx: &mut Context<Self>) {
-        let mut rumors = rumors.to_vec();
-        rumors.retain(|rumor| {
-            let holders = self.incomplete.get_mut(rumor);
-            holders.is_some_and(|holders| holders.insert(with))
-        });
-        if !rumors.is_empty() {
-            cx.store(SetUpdate { with, rumors });
+    /// Adds `peer` to the sets of `rumors`, and stores the change.
+    fn add_holder(&mut self, peer: Peer, rumors: &[Rumor], cx: &mut Context<Self>) {
+        let mut changed = Vec::new();
+        for &rumor in rumors {
+            if let Some(holders) = self.incomplete.get_mut(&rumor)
+                && holders.insert(peer)
+            {
+                changed.push(rumor);
+            }
+        }
+
+        if !changed.is_empty() {
+            cx.store(SetUpdate {
+                with: peer,
+                rumors: changed,
+            });
         }
     }
 
     /// Returns the peers for which at least one rumor is due.
     fn due_peers(&self, cx: &Context<Self>) -> Vec<Peer> {
-        let (now, retry) = (cx.now(), cx.config().retry);
-        let among = Self::among(cx);
-        let due = |peer: &Peer| {
-            let mut incomplete = self.incomplete.values();
-            incomplete.any(|holders| holders.is_due(*peer, now, retry))
-        };
-        among.iter().filter(due).collect()
+        let now = cx.now();
+        let retry = cx.config().retry;
+        Self::among(cx)
+            .iter()
+            .filter(|&peer| {
+                self.incomplete
+                    .values()
+                    .any(|holders| holders.is_due(peer, now, retry))
+            })
+            .collect()
     }
 
     /// Sends `peer` a batch of the rumors that it may lack.
     fn send_due(&mut self, peer: Peer, cx: &mut Context<Self>) {
-        let (now, config) = (cx.now(), cx.config());
+        let now = cx.now();
+        let config = cx.config();
+
         let due = self
             .incomplete
             .iter_mut()
@@ -204,14 +239,32 @@ impl SharedWith {
         for (&rumor, holders) in due.take(config.batch) {
             rumors.push(rumor);
             if config.wait_for_ack {
-                holders.unacked.retain(|&(recipient, _)| recipient != peer);
-                holders.unacked.push((peer, now));
+                holders.await_ack(peer, now);
             }
         }
+
         if !config.wait_for_ack {
             self.add_holder(peer, &rumors, cx);
         }
         cx.send(peer, Message::Gossip { rumors });
+    }
+
+    /// Delivers a peer's rumors, and adds the peer to their sets.
+    fn on_gossip(&mut self, from: Peer, rumors: &[Rumor], cx: &mut Context<Self>) {
+        for &rumor in rumors {
+            if cx.deliver(rumor) {
+                self.incomplete.insert(rumor, Holders::default());
+            }
+            if let Some(holders) = self.incomplete.get_mut(&rumor) {
+                holders.insert(from);
+            }
+        }
+
+        if cx.config().wait_for_ack {
+            let rumors = rumors.to_vec();
+            cx.send(from, Message::Ack { rumors });
+        }
+        self.arm_timer(cx);
     }
 }
 
@@ -269,11 +322,11 @@ impl Strategy for SharedWith {
     fn configure(settings: &Settings) -> Result<Config, ConfigError> {
         Ok(Config {
             wait_for_ack: settings.choice("on") == "ack",
-            fanout: u32::try_from(settings.number("fanout")).unwrap_or(u32::MAX),
+            fanout: settings.number_u32("fanout"),
             interval: settings.duration("interval"),
             retry: settings.duration("retry"),
             batch: settings.number("batch"),
-            neighbors_only: settings.choice("among") == "neighbours",
+            among: Among::from_settings(settings),
         })
     }
 
@@ -291,13 +344,13 @@ impl Strategy for SharedWith {
     }
 
     fn start(&mut self, cx: &mut Context<Self>) {
-        if !cx.config().neighbors_only {
+        if cx.config().among == Among::Others {
             self.reopen_known(cx);
         }
     }
 
     fn on_neighbors(&mut self, cx: &mut Context<Self>) {
-        if cx.config().neighbors_only {
+        if cx.config().among == Among::Neighbors {
             self.reopen_known(cx);
         }
     }
@@ -309,31 +362,20 @@ impl Strategy for SharedWith {
 
     fn on_receive(&mut self, from: Peer, message: &Message, cx: &mut Context<Self>) {
         match message {
-            Message::Gossip { rumors } => {
-                for &rumor in rumors {
-                    if cx.deliver(rumor) {
-                        self.incomplete.insert(rumor, Holders::default());
-                    }
-                    if let Some(holders) = self.incomplete.get_mut(&rumor) {
-                        holders.insert(from);
-                    }
-                }
-                if cx.config().wait_for_ack {
-                    let rumors = rumors.clone();
-                    cx.send(from, Message::Ack { rumors });
-                }
-                self.arm_timer(cx);
-            }
+            Message::Gossip { rumors } => self.on_gossip(from, rumors, cx),
             Message::Ack { rumors } => self.add_holder(from, rumors, cx),
         }
     }
 
     fn on_timer(&mut self, _round: Tag, cx: &mut Context<Self>) {
         self.timer_armed = false;
+
         let due = self.due_peers(cx);
         for peer in cx.pick_many(Neighbors::Listed(&due), cx.config().fanout) {
             self.send_due(peer, cx);
         }
+
+        // Drop the sets that are complete.
         let among = Self::among(cx);
         self.incomplete
             .retain(|_, holders| !among.iter().all(|peer| holders.contains(peer)));

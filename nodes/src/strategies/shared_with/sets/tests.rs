@@ -136,16 +136,16 @@ fn cluster(seed: u64, spec: &'static str) -> Cluster {
 
 fn broadcast(cluster: &mut Cluster, values: std::ops::Range<usize>) {
     for value in values {
-        let body = format!(r#"{{"type":"broadcast","message":{value}}}"#);
-        assert!(cluster.request(value % 5, &body).is_some());
+        cluster.broadcast(value % 5, value);
         cluster.run_for(Duration::from_millis(20));
     }
 }
 
 /// Returns the number of values that a read returns at each node.
 fn read_counts(cluster: &mut Cluster) -> Vec<usize> {
-    let mut read = |node| cluster.read(node, "messages").len();
-    (0..5).map(&mut read).collect()
+    (0..5)
+        .map(|node| cluster.read(node, "messages").len())
+        .collect()
 }
 
 #[test]
@@ -157,7 +157,9 @@ fn on_ack_tolerates_loss_partitions_and_kills() {
             broadcast(&mut cluster, 0..30);
             cluster.set_partitioned(true);
             broadcast(&mut cluster, 30..60);
-            (0..5).for_each(|node| cluster.restart(node, false));
+            for node in 0..5 {
+                cluster.restart(node);
+            }
             cluster.set_partitioned(false);
             cluster.run_for(Duration::from_secs(20));
             assert_eq!(read_counts(&mut cluster), [60; 5], "{spec}");
@@ -173,7 +175,9 @@ fn on_ack_tolerates_loss_partitions_and_kills() {
 fn on_send_tolerates_kills_but_not_loss() {
     let mut fault_free = cluster(1, "shared-with:on=send");
     broadcast(&mut fault_free, 0..30);
-    (0..5).for_each(|node| fault_free.restart(node, false));
+    for node in 0..5 {
+        fault_free.restart(node);
+    }
     fault_free.run_for(Duration::from_secs(5));
     assert_eq!(read_counts(&mut fault_free), [30; 5]);
     assert!(fault_free.is_idle());

@@ -48,11 +48,11 @@ use crate::strategy::{Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo, Wi
 
 /// The `visited` strategy. See the [module documentation](self).
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Visited;
+pub(crate) struct Visited;
 
 /// The parameters of [`Visited`].
 #[derive(Clone, Copy, Debug)]
-pub struct Config {
+pub(crate) struct Config {
     /// `true` if the list includes all recipients along the path, and not only the path.
     list_recipients: bool,
     /// The hop limit, if any.
@@ -63,7 +63,7 @@ pub struct Config {
 /// A message that carries one rumor and the nodes that need no further copy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "broadcast")]
-pub struct Message {
+pub(crate) struct Message {
     /// The rumor.
     #[serde(rename = "message", with = "wire::rumor")]
     pub rumor: Rumor,
@@ -94,25 +94,24 @@ impl Wire for Message {
 impl Visited {
     /// Extends the message's list, and forwards it to peers that were not on the list.
     fn forward(mut message: Message, cx: &mut Context<Self>) {
-        let Config {
-            list_recipients,
-            forwarding,
-            ..
-        } = cx.config();
-        message.hops = match message.hops {
+        match &mut message.hops {
             Some(0) => return,
-            hops => hops.map(|remaining| remaining - 1),
-        };
+            Some(hops) => *hops -= 1,
+            None => {}
+        }
+
         let me = cx.id();
         if let Err(index) = message.visited.binary_search(&me) {
             message.visited.insert(index, me);
         }
-        let peers = cx.pick_excluding(forwarding.among(cx), forwarding.fanout, &message.visited);
-        if *list_recipients {
-            message.visited.extend(&peers);
+
+        let Forwarding { fanout, among, .. } = cx.config().forwarding;
+        let recipients = cx.pick_excluding(among.peers(cx), fanout, &message.visited);
+        if cx.config().list_recipients {
+            message.visited.extend(&recipients);
             message.visited.sort_unstable();
         }
-        cx.send_to(peers, message);
+        cx.send_to(recipients, message);
     }
 }
 
@@ -146,10 +145,10 @@ impl Strategy for Visited {
     type Record = NoRecord;
 
     fn configure(settings: &Settings) -> Result<Config, ConfigError> {
-        let hops = settings.number("hops");
+        let hops = settings.number_u32("hops");
         Ok(Config {
             list_recipients: settings.choice("list") == "sent",
-            hops: (hops > 0).then(|| u32::try_from(hops).unwrap_or(u32::MAX)),
+            hops: (hops > 0).then_some(hops),
             forwarding: Forwarding::from_settings(settings),
         })
     }
@@ -159,16 +158,12 @@ impl Strategy for Visited {
     }
 
     fn on_broadcast(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
-        let hops = cx.config().hops;
-        let visited = Vec::new();
-        Visited::forward(
-            Message {
-                rumor,
-                visited,
-                hops,
-            },
-            cx,
-        );
+        let message = Message {
+            rumor,
+            visited: Vec::new(),
+            hops: cx.config().hops,
+        };
+        Visited::forward(message, cx);
     }
 
     fn on_receive(&mut self, _from: Peer, message: &Message, cx: &mut Context<Self>) {

@@ -86,7 +86,7 @@ fn count_messages(spec: &'static str, nodes: usize) -> usize {
     let mut cluster = Cluster::new(7, nodes, move || registry::build(spec).unwrap());
     let others = |node: usize| (0..nodes).filter(|&other| other != node).collect();
     cluster.topology(&(0..nodes).map(others).collect::<Vec<_>>());
-    cluster.request(0, r#"{"type":"broadcast","message":1}"#);
+    cluster.broadcast(0, 1);
     cluster.run_for(Duration::from_secs(1));
     for node in 0..nodes {
         assert_eq!(cluster.read(node, "messages"), [1], "n{node}");
@@ -112,10 +112,14 @@ fn longer_lists_need_fewer_messages() {
 /// Returns `true` if one rumor reaches all `n` nodes when messages arrive in the order sent.
 fn reaches_all(config: &Config, n: u32, rng: &mut Rng) -> bool {
     let mut known = KnownRumors::new(n, 1);
-    let (names, mut scratch) = (PlainNames::default(), Scratch::default());
+    let names = PlainNames::default();
+    let mut scratch = Scratch::default();
+
+    // The sender, recipient and message of each delivery. The first is the client's broadcast.
     let mut queue = VecDeque::from([(Peer(0), Peer(0), None::<Rc<Message>>)]);
     while let Some((from, id, message)) = queue.pop_front() {
-        let (mut effects, mut payloads) = (Effects::default(), Payloads::<Visited>::default());
+        let mut effects = Effects::default();
+        let mut payloads = Payloads::<Visited>::default();
         let others = Neighbors::Others {
             except: id,
             size: n,
@@ -123,6 +127,7 @@ fn reaches_all(config: &Config, n: u32, rng: &mut Rng) -> bool {
         if message.is_none() {
             known.insert(id, Rumor(0));
         }
+
         let mut cx = Context::new(ContextParts {
             config,
             id,
@@ -142,12 +147,14 @@ fn reaches_all(config: &Config, n: u32, rng: &mut Rng) -> bool {
             None => Visited.on_broadcast(Rumor(0), &mut cx),
             Some(message) => Visited.on_receive(from, &message, &mut cx),
         }
+
         for multicast in payloads.multicasts {
             let message = Rc::new(multicast.message);
             let dests = effects.dests.iter();
             queue.extend(dests.map(|&dest| (id, dest, Some(message.clone()))));
         }
     }
+
     (0..n).all(|node| known.contains(Peer(node), Rumor(0)))
 }
 
@@ -160,8 +167,9 @@ fn reliability(spec: &str, trials: u32) -> (f64, f64) {
     let reached = (0..trials)
         .filter(|_| reaches_all(&config, 25, &mut rng))
         .count();
-    let (fraction, trials) = (reached as f64 / f64::from(trials), f64::from(trials));
-    let margin = 3.29 * (fraction * (1.0 - fraction) / trials).sqrt();
+
+    let fraction = reached as f64 / f64::from(trials);
+    let margin = 3.29 * (fraction * (1.0 - fraction) / f64::from(trials)).sqrt();
     println!("{spec}: {fraction} ± {margin}");
     (fraction, margin)
 }

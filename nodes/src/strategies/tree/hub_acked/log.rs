@@ -14,8 +14,11 @@ use crate::strategy::{Peer, Rumor};
 /// The log of a hub.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct HubLog {
+    /// The entries that have not been trimmed.
     rumors: Vec<Rumor>,
+    /// The position of the first of `rumors`.
     base: u64,
+    /// The position before which all entries have been sent to every peer.
     flushed: u64,
     /// The position that each peer has acknowledged. Empty until the node acts as a hub.
     acked: Vec<u64>,
@@ -34,11 +37,11 @@ impl HubLog {
     /// Appends `rumors`, for a cluster of `size` members. Returns `true` if they are the first
     /// unflushed entries, in which case the caller must schedule a flush.
     pub(super) fn append(&mut self, rumors: impl IntoIterator<Item = Rumor>, size: u32) -> bool {
-        let idle = self.end() == self.flushed;
+        let was_flushed = self.end() == self.flushed;
         self.rumors.extend(rumors);
         self.acked
             .resize(size as usize, self.base.min(self.flushed));
-        idle && self.end() > self.flushed
+        was_flushed && self.end() > self.flushed
     }
 
     /// Marks the unflushed entries as flushed, and returns them.
@@ -63,26 +66,33 @@ impl HubLog {
 
     /// Returns the peers, other than `me`, whose acknowledged position is less than `position`.
     pub(super) fn behind(&self, me: Peer, position: u64) -> Vec<Peer> {
-        let peers = (0..).map(Peer).zip(&self.acked);
-        let behind = peers.filter(|&(peer, &acked)| peer != me && acked < position);
-        behind.map(|(peer, _)| peer).collect()
+        self.positions_of_others(me)
+            .filter(|&(_, acked)| acked < position)
+            .map(|(peer, _)| peer)
+            .collect()
     }
 
     /// Returns up to `limit` flushed entries that `peer` has not acknowledged.
     pub(super) fn missing(&self, peer: Peer, limit: usize) -> Segment {
         let acked = self.acked.get(peer.index()).copied().unwrap_or_default();
-        let flushed = (self.flushed - acked.min(self.flushed)) as usize;
-        self.segment(acked, limit.min(flushed))
+        let unacked = self.flushed.saturating_sub(acked) as usize;
+        self.segment(acked, limit.min(unacked))
     }
 
     /// Drops the entries that all peers have acknowledged.
     pub(super) fn trim(&mut self, me: Peer) {
-        let peers = (0..).map(Peer).zip(&self.acked);
-        let others = peers.filter(|&(peer, _)| peer != me);
-        let min_acked = others.map(|(_, &acked)| acked).min();
+        let min_acked = self.positions_of_others(me).map(|(_, acked)| acked).min();
         let base = min_acked.unwrap_or(self.flushed).max(self.base);
         self.rumors.drain(..(base - self.base) as usize);
         self.base = base;
+    }
+
+    /// Returns each peer other than `me` with its acknowledged position.
+    fn positions_of_others(&self, me: Peer) -> impl Iterator<Item = (Peer, u64)> {
+        (0..)
+            .map(Peer)
+            .zip(self.acked.iter().copied())
+            .filter(move |&(peer, _)| peer != me)
     }
 
     fn end(&self) -> u64 {

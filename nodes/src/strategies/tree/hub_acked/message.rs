@@ -6,8 +6,8 @@ use crate::strategy::{Rumor, Wire, wire};
 
 /// A node's position in a hub's log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LogPosition {
-    /// The incarnation of the hub that the log belongs to.
+pub(crate) struct LogPosition {
+    /// The incarnation of the hub that the log belongs to, or 0 if the node has not heard from it.
     pub epoch: u64,
     /// The node has all entries before this position.
     pub have: u64,
@@ -16,7 +16,7 @@ pub struct LogPosition {
 /// A message of the `hub-acked` strategy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Message {
+pub(crate) enum Message {
     /// Rumors for a hub to take responsibility for, with a piggybacked acknowledgment.
     Up {
         /// The rumors.
@@ -41,26 +41,30 @@ pub enum Message {
         rumors: Vec<Rumor>,
     },
     /// A segment of a hub's log.
-    Down {
-        /// The incarnation of the hub.
-        epoch: u64,
-        /// The position of the first rumor.
-        from: u64,
-        /// The rumors.
-        #[serde(with = "wire::rumors")]
-        rumors: Vec<Rumor>,
-        /// The position before which the hub has sent all entries to every node.
-        flushed: u64,
-        /// `true` for a resend to one node, which has acknowledged everything before `from`.
-        #[serde(rename = "again")]
-        resent: bool,
-    },
+    Down(Down),
+}
+
+/// A segment of a hub's log, as the hub sends it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Down {
+    /// The incarnation of the hub.
+    pub epoch: u64,
+    /// The position of the first rumor.
+    pub from: u64,
+    /// The rumors.
+    #[serde(with = "wire::rumors")]
+    pub rumors: Vec<Rumor>,
+    /// The position before which the hub has sent all entries to every node.
+    pub flushed: u64,
+    /// `true` for a resend to one node, which has acknowledged everything before `from`.
+    #[serde(rename = "again")]
+    pub resent: bool,
 }
 
 impl Wire for Message {
     fn rumor_count(&self) -> usize {
         match self {
-            Message::Up { rumors, .. } | Message::Down { rumors, .. } => rumors.len(),
+            Message::Up { rumors, .. } | Message::Down(Down { rumors, .. }) => rumors.len(),
             Message::Ack { .. } | Message::Taken { .. } => 0,
         }
     }
@@ -69,6 +73,6 @@ impl Wire for Message {
 /// A stored record that this node has taken responsibility for rumors as a hub.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "was-hub")]
-pub struct WasHub;
+pub(crate) struct WasHub;
 
 impl Wire for WasHub {}

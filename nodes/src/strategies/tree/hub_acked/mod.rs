@@ -52,6 +52,7 @@ mod message;
 mod tests;
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::time::Duration;
 
 use rand::RngExt as _;
@@ -60,8 +61,7 @@ use swelkie_protocol::Time;
 use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
 use crate::strategy::{Context, Peer, Rumor, Strategy, StrategyInfo, Tag};
 use log::HubLog;
-
-pub(crate) use message::{LogPosition, Message, WasHub};
+use message::{Down, LogPosition, Message, WasHub};
 
 /// The preferred hub of all nodes.
 const FIRST_HUB: Peer = Peer(0);
@@ -71,6 +71,8 @@ const BATCH: usize = 1000;
 const MAX_TIMEOUTS: u32 = 2;
 /// The time between attempts to return to the first hub, as a multiple of `retry`.
 const FAILBACK_RETRIES: u32 = 10;
+/// The range of a hub's random epoch. Integers below 2^52 are exact in every JSON library.
+const EPOCHS: Range<u64> = 1..1 << 52;
 
 const FLUSH: Tag = Tag(0);
 const RESEND: Tag = Tag(1);
@@ -79,27 +81,38 @@ const ACK: Tag = Tag(3);
 
 /// The `hub-acked` strategy. See the [module documentation](self).
 #[derive(Clone, Debug, Default)]
-pub struct HubAcked {
+pub(crate) struct HubAcked {
     /// This node's current hub.
     hub: Peer,
     /// The time at which the node switched to `hub`, or last tried the first hub.
     hub_since: Time,
-    /// The rumors that no hub has taken over yet, oldest first, with their last send times.
-    pending: Vec<(Rumor, Time)>,
+    /// The rumors that no hub has taken over yet, oldest first.
+    pending: Vec<PendingRumor>,
+    /// `true` if the [`RETRY`] timer is pending.
     retry_armed: bool,
     /// The number of consecutive timeouts of the current hub.
     timeouts: u32,
     /// This node's own log, used when it acts as a hub.
     log: HubLog,
-    epoch: u64,
+    /// The id of this incarnation as a hub, which is drawn when it first appends to `log`.
+    epoch: Option<u64>,
     /// `true` if this node has acted as a hub, in this incarnation or an earlier one.
     was_hub: bool,
+    /// `true` if the [`RESEND`] timer is pending.
     resend_armed: bool,
     /// The position that all peers should have acknowledged when the resend timer fires.
     expected_ack: u64,
     /// This node's position in each hub's log.
     cursors: BTreeMap<Peer, Cursor>,
+    /// `true` if the [`ACK`] timer is pending.
     ack_armed: bool,
+}
+
+/// A rumor that this node has sent to a hub and is still responsible for.
+#[derive(Clone, Copy, Debug)]
+struct PendingRumor {
+    rumor: Rumor,
+    sent_at: Time,
 }
 
 /// A node's progress through one hub's log.
@@ -110,9 +123,31 @@ struct Cursor {
     ack_pending_since: Option<Time>,
 }
 
+impl Cursor {
+    /// Moves past the entries of `down`, unless they follow a gap.
+    fn advance(&mut self, down: &Down) {
+        if self.position.epoch != down.epoch {
+            self.position = LogPosition {
+                epoch: down.epoch,
+                have: 0,
+            };
+        }
+        if down.resent || down.from <= self.position.have {
+            let end = down.from.saturating_add(down.rumors.len() as u64);
+            self.position.have = self.position.have.max(end);
+        }
+    }
+
+    /// Returns the position for an acknowledgment that is being sent, so that none is pending.
+    fn acknowledge(&mut self) -> LogPosition {
+        self.ack_pending_since = None;
+        self.position
+    }
+}
+
 /// The parameters of [`HubAcked`].
 #[derive(Clone, Copy, Debug)]
-pub struct Config {
+pub(crate) struct Config {
     down: Duration,
     ack: Duration,
     retry: Duration,
@@ -125,42 +160,46 @@ impl HubAcked {
             self.append_to_log(rumors.iter().copied(), cx);
             return;
         }
-        let now = cx.now();
+
+        let sent_at = cx.now();
         for batch in rumors.chunks(BATCH) {
-            self.pending.extend(batch.iter().map(|&rumor| (rumor, now)));
+            self.pending
+                .extend(batch.iter().map(|&rumor| PendingRumor { rumor, sent_at }));
             self.send_up(self.hub, batch.to_vec(), cx);
         }
+
         if !self.retry_armed && !self.pending.is_empty() {
             self.retry_armed = true;
             cx.set_timer(self.timeout(cx), RETRY);
         }
     }
 
+    /// Sends `rumors` to `hub`, with a piggybacked acknowledgment of the hub's log.
     fn send_up(&mut self, hub: Peer, rumors: Vec<Rumor>, cx: &mut Context<Self>) {
-        let cursor = self.cursors.get_mut(&hub);
-        let position = cursor.map_or_else(LogPosition::default, |cursor| {
-            cursor.ack_pending_since = None;
-            cursor.position
-        });
+        let position = match self.cursors.get_mut(&hub) {
+            Some(cursor) => cursor.acknowledge(),
+            None => LogPosition::default(),
+        };
         cx.send(hub, Message::Up { rumors, position });
     }
 
     /// Returns the time to wait for the hub's batch, which doubles after each timeout.
     fn timeout(&self, cx: &Context<Self>) -> Duration {
-        (cx.config().down + cx.config().retry) * (1 << self.timeouts.min(2))
+        (cx.config().down + cx.config().retry) * (1 << self.timeouts)
     }
 
     /// Appends `rumors` to this node's own log, as a hub.
     fn append_to_log(&mut self, rumors: impl IntoIterator<Item = Rumor>, cx: &mut Context<Self>) {
-        if self.epoch == 0 {
-            // Integers below 2^52 are exact in every JSON library.
-            self.epoch = cx.rng().random_range(1..1 << 52);
+        if self.epoch.is_none() {
+            self.epoch = Some(cx.rng().random_range(EPOCHS));
         }
         if !self.was_hub {
             self.was_hub = true;
             cx.store(WasHub);
         }
-        if self.log.append(rumors, cx.size()) {
+
+        let needs_flush = self.log.append(rumors, cx.size());
+        if needs_flush {
             cx.set_timer(cx.config().down, FLUSH);
         }
     }
@@ -171,7 +210,8 @@ impl HubAcked {
             return;
         }
         let before = self.pending.len();
-        self.pending.retain(|(rumor, _)| !rumors.contains(rumor));
+        self.pending
+            .retain(|pending| !rumors.contains(&pending.rumor));
         if self.pending.len() < before {
             self.timeouts = 0;
         }
@@ -181,14 +221,15 @@ impl HubAcked {
     fn flush(&mut self, cx: &mut Context<Self>) {
         let segment = self.log.flush();
         let flushed = self.log.flushed();
-        let down = Message::Down {
-            epoch: self.epoch,
+        let down = Down {
+            epoch: self.epoch.expect("a flush follows an append"),
             from: segment.from,
             rumors: segment.rumors,
             flushed,
             resent: false,
         };
-        cx.send_to_all(cx.others(), None, down);
+        cx.send_to_all(cx.others(), None, Message::Down(down));
+
         if !self.resend_armed {
             self.resend_armed = true;
             self.expected_ack = flushed;
@@ -202,6 +243,8 @@ impl HubAcked {
             self.resend_to(peer, cx);
         }
         self.log.trim(cx.id());
+
+        // Check again later, until every peer has acknowledged all flushed entries.
         self.expected_ack = self.log.flushed();
         self.resend_armed = !self.log.behind(cx.id(), self.expected_ack).is_empty();
         if self.resend_armed {
@@ -209,61 +252,71 @@ impl HubAcked {
         }
     }
 
-    fn resend_to(&mut self, peer: Peer, cx: &mut Context<Self>) {
+    /// Sends `peer` a batch of the entries that it has not acknowledged, if this node has a log.
+    fn resend_to(&self, peer: Peer, cx: &mut Context<Self>) {
+        let Some(epoch) = self.epoch else {
+            return;
+        };
+
         let segment = self.log.missing(peer, BATCH);
-        let down = Message::Down {
-            epoch: self.epoch,
+        let down = Down {
+            epoch,
             from: segment.from,
             rumors: segment.rumors,
             flushed: self.log.flushed(),
             resent: true,
         };
-        cx.send(peer, down);
+        cx.send(peer, Message::Down(down));
     }
 
-    /// Handles a peer's acknowledgment of this hub's log.
-    fn on_ack(&mut self, from: Peer, position: LogPosition, more: bool, cx: &mut Context<Self>) {
-        if position.epoch == self.epoch {
+    /// Records a peer's position in this hub's log. A position in an earlier log is ignored.
+    fn record_position(&mut self, from: Peer, position: LogPosition) {
+        if self.epoch == Some(position.epoch) {
             self.log.acknowledge(from, position.have);
         }
-        if more && self.epoch != 0 {
-            self.resend_to(from, cx);
+    }
+
+    /// Takes responsibility, as a hub, for the rumors that a peer sent.
+    fn on_up(&mut self, from: Peer, rumors: &[Rumor], cx: &mut Context<Self>) {
+        let mut new = Vec::new();
+        let mut known = Vec::new();
+        for &rumor in rumors {
+            if cx.deliver(rumor) {
+                new.push(rumor);
+            } else {
+                known.push(rumor);
+            }
+        }
+
+        // The sender releases new rumors when it sees them in the next batch. Known rumors may not
+        // be in any later batch, so they need their own reply.
+        if !new.is_empty() {
+            self.append_to_log(new, cx);
+        }
+        if !known.is_empty() {
+            cx.send(from, Message::Taken { rumors: known });
         }
     }
 
     /// Handles a hub's batch: delivers its rumors, and acknowledges it or requests a gap.
-    fn on_down(&mut self, from: Peer, down: &Message, cx: &mut Context<Self>) {
-        let Message::Down {
-            epoch,
-            from: first,
-            rumors,
-            flushed,
-            resent,
-        } = down
-        else {
-            return;
-        };
-        for &rumor in rumors {
+    fn on_down(&mut self, hub: Peer, down: &Down, cx: &mut Context<Self>) {
+        for &rumor in &down.rumors {
             cx.deliver(rumor);
         }
-        self.release(rumors);
-        let cursor = self.cursors.entry(from).or_default();
-        if cursor.position.epoch != *epoch {
-            cursor.position = LogPosition {
-                epoch: *epoch,
-                have: 0,
+        self.release(&down.rumors);
+
+        let cursor = self.cursors.entry(hub).or_default();
+        cursor.advance(down);
+
+        let has_gap = cursor.position.have < down.flushed;
+        if has_gap || down.resent {
+            let ack = Message::Ack {
+                position: cursor.acknowledge(),
+                more: has_gap,
             };
-        }
-        if *resent || *first <= cursor.position.have {
-            let end = first.saturating_add(rumors.len() as u64);
-            cursor.position.have = cursor.position.have.max(end);
-        }
-        let more = cursor.position.have < *flushed;
-        if more || *resent {
-            cursor.ack_pending_since = None;
-            let position = cursor.position;
-            cx.send(from, Message::Ack { position, more });
+            cx.send(hub, ack);
         } else if cursor.ack_pending_since.is_none() {
+            // Wait for a message that the acknowledgment can be piggybacked on.
             cursor.ack_pending_since = Some(cx.now());
             if !self.ack_armed {
                 self.ack_armed = true;
@@ -274,63 +327,67 @@ impl HubAcked {
 
     /// Sends the acknowledgments that could not be piggybacked in time.
     fn send_due_acks(&mut self, cx: &mut Context<Self>) {
-        let (ack, now) = (cx.config().ack, cx.now());
-        let mut next: Option<Duration> = None;
+        let now = cx.now();
+        let max_wait = cx.config().ack;
+
         for (&hub, cursor) in &mut self.cursors {
-            let Some(since) = cursor.ack_pending_since else {
-                continue;
-            };
-            match ack
-                .checked_sub(now - since)
-                .filter(|remaining| !remaining.is_zero())
+            if cursor
+                .ack_pending_since
+                .is_some_and(|since| now - since >= max_wait)
             {
-                Some(remaining) => next = Some(next.map_or(remaining, |next| next.min(remaining))),
-                None => {
-                    cursor.ack_pending_since = None;
-                    let (position, more) = (cursor.position, false);
-                    cx.send(hub, Message::Ack { position, more });
-                }
+                let ack = Message::Ack {
+                    position: cursor.acknowledge(),
+                    more: false,
+                };
+                cx.send(hub, ack);
             }
         }
-        self.ack_armed = next.is_some();
-        if let Some(remaining) = next {
-            cx.set_timer(remaining, ACK);
+
+        let oldest_pending = self
+            .cursors
+            .values()
+            .filter_map(|cursor| cursor.ack_pending_since)
+            .min();
+        self.ack_armed = oldest_pending.is_some();
+        if let Some(since) = oldest_pending {
+            cx.set_timer(max_wait - (now - since), ACK);
         }
     }
 
     /// Resends overdue rumors to the hub, or to the next hub after too many timeouts.
     fn retry_pending(&mut self, cx: &mut Context<Self>) {
         self.retry_armed = false;
-        let Some(&(_, oldest)) = self.pending.first() else {
+        let Some(oldest) = self.pending.first() else {
             return;
         };
-        let (now, timeout) = (cx.now(), self.timeout(cx));
-        if let Some(remaining) = timeout
-            .checked_sub(now - oldest)
-            .filter(|delay| !delay.is_zero())
-        {
+
+        // The rumor for which the timer was set may have been released since.
+        let now = cx.now();
+        let remaining = self.timeout(cx).saturating_sub(now - oldest.sent_at);
+        if !remaining.is_zero() {
             self.retry_armed = true;
             cx.set_timer(remaining, RETRY);
             return;
         }
+
         self.timeouts += 1;
         if self.timeouts >= MAX_TIMEOUTS {
-            self.timeouts = 0;
-            self.hub = Peer((self.hub.0 + 1) % cx.size());
-            self.hub_since = now;
+            let next_hub = Peer((self.hub.0 + 1) % cx.size());
+            self.switch_hub(next_hub, now);
         }
-        let pending = std::mem::take(&mut self.pending);
-        let rumors: Vec<Rumor> = pending.into_iter().map(|(rumor, _)| rumor).collect();
+
+        let rumors: Vec<Rumor> = std::mem::take(&mut self.pending)
+            .into_iter()
+            .map(|pending| pending.rumor)
+            .collect();
         self.submit(&rumors, cx);
     }
 
     /// Switches to `from` if it precedes the current hub, because it is evidently up.
-    fn fail_back(&mut self, from: Peer, cx: &Context<Self>) {
-        if from < self.hub {
-            self.hub = from;
-            self.hub_since = cx.now();
-            self.timeouts = 0;
-        }
+    fn switch_hub(&mut self, hub: Peer, now: Time) {
+        self.hub = hub;
+        self.hub_since = now;
+        self.timeouts = 0;
     }
 }
 
@@ -386,6 +443,7 @@ impl Strategy for HubAcked {
         if known.is_empty() {
             return;
         }
+
         // Other nodes have released the rumors that a hub took over. A former hub cannot hand them
         // to another hub, which may already know them and would then not spread them.
         if self.was_hub {
@@ -395,14 +453,14 @@ impl Strategy for HubAcked {
         }
     }
 
-    fn on_record(&mut self, WasHub: WasHub, _cx: &mut Context<Self>) {
+    fn on_record(&mut self, _record: WasHub, _cx: &mut Context<Self>) {
         self.was_hub = true;
     }
 
     fn on_broadcast(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
-        if self.hub != FIRST_HUB
-            && cx.now() - self.hub_since >= cx.config().retry * FAILBACK_RETRIES
-        {
+        // Periodically try the first hub too. If it replies, the node switches back to it.
+        let failback_interval = cx.config().retry * FAILBACK_RETRIES;
+        if self.hub != FIRST_HUB && cx.now() - self.hub_since >= failback_interval {
             self.hub_since = cx.now();
             self.send_up(FIRST_HUB, vec![rumor], cx);
         }
@@ -410,29 +468,24 @@ impl Strategy for HubAcked {
     }
 
     fn on_receive(&mut self, from: Peer, message: &Message, cx: &mut Context<Self>) {
-        self.fail_back(from, cx);
+        // The sender is evidently up, so prefer it if it precedes the current hub.
+        if from < self.hub {
+            self.switch_hub(from, cx.now());
+        }
+
         match message {
             Message::Up { rumors, position } => {
-                let (mut new, mut known) = (Vec::new(), Vec::new());
-                for &rumor in rumors {
-                    let list = if cx.deliver(rumor) {
-                        &mut new
-                    } else {
-                        &mut known
-                    };
-                    list.push(rumor);
-                }
-                if !new.is_empty() {
-                    self.append_to_log(new, cx);
-                }
-                if !known.is_empty() {
-                    cx.send(from, Message::Taken { rumors: known });
-                }
-                self.on_ack(from, *position, false, cx);
+                self.on_up(from, rumors, cx);
+                self.record_position(from, *position);
             }
-            Message::Ack { position, more } => self.on_ack(from, *position, *more, cx),
+            Message::Ack { position, more } => {
+                self.record_position(from, *position);
+                if *more {
+                    self.resend_to(from, cx);
+                }
+            }
             Message::Taken { rumors } => self.release(rumors),
-            Message::Down { .. } => self.on_down(from, message, cx),
+            Message::Down(down) => self.on_down(from, down, cx),
         }
     }
 
@@ -441,7 +494,8 @@ impl Strategy for HubAcked {
             FLUSH => self.flush(cx),
             RESEND => self.resend(cx),
             RETRY => self.retry_pending(cx),
-            _ => self.send_due_acks(cx),
+            ACK => self.send_due_acks(cx),
+            _ => unreachable!("no timer has {tag:?}"),
         }
     }
 }

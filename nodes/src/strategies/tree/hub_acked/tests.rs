@@ -14,13 +14,13 @@ fn up(numbers: &[u32]) -> Message {
 }
 
 fn down(from: u64, numbers: &[u32], flushed: u64) -> Message {
-    Message::Down {
+    Message::Down(Down {
         epoch: 9,
         from,
         rumors: rumors(numbers),
         flushed,
         resent: false,
-    }
+    })
 }
 
 fn leaf(id: u32) -> Probe<HubAcked> {
@@ -44,7 +44,7 @@ fn hub_resends_unacknowledged_batches() {
     assert_eq!(dests, &[1, 2, 3]);
     assert!(batch.contains("from: 0, rumors: [Rumor(7), Rumor(5)], flushed: 2, resent: false"));
     let position = LogPosition {
-        epoch: hub.node.epoch,
+        epoch: hub.node.epoch.unwrap(),
         have: 2,
     };
     hub.receive(
@@ -108,13 +108,13 @@ fn requests_gaps_immediately() {
     let mut node = leaf(2);
     node.receive(0, down(0, &[1], 1));
     assert_eq!(node.receive(0, down(3, &[4], 4)), [(vec![0], ack(1, true))]);
-    let resent = Message::Down {
+    let resent = Message::Down(Down {
         epoch: 9,
         from: 1,
         rumors: rumors(&[2, 3, 4]),
         flushed: 4,
         resent: true,
-    };
+    });
     assert_eq!(node.receive(0, resent), [(vec![0], ack(4, false))]);
     assert_eq!(node.known(), [1, 2, 3, 4]);
 }
@@ -200,8 +200,7 @@ fn cluster(seed: u64) -> Cluster {
 
 fn broadcast(cluster: &mut Cluster, values: std::ops::Range<usize>) {
     for value in values {
-        let body = format!(r#"{{"type":"broadcast","message":{value}}}"#);
-        cluster.request(value % 6, &body);
+        cluster.broadcast(value % 6, value);
         cluster.run_for(Duration::from_millis(20));
     }
 }
@@ -231,11 +230,11 @@ fn acknowledged_values_survive_restarts() {
         cluster.set_loss(0.2);
         for step in 0..9 {
             broadcast(&mut cluster, step * 10..step * 10 + 10);
-            cluster.restart((step + seed as usize) % 6, false);
-            cluster.restart(step % 2, false);
+            cluster.restart((step + seed as usize) % 6);
+            cluster.restart(step % 2);
         }
         for node in 0..6 {
-            cluster.restart(node, false);
+            cluster.restart(node);
         }
         cluster.set_loss(0.0);
         cluster.run_for(Duration::from_secs(5));
@@ -248,7 +247,7 @@ fn wiped_node_loses_unreplicated_values() {
     let mut cluster = cluster(1);
     cluster.set_partitioned(true);
     broadcast(&mut cluster, 0..6);
-    cluster.restart(5, true);
+    cluster.wipe(5);
     cluster.set_partitioned(false);
     cluster.run_for(Duration::from_secs(20));
     assert_eq!(cluster.read(0, "messages"), [0, 1, 2, 3, 4]);

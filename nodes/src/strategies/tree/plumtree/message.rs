@@ -7,7 +7,7 @@ use crate::strategy::{Peer, Rumor, Wire, wire};
 /// A message of the `plumtree` strategy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Message {
+pub(crate) enum Message {
     /// A request to join the overlay through the receiver.
     Join,
     /// A join request on a random walk through the overlay.
@@ -80,21 +80,25 @@ pub enum Message {
     /// A request to make the link lazy, because it delivered a duplicate.
     Prune,
     /// A heartbeat.
-    Alive {
-        /// The XOR of the keys of all rumors that the sender knows.
-        #[serde(with = "wire::key")]
-        sum: u64,
-        /// `true` if the sender has received no new rumor recently.
-        quiet: bool,
-        /// `true` if the receiver is in the sender's active view.
-        linked: bool,
-    },
+    Alive(Heartbeat),
     /// The keys of all rumors that the sender knows.
     Inventory {
         /// The keys of the rumors.
         #[serde(with = "wire::keys")]
         keys: Vec<u64>,
     },
+}
+
+/// The periodic message that shows that its sender is up.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Heartbeat {
+    /// The XOR of the keys of all rumors that the sender knows.
+    #[serde(with = "wire::key")]
+    pub sum: u64,
+    /// `true` if the sender has received no new rumor recently.
+    pub quiet: bool,
+    /// `true` if the receiver is in the sender's active view.
+    pub linked: bool,
 }
 
 impl Wire for Message {

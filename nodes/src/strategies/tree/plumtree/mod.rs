@@ -56,9 +56,8 @@ use swelkie_protocol::Time;
 
 use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
 use crate::strategy::{Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo, Tag};
+use message::Message;
 use views::{PartialViews, ViewSizes};
-
-pub(crate) use message::Message;
 
 const TICK: Tag = Tag(0);
 const ANNOUNCE: Tag = Tag(1);
@@ -74,10 +73,10 @@ const BATCH: usize = 1000;
 
 /// The `plumtree` strategy. See the [module documentation](self).
 #[derive(Clone, Debug, Default)]
-pub struct Plumtree {
+pub(crate) struct Plumtree {
     views: PartialViews,
-    /// The passive peer with an outstanding neighbor request, and the time of the request.
-    neighbor_request: Option<(Peer, Time)>,
+    neighbor_request: Option<NeighborRequest>,
+    /// The number of ticks so far, modulo 2^32.
     ticks: u32,
     /// The origin whose rumors prune links.
     root: Option<Peer>,
@@ -86,11 +85,27 @@ pub struct Plumtree {
     checksum: u64,
     /// The time at which the node last learned a new rumor.
     last_delivery: Time,
-    /// The keys to announce to lazy neighbors, each with the sender, which needs no announcement.
-    announcements: Vec<(u64, Option<Peer>)>,
+    /// The new rumors that have not been announced to lazy neighbors yet.
+    announcements: Vec<Announcement>,
     /// The rumors that have been announced but not received.
     missing: Vec<AnnouncedRumor>,
+    /// `true` if the [`GRAFT`] timer is pending.
     graft_armed: bool,
+}
+
+/// An unanswered request to a passive peer to become a neighbor.
+#[derive(Clone, Copy, Debug)]
+struct NeighborRequest {
+    peer: Peer,
+    sent_at: Time,
+}
+
+/// A rumor to announce to lazy neighbors.
+#[derive(Clone, Copy, Debug)]
+struct Announcement {
+    key: u64,
+    /// The peer that sent the rumor, which needs no announcement.
+    from: Option<Peer>,
 }
 
 /// A rumor that has been announced but not received.
@@ -105,7 +120,7 @@ struct AnnouncedRumor {
 
 /// The parameters of [`Plumtree`].
 #[derive(Clone, Copy, Debug)]
-pub struct Config {
+pub(crate) struct Config {
     sizes: ViewSizes,
     wait: Duration,
     lazy: Duration,
@@ -125,40 +140,43 @@ impl Plumtree {
         let keys: Vec<u64> = rumors.iter().map(|&rumor| cx.key(rumor)).collect();
         self.checksum = keys.iter().fold(self.checksum, |sum, key| sum ^ key);
         self.missing.retain(|missing| !keys.contains(&missing.key));
-        let eager = self.views.active.iter().filter(|link| !link.lazy);
-        let dests = eager
-            .map(|link| link.peer)
-            .filter(|&peer| Some(peer) != from);
-        cx.send_to(dests, message);
+
+        let eager_peers = self
+            .views
+            .active
+            .iter()
+            .filter(|link| !link.lazy && Some(link.peer) != from)
+            .map(|link| link.peer);
+        cx.send_to(eager_peers, message);
+
         if self.views.active.iter().any(|link| link.lazy) {
             if self.announcements.is_empty() {
                 cx.set_timer(cx.config().lazy, ANNOUNCE);
             }
             self.announcements
-                .extend(keys.iter().map(|&key| (key, from)));
+                .extend(keys.iter().map(|&key| Announcement { key, from }));
         }
     }
 
+    /// Sends the queued announcements over the lazy links.
     fn announce(&mut self, cx: &mut Context<Self>) {
         let announcements = std::mem::take(&mut self.announcements);
         for link in self.views.active.iter().filter(|link| link.lazy) {
-            let unknown = announcements
+            let keys: Vec<u64> = announcements
                 .iter()
-                .filter(|(_, from)| *from != Some(link.peer));
-            let keys: Vec<u64> = unknown.map(|(key, _)| *key).collect();
+                .filter(|announcement| announcement.from != Some(link.peer))
+                .map(|announcement| announcement.key)
+                .collect();
             if !keys.is_empty() {
                 cx.send(link.peer, Message::IHave { keys });
             }
         }
     }
 
+    /// Forwards a new rumor, or prunes the link that delivered a duplicate from the root.
     fn on_gossip(&mut self, from: Peer, rumor: Rumor, origin: Peer, cx: &mut Context<Self>) {
-        let root_expired =
-            cx.now() - self.root_last_seen > cx.config().interval * ROOT_TIMEOUT_TICKS;
-        if root_expired || self.root.is_none_or(|root| origin <= root) {
-            self.root = Some(origin);
-            self.root_last_seen = cx.now();
-        }
+        self.update_root(origin, cx);
+
         if cx.deliver(rumor) {
             self.forward(Some(from), &[rumor], Message::Gossip { rumor, origin }, cx);
         } else if self.root == Some(origin)
@@ -169,11 +187,41 @@ impl Plumtree {
         }
     }
 
+    /// Makes `origin` the root, unless a lower-numbered origin has been seen recently.
+    fn update_root(&mut self, origin: Peer, cx: &Context<Self>) {
+        let now = cx.now();
+        let timeout = cx.config().interval * ROOT_TIMEOUT_TICKS;
+        let has_expired = now - self.root_last_seen > timeout;
+        if has_expired || self.root.is_none_or(|root| origin <= root) {
+            self.root = Some(origin);
+            self.root_last_seen = now;
+        }
+    }
+
+    /// Delivers the rumors that repair an omission, and forwards the new ones.
+    fn on_missed(&mut self, from: Peer, rumors: &[Rumor], cx: &mut Context<Self>) {
+        let new = cx.deliver_all(rumors);
+        if !new.is_empty() {
+            let message = Message::Missed {
+                rumors: new.clone(),
+            };
+            self.forward(Some(from), &new, message, cx);
+        }
+    }
+
+    /// Makes the link to `from` eager, and sends the rumors that it requested.
+    fn on_graft(&mut self, from: Peer, keys: &[u64], cx: &mut Context<Self>) {
+        if let Some(link) = self.views.link(from) {
+            link.lazy = false;
+        }
+        Plumtree::send_missed(from, &cx.find_known(keys), cx);
+    }
+
     /// Records that `from` has these keys, and schedules a graft after `wait` for unknown ones.
     fn expect_rumors(&mut self, from: Peer, keys: &[u64], wait: Duration, cx: &mut Context<Self>) {
         let due = cx.now() + wait;
         for &key in keys {
-            if cx.find(key).is_some_and(|rumor| cx.has(rumor)) {
+            if cx.has_key(key) {
                 continue;
             }
             match self.missing.iter_mut().find(|missing| missing.key == key) {
@@ -190,35 +238,35 @@ impl Plumtree {
     }
 
     fn arm_graft_timer(&mut self, cx: &mut Context<Self>) {
-        let next = self.missing.iter().map(|missing| missing.due).min();
-        if let Some(next) = next.filter(|_| !self.graft_armed) {
+        if self.graft_armed {
+            return;
+        }
+        if let Some(due) = self.missing.iter().map(|missing| missing.due).min() {
             self.graft_armed = true;
-            cx.set_timer(next - cx.now(), GRAFT);
+            cx.set_timer(due - cx.now(), GRAFT);
         }
     }
 
     /// Requests the announced rumors that are overdue.
     fn graft(&mut self, cx: &mut Context<Self>) {
         self.graft_armed = false;
-        let (now, next) = (cx.now(), cx.now() + cx.config().wait);
-        let mut requests: Vec<(Peer, Vec<u64>)> = Vec::new();
+        let now = cx.now();
+
         // Each source is asked once. Later announcements and inventories add sources again.
-        self.missing.retain_mut(|missing| {
-            if missing.due > now {
-                return true;
-            }
-            if missing.sources.is_empty() {
-                return false;
-            }
+        self.missing
+            .retain(|missing| missing.due > now || !missing.sources.is_empty());
+
+        let mut keys_by_source: Vec<(Peer, Vec<u64>)> = Vec::new();
+        for missing in self.missing.iter_mut().filter(|missing| missing.due <= now) {
             let source = missing.sources.remove(0);
-            missing.due = next;
-            match requests.iter_mut().find(|(peer, _)| *peer == source) {
+            missing.due = now + cx.config().wait;
+            match keys_by_source.iter_mut().find(|(peer, _)| *peer == source) {
                 Some((_, keys)) => keys.push(missing.key),
-                None => requests.push((source, vec![missing.key])),
+                None => keys_by_source.push((source, vec![missing.key])),
             }
-            true
-        });
-        for (source, keys) in requests {
+        }
+
+        for (source, keys) in keys_by_source {
             if let Some(link) = self.views.link(source) {
                 link.lazy = false;
             }
@@ -238,23 +286,13 @@ impl Plumtree {
     fn on_inventory(&mut self, from: Peer, remote_keys: &[u64], cx: &mut Context<Self>) {
         let mut sorted = remote_keys.to_vec();
         sorted.sort_unstable();
-        let missing = cx
-            .known()
-            .filter(|&rumor| sorted.binary_search(&cx.key(rumor)).is_err());
-        let missing: Vec<Rumor> = missing.collect();
-        Plumtree::send_missed(from, &missing, cx);
+        Plumtree::send_missed(from, &cx.known_except(&sorted), cx);
         self.expect_rumors(from, remote_keys, cx.config().lazy, cx);
     }
 
-    fn inventory(&self, cx: &Context<Self>) -> Message {
-        Message::Inventory {
-            keys: cx.known().map(|rumor| cx.key(rumor)).collect(),
-        }
-    }
-
-    fn heartbeat(&self, linked: bool, cx: &Context<Self>) -> Message {
-        let (sum, quiet) = (self.checksum, self.is_quiet(cx));
-        Message::Alive { sum, quiet, linked }
+    fn send_inventory(to: Peer, cx: &mut Context<Self>) {
+        let keys = cx.known_keys().collect();
+        cx.send(to, Message::Inventory { keys });
     }
 
     fn is_quiet(&self, cx: &Context<Self>) -> bool {
@@ -325,7 +363,7 @@ impl Strategy for Plumtree {
     }
 
     fn start(&mut self, cx: &mut Context<Self>) {
-        self.checksum = cx.known().fold(0, |sum, rumor| sum ^ cx.key(rumor));
+        self.checksum = cx.known_keys().fold(0, |sum, key| sum ^ key);
         self.last_delivery = cx.now();
         self.join(cx);
         cx.set_cycle_timer(cx.config().interval, TICK);
@@ -340,41 +378,42 @@ impl Strategy for Plumtree {
     }
 
     fn on_receive(&mut self, from: Peer, message: &Message, cx: &mut Context<Self>) {
-        let now = cx.now();
         if let Some(link) = self.views.link(from) {
-            link.last_seen = now;
+            link.last_seen = cx.now();
         }
+
         match message {
-            &Message::Gossip { rumor, origin } => self.on_gossip(from, rumor, origin, cx),
-            Message::Missed { rumors } => {
-                let new = rumors.iter().copied().filter(|&rumor| cx.deliver(rumor));
-                let new: Vec<Rumor> = new.collect();
-                if !new.is_empty() {
-                    let message = Message::Missed {
-                        rumors: new.clone(),
-                    };
-                    self.forward(Some(from), &new, message, cx);
-                }
-            }
+            // The broadcast tree.
+            Message::Gossip { rumor, origin } => self.on_gossip(from, *rumor, *origin, cx),
+            Message::Missed { rumors } => self.on_missed(from, rumors, cx),
             Message::IHave { keys } => self.expect_rumors(from, keys, cx.config().wait, cx),
-            Message::Graft { keys } => {
-                if let Some(link) = self.views.link(from) {
-                    link.lazy = false;
-                }
-                let known = keys.iter().filter_map(|&key| cx.find(key));
-                let known: Vec<Rumor> = known.filter(|&rumor| cx.has(rumor)).collect();
-                Plumtree::send_missed(from, &known, cx);
-            }
+            Message::Graft { keys } => self.on_graft(from, keys, cx),
             Message::Prune => {
                 if let Some(link) = self.views.link(from) {
                     link.lazy = true;
                 }
             }
-            &Message::Alive { sum, quiet, linked } => {
-                self.on_heartbeat(from, (sum, quiet, linked), cx);
-            }
             Message::Inventory { keys } => self.on_inventory(from, keys, cx),
-            _ => self.on_membership(from, message, cx),
+
+            // The overlay.
+            Message::Alive(heartbeat) => self.on_heartbeat(from, *heartbeat, cx),
+            Message::Join => self.on_join(from, cx),
+            Message::ForwardJoin { node, steps } => self.on_forward_join(from, *node, *steps, cx),
+            Message::Neighbor { urgent } => self.on_neighbor_request(from, *urgent, cx),
+            Message::Accept { accepted } => {
+                self.neighbor_request
+                    .take_if(|request| request.peer == from);
+                if *accepted {
+                    self.connect(from, cx);
+                }
+            }
+            Message::Disconnect => self.on_disconnect(from, cx),
+            Message::Shuffle {
+                origin,
+                nodes,
+                steps,
+            } => self.on_shuffle(from, *origin, nodes, *steps, cx),
+            Message::ShuffleReply { nodes } => self.add_passive(nodes, cx),
         }
     }
 
@@ -382,7 +421,8 @@ impl Strategy for Plumtree {
         match tag {
             TICK => self.tick(cx),
             ANNOUNCE => self.announce(cx),
-            _ => self.graft(cx),
+            GRAFT => self.graft(cx),
+            _ => unreachable!("no timer has {tag:?}"),
         }
     }
 }

@@ -13,9 +13,8 @@
 
 use rand::RngExt as _;
 
-use super::message::Message;
-use super::views::{self, ViewSizes};
-use super::{Plumtree, TICK};
+use super::message::{Heartbeat, Message};
+use super::{NeighborRequest, Plumtree, TICK, views};
 use crate::strategy::{Context, Peer};
 
 /// The length of a join's or shuffle's random walk (the paper's active random walk length).
@@ -36,6 +35,13 @@ const SHUFFLE_PASSIVE: usize = 4;
 /// that separated during a long partition, even if none of their links fails.
 const RANDOM_LINK_ODDS: u32 = 64;
 
+/// One step of a random walk through the overlay.
+struct WalkStep {
+    peer: Peer,
+    /// The number of steps that remain after this one.
+    remaining: u64,
+}
+
 impl Plumtree {
     /// Joins through a lower-numbered member, so that the initial overlay is connected.
     pub(super) fn join(&mut self, cx: &mut Context<Self>) {
@@ -51,52 +57,81 @@ impl Plumtree {
     pub(super) fn tick(&mut self, cx: &mut Context<Self>) {
         cx.set_cycle_timer(cx.config().interval, TICK);
         self.ticks = self.ticks.wrapping_add(1);
+
         self.drop_unresponsive(cx);
         self.promote_passive(cx);
-        let linked: Vec<Peer> = self.views.active.iter().map(|link| link.peer).collect();
-        cx.send_to(linked, self.heartbeat(true, cx));
-        let Some(stranger) = cx.pick(cx.others()) else {
-            return;
+
+        let heartbeat = Heartbeat {
+            sum: self.checksum,
+            quiet: self.is_quiet(cx),
+            linked: true,
         };
-        if self.views.active.is_empty() {
-            self.connect(stranger, cx);
-            cx.send(stranger, Message::Join);
-        } else if !self.views.is_active(stranger) {
-            if cx.rng().random_ratio(1, RANDOM_LINK_ODDS) {
-                self.connect(stranger, cx);
-                cx.send(stranger, Message::Neighbor { urgent: true });
-            } else {
-                cx.send(stranger, self.heartbeat(false, cx));
-            }
-        }
+        cx.send_to(self.views.active_peers(), Message::Alive(heartbeat));
+        self.contact_stranger(heartbeat, cx);
+
         if self.ticks.is_multiple_of(SHUFFLE_TICKS) {
             self.shuffle(cx);
         }
     }
 
-    fn drop_unresponsive(&mut self, cx: &mut Context<Self>) {
-        let (now, timeout) = (cx.now(), cx.config().interval * NEIGHBOR_TIMEOUT_TICKS);
+    /// Contacts a random member, unless it is a neighbor. This finds nodes that the overlay does
+    /// not connect to this one.
+    fn contact_stranger(&mut self, mut heartbeat: Heartbeat, cx: &mut Context<Self>) {
+        let Some(stranger) = cx.pick(cx.others()) else {
+            return;
+        };
+        if self.views.is_active(stranger) {
+            return;
+        }
+
+        if self.views.active.is_empty() {
+            self.connect(stranger, cx);
+            cx.send(stranger, Message::Join);
+        } else if cx.rng().random_ratio(1, RANDOM_LINK_ODDS) {
+            self.connect(stranger, cx);
+            cx.send(stranger, Message::Neighbor { urgent: true });
+        } else {
+            heartbeat.linked = false;
+            cx.send(stranger, Message::Alive(heartbeat));
+        }
+    }
+
+    /// Returns `true` if the active view is not full.
+    fn has_room(&self, cx: &Context<Self>) -> bool {
+        self.views.active.len() < cx.config().sizes.active
+    }
+
+    /// Drops the silent neighbors, and the passive peer that has not answered a neighbor request.
+    fn drop_unresponsive(&mut self, cx: &Context<Self>) {
+        let now = cx.now();
+        let tick = cx.config().interval;
+
+        let timeout = tick * NEIGHBOR_TIMEOUT_TICKS;
         self.views
             .active
             .retain(|link| now - link.last_seen < timeout);
-        if let Some((peer, since)) = self.neighbor_request
-            && now - since > cx.config().interval * REQUEST_TIMEOUT_TICKS
+
+        if let Some(request) = self.neighbor_request
+            && now - request.sent_at > tick * REQUEST_TIMEOUT_TICKS
         {
-            self.views.passive.retain(|&candidate| candidate != peer);
+            self.views.passive.retain(|&peer| peer != request.peer);
             self.neighbor_request = None;
         }
     }
 
+    /// Asks a random passive peer to become a neighbor, if there is room for one.
     fn promote_passive(&mut self, cx: &mut Context<Self>) {
-        let has_room = self.views.active.len() < cx.config().sizes.active;
-        if !has_room || self.neighbor_request.is_some() {
+        if !self.has_room(cx) || self.neighbor_request.is_some() {
             return;
         }
-        if let Some(candidate) = views::choose(&self.views.passive, cx.rng()) {
-            self.neighbor_request = Some((candidate, cx.now()));
-            let urgent = self.views.active.is_empty();
-            cx.send(candidate, Message::Neighbor { urgent });
-        }
+        let Some(peer) = views::choose(&self.views.passive, cx.rng()) else {
+            return;
+        };
+
+        let sent_at = cx.now();
+        self.neighbor_request = Some(NeighborRequest { peer, sent_at });
+        let urgent = self.views.active.is_empty();
+        cx.send(peer, Message::Neighbor { urgent });
     }
 
     fn shuffle(&mut self, cx: &mut Context<Self>) {
@@ -117,16 +152,17 @@ impl Plumtree {
         if peer == cx.id() || self.views.is_active(peer) {
             return;
         }
-        let (sizes, now): (ViewSizes, _) = (cx.config().sizes, cx.now());
-        if let Some(evicted) = self.views.connect(peer, sizes, now, cx.rng()) {
+
+        let sizes = cx.config().sizes;
+        if let Some(evicted) = self.views.connect(peer, sizes, cx.now(), cx.rng()) {
             cx.send(evicted, Message::Disconnect);
         }
         if cx.id() < peer && cx.known_count() > 0 {
-            cx.send(peer, self.inventory(cx));
+            Plumtree::send_inventory(peer, cx);
         }
     }
 
-    fn add_passive(&mut self, peers: &[Peer], cx: &mut Context<Self>) {
+    pub(super) fn add_passive(&mut self, peers: &[Peer], cx: &mut Context<Self>) {
         let sizes = cx.config().sizes;
         let me = cx.id();
         for &peer in peers.iter().filter(|&&peer| peer != me) {
@@ -134,75 +170,78 @@ impl Plumtree {
         }
     }
 
-    /// Handles a HyParView message.
-    pub(super) fn on_membership(&mut self, from: Peer, message: &Message, cx: &mut Context<Self>) {
-        match message {
-            Message::Join => {
-                if self.views.is_active(from) {
-                    // The peer has restarted, or has dropped its side of the link.
-                    cx.send(from, self.inventory(cx));
-                }
-                self.connect(from, cx);
-                let neighbors = self.views.active.iter().map(|link| link.peer);
-                let neighbors: Vec<Peer> = neighbors.filter(|&peer| peer != from).collect();
-                let message = Message::ForwardJoin {
-                    node: from,
-                    steps: ACTIVE_WALK_LENGTH,
-                };
-                cx.send_to(neighbors, message);
-            }
-            &Message::ForwardJoin { node, steps } => self.forward_join(from, node, steps, cx),
-            Message::Neighbor { urgent } => {
-                let has_room = self.views.active.len() < cx.config().sizes.active;
-                let accepted = *urgent || has_room || self.views.is_active(from);
-                if accepted {
-                    self.connect(from, cx);
-                }
-                cx.send(from, Message::Accept { accepted });
-            }
-            Message::Accept { accepted } => {
-                self.neighbor_request = self.neighbor_request.filter(|(peer, _)| *peer != from);
-                if *accepted {
-                    self.connect(from, cx);
-                }
-            }
-            Message::Disconnect => {
-                let removed = self.views.disconnect(from).then_some(from);
-                self.add_passive(removed.as_slice(), cx);
-            }
-            Message::Shuffle {
-                origin,
-                nodes,
-                steps,
-            } => self.on_shuffle(from, *origin, nodes, *steps, cx),
-            Message::ShuffleReply { nodes } => self.add_passive(nodes, cx),
-            _ => {}
+    /// Accepts a joining node, and starts a random walk for it at each other neighbor.
+    pub(super) fn on_join(&mut self, node: Peer, cx: &mut Context<Self>) {
+        if self.views.is_active(node) {
+            // The peer has restarted, or has dropped its side of the link.
+            Plumtree::send_inventory(node, cx);
+        }
+        self.connect(node, cx);
+
+        let others = self.views.active_peers().filter(|&peer| peer != node);
+        let steps = ACTIVE_WALK_LENGTH;
+        cx.send_to(others, Message::ForwardJoin { node, steps });
+    }
+
+    /// Answers a request to become a neighbor. An urgent request may evict another neighbor.
+    pub(super) fn on_neighbor_request(&mut self, from: Peer, urgent: bool, cx: &mut Context<Self>) {
+        let accepted = urgent || self.has_room(cx) || self.views.is_active(from);
+        if accepted {
+            self.connect(from, cx);
+        }
+        cx.send(from, Message::Accept { accepted });
+    }
+
+    /// Moves a neighbor that dropped its side of the link to the passive view.
+    pub(super) fn on_disconnect(&mut self, from: Peer, cx: &mut Context<Self>) {
+        let was_active = self.views.disconnect(from);
+        if was_active {
+            self.add_passive(&[from], cx);
         }
     }
 
-    fn forward_join(&mut self, from: Peer, node: Peer, steps: u64, cx: &mut Context<Self>) {
+    /// Returns the next step of a random walk with `steps` remaining, or `None` if it ends here.
+    fn continue_walk(
+        &self,
+        excluded: &[Peer],
+        steps: u64,
+        cx: &mut Context<Self>,
+    ) -> Option<WalkStep> {
+        let peer = self.views.random_active(excluded, cx.rng())?;
+        // The limit keeps a malformed message from starting an endless walk.
+        let remaining = steps.min(ACTIVE_WALK_LENGTH).checked_sub(1)?;
+        Some(WalkStep { peer, remaining })
+    }
+
+    /// Continues the random walk of a joining node, or links to the node if the walk ends here.
+    pub(super) fn on_forward_join(
+        &mut self,
+        from: Peer,
+        node: Peer,
+        steps: u64,
+        cx: &mut Context<Self>,
+    ) {
         if node == cx.id() {
             return;
         }
-        let next = self.views.random_active(&[from, node], cx.rng());
-        let Some(next) = next.filter(|_| steps > 0) else {
-            if !self.views.is_active(node) {
-                self.connect(node, cx);
-                cx.send(node, Message::Neighbor { urgent: true });
+
+        if let Some(next) = self.continue_walk(&[from, node], steps, cx) {
+            if steps == PASSIVE_WALK_LENGTH {
+                self.add_passive(&[node], cx);
             }
-            return;
-        };
-        if steps == PASSIVE_WALK_LENGTH {
-            self.add_passive(&[node], cx);
+            let message = Message::ForwardJoin {
+                node,
+                steps: next.remaining,
+            };
+            cx.send(next.peer, message);
+        } else if !self.views.is_active(node) {
+            self.connect(node, cx);
+            cx.send(node, Message::Neighbor { urgent: true });
         }
-        let message = Message::ForwardJoin {
-            node,
-            steps: steps.min(ACTIVE_WALK_LENGTH) - 1,
-        };
-        cx.send(next, message);
     }
 
-    fn on_shuffle(
+    /// Continues the random walk of a shuffle, or exchanges passive peers if the walk ends here.
+    pub(super) fn on_shuffle(
         &mut self,
         from: Peer,
         origin: Peer,
@@ -213,40 +252,39 @@ impl Plumtree {
         if origin == cx.id() {
             return;
         }
-        let next = self.views.random_active(&[from, origin], cx.rng());
-        if let Some(next) = next.filter(|_| steps > 0) {
-            let steps = steps.min(ACTIVE_WALK_LENGTH) - 1;
+
+        if let Some(next) = self.continue_walk(&[from, origin], steps, cx) {
             let message = Message::Shuffle {
                 origin,
                 nodes: nodes.to_vec(),
-                steps,
+                steps: next.remaining,
             };
-            cx.send(next, message);
-            return;
+            cx.send(next.peer, message);
+        } else {
+            let offered = self.views.sample(0, nodes.len(), cx.rng());
+            cx.send(origin, Message::ShuffleReply { nodes: offered });
+            self.add_passive(nodes, cx);
+            self.add_passive(&[origin], cx);
         }
-        let others = self.views.sample(0, nodes.len(), cx.rng());
-        cx.send(origin, Message::ShuffleReply { nodes: others });
-        self.add_passive(nodes, cx);
-        self.add_passive(&[origin], cx);
     }
 
-    /// Handles a heartbeat.
+    /// Repairs an asymmetric link, and starts a reconciliation if the two quiet sets differ.
     pub(super) fn on_heartbeat(
         &mut self,
         from: Peer,
-        heartbeat: (u64, bool, bool),
+        heartbeat: Heartbeat,
         cx: &mut Context<Self>,
     ) {
-        let (sum, quiet, linked) = heartbeat;
-        if linked && !self.views.is_active(from) {
-            if self.views.active.len() < cx.config().sizes.active {
+        if heartbeat.linked && !self.views.is_active(from) {
+            if self.has_room(cx) {
                 self.connect(from, cx);
             } else {
                 cx.send(from, Message::Disconnect);
             }
         }
-        if sum != self.checksum && quiet && self.is_quiet(cx) {
-            cx.send(from, self.inventory(cx));
+
+        if heartbeat.sum != self.checksum && heartbeat.quiet && self.is_quiet(cx) {
+            Plumtree::send_inventory(from, cx);
         }
     }
 }

@@ -1,3 +1,4 @@
+use super::message::Heartbeat;
 use super::*;
 use crate::strategy::probe::Probe;
 use crate::testing::Cluster;
@@ -121,14 +122,14 @@ fn replaces_unresponsive_neighbor_from_passive_view() {
             nodes: vec![Peer(8)],
         },
     );
-    let alive = || Message::Alive {
+    let alive = Message::Alive(Heartbeat {
         sum: 0,
         quiet: true,
         linked: true,
-    };
+    });
     loop {
         for peer in 1..5 {
-            node.receive(peer, alive());
+            node.receive(peer, alive.clone());
         }
         let (time, sent) = wait_for(&mut node, "Alive");
         if time < Time::ZERO + Duration::from_millis(2500) {
@@ -150,8 +151,7 @@ fn cluster(seed: u64) -> Cluster {
 
 fn broadcast(cluster: &mut Cluster, values: std::ops::Range<usize>) {
     for value in values {
-        let body = format!(r#"{{"type":"broadcast","message":{value}}}"#);
-        cluster.request(value % 9, &body);
+        cluster.broadcast(value % 9, value);
         cluster.run_for(Duration::from_millis(20));
     }
 }
@@ -169,10 +169,10 @@ fn acknowledged_values_survive_restarts() {
         let mut cluster = cluster(seed);
         for step in 0..9 {
             broadcast(&mut cluster, step * 10..step * 10 + 10);
-            cluster.restart((step + seed as usize) % 9, false);
+            cluster.restart((step + seed as usize) % 9);
         }
         for node in 0..9 {
-            cluster.restart(node, false);
+            cluster.restart(node);
         }
         cluster.run_for(Duration::from_secs(5));
         assert_all_know(&mut cluster, 90);

@@ -32,6 +32,11 @@ impl PartialViews {
         self.active.iter_mut().find(|link| link.peer == peer)
     }
 
+    /// Returns the peers in the active view.
+    pub(super) fn active_peers(&self) -> impl Iterator<Item = Peer> {
+        self.active.iter().map(|link| link.peer)
+    }
+
     /// Returns `true` if `peer` is in the active view.
     pub(super) fn is_active(&self, peer: Peer) -> bool {
         self.active.iter().any(|link| link.peer == peer)
@@ -47,16 +52,19 @@ impl PartialViews {
         rng: &mut Rng,
     ) -> Option<Peer> {
         self.passive.retain(|&candidate| candidate != peer);
-        let full = self.active.len() >= sizes.active;
-        let evicted = full.then(|| {
+
+        let evicted = if self.active.len() >= sizes.active {
             let index = rng.random_range(0..self.active.len());
-            self.active.swap_remove(index).peer
-        });
+            Some(self.active.swap_remove(index).peer)
+        } else {
+            None
+        };
         self.active.push(ActiveLink {
             peer,
             lazy: false,
             last_seen: now,
         });
+
         if let Some(evicted) = evicted {
             self.add_passive(evicted, sizes, rng);
         }
@@ -85,15 +93,16 @@ impl PartialViews {
 
     /// Returns a random active peer that is not in `excluded`.
     pub(crate) fn random_active(&self, excluded: &[Peer], rng: &mut Rng) -> Option<Peer> {
-        let peers = self.active.iter().map(|link| link.peer);
-        let peers: Vec<Peer> = peers.filter(|peer| !excluded.contains(peer)).collect();
-        choose(&peers, rng)
+        let candidates: Vec<Peer> = self
+            .active_peers()
+            .filter(|peer| !excluded.contains(peer))
+            .collect();
+        choose(&candidates, rng)
     }
 
     /// Returns up to `active` random active peers, followed by up to `passive` random passive ones.
     pub(super) fn sample(&self, active: usize, passive: usize, rng: &mut Rng) -> Vec<Peer> {
-        let peers: Vec<Peer> = self.active.iter().map(|link| link.peer).collect();
-        let mut sample = choose_many(peers, active, rng);
+        let mut sample = choose_many(self.active_peers().collect(), active, rng);
         sample.extend(choose_many(self.passive.clone(), passive, rng));
         sample
     }
@@ -110,7 +119,10 @@ pub(crate) struct ViewSizes {
 
 /// Returns a random element of `peers`, or `None` if it is empty.
 pub(super) fn choose(peers: &[Peer], rng: &mut Rng) -> Option<Peer> {
-    (!peers.is_empty()).then(|| peers[rng.random_range(0..peers.len())])
+    if peers.is_empty() {
+        return None;
+    }
+    Some(peers[rng.random_range(0..peers.len())])
 }
 
 fn choose_many(mut peers: Vec<Peer>, count: usize, rng: &mut Rng) -> Vec<Peer> {
