@@ -24,6 +24,7 @@ mod graph;
 mod inferred;
 mod lists;
 mod log;
+mod lost;
 mod models;
 mod parse;
 mod polygraph;
@@ -53,6 +54,7 @@ use models::Method;
 use versions::Versions;
 
 pub use log::DataType;
+pub use lost::{LOST_APPEND, PARTIAL_COMMIT};
 pub use models::{Model, UnknownModel};
 
 /// The dependencies of a log, and the anomalies found so far.
@@ -92,6 +94,12 @@ impl Analysis<'_> {
     /// Returns `true` if the anomalies found so far violate `model`.
     fn rules_out(&self, model: Model) -> bool {
         models::ruled_out(self.anomalies.0.keys().copied()).contains(&model)
+    }
+
+    /// Returns `true` if any read returned something other than null or an empty list.
+    fn has_read_value(&self) -> bool {
+        let log = self.log;
+        (0..log.steps.len()).any(|step| !log.steps[step].is_write && !log.values(step).is_empty())
     }
 
     /// Returns `true` if any transaction read a value that another transaction wrote.
@@ -154,6 +162,10 @@ fn check_with_budget(
     };
 
     let mut verdict = Verdict::valid();
+    // A transaction that could not be parsed may have read an append that seems lost.
+    if malformed.is_none() && models.iter().any(|&model| analysis.rules_out(model)) {
+        report_lost_appends(history, &analysis, models, &mut verdict);
+    }
     report_anomalies(history, &analysis, models, &mut verdict);
     let violated = verdict.validity == Validity::Invalid;
     for anomaly in
@@ -175,8 +187,15 @@ fn check_with_budget(
         (log.transactions.iter()).filter(|transaction| transaction.outcome == Outcome::Ok);
     let committed = committed.count();
     if !violated && committed > 0 && !analysis.has_foreign_read() {
-        let text = "no transaction read another transaction's write, so isolation was not tested; \
-                    a node that stores nothing behaves the same way";
+        let observation = if analysis.has_read_value() {
+            "no transaction read another transaction's write"
+        } else {
+            "no read ever returned a value"
+        };
+        let text = format!(
+            "{observation}, so isolation was not tested; a node that stores nothing behaves the \
+             same way"
+        );
         verdict.warn("no-read-dependencies", text);
     }
     verdict.metrics.count("txn.committed", committed);
@@ -186,6 +205,24 @@ fn check_with_budget(
         .flatten();
     liveness::check(history, false, &mut verdict);
     verdict
+}
+
+/// Reports lost appends. They come first, because they explain many of the cycles.
+fn report_lost_appends(
+    history: &History,
+    analysis: &Analysis,
+    models: &[Model],
+    verdict: &mut Verdict,
+) {
+    for (kind, findings) in lost::find(analysis, models).0 {
+        for evidence in &findings.examples {
+            let anomaly = anomaly(history, analysis, kind, evidence);
+            verdict.add_anomaly(Validity::Invalid, anomaly);
+        }
+        let metric = format!("txn.anomalies.{kind}");
+        verdict.add_omitted(Validity::Invalid, kind, findings.omitted(), &metric);
+        verdict.metrics.count(metric, findings.count);
+    }
 }
 
 fn report_anomalies(

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock};
 
 use swelkie_protocol::Seed;
+use swelkie_store::regular_file;
 
 use crate::options::{Options, TopologyChoice};
 use crate::suite::lock;
@@ -50,7 +51,7 @@ impl InputFile {
 
     /// Like [`InputFile::new`], but shares the contents with every other call for `path` in this
     /// process. Several tests of a suite may name the same pipe.
-    pub(crate) fn shared(path: impl Into<PathBuf>) -> InputFile {
+    pub fn shared(path: impl Into<PathBuf>) -> InputFile {
         static FILES: Mutex<BTreeMap<PathBuf, InputFile>> = Mutex::new(BTreeMap::new());
         let file = InputFile::new(path);
         lock(&FILES)
@@ -79,7 +80,7 @@ impl InputFile {
 }
 
 /// The store's copy of an input file.
-pub(crate) struct StoredInput<'a> {
+pub struct StoredInput<'a> {
     /// The option that names the input, without dashes.
     pub option: &'static str,
     /// The path `<store>/inputs/<digest>/<name>`. Runs with identical inputs share one copy.
@@ -90,7 +91,7 @@ pub(crate) struct StoredInput<'a> {
 impl StoredInput<'_> {
     /// Writes the copy unless it is already intact. Concurrent runs never see a partial file.
     pub(crate) fn save(&self) -> io::Result<()> {
-        if fs::read_to_string(&self.path).is_ok_and(|stored| stored == self.text) {
+        if regular_file::read_to_string(&self.path).is_ok_and(|stored| stored == self.text) {
             return Ok(());
         }
         let directory = self.path.parent().expect("the path is inside the store");
@@ -112,7 +113,7 @@ impl StoredInput<'_> {
 
 impl Options {
     /// Lists the copies that a run saves. Skips unreadable inputs, which planning reports.
-    pub(crate) fn stored_inputs(&self) -> impl Iterator<Item = StoredInput<'_>> {
+    pub fn stored_inputs(&self) -> impl Iterator<Item = StoredInput<'_>> {
         let topology = match &self.topology {
             TopologyChoice::File(file) => Some(file),
             TopologyChoice::Shape(_) => None,

@@ -24,13 +24,14 @@ mod tests;
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
-use std::fs;
 use std::io;
 use std::path::{Component, Path, PathBuf};
 use std::time::Duration;
 
 use swelkie_checkers::Validity;
+use swelkie_store::ExitStatus;
 use swelkie_store::archive::Archive;
+use swelkie_store::regular_file;
 use swelkie_store::report::Report;
 
 use crate::warnings::Warnings;
@@ -111,6 +112,13 @@ pub enum Status {
     Skipped,
 }
 
+impl Status {
+    /// Returns `true` if a CI system counts the case as failing.
+    fn is_failure(self) -> bool {
+        matches!(self, Status::Failed | Status::Error)
+    }
+}
+
 impl Case {
     /// Creates a case from the report of a run.
     #[must_use]
@@ -141,12 +149,13 @@ impl Case {
     /// Drops the parts of a passing run's report that no CI output uses. This bounds memory use in
     /// a series, which may have 100,000 runs.
     pub fn compact(&mut self) {
-        if let (Status::Passed, CaseOutcome::Checked(report)) = (self.status(), &mut self.outcome) {
+        if self.status() == Status::Passed
+            && let CaseOutcome::Checked(report) = &mut self.outcome
+        {
             report.links = Vec::new();
-            report
-                .faults
-                .iter_mut()
-                .for_each(|fault| fault.affected_nodes.clear());
+            for fault in &mut report.faults {
+                fault.affected_nodes.clear();
+            }
             report
                 .metrics
                 .0
@@ -160,10 +169,12 @@ impl Case {
         match &self.outcome {
             CaseOutcome::Checked(_) if self.expected == Expected::Met => Status::Passed,
             CaseOutcome::Checked(report) => match (report.exit_status, report.validity) {
-                (0, _) if self.expected != Expected::Valid => Status::Failed,
-                (0, Validity::Valid) => Status::Passed,
+                (ExitStatus::Success, _) if self.expected != Expected::Valid => Status::Failed,
+                (ExitStatus::Success, Validity::Valid) => Status::Passed,
                 // A violation that was found before an interrupt is still a failure.
-                (1 | 130 | 143, Validity::Invalid) => Status::Failed,
+                (ExitStatus::Failure | ExitStatus::Interrupted { .. }, Validity::Invalid) => {
+                    Status::Failed
+                }
                 _ => Status::Error,
             },
             CaseOutcome::NotRun(_) => Status::Error,
@@ -182,8 +193,8 @@ impl Case {
             (_, Status::Failed) => "INVALID",
             (_, Status::Skipped) => "skipped",
             (CaseOutcome::Checked(report), _) => match report.exit_status {
-                130 | 143 => "interrupted",
-                254 => "not run",
+                ExitStatus::Interrupted { .. } => "interrupted",
+                ExitStatus::Usage => "not run",
                 _ => "unknown",
             },
             (CaseOutcome::Aggregate { .. }, _) => "unknown",
@@ -214,6 +225,10 @@ impl Case {
     #[must_use]
     pub fn file(&self) -> Option<String> {
         let plan = &self.report()?.plan;
+        if plan.builtin {
+            return None;
+        }
+
         let path = Path::new(&plan.target);
         let mut relative = PathBuf::new();
         for part in path.components() {
@@ -223,7 +238,7 @@ impl Case {
                 _ => return None,
             }
         }
-        (!plan.builtin).then(|| relative.to_string_lossy().into_owned())
+        Some(relative.to_string_lossy().into_owned())
     }
 
     /// Returns the kind of the first anomaly, such as `lost`, if the case failed. Otherwise returns
@@ -252,8 +267,10 @@ impl Results {
     /// Returns the number of cases with the given status.
     #[must_use]
     pub fn count(&self, status: Status) -> usize {
-        let matching = self.cases.iter().filter(|case| case.status() == status);
-        matching.count()
+        self.cases
+            .iter()
+            .filter(|case| case.status() == status)
+            .count()
     }
 
     /// Aggregates the warnings of each test. Returns pairs of test name and warning.
@@ -275,6 +292,7 @@ impl Results {
                 CaseOutcome::NotRun(_) | CaseOutcome::Skipped(_) => {}
             }
         }
+
         for (test, warnings) in tests {
             lines.extend(warnings.lines().into_iter().map(|line| (test, line)));
         }
@@ -294,7 +312,7 @@ pub fn write_junit(archive: &Archive) -> io::Result<()> {
         cases: vec![Case::from_report(workload, report)],
     };
     let path = archive.directory.join("junit.xml");
-    fs::write(path, junit(&results, &Attachments::for_case))
+    regular_file::write(&path, junit(&results, &Attachments::for_case))
 }
 
 /// Returns the JUnit class name for a workload and target, such as `broadcast.my_node_py`.
@@ -415,9 +433,20 @@ pub fn annotations(provider: Provider, results: &Results) -> String {
 
 /// Returns the longest prefix of `text` that has at most `max_bytes` bytes.
 fn truncate_bytes(text: &str, max_bytes: usize) -> &str {
-    let boundaries = (0..=max_bytes.min(text.len())).rev();
-    let mut boundaries = boundaries.filter(|&end| text.is_char_boundary(end));
-    &text[..boundaries.next().unwrap_or(0)]
+    let mut end = max_bytes.min(text.len());
+    while !text.is_char_boundary(end) {
+        end -= 1;
+    }
+    &text[..end]
+}
+
+/// Returns the newline that the last line of `text` lacks, if any.
+fn missing_newline(text: &str) -> &'static str {
+    if text.is_empty() || text.ends_with('\n') {
+        ""
+    } else {
+        "\n"
+    }
 }
 
 /// Truncates `text` to `max_chars` characters, and appends `…` if anything was removed.

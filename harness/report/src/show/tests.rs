@@ -9,13 +9,14 @@
 use std::fs;
 
 use swelkie_engine::FaultRecord;
-use swelkie_network::faults::Scope;
+use swelkie_faults::Scope;
 use swelkie_protocol::Time;
 use swelkie_store::archive::Archive;
 use swelkie_store::report::{PlanSummary, Report, RunInfo};
 
 use super::follow::{Error, ValueTrace};
 use super::{Terminal, follow, progress};
+use crate::summary::Detail;
 
 const TERMINAL: Terminal = Terminal {
     width: 80,
@@ -146,7 +147,7 @@ fn assert_lines_eq(text: &str, expected: &str) {
 fn progress_is_counted_from_recorded_files() {
     let (_directory, archive) = store_run(false, MESSAGES);
     assert_lines_eq(
-        &progress::render(&archive, &TERMINAL, false).expect("read"),
+        &progress::render(&archive, &TERMINAL, Detail::Abridged).expect("read"),
         "
 recorded      up to 4.010 s
 operations    5 invoked, 4 ok
@@ -239,7 +240,7 @@ fn color_and_ascii_modes_preserve_the_text() {
     let trace = ValueTrace::read(&archive, "7", None).expect("the value exists");
     let render_all = |terminal: &Terminal| {
         [
-            progress::render(&archive, terminal, false).expect("read"),
+            progress::render(&archive, terminal, Detail::Abridged).expect("read"),
             follow::render(&trace, terminal, false),
         ]
     };
@@ -262,4 +263,29 @@ fn color_and_ascii_modes_preserve_the_text() {
     }) {
         assert!(text.is_ascii(), "{text}");
     }
+}
+
+#[test]
+fn read_before_a_restart_does_not_show_what_survived() {
+    let (_directory, archive) = store_run(true, MESSAGES);
+    let mut trace = ValueTrace::read(&archive, "7", Some("n1")).expect("the value exists");
+    for read in &mut trace.last_reads {
+        read.at_ns = 1_500_000_000;
+        read.contains_value = Some(true);
+    }
+    let text = follow::render(&trace, &TERMINAL, false);
+    assert!(text.contains("n1  may have lost the value"), "{text}");
+}
+
+#[test]
+fn path_that_contradicts_a_read_is_withheld() {
+    // n0 returns the value, but no recorded message contains it.
+    let messages = MESSAGES
+        .replace(r#""message":7"#, r#""payload":"Nw==""#)
+        .replace(r#""messages":[7]"#, r#""payload":"Nw==""#);
+    let (_directory, archive) = store_run(true, &messages);
+    let trace = ValueTrace::read(&archive, "7", None).expect("the value exists");
+    let text = follow::render(&trace, &TERMINAL, false);
+    assert!(text.contains("path is unknown: n0 returned"), "{text}");
+    assert!(!text.contains("never received"), "{text}");
 }

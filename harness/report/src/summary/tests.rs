@@ -2,13 +2,14 @@
 
 use std::path::PathBuf;
 
+use swelkie_analysis::causes::group_by_kind;
 use swelkie_checkers::{Anomaly, Metric, Metrics, Validity};
 use swelkie_engine::{FaultRecord, Milestones};
 use swelkie_protocol::Time;
-use swelkie_store::causes::group_by_kind;
+use swelkie_store::ExitStatus;
 use swelkie_store::report::{PlanSummary, Report, RunInfo, ViolationReport};
 
-use super::{summary, wrapped_summary};
+use super::{Detail, summary, wrapped_summary};
 
 const MS: u64 = 1_000_000;
 
@@ -43,7 +44,8 @@ fn valid() -> Report {
         version: swelkie_store::report::VERSION,
         validity: Validity::Valid,
         headline: "all 52 acknowledged values reached all 5 nodes".into(),
-        exit_status: 0,
+        exit_status: ExitStatus::Success,
+        workload_verdict: None,
         plan: PlanSummary {
             workload: "broadcast".into(),
             target: "./node".into(),
@@ -104,7 +106,7 @@ fn invalid() -> Report {
     let mut report = valid();
     report.validity = Validity::Invalid;
     report.headline = "lost ×7, crashed".into();
-    report.exit_status = 1;
+    report.exit_status = ExitStatus::Failure;
     let lost = |value: u32| Anomaly::new("lost", format!("value {value} is missing on n0"));
     report.anomalies = (0..7).map(lost).collect();
     report.anomalies.push(Anomaly::new(
@@ -215,7 +217,7 @@ fn unstarted_run_has_no_empty_tables() {
     let mut report = valid();
     report.metrics = Metrics::default();
     report.validity = Validity::Invalid;
-    report.exit_status = 254;
+    report.exit_status = ExitStatus::Usage;
     report.headline = "spawn-failed".into();
     report.plan.nodes.truncate(1);
     report.run.command.clear();
@@ -282,7 +284,7 @@ fn narrow_terminal_wraps_text_but_not_commands() {
     report.anomalies = vec![Anomaly::new("lost", text.to_owned())];
     report.causes = group_by_kind(Vec::new(), &report.anomalies, &report.metrics);
     report.run.command = "swelkie test -w broadcast --bin ./node --nemesis partition".into();
-    let colored = wrapped_summary(&report, true, 40, false);
+    let colored = wrapped_summary(&report, true, 40, Detail::Abridged);
     let plain = anstream::adapter::strip_str(&colored).to_string();
     let lost = "  lost: value 404 was acknowledged by n2\n    at 1.609 s, but is missing on n4\n";
     assert!(plain.contains(lost), "{plain}");

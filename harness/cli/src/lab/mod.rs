@@ -1,0 +1,149 @@
+//! `swelkie lab`: experiments over thousands of simulated clusters.
+//!
+//! Exit statuses: 0 done, 1 a result disagrees with its expected value, 2 too few trials, 130
+//! interrupted (finished cells are kept), 254 usage error, 255 internal error.
+
+mod execute;
+mod merge;
+mod progress;
+mod results;
+mod threshold;
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, Result};
+use clap::{Args, Subcommand};
+use swelkie::ExitStatus;
+use swelkie_lab::measure::Metric;
+
+use super::error::usage_error;
+use super::print;
+use swelkie_lab::experiment::Experiment;
+use swelkie_lab::experiment::shard::Shard;
+use swelkie_lab::experiment::shipped;
+
+/// The text at the end of `swelkie lab --help`.
+pub(crate) const EXAMPLES: &str = "\
+Examples:
+  swelkie lab my-experiment.toml
+  swelkie lab run demers rounds
+  swelkie lab threshold --builtin sample --vary fanout --n 25
+  swelkie lab list
+  swelkie lab my-experiment.toml --shard 3/8 --out /shared/results
+  swelkie lab merge my-experiment.toml --out /shared/results
+
+Exit status: 0 done, 1 a result disagrees with its expected value, 2 too few trials,
+254 usage error, 130 interrupted.";
+
+#[derive(Args, Debug)]
+#[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
+pub(crate) struct LabArguments {
+    #[command(subcommand)]
+    command: Option<LabCommand>,
+    /// The experiment file, in TOML
+    #[arg(required = true)]
+    file: Option<PathBuf>,
+    #[command(flatten)]
+    flags: RunFlags,
+}
+
+/// The flags that `lab run` and `lab merge` share.
+#[derive(Args, Clone, Debug, Default)]
+pub(crate) struct ExperimentFlags {
+    /// Store results in this directory; rerunning an interrupted command resumes it
+    #[arg(long, value_name = "DIR", default_value = "store/lab")]
+    out: PathBuf,
+    /// Override the experiment's seed
+    #[arg(long)]
+    seed: Option<u64>,
+    /// Run ten times as many trials, and include the experiment's slow cells
+    #[arg(long)]
+    full: bool,
+    /// Show these comma-separated metrics
+    #[arg(long, value_delimiter = ',', value_name = "NAMES")]
+    metrics: Vec<Metric>,
+    /// Hide progress and tables, and print only problems
+    #[arg(long, short)]
+    quiet: bool,
+}
+
+/// The flags of commands that run experiments.
+#[derive(Args, Clone, Debug, Default)]
+pub(crate) struct RunFlags {
+    #[command(flatten)]
+    common: ExperimentFlags,
+    /// Discard stored results and rerun everything
+    #[arg(long)]
+    from_scratch: bool,
+    /// Use N threads [default: one per core]
+    #[arg(long, short = 'j', value_name = "N")]
+    jobs: Option<usize>,
+    /// Run only shard I of N (counted from 1) into its own directory; combine the shards with
+    /// `swelkie lab merge`
+    #[arg(long, value_name = "I/N")]
+    shard: Option<Shard>,
+}
+
+#[derive(Subcommand, Debug)]
+enum LabCommand {
+    /// Run built-in experiments and compare the results with their reference values
+    Run {
+        /// The experiments to run, or `all`
+        #[arg(required = true)]
+        names: Vec<String>,
+        #[command(flatten)]
+        flags: RunFlags,
+    },
+    /// Combine the results of all shards, as if one machine had run the whole experiment
+    Merge {
+        /// The experiments to merge: built-in names, `all`, or files
+        #[arg(required = true)]
+        names: Vec<String>,
+        #[command(flatten)]
+        common: ExperimentFlags,
+    },
+    /// Find the smallest parameter value that reaches all nodes, and compare it with theory
+    #[command(after_help = threshold::EXAMPLES)]
+    Threshold(threshold::ThresholdArguments),
+    /// List the built-in experiments
+    List,
+}
+
+/// Runs the requested subcommand. Returns the exit status.
+pub(crate) fn run(arguments: &LabArguments) -> Result<ExitStatus> {
+    match &arguments.command {
+        Some(LabCommand::Run { names, flags }) => execute::run_all(load_all(names)?, flags),
+        Some(LabCommand::Merge { names, common }) => merge::merge_all(load_all(names)?, common),
+        Some(LabCommand::Threshold(arguments)) => threshold::run(arguments),
+        Some(LabCommand::List) => {
+            let line = |(name, title)| format!("{name:<14} {title}\n");
+            print(&shipped::list().map(line).collect::<String>())?;
+            Ok(ExitStatus::Success)
+        }
+        None => match &arguments.file {
+            Some(file) => execute::run_all(vec![read(file)?], &arguments.flags),
+            None => unreachable!("clap requires a file or a subcommand"),
+        },
+    }
+}
+
+/// Loads experiments by built-in name or by path.
+fn load_all(names: &[String]) -> Result<Vec<Experiment>> {
+    let known = shipped::list().map(|(name, _)| name.to_owned());
+    let names = match names {
+        [all] if all == "all" => known.collect(),
+        names => names.to_vec(),
+    };
+    let load = |name: &String| match (shipped::find(name), Path::new(name)) {
+        (Err(_), file) if file.exists() => read(file),
+        (found, _) => found.map_err(usage_error),
+    };
+    names.iter().map(load).collect()
+}
+
+fn read(path: &Path) -> Result<Experiment> {
+    let text = std::fs::read_to_string(path)
+        .with_context(|| format!("cannot read {}", path.display()))
+        .map_err(usage_error)?;
+    Experiment::parse(path, &text).map_err(usage_error)
+}

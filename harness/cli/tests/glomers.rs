@@ -1,0 +1,188 @@
+//! The built-in suite of Gossip Glomers challenges.
+
+use std::path::Path;
+
+use crate::common::{nodes_directory, require_tracer, swelkie, text};
+
+/// The challenges, as (test name prefix, suitable built-in node, official command line without the
+/// node program).
+const CHALLENGES: [(&str, &str, &str); 17] = [
+    ("1", "echo", "echo --node-count 1 --time-limit 10"),
+    (
+        "2",
+        "unique-ids",
+        "unique-ids --time-limit 30 --rate 1000 --node-count 3 --availability total --nemesis partition",
+    ),
+    (
+        "3a",
+        "flood",
+        "broadcast --node-count 1 --time-limit 20 --rate 10",
+    ),
+    (
+        "3b",
+        "flood",
+        "broadcast --node-count 5 --time-limit 20 --rate 10",
+    ),
+    (
+        "3c",
+        "flood",
+        "broadcast --node-count 5 --time-limit 20 --rate 10 --nemesis partition",
+    ),
+    (
+        "3d efficient",
+        "flood",
+        "broadcast --node-count 25 --time-limit 20 --rate 100 --latency 100",
+    ),
+    (
+        "3d under",
+        "flood",
+        "broadcast --node-count 25 --time-limit 20 --rate 100 --latency 100 --nemesis partition",
+    ),
+    (
+        "3e more",
+        "flood",
+        "broadcast --node-count 25 --time-limit 20 --rate 100 --latency 100",
+    ),
+    (
+        "3e under",
+        "flood",
+        "broadcast --node-count 25 --time-limit 20 --rate 100 --latency 100 --nemesis partition",
+    ),
+    (
+        "4",
+        "g-counter",
+        "g-counter --node-count 3 --rate 100 --time-limit 20 --nemesis partition",
+    ),
+    (
+        "5a",
+        "kafka",
+        "kafka --node-count 1 --concurrency 2n --time-limit 20 --rate 1000",
+    ),
+    (
+        "5b",
+        "kafka",
+        "kafka --node-count 2 --concurrency 2n --time-limit 20 --rate 1000",
+    ),
+    (
+        "5c",
+        "kafka",
+        "kafka --node-count 2 --concurrency 2n --time-limit 20 --rate 1000",
+    ),
+    (
+        "6a",
+        "txn",
+        "txn-rw-register --node-count 1 --time-limit 20 --rate 1000 --concurrency 2n --consistency-models read-uncommitted --availability total",
+    ),
+    (
+        "6b read",
+        "txn",
+        "txn-rw-register --node-count 2 --concurrency 2n --time-limit 20 --rate 1000 --consistency-models read-uncommitted",
+    ),
+    (
+        "6b under",
+        "txn",
+        "txn-rw-register --node-count 2 --concurrency 2n --time-limit 20 --rate 1000 --consistency-models read-uncommitted --availability total --nemesis partition",
+    ),
+    (
+        "6c",
+        "txn",
+        "txn-rw-register --node-count 2 --concurrency 2n --time-limit 20 --rate 1000 --consistency-models read-committed --availability total --nemesis partition",
+    ),
+];
+
+/// Runs `swelkie` with `|`-separated arguments and returns its stdout and stderr.
+fn run_swelkie(arguments: &str) -> String {
+    let output = swelkie(Path::new("/"), &arguments.split('|').collect::<Vec<_>>());
+    text(&output.stdout) + &text(&output.stderr)
+}
+
+#[test]
+fn tests_match_official_challenge_commands() {
+    for (challenge, node, command) in CHALLENGES {
+        let suite = run_swelkie(&format!(
+            "suite|glomers/{challenge}|--builtin|{node}|--seed|7|--dry-run"
+        ));
+        let command = command.replace(' ', "|");
+        let test = run_swelkie(&format!(
+            "test|-w|{command}|--builtin|{node}|--seed|7|--dry-run"
+        ));
+        let (title, plan) = suite.split_once('\n').expect(&suite);
+        assert!(title.ends_with(": expected valid, seeds 7"), "{suite}");
+        let plan: Vec<&str> = plan.lines().map(str::trim).collect();
+        let test: Vec<&str> = test.lines().map(str::trim).collect();
+        assert!(test.len() > 5, "{test:?}");
+        assert_eq!(plan[..test.len()], test[..], "{challenge}");
+    }
+}
+
+#[test]
+fn efficient_broadcast_must_survive_partitions() {
+    let directory = tempfile::tempdir().unwrap();
+    for challenge in ["glomers/3d under", "glomers/3e under"] {
+        for (node, status) in [("hub", 1), ("hub-acked", 0)] {
+            let mut arguments = vec!["suite", challenge, "--builtin", node];
+            arguments.extend("--sim --seed 1 --rate 5 --no-store".split(' '));
+            let output = swelkie(directory.path(), &arguments);
+            assert_eq!(
+                output.status.code(),
+                Some(status),
+                "{}",
+                text(&output.stdout)
+            );
+        }
+    }
+}
+
+#[test]
+fn intended_solutions_need_no_messages_between_nodes() {
+    require_tracer!();
+    let directory = tempfile::tempdir().unwrap();
+    let counter = nodes_directory().join("service_counter.py");
+    for (challenge, flag, node) in [
+        ("glomers/2", "--builtin", "unique-ids"),
+        ("glomers/4", "--bin", counter.to_str().unwrap()),
+    ] {
+        let mut arguments = vec!["suite", challenge, flag, node];
+        arguments.extend("--sim --seed 1 --rate 5 --no-store".split(' '));
+        let stdout = text(&swelkie(directory.path(), &arguments).stdout);
+        assert!(stdout.starts_with("Passed"), "{stdout}");
+        assert!(!stdout.contains("tested nothing"), "{stdout}");
+    }
+}
+
+#[test]
+fn unknown_suite_lists_alternatives() {
+    let errors = ["glomers/7", "glomer/3d", "ci.toml"].map(|suite| {
+        let error = run_swelkie(&format!("suite|{suite}|--builtin|flood"));
+        format!("$ suite {suite}\n{error}\n")
+    });
+    insta::assert_snapshot!(errors.concat());
+}
+
+#[test]
+fn passing_runs_report_maelstrom_incompatibilities() {
+    require_tracer!();
+    let directory = tempfile::tempdir().unwrap();
+    let node = nodes_directory().join("bad.py");
+    let node = node.to_str().unwrap();
+    for (bug, is_rejected) in [("text", true), ("none", false)] {
+        let arguments = ["suite", "glomers/1", "--sim", "--bin", node, "--", bug];
+        let stdout = text(&swelkie(directory.path(), &arguments).stdout);
+        assert!(stdout.starts_with("Passed"), "{stdout}");
+        let is_reported = stdout.contains("\nMaelstrom would reject 1 echo: not-json\n");
+        assert_eq!(is_reported, is_rejected, "{stdout}");
+    }
+}
+
+#[test]
+fn simulation_explores_thread_races() {
+    require_tracer!();
+    let directory = tempfile::tempdir().unwrap();
+    // The node fails immediately, and its reproduce command shows the flags that were used.
+    for (mode, explored) in [("--sim", true), ("--quiet", false)] {
+        let arguments = ["suite", "glomers/6c", "--no-store", mode, "--bin", "false"];
+        let stdout = text(&swelkie(directory.path(), &arguments).stdout);
+        assert!(stdout.contains("crashed"), "{stdout}");
+        assert_eq!(stdout.contains(" --explore "), explored, "{stdout}");
+    }
+}

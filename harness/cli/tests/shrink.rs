@@ -1,0 +1,168 @@
+//! Tests of `swelkie shrink` and `swelkie hunt`.
+
+use std::process::Stdio;
+
+use rustix::process::{Pid, Signal, kill_process};
+use swelkie_store::report::Report;
+
+use crate::common::{command, eventually, redact, swelkie, text};
+
+#[test]
+fn shrinks_to_one_fault_on_two_nodes() {
+    let temp = tempfile::tempdir().unwrap();
+    let flags = "test -w broadcast --builtin flood --sim --time-limit 20 --rate 20 --latency 20 \
+                 --nemesis partition,pause --nemesis-interval 3 --seed 3 --shrink";
+    let run = swelkie(temp.path(), &flags.split_whitespace().collect::<Vec<_>>());
+    let stdout = text(&run.stdout);
+    assert_eq!(run.status.code(), Some(1), "{stdout}");
+    let (_, minimized) = stdout.split_once(" → partition n").expect(&stdout);
+
+    // The printed command reproduces the minimized run without further arguments.
+    let reproduce = minimized
+        .lines()
+        .find_map(|line| line.strip_prefix("reproduce "));
+    let mut reproduce: Vec<&str> = reproduce
+        .expect(&stdout)
+        .split_whitespace()
+        .skip(1)
+        .collect();
+    reproduce.push("--json");
+    let run = swelkie(temp.path(), &reproduce);
+    let report = Report::from_json(&run.stdout).expect("a report");
+    assert_eq!(report.anomalies[0].kind, "lost");
+    assert_eq!(report.plan.nodes.len(), 2);
+    let [fault] = &report.faults[..] else {
+        panic!("expected one fault: {:?}", report.faults);
+    };
+    assert!(fault.summary.starts_with("partition n"), "{fault:?}");
+}
+
+#[test]
+fn valid_run_cannot_be_shrunk() {
+    let temp = tempfile::tempdir().unwrap();
+    let flags = "test -w echo --builtin echo --sim --time-limit 1 --seed 1";
+    swelkie(temp.path(), &flags.split_whitespace().collect::<Vec<_>>());
+    let run = swelkie(temp.path(), &["shrink"]);
+    let stderr = text(&run.stderr);
+    assert_eq!(run.status.code(), Some(254), "{stderr}");
+    insta::assert_snapshot!(redact(&stderr));
+}
+
+#[test]
+fn hunt_finds_and_reproduces_each_cause() {
+    let temp = tempfile::tempdir().unwrap();
+    let flags = "hunt -w broadcast --builtin flood --seed 1 --stress-count 2";
+    let run = swelkie(temp.path(), &flags.split_whitespace().collect::<Vec<_>>());
+    let stdout = text(&run.stdout);
+    assert_eq!(run.status.code(), Some(1), "{stdout}");
+    let directory = temp.path().join("store/hunt/1-1");
+    let html = std::fs::read_to_string(directory.join("hunt.html")).expect(&stdout);
+    let links = html.split("href=\"").skip(1);
+    let links = links.map(|rest| directory.join(rest.split('"').next().unwrap()));
+    assert!(
+        links.filter(|report| report.is_file()).count() >= 2,
+        "{html}"
+    );
+    for key in ["lost/lost-on-restart", "lost/not-retried"] {
+        let (_, found) = stdout.split_once(&format!("\n{key}\n")).expect(&stdout);
+        let reproduce = found
+            .lines()
+            .find_map(|line| line.strip_prefix("reproduce "));
+        let report_path = found.lines().find_map(|line| line.strip_prefix("report "));
+        assert!(
+            temp.path()
+                .join(report_path.expect(&stdout).trim())
+                .exists()
+        );
+        let mut reproduce: Vec<&str> = reproduce
+            .expect(&stdout)
+            .split_whitespace()
+            .skip(1)
+            .collect();
+        reproduce.push("--json");
+        let run = swelkie(temp.path(), &reproduce);
+        let report = Report::from_json(&run.stdout).expect("a report");
+        assert!(
+            report.causes.iter().any(|cause| cause.key == key),
+            "{stdout}"
+        );
+    }
+}
+
+#[test]
+fn hunt_passes_correct_node() {
+    let temp = tempfile::tempdir().unwrap();
+    let flags = "hunt -w unique-ids --builtin unique-ids --seed 1 --stress-count 3";
+    let run = swelkie(temp.path(), &flags.split_whitespace().collect::<Vec<_>>());
+    let stdout = text(&run.stdout);
+    assert_eq!(run.status.code(), Some(0), "{stdout}");
+    assert!(stdout.starts_with("Passed: no failures in "), "{stdout}");
+    let coverage = stdout.lines().find(|line| line.starts_with("coverage"));
+    assert!(coverage.expect(&stdout).contains(" simulated"), "{stdout}");
+}
+
+#[test]
+fn hunt_with_only_undecided_runs_is_incomplete() {
+    let temp = tempfile::tempdir().unwrap();
+    let flags = "hunt -w echo --builtin echo --seed 1 --time-limit 0 --budget 100ms";
+    let run = swelkie(temp.path(), &flags.split_whitespace().collect::<Vec<_>>());
+    let stdout = text(&run.stdout);
+    assert_eq!(run.status.code(), Some(2), "{stdout}");
+    assert!(stdout.contains("undecided (no-operations)"), "{stdout}");
+}
+
+#[test]
+fn hunt_does_not_count_undecided_runs_as_failed() {
+    let directory = tempfile::tempdir().unwrap();
+    // At this rate, only some runs both write and read.
+    let flags = "hunt -w broadcast --builtin flood-retry --sim --seed 1 --rate 0.00001 \
+                 --time-limit 1 --stress-count 3";
+    let run = swelkie(
+        directory.path(),
+        &flags.split_whitespace().collect::<Vec<_>>(),
+    );
+    let stdout = text(&run.stdout);
+    assert_eq!(run.status.code(), Some(2), "{stdout}");
+    assert!(stdout.starts_with("INCOMPLETE: no failures"), "{stdout}");
+    assert!(stdout.contains(" undecided ("), "{stdout}");
+}
+
+#[test]
+fn interrupted_shrink_reports_the_signal() {
+    // Crashes in the original run. In later runs it creates `shrinking` and never replies.
+    let node = "test -e first || { : > first; exit 1; }; : > shrinking; exec sleep 9999";
+    let flags = "test -w echo --bin sh --node-count 1 --init-timeout 100 --cwd";
+    for (signal, status, combined) in [(Signal::INT, 130, false), (Signal::TERM, 143, true)] {
+        let directory = tempfile::tempdir().unwrap();
+        let directory = directory.path();
+        let mut arguments: Vec<&str> = flags.split(' ').collect();
+        arguments.extend([directory.to_str().unwrap(), "--", "-c", node]);
+        if combined {
+            arguments.insert(1, "--shrink");
+        } else {
+            assert_eq!(swelkie(directory, &arguments).status.code(), Some(1));
+            arguments = vec!["shrink"];
+        }
+        let mut child = command(directory, &arguments)
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .spawn()
+            .unwrap();
+        eventually("shrinking starts", || directory.join("shrinking").exists());
+        kill_process(Pid::from_child(&child), signal).unwrap();
+        assert_eq!(child.wait().unwrap().code(), Some(status));
+    }
+}
+
+#[test]
+fn exhausted_budget_does_not_blame_the_node() {
+    let temp = tempfile::tempdir().unwrap();
+    // A canceled run cannot lose a value, because it has no final reads.
+    let flags = "test -w broadcast --builtin broken-never-gossip --node-count 2 --time-limit 1 \
+                 --rate 50 --recovery 200ms";
+    swelkie(temp.path(), &flags.split_whitespace().collect::<Vec<_>>());
+    let run = swelkie(temp.path(), &["shrink", "--budget", "1us"]);
+    let stderr = text(&run.stderr);
+    assert_eq!(run.status.code(), Some(254), "{stderr}");
+    assert!(stderr.contains("larger --budget"), "{stderr}");
+}

@@ -1,0 +1,196 @@
+//! Tests of the search of `swelkie hunt` and of its findings. Seed counts limit the searches, so
+//! the results do not depend on the speed of the machine.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+
+use serde_json::{Value, json};
+
+use crate::common::{command, require_tracer, swelkie, text};
+
+/// Runs a hunt and returns its JSON.
+fn hunt(directory: &Path, flags: &str) -> Value {
+    let line = format!("hunt --json --seed 1 --budget 10m {flags}");
+    let output = swelkie(directory, &Vec::from_iter(line.split(' ')));
+    serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", text(&output.stderr)))
+}
+
+/// Returns the only finding of a hunt.
+fn only_finding(results: &Value) -> &Value {
+    let findings = results["findings"].as_array().expect("a list");
+    assert_eq!(findings.len(), 1, "{findings:#?}");
+    &findings[0]
+}
+
+/// Returns the causes of the findings of a hunt.
+fn causes(results: &Value) -> Vec<&str> {
+    let findings = results["findings"].as_array().expect("a list");
+    findings
+        .iter()
+        .map(|finding| finding["cause"].as_str().expect("a key"))
+        .collect()
+}
+
+/// Writes a shell script named `check` to `directory`.
+fn write_checker(directory: &Path, body: &str) {
+    let path = directory.join("check");
+    fs::write(&path, format!("#!/bin/sh\n{body}\n")).unwrap();
+    fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
+}
+
+/// Runs the reproduce command of a finding on the built-in `node`. Returns the exit status.
+fn reproduce(directory: &Path, finding: &Value, node: &str) -> Option<i32> {
+    let command = finding["command"].as_str().expect("a command");
+    let arguments = command.split(' ').skip(1).chain(["--builtin", node]);
+    swelkie(directory, &Vec::from_iter(arguments)).status.code()
+}
+
+#[test]
+fn correct_nodes_have_no_findings() {
+    let directory = tempfile::tempdir().unwrap();
+    for node in [
+        "lin-kv --builtin raft",
+        "broadcast --builtin flood-retry",
+        "broadcast --builtin flood-retry:retry=40s",
+    ] {
+        let results = hunt(directory.path(), &format!("--stress-count 15 -w {node}"));
+        assert_eq!(results["exit_status"], 0, "{:#}", results["findings"]);
+        let coverage = &results["coverage"];
+        assert_eq!(coverage["runs"], 18);
+        assert!(coverage["faults"]["partition"].as_u64() > Some(1));
+    }
+}
+
+#[test]
+fn reproducer_is_a_regression_test() {
+    let directory = tempfile::tempdir().unwrap();
+    let buggy = "broken-raft-stale-reads";
+    let flags = format!("-w lin-kv --stress-count 8 --nemesis partition --builtin {buggy}");
+    let results = hunt(directory.path(), &flags);
+    let finding = only_finding(&results);
+    assert_eq!(reproduce(directory.path(), finding, buggy), Some(1));
+    assert_eq!(reproduce(directory.path(), finding, "raft"), Some(0));
+}
+
+#[test]
+fn lost_update_is_one_finding() {
+    let directory = tempfile::tempdir().unwrap();
+    let flags = "-w txn-list-append --builtin broken-lost-update --stress-count 10";
+    only_finding(&hunt(directory.path(), flags));
+}
+
+#[test]
+fn explained_and_unexplained_runs_are_one_finding() {
+    let directory = tempfile::tempdir().unwrap();
+    let flags = "-w g-counter --builtin broken-counter-loses-add --stress-count 25";
+    only_finding(&hunt(directory.path(), flags));
+}
+
+#[test]
+fn unfinished_shrinking_is_labeled() {
+    let directory = tempfile::tempdir().unwrap();
+    let flags = "-w broadcast --builtin broken-never-gossip --budget 1us --jobs 1";
+    let results = hunt(directory.path(), flags);
+    let command = only_finding(&results)["shrink_command"].as_str().unwrap();
+    let arguments = Vec::from_iter(command.split(' ').skip(1));
+    assert_eq!(swelkie(directory.path(), &arguments).status.code(), Some(1));
+}
+
+#[test]
+fn hunt_without_time_for_faults_is_undecided() {
+    let directory = tempfile::tempdir().unwrap();
+    let flags = "-w broadcast --builtin flood --budget 1us --jobs 1";
+    assert_eq!(hunt(directory.path(), flags)["exit_status"], 2);
+}
+
+#[test]
+fn hunt_needs_verdicts_for_half_of_the_runs_with_faults() {
+    let directory = tempfile::tempdir().unwrap();
+    // After the run without faults, four runs have faults.
+    let flags = "-w echo --builtin echo --nemesis kill --stress-count 3 --time-limit 2 --rate 20 \
+                 --jobs 1 --checker ./check";
+    for (undecided, status) in [(2, 0), (3, 2)] {
+        let body = format!(
+            "grep -q nemesis \"$1/history.jsonl\" || exit 0\n\
+             echo >> count{undecided}\n\
+             [ $(wc -l < count{undecided}) -gt {undecided} ] || exit 2"
+        );
+        write_checker(directory.path(), &body);
+
+        let results = hunt(directory.path(), flags);
+        let coverage = &results["coverage"];
+        assert_eq!(coverage["runs_with_faults"], 4);
+        assert_eq!(coverage["undecided_with_faults"], undecided);
+        assert_eq!(results["exit_status"], status);
+    }
+}
+
+#[test]
+fn permanent_failure_hides_no_safety_violation() {
+    let directory = tempfile::tempdir().unwrap();
+    write_checker(directory.path(), "echo rejected; exit 1");
+    for (flags, permanent) in [
+        ("--assert ops.count<0", "assertion"),
+        ("--checker ./check", "rejected"),
+    ] {
+        let flags = format!(
+            "-w broadcast --builtin flood --nemesis partition --node-count 2 --stress-count 1 {flags}"
+        );
+        let results = hunt(directory.path(), &flags);
+        assert_eq!(causes(&results), [permanent, "lost/not-retried"]);
+    }
+}
+
+#[test]
+fn inconclusive_anomaly_is_no_finding() {
+    let directory = tempfile::tempdir().unwrap();
+    write_checker(directory.path(), "echo unsure; exit 2");
+    let flags = "-w echo --builtin broken-echo-garbles --nemesis pause --stress-count 1 \
+                 --checker ./check";
+    assert_eq!(causes(&hunt(directory.path(), flags)), ["mismatch"]);
+}
+
+#[test]
+fn diskless_node_is_crashed_only_once() {
+    require_tracer!();
+    let directory = tempfile::tempdir().unwrap();
+    let node = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/local_set.py");
+    let flags = format!("-w g-set --node-count 1 --rate 5 --jobs 1 --stress-count 12 --bin {node}");
+    let results = hunt(directory.path(), &flags);
+    let finding = only_finding(&results);
+    assert_eq!(finding["runs"], 1);
+    let note = finding["notes"][0].as_str().unwrap();
+    assert!(note.contains("data directory"), "{note}");
+    assert!(results["coverage"]["runs"].as_u64() > Some(2));
+}
+
+#[test]
+fn live_hunt_reports_how_often_a_finding_reproduces() {
+    let directory = tempfile::tempdir().unwrap();
+    // Every read of this node is wrong, so the final read fails however slow the machine is.
+    let flags = "-w broadcast --builtin broken-invents-value --live --node-count 1 \
+                 --time-limit 100ms --recovery 200ms --nemesis pause --stress-count 1";
+    let results = hunt(directory.path(), flags);
+    let finding = only_finding(&results);
+    assert_eq!(finding["reproduced"], json!({"failed": 5, "runs": 5}));
+    assert!(!finding["command"].as_str().unwrap().contains("--sim"));
+}
+
+#[test]
+fn hunt_without_a_tracer_runs_live() {
+    let directory = tempfile::tempdir().unwrap();
+    let hunt = |flag: &str| {
+        let flags = ["hunt", "-w", "echo", "--bin", "cat", "--dry-run", flag];
+        let mut command = command(directory.path(), &flags);
+        let output = command.env("SWELKIE_PORTABLE", "1").output().unwrap();
+        (output.status.code(), text(&output.stderr))
+    };
+    let (status, stderr) = hunt("--seed=1");
+    assert!(
+        status == Some(0) && stderr.contains("runs them live"),
+        "{stderr}"
+    );
+    let (status, stderr) = hunt("--sim");
+    assert!(status == Some(254) && stderr.contains("--live"), "{stderr}");
+}
