@@ -190,6 +190,7 @@ where
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::testing::test_size;
 
     #[test]
     fn preserves_text_and_order() {
@@ -260,7 +261,8 @@ mod tests {
 
     #[test]
     fn accepts_deeply_nested_values() {
-        let deep = format!("{}{}", "[".repeat(100_000), "]".repeat(100_000));
+        let depth = test_size(20_000, 100_000);
+        let deep = format!("{}{}", "[".repeat(depth), "]".repeat(depth));
         let mut values = Values::default();
         assert!(values.insert(&deep).new);
         assert!(!values.insert(&deep).new);

@@ -407,7 +407,7 @@ mod tests {
 
     use super::*;
     use crate::strategy::probe::PlainNames;
-    use crate::testing::StrategyCluster;
+    use crate::testing::{StrategyCluster, test_size};
 
     fn tree(keys: std::ops::Range<u64>, leaf_size: usize) -> Merkle {
         let mut tree = Merkle::new(&leaf_size);
@@ -421,7 +421,7 @@ mod tests {
     fn bucket_hashes_are_independent_of_depth() {
         let (flat, deep) = (tree(0..3_000, 10_000), tree(0..3_000, 8));
         assert_eq!((flat.depth(), deep.depth()), (0, 3));
-        for level in 0..5 {
+        for level in 0..test_size(4, 5) {
             let mut count = 0;
             for bucket in 0..1 << (BITS_PER_LEVEL * level) {
                 let keys: Vec<u64> = deep.entries(level, bucket).map(|entry| entry.key).collect();

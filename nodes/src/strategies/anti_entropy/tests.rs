@@ -9,7 +9,7 @@ use super::{AntiEntropy, Bloom, Digest, FullSet, Merkle, Message, Scuttlebutt, S
 use crate::registry;
 use crate::strategy::probe::Probe;
 use crate::strategy::{Peer, Rumor};
-use crate::testing::{Cluster, StrategyCluster, line};
+use crate::testing::{Cluster, StrategyCluster, line, test_size};
 
 /// Calls a generic function with every digest's type.
 macro_rules! with_every_digest {
@@ -73,23 +73,23 @@ fn check_convergence_rate<D: Digest>(nodes: u32) {
 
 #[test]
 fn convergence_rate_matches_theory() {
-    check_convergence_rate::<FullSet>(10_000);
-    with_every_digest!(check_convergence_rate, 1_000);
+    check_convergence_rate::<FullSet>(test_size(1_000, 10_000));
+    with_every_digest!(check_convergence_rate, test_size(200, 1_000));
 }
 
 /// Checks that nodes with different sets converge when a quarter of all messages are lost.
-fn check_convergence_under_loss<D: Digest>() {
+fn check_convergence_under_loss<D: Digest>(rumors: u32) {
     for flow in FLOWS {
         for peer in ["random", "round-robin"] {
             let spec = format!("{}:flow={flow},peer={peer}", D::INFO.name);
             let mut cluster = StrategyCluster::<AntiEntropy<D>>::from_spec(&spec, 12, Seed(5));
             cluster.nodes.message_sizes = Some(Vec::new());
-            for rumor in 0..600 {
+            for rumor in 0..rumors {
                 cluster.broadcast(rumor * 7 % 12, rumor);
             }
             let mut rng = Seed(6).rng();
             let mut rounds = 0;
-            while !cluster.all_know(600) {
+            while !cluster.all_know(rumors) {
                 cluster.round(|_| rng.random_bool(0.25));
                 rounds += 1;
                 assert!(rounds < 60, "{spec}: no convergence in {rounds} rounds");
@@ -101,16 +101,16 @@ fn check_convergence_under_loss<D: Digest>() {
 
 #[test]
 fn converges_under_loss_in_every_direction() {
-    with_every_digest!(check_convergence_under_loss);
+    with_every_digest!(check_convergence_under_loss, test_size(150, 600));
 }
 
-/// Checks message sizes between a node with 2,000 rumors and a node with none.
-fn check_message_size_bound<D: Digest>() {
-    for batch in [1, 16, 200] {
+/// Checks message sizes between a node with `count` rumors and a node with none.
+fn check_message_size_bound<D: Digest>(count: u32, batches: &[usize]) {
+    for &batch in batches {
         let spec = format!("{}:batch={batch}", D::INFO.name);
         let mut cluster = StrategyCluster::<AntiEntropy<D>>::from_spec(&spec, 2, Seed(5));
         cluster.nodes.message_sizes = Some(Vec::new());
-        for rumor in 0..2_000 {
+        for rumor in 0..count {
             cluster.broadcast(0, rumor);
         }
 
@@ -136,7 +136,9 @@ fn check_message_size_bound<D: Digest>() {
 
 #[test]
 fn message_size_is_bounded() {
-    with_every_digest!(check_message_size_bound);
+    let count = test_size(300, 2_000);
+    let batches: &[usize] = test_size(&[4, 16][..], &[1, 16, 200]);
+    with_every_digest!(check_message_size_bound, count, batches);
 }
 
 /// Returns the bytes of one exchange, including the rumors. The two sets have `count` rumors in

@@ -8,7 +8,7 @@ use super::Monger;
 use super::message::{Contact, Feedback};
 use crate::strategy::probe::Probe;
 use crate::strategy::{Names as _, Rumor};
-use crate::testing::{Cluster, Mean, StrategyCluster};
+use crate::testing::{Cluster, Mean, StrategyCluster, test_size};
 
 const CYCLE: Duration = Duration::from_millis(100);
 
@@ -184,12 +184,12 @@ fn last_cycle(cluster: &StrategyCluster<Monger>) -> f64 {
 }
 
 /// Returns each trial's residue, traffic (rumors sent per node) and cycle of the last delivery.
-fn measure(spec: &str, size: u32) -> [Vec<f64>; 3] {
+fn measure(spec: &str, size: u32, trials: u64) -> [Vec<f64>; 3] {
     let mut residues = Vec::new();
     let mut traffic = Vec::new();
     let mut last_cycles = Vec::new();
 
-    for trial in 0..TRIALS {
+    for trial in 0..trials {
         let mut cluster = StrategyCluster::<Monger>::from_spec(spec, size, Seed(trial).child(spec));
         cluster.broadcast(0, 0);
         // The epidemic is over once no rumor has been sent for 20 cycles.
@@ -215,17 +215,17 @@ fn measure(spec: &str, size: u32) -> [Vec<f64>; 3] {
 /// A published value, and the magnitude of its last digit.
 type Published = (f64, f64);
 
-fn assert_table(spec: &str, rows: &[(u32, [Published; 3])]) {
+fn assert_table(spec: &str, trials: u64, rows: &[(u32, [Published; 3])]) {
     for (k, targets) in rows {
         let spec = format!("rumor:{spec},k={k}");
-        let samples = measure(&spec, 1000);
+        let samples = measure(&spec, 1000, trials);
         for ((name, values), (target, digit)) in
             ["s", "m", "t_last"].iter().zip(samples).zip(targets)
         {
             let mut mean = Mean::from_samples(&values);
             if *name == "s" {
                 // A tiny residue may never be observed, so use at least the Poisson error.
-                mean.error = mean.error.max((target / 1000.0 / TRIALS as f64).sqrt());
+                mean.error = mean.error.max((target / 1000.0 / trials as f64).sqrt());
             }
             println!(
                 "{spec} {name} {:.6} ± {:.6}, published {target}",
@@ -240,6 +240,7 @@ fn assert_table(spec: &str, rows: &[(u32, [Published; 3])]) {
 fn push_feedback_counter_matches_table_1() {
     assert_table(
         "direction=push,interest=feedback,loss=counter",
+        test_size(12, TRIALS),
         &[
             (1, [(0.18, 0.01), (1.7, 0.1), (16.8, 0.1)]),
             (2, [(0.037, 0.001), (3.3, 0.1), (16.9, 0.1)]),
@@ -257,6 +258,7 @@ fn push_blind_coin_matches_table_2() {
     // s = e^(−m), which gives residues of 0.0198 and 0.00698.
     assert_table(
         "direction=push,interest=blind,loss=coin",
+        TRIALS,
         &[
             (1, [(0.96, 0.01), (0.04, 0.01), (38.0, 1.0)]),
             (2, [(0.20, 0.01), (1.6, 0.1), (33.0, 1.0)]),
@@ -271,6 +273,7 @@ fn push_blind_coin_matches_table_2() {
 fn pull_feedback_counter_matches_table_3() {
     assert_table(
         "direction=pull,interest=feedback,loss=counter",
+        test_size(5, TRIALS),
         &[
             (1, [(0.031, 0.001), (2.7, 0.1), (17.6, 0.1)]),
             (2, [(5.8e-4, 1e-5), (4.5, 0.1), (15.4, 0.1)]),
@@ -288,7 +291,7 @@ fn si_epidemic_rounds_match_theory() {
     ] {
         for (size, target) in [100, 1000].into_iter().zip(rounds) {
             let spec = format!("rumor:direction={direction},k=0");
-            let rounds: Vec<f64> = (0..TRIALS)
+            let rounds: Vec<f64> = (0..test_size(12, TRIALS))
                 .map(|trial| {
                     let mut cluster =
                         StrategyCluster::<Monger>::from_spec(&spec, size, Seed(trial));

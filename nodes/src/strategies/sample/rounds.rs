@@ -203,7 +203,7 @@ fn random_subset<T>(items: impl Iterator<Item = T>, probability: f64, rng: &mut 
 mod tests {
     use super::*;
     use crate::strategy::probe::Probe;
-    use crate::testing::{Mean, StrategyCluster};
+    use crate::testing::{Mean, StrategyCluster, test_size};
     use swelkie_protocol::Seed;
 
     #[test]
@@ -258,7 +258,7 @@ mod tests {
             ("sample-rounds:fanout=24,subset=.278", 0.99),
             ("sample-rounds:share=.278", 0.99),
         ] {
-            let reached: Vec<f64> = (0..2000)
+            let reached: Vec<f64> = (0..test_size(500, 2000))
                 .map(|seed| {
                     let mut cluster =
                         StrategyCluster::<SampleRounds>::from_spec(spec, 25, Seed(seed));

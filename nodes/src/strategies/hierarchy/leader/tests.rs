@@ -6,7 +6,7 @@ use swelkie_protocol::Seed;
 use super::*;
 use crate::strategy::probe::{Probe, Sent};
 use crate::strategy::{Attributes, Sensitivity, StrategyNode};
-use crate::testing::{Cluster, TestBench};
+use crate::testing::{Cluster, TestBench, test_size};
 
 fn probe(spec: &str, id: u32, size: u32) -> Probe<Leader> {
     let mut probe = Probe::<Leader>::new(spec, size);
@@ -268,7 +268,7 @@ fn restarted_node_resends_stored_rumors() {
 /// A rumor goes only to its audience, regardless of the node's inputs and suspicions.
 #[test]
 fn never_sends_outside_the_audience() {
-    for seed in 0..1500 {
+    for seed in 0..test_size(300, 1500) {
         let mut walk = RandomWalk::new(seed);
         for _ in 0..60 {
             walk.step();

@@ -5,10 +5,12 @@ use swelkie_protocol::Seed;
 use super::*;
 use crate::registry;
 use crate::strategy::probe::Probe;
-use crate::testing::{Cluster, LATENCY, Mean, StrategyCluster};
+use crate::testing::{Cluster, LATENCY, Mean, StrategyCluster, test_size};
 
-/// The number of trials per measurement. An optimized build can afford more.
-const TRIALS: u64 = if cfg!(debug_assertions) { 50 } else { 1000 };
+/// Returns the number of trials per measurement. An optimized build can afford more.
+fn trials() -> u64 {
+    test_size(15, if cfg!(debug_assertions) { 50 } else { 1000 })
+}
 
 #[test]
 fn links_are_retried_and_symmetric() {
@@ -101,7 +103,7 @@ fn two_picks_cost_three_messages_per_node() {
     for (size, hops) in [(25, 3.8), (100, 5.3), (1000, 7.7), (10_000, 10.0)] {
         let mut messages = Vec::new();
         let mut last = Vec::new();
-        let trials = (TRIALS * 1000 / u64::from(size)).clamp(4, 1000);
+        let trials = (trials() * 1000 / u64::from(size)).clamp(4, 1000);
         for seed in 0..trials {
             let cluster = run_broadcasts("views", size, 1, 0.0, seed);
             assert_eq!(cluster.reached(0), size as usize, "n = {size}, seed {seed}");
@@ -125,14 +127,14 @@ fn two_picks_cost_three_messages_per_node() {
 fn more_picks_mask_message_loss() {
     for (picks, target) in [(2, 0.68), (3, 0.992), (4, 0.9997)] {
         let spec = format!("views:picks={picks}");
-        let reached: Vec<f64> = (0..TRIALS)
+        let reached: Vec<f64> = (0..trials())
             .map(|seed| {
                 let cluster = run_broadcasts(&spec, 1000, 1, 0.05, seed);
                 f64::from(cluster.reached(0) == 1000)
             })
             .collect();
         let mut mean = Mean::from_samples(&reached);
-        mean.error = f64::sqrt(target * (1.0 - target) / TRIALS as f64);
+        mean.error = f64::sqrt(target * (1.0 - target) / trials() as f64);
         println!("{picks} picks: {mean:?}, target {target}");
         mean.assert_near(target, 0.01, &spec);
     }

@@ -9,7 +9,7 @@ use crate::node::Clocks;
 use crate::registry;
 use crate::strategy::probe::{PlainNames, Probe};
 use crate::strategy::{ContextParts, Effects, KnownRumors, Neighbors, Payloads, Scratch};
-use crate::testing::Cluster;
+use crate::testing::{Cluster, test_size};
 
 fn listed(rumor: u32, visited: &[u32], hops: Option<u32>) -> Message {
     Message {
@@ -180,9 +180,12 @@ fn reliability(spec: &str, trials: u32) -> (f64, f64) {
 fn recipient_list_is_reliable_at_low_fanout() {
     let measure = |list: &str, fanout: u32| {
         let spec = format!("visited:list={list},fanout={fanout},among=others");
-        reliability(&spec, 10_000)
+        reliability(&spec, test_size(3_000, 10_000))
     };
-    for (fanout, target, unit) in [(4, 0.986, 0.001), (5, 0.9996, 0.0001)] {
+
+    // Failures at fanout 5 are too rare to measure with few trials.
+    let cases = [(4, 0.986, 0.001), (5, 0.9996, 0.0001)];
+    for &(fanout, target, unit) in &cases[..test_size(1, 2)] {
         let (fraction, margin) = measure("sent", fanout);
         assert!(
             (fraction - target).abs() <= margin + unit / 2.0,
