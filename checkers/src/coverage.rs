@@ -71,7 +71,8 @@ pub fn check(history: &History, role: impl Fn(&Operation) -> Role) -> Verdict {
     let (mut under_load, mut read, mut written) = (false, false, false);
     for (index, operation) in history.operations.iter().enumerate() {
         let role = role(operation);
-        if role == Role::Local || operation.outcome == Outcome::Pending {
+        let is_probe = operation.phase == Phase::Progress;
+        if role == Role::Local || is_probe || operation.outcome == Outcome::Pending {
             continue;
         }
         under_load |= operation.phase == Phase::Main;
@@ -120,12 +121,7 @@ pub fn check_written_and_read(history: &History, role: impl Fn(&Operation) -> Ro
     for operation in &history.operations {
         let role = role(operation);
         let is_answered = operation.outcome == Outcome::Ok || role == Role::NegativeRead;
-        if is_answered
-            && matches!(
-                operation.phase,
-                Phase::Main | Phase::Recovery | Phase::Final
-            )
-        {
+        if is_answered && operation.phase != Phase::Progress {
             written |= role.writes();
             read |= role.reads();
         }
@@ -183,8 +179,8 @@ fn never_succeeded(history: &History, failed: &[usize]) -> (Validity, Anomaly) {
     let examples = if replies.is_empty() { failed } else { &replies };
     let operation = &history.operations[examples[0]];
     let error = match &operation.cause {
-        Some(cause) if cause.text.is_empty() => short(&cause.kind),
-        Some(cause) => format!("{}: {}", short(&cause.kind), short(&cause.text)),
+        Some(cause) if cause.text.is_empty() => short(cause.kind.as_str()),
+        Some(cause) => format!("{}: {}", short(cause.kind.as_str()), short(&cause.text)),
         None => "no cause given".to_owned(),
     };
     let text = format!(
@@ -221,7 +217,7 @@ mod tests {
         let mut history = builder.build();
         for (operation, &(_, result)) in history.operations.iter_mut().zip(operations) {
             if let Some(cause) = &mut operation.cause {
-                cause.kind = result.to_owned();
+                cause.kind = result.into();
             }
         }
         check(&history, |operation| match operation.f {

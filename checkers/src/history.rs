@@ -17,6 +17,7 @@ use compact_str::CompactString;
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::units::timestamp;
 
+use crate::kinds::CauseKind;
 use crate::value_table::{ValueId, ValueTable};
 
 /// Nanoseconds since the start of the run.
@@ -46,6 +47,9 @@ pub enum Phase {
     Recovery,
     /// The last round of final reads, which determines the final state of each node.
     Final,
+    /// The phase after the final reads, in which the cluster must work again. Its operations can
+    /// reveal anomalies, but count toward no statistic and no requirement of coverage.
+    Progress,
 }
 
 /// The argument or result of an operation.
@@ -83,8 +87,8 @@ pub struct ReadDiff {
 /// The reason that an operation completed as `fail` or `info`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cause {
-    /// A stable identifier, such as `timeout`, `node-down`, `malformed-reply` or `crash`.
-    pub kind: String,
+    /// The kind of error.
+    pub kind: CauseKind,
     /// Details for the user. May be empty.
     pub text: String,
     /// `true` if a fault or the harness may be responsible: the node was down or paused, a fault

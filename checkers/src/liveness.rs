@@ -21,6 +21,8 @@ use crate::verdict::{Anomaly, Validity, Verdict};
 
 /// The kinds of anomaly that report a node that does not answer.
 pub const KINDS: [&str; 3] = ["unresponsive", "unavailable", "no-final-read"];
+/// The kind of anomaly that reports a cluster that did not work again after its faults.
+pub const NO_PROGRESS: &str = "no-progress";
 /// The number of unanswered requests needed to conclude that a node has hung.
 pub const MIN_UNANSWERED: usize = 3;
 /// The number of timeout periods that those requests must span.
@@ -73,6 +75,10 @@ pub fn is_inconclusive(history: &History) -> bool {
 fn last_requests(history: &History) -> Vec<LastRequests> {
     let mut nodes = vec![LastRequests::default(); history.nodes.len()];
     for (index, operation) in history.operations.iter().enumerate() {
+        // The progress phase needs only one node to answer, so it holds nothing against the others.
+        if operation.phase == Phase::Progress {
+            continue;
+        }
         let last = &mut nodes[operation.node];
         if operation.phase == Phase::Final {
             last.last_final = Some(index);
@@ -224,8 +230,12 @@ fn no_final_read(history: &History, node: usize, last: &LastRequests) -> Anomaly
             let operation = &history.operations[index];
             let cause = match operation.cause.as_deref() {
                 None => "no reply".to_owned(),
-                Some(cause) if cause.text.is_empty() => short(&cause.kind),
-                Some(cause) => format!("{}: {}", short(&cause.kind), excerpt(&cause.text, 200)),
+                Some(cause) if cause.text.is_empty() => short(cause.kind.as_str()),
+                Some(cause) => format!(
+                    "{}: {}",
+                    short(cause.kind.as_str()),
+                    excerpt(&cause.text, 200)
+                ),
             };
             format!("invoked{}: {cause}", history.when("at", operation.invoked))
         });
@@ -330,7 +340,7 @@ mod tests {
         builder.read(0, Phase::Final, info(10, 20), &[]);
         let mut history = builder.build();
         let cause = history.operations[0].cause.as_mut().expect("a cause");
-        (cause.kind, cause.text) = ("malformed-reply".to_owned(), "no `messages`".to_owned());
+        (cause.kind, cause.text) = ("malformed-reply".into(), "no `messages`".to_owned());
         let mut verdict = Verdict::valid();
         check(&history, true, &mut verdict);
         let text = &verdict.anomalies[0].text;

@@ -31,6 +31,7 @@ pub(super) struct Event<'a> {
     pub incarnation: Option<&'a str>,
     pub is_final: Option<&'a str>,
     pub recovery: Option<&'a str>,
+    pub progress: Option<&'a str>,
     pub value_omitted: Option<&'a str>,
     value: Option<&'a str>,
     key: Option<&'a str>,
@@ -75,7 +76,7 @@ impl<'a> Event<'a> {
             Err(_) => (String::new(), self.error),
         };
         Cause {
-            kind,
+            kind: kind.into(),
             text: name(text).unwrap_or_default().into_owned(),
             // A history cannot rule out a fault, so no node is blamed for being unresponsive.
             affected: true,
@@ -97,6 +98,7 @@ impl<'a> Event<'a> {
             b"error" => &mut self.error,
             b"final" | b"final?" => &mut self.is_final,
             b"recovery" => &mut self.recovery,
+            b"progress" => &mut self.progress,
             b"seek-to-beginning?" => &mut self.rewind,
             b"value_omitted" => &mut self.value_omitted,
             _ => return true,
