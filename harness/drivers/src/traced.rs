@@ -17,18 +17,18 @@ use std::ffi::OsString;
 use std::fs;
 use std::io::{self, Write as _};
 use std::path::PathBuf;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use rand::Rng as _;
 use swelkie_engine::{ASSERTION_MARKER, Engine, Exit, Input, Output};
 use swelkie_protocol::text::{counted, list};
 use swelkie_protocol::{CrashPoint, Rng, Time};
 use swelkie_store::report::{Determinism, VirtualTime};
-use swelkie_tracer::{DiskSettings, Halt, RandomSource, Tracee, Tracer, Watch};
+use swelkie_tracer::{DiskCall, DiskSettings, Halt, RandomSource, Tracee, Tracer, Watch};
 
 use crate::platform;
 use crate::programs::{
-    Error, Fragment, Hooks, LineReader, LogBatch, NodeFiles, NodePaths, ProgramSettings,
+    DATA, Error, Fragment, Hooks, LineReader, LogBatch, NodeFiles, NodePaths, ProgramSettings,
     antithesis, create_data_dir, create_node_files, node_seed, push_line,
 };
 use crate::supervisor::{IncarnationId, ProcessEvent, Supervisor};
@@ -41,8 +41,11 @@ const SHUTDOWN_TICKS: u32 = 50;
 /// to half. Many programs, including all JVMs, seed their random number generators from the clock,
 /// and would otherwise all draw the same numbers.
 const START_INTERVAL_NANOS: u64 = 3_000_000;
-/// The range in nanoseconds (10 days) of the run's random wall-clock offset. Without the offset,
-/// programs that seed from the clock would draw the same numbers for every seed.
+/// The earliest default start date, as the time since 1970: January 1, 2035. It is in the future,
+/// because ID generators reject a clock that is before their own epoch.
+const DEFAULT_START_DATE: Duration = Duration::from_secs(2_051_222_400);
+/// The range in nanoseconds (10 days) of the random offset from the default start date. Without the
+/// offset, programs that seed from the clock would draw the same numbers for every seed.
 const MAX_WALL_OFFSET_NANOS: u64 = 10 * 86_400 * 1_000_000_000;
 /// The virtual time after which an incomplete line is reported.
 const INCOMPLETE_LINE_TIMEOUT: Duration = Duration::from_millis(200);
@@ -55,6 +58,8 @@ const RUNTIME_VARIABLES: [[&str; 2]; 4] = [
     ["DOTNET_ThreadPool_UnfairSemaphoreSpinLimit", "0"],
     ["DOTNET_EnableDiagnostics", "0"],
 ];
+/// The virtual time for which a loopback TCP connection may wait for real time.
+const MAX_TCP_STALL: Duration = Duration::from_millis(100);
 /// The maximum number of steps at one instant of virtual time. More indicates an endless storm.
 const MAX_STEPS_PER_INSTANT: u64 = 1_000_000;
 
@@ -67,6 +72,8 @@ struct TracedNode {
     power_rng: Rng,
     /// The node's wall-clock offset in nanoseconds, and its clock drift.
     clock_skew: (i128, f64),
+    /// The largest number of refused system calls that an earlier incarnation has coped with.
+    tolerated_refusals: u64,
 }
 
 /// One incarnation of a node.
@@ -79,6 +86,8 @@ struct TracedProcess {
     woken: bool,
     /// `true` if the harness has sent SIGTERM. An incomplete line is then not an anomaly.
     signaled: bool,
+    /// `true` if the harness has closed stdin, which asks the process to exit.
+    is_dismissed: bool,
     /// The time at which to report the incomplete line. `Time::MAX` once it has been reported.
     incomplete_line_deadline: Option<Time>,
     /// The closed state of `(stdin, stdout)` that was last reported to the engine.
@@ -105,8 +114,14 @@ struct Driver<'a> {
     supervisor: Supervisor,
     nodes: Vec<TracedNode>,
     shared_dir: PathBuf,
-    /// The wall-clock offset that is common to all nodes.
-    wall_offset: Duration,
+    /// The wall-clock time at the start of the run, as the time since 1970.
+    start_date: Duration,
+    /// The time from which TCP connections are inspected again.
+    next_tcp_check: Time,
+    /// `true` if a TCP connection was stalled at the last inspection.
+    was_tcp_stalled: bool,
+    /// The warning about the first file that a power failure could not affect.
+    outside_file_warning: Option<String>,
     now: Time,
     /// The number of loop iterations since virtual time last advanced.
     steps: u64,
@@ -147,6 +162,7 @@ pub fn run<'a>(
         process: None,
         paused: false,
         clock_skew: (0, 0.0),
+        tolerated_refusals: 0,
     });
     let mut driver = Driver {
         engine,
@@ -156,9 +172,10 @@ pub fn run<'a>(
         tracer: Tracer::new().map_err(|error| Error::new("failed to start the tracer", error))?,
         nodes: nodes.collect(),
         shared_dir,
-        wall_offset: Duration::from_nanos(
-            settings.seed.fork("day").next_u64() % MAX_WALL_OFFSET_NANOS,
-        ),
+        start_date: start_date(settings),
+        next_tcp_check: Time::ZERO,
+        was_tcp_stalled: false,
+        outside_file_warning: None,
         now: Time::ZERO,
         steps: 0,
         throttled: BTreeSet::new(),
@@ -166,6 +183,17 @@ pub fn run<'a>(
     };
     driver.event_loop()?;
     driver.shut_down()
+}
+
+/// Returns the wall-clock time at the start of the run, as the time since 1970.
+fn start_date(settings: &ProgramSettings) -> Duration {
+    if let Some(date) = settings.start_date {
+        return date
+            .duration_since(SystemTime::UNIX_EPOCH)
+            .unwrap_or_default();
+    }
+    let offset = settings.seed.fork("day").next_u64() % MAX_WALL_OFFSET_NANOS;
+    DEFAULT_START_DATE + Duration::from_nanos(offset)
 }
 
 impl Driver<'_> {
@@ -193,11 +221,81 @@ impl Driver<'_> {
                 let deadline = self.engine.next_deadline();
                 let wakeups = (0..self.nodes.len()).filter_map(|node| self.next_wakeup(node));
                 let next = wakeups.chain(deadline).min();
-                self.now = next.expect("an unfinished run has a pending deadline");
-                self.steps = 0;
+                self.advance_to(next.expect("an unfinished run has a pending deadline"));
             }
             self.check_limits();
         }
+    }
+
+    /// Advances the time to `next`, unless a socket requires attention first.
+    fn advance_to(&mut self, next: Time) {
+        if self.tracer.uses_sockets() {
+            if self.wake_socket_readers() {
+                return;
+            }
+            if let Some(node) = self.find_tcp_stall(next) {
+                let reason = "a loopback TCP connection is stalled. It depends on the kernel's \
+                              timers, such as that of delayed acknowledgments, or on a program \
+                              outside the simulation. Both run in real time";
+                self.report_limit(node, reason.to_owned());
+                return;
+            }
+        }
+        self.now = next;
+        self.steps = 0;
+    }
+
+    /// Wakes the nodes to whose sockets others have written. Returns `true` if there were any.
+    fn wake_socket_readers(&mut self) -> bool {
+        let mut woke_any = false;
+        for node in self.nodes.iter_mut().filter(|node| !node.paused) {
+            if let Some(process) = &mut node.process
+                && self.tracer.poll_files(process.tracer_index)
+            {
+                process.woken = true;
+                woke_any = true;
+            }
+        }
+        woke_any
+    }
+
+    /// Returns a node whose TCP connection would have been stalled for too long at the time `next`.
+    fn find_tcp_stall(&mut self, next: Time) -> Option<usize> {
+        if next < self.next_tcp_check {
+            return None;
+        }
+        let is_long = self.was_tcp_stalled || next - self.now >= MAX_TCP_STALL;
+        let stalled = self.tracer.stalled_on_tcp();
+        self.next_tcp_check = next + MAX_TCP_STALL;
+        self.was_tcp_stalled = stalled.is_some();
+        if !is_long {
+            return None;
+        }
+
+        let tracer_index = stalled?;
+        self.nodes.iter().position(|node| {
+            let process = node.process.as_ref();
+            process.is_some_and(|process| process.tracer_index == tracer_index)
+        })
+    }
+
+    /// Ends the run without blaming the node.
+    fn report_limit(&mut self, node: usize, reason: String) {
+        let input = Input::SimulatorLimit { node, reason };
+        self.engine.handle(self.now, input);
+    }
+
+    /// Returns the refused system call that may be the reason why a process has exited.
+    fn fatal_refusal(&self, node: usize, process: &TracedProcess) -> Option<&'static str> {
+        if process.signaled || process.is_dismissed {
+            return None;
+        }
+        // A program that got past this point in an earlier incarnation has a fallback.
+        let refusals = self.tracer.refusals(process.tracer_index);
+        if refusals.count <= self.nodes[node].tolerated_refusals {
+            return None;
+        }
+        refusals.unresolved
     }
 
     /// Returns the time at which a node next needs to run if it receives no input.
@@ -308,6 +406,7 @@ impl Driver<'_> {
                 if let Some(process) = &mut self.nodes[node].process {
                     self.tracer.close_stdin(process.tracer_index);
                     process.woken = true;
+                    process.is_dismissed = true;
                 }
             }
             Output::Terminate { node } => {
@@ -346,6 +445,7 @@ impl Driver<'_> {
                     lines: LineReader::new(self.settings.line_limit),
                     woken: true,
                     signaled: false,
+                    is_dismissed: false,
                     incomplete_line_deadline: None,
                     reported_closed: (false, false),
                 });
@@ -416,6 +516,7 @@ impl Driver<'_> {
             stdout,
             stderr,
             start_ns,
+            start_date_ns: self.start_date.as_nanos() as u64,
             random: random("system"),
             explore: self.settings.explore.then(|| random("explore")),
             log_syscalls: self.settings.log_syscalls,
@@ -460,7 +561,7 @@ impl Driver<'_> {
             ..
         } = &self.nodes[node];
         if let Some(process) = process {
-            let offset_ns = self.wall_offset.as_nanos().cast_signed() + clock_skew.0;
+            let offset_ns = clock_skew.0;
             let drift_ppm = (clock_skew.1 * 1e6) as i64;
             self.tracer
                 .set_clock(process.tracer_index, self.now.0, offset_ns, drift_ppm);
@@ -489,6 +590,19 @@ impl Driver<'_> {
             files, power_rng, ..
         } = &mut self.nodes[node];
         let data_dir = &files.data_dir;
+        if let Some(storage) = self.tracer.unmodeled_storage(data_dir) {
+            let reason = format!("the effect of a power failure is unknown, because {storage}");
+            self.report_limit(node, reason);
+            return Ok(());
+        }
+        if let Some(file) = self.tracer.file_outside(data_dir) {
+            self.outside_file_warning.get_or_insert(format!(
+                "power failures did not test {file}, which {} opened for writing: they undo only \
+                 changes in a node's data directory, ${DATA}",
+                files.name
+            ));
+        }
+
         let undone = create_data_dir(data_dir, true)
             .and_then(|()| self.tracer.lose_power(data_dir, power_rng))
             .map_err(|error| Error::with_path("failed to restore the files in", data_dir, error))?;
@@ -543,6 +657,16 @@ impl Driver<'_> {
             self.tracer.kill(process.tracer_index);
         }
         self.report_logs(node, &process);
+        if let Some(exit) = exit
+            && let Some(call) = self.fatal_refusal(node, &process)
+        {
+            let reason = format!(
+                "it {exit} right after the simulator refused its `{call}` call with ENOSYS"
+            );
+            self.report_limit(node, reason);
+        }
+        let tolerated = &mut self.nodes[node].tolerated_refusals;
+        *tolerated = self.tracer.refusals(tracer_index).tolerated.max(*tolerated);
         let was_signaled = process.signaled;
         let has_sent = self.report_output(node, process, exit, was_signaled);
         if watches_disk && exit.is_none() {
@@ -571,6 +695,17 @@ impl Driver<'_> {
                  thread runs"
                         .to_owned(),
             },
+            Halt::NoFallback { call } => Input::SimulatorLimit {
+                node,
+                reason: format!("it relies on `{call}`, which the simulator refuses with ENOSYS"),
+            },
+            Halt::SetupFailed { errno } => {
+                let mut reason = "the virtual clock cannot be installed in a program".to_owned();
+                if let Some(errno) = errno {
+                    reason += &format!(": {}", io::Error::from_raw_os_error(errno));
+                }
+                Input::SimulatorLimit { node, reason }
+            }
             Halt::Blocked { call } => Input::SimulatorLimit {
                 node,
                 reason: format!(
@@ -588,8 +723,11 @@ impl Driver<'_> {
     /// written a line to stdout.
     fn report_crash_points(&mut self, node: usize, tracer_index: usize, has_sent: bool) {
         let is_unsynced = has_sent && self.tracer.has_unsynced(&self.nodes[node].files.data_dir);
-        let send = is_unsynced.then(|| (CrashPoint::UnsyncedSend, String::new()));
-        for (point, file) in send
+        let send = is_unsynced.then(|| DiskCall {
+            kind: CrashPoint::UnsyncedSend,
+            file: String::new(),
+        });
+        for DiskCall { kind: point, file } in send
             .into_iter()
             .chain(self.tracer.take_disk_call(tracer_index))
         {
@@ -825,6 +963,7 @@ impl Driver<'_> {
             },
             warnings: nondeterminism_warnings
                 .chain(throttle_warning)
+                .chain(self.outside_file_warning)
                 .chain(self.log_error)
                 .collect(),
         })

@@ -132,6 +132,12 @@ pub enum UsageError {
     /// A disk latency was set for something other than a simulated program.
     #[error("--disk-latency requires --sim and --bin: only simulated programs have a virtual disk")]
     DiskLatencyRequiresSimulatedProgram,
+    /// A start date was set for something other than a simulated program.
+    #[error("--start-date requires --sim and --bin: only simulated programs have a virtual date")]
+    StartDateRequiresSimulatedProgram,
+    /// The start date is too early or too late.
+    #[error("--start-date is out of range; expected a date in the years 1971 to 2199")]
+    StartDateOutOfRange,
     /// The named fault was scheduled for something other than a simulated program.
     #[error(
         "fault `{0}` requires --sim and --bin: it applies only to simulated programs, on x86-64 Linux"

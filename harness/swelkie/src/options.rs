@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fmt;
 use std::path::PathBuf;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use swelkie_checkers::availability::Availability;
 use swelkie_engine::{EngineOptions, Rate, Recovery};
@@ -22,6 +22,16 @@ pub use swelkie_drivers::trace::TraceFormat;
 
 /// The default of [`Options::disk_latency`], which is typical of a fast SSD.
 pub const DEFAULT_DISK_LATENCY: Duration = Duration::from_micros(200);
+
+/// The range of [`Options::start_date`], in seconds since 1970: the years 1971 to 2199. It leaves
+/// room for clock faults in a signed 64-bit count of nanoseconds.
+const START_DATES: std::ops::Range<u64> = 31_536_000..7_258_118_400;
+
+/// Returns `true` if a simulation can start at `date`.
+pub(crate) fn is_valid_start_date(date: SystemTime) -> bool {
+    date.duration_since(SystemTime::UNIX_EPOCH)
+        .is_ok_and(|elapsed| START_DATES.contains(&elapsed.as_secs()))
+}
 
 /// The options of a run.
 #[derive(Clone, Debug)]
@@ -80,6 +90,9 @@ pub struct Options {
     /// The mean duration of a sync in the data directory of a simulated program. Other changes take
     /// a tenth as long. `None` means [`DEFAULT_DISK_LATENCY`].
     pub disk_latency: Option<Duration>,
+    /// The wall-clock time of a simulated program at the start of the run, in the years 1971 to
+    /// 2199. `None` means a time in the first days of 2035 that depends on the seed.
+    pub start_date: Option<SystemTime>,
     /// The fraction of operations that must succeed.
     pub availability: Option<Availability>,
     /// Assertions on metrics, such as `net.servers.msgs-per-op < 20`.
@@ -301,6 +314,7 @@ impl Options {
             log_syscalls: false,
             explore: false,
             disk_latency: None,
+            start_date: None,
             strict: false,
             allow_duplicates: false,
             keys: KeyConfig::default(),

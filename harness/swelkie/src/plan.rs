@@ -89,6 +89,14 @@ impl Options {
         if self.disk_latency.is_some() && !self.is_simulated_program() {
             return Err(UsageError::DiskLatencyRequiresSimulatedProgram);
         }
+        if let Some(date) = self.start_date {
+            if !self.is_simulated_program() {
+                return Err(UsageError::StartDateRequiresSimulatedProgram);
+            }
+            if !crate::options::is_valid_start_date(date) {
+                return Err(UsageError::StartDateOutOfRange);
+            }
+        }
         let names = self.node_ids()?;
         let options = self.workload_options(&names)?;
         let labels = options.labels.as_ref();

@@ -323,8 +323,8 @@ pub(crate) fn live_command(command: &str) -> Option<String> {
         let (flag, value) = word.split_once('=').unzip();
         match flag.unwrap_or(&word) {
             "--sim" | "--explore" => {}
-            "--disk-latency" if value.is_none() => _ = words.next(),
-            "--disk-latency" => {}
+            "--disk-latency" | "--start-date" if value.is_none() => _ = words.next(),
+            "--disk-latency" | "--start-date" => {}
             "--nemesis" => {
                 let kinds = value.map(str::to_owned).or_else(|| words.next())?;
                 let kinds: Vec<&str> = kinds
@@ -456,6 +456,7 @@ fn run_processes(
         explore: options.explore,
         log_syscalls: options.log_syscalls,
         disk_latency: options.disk_latency.unwrap_or(DEFAULT_DISK_LATENCY),
+        start_date: options.start_date,
         line_limit: options.line_limit,
         queue_limit: options.queue_limit,
         ..ProgramSettings::new(nodes, directory, options.seed)

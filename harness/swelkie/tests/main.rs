@@ -51,5 +51,6 @@ mod thresholds;
 mod traces;
 mod transactions;
 mod triggers;
+mod unmodeled;
 mod unresponsive;
 mod virtual_time;

@@ -5,7 +5,7 @@
 //! the node's earliest timeout, so that the caller can advance the clock without sleeping.
 //!
 //! Only one thread runs at a time. The tracer intercepts the system calls that block, read a clock
-//! or return random bytes (see `linux/calls.rs`). All other system calls run natively. Only x86-64
+//! or return random bytes (see `linux/calls/`). All other system calls run natively. Only x86-64
 //! Linux is supported; on other platforms, [`Tracer::new`] returns an error.
 //!
 //! # Contract
@@ -46,10 +46,12 @@ mod system;
 #[path = "linux/mod.rs"]
 mod system;
 
+use std::fmt;
+use std::io;
 use std::os::fd::OwnedFd;
 use std::path::PathBuf;
 
-use swelkie_protocol::Rng;
+use swelkie_protocol::{CrashPoint, Rng};
 
 pub use system::{Tracer, wait_for_tracer};
 
@@ -71,6 +73,8 @@ pub struct Tracee {
     pub stderr: OwnedFd,
     /// The time at which the program starts, in nanoseconds since the start of the run.
     pub start_ns: u64,
+    /// The wall-clock time at the start of the run, in nanoseconds since 1970.
+    pub start_date_ns: u64,
     /// The source of all random bytes that the program receives.
     pub random: RandomSource,
     /// The source of random preemption points, if threads should be preempted to find races.
@@ -111,6 +115,58 @@ pub struct DiskSettings {
     pub is_wiped: bool,
 }
 
+/// A call that changes or syncs a data directory.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DiskCall {
+    /// The kind of call.
+    pub kind: CrashPoint,
+    /// The file, relative to the data directory and escaped for display.
+    pub file: String,
+}
+
+/// A use of a data directory whose durability the tracer cannot determine.
+///
+/// It is displayed as a clause about the node, such as `it made 32-bit system calls`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum UnmodeledStorage {
+    /// The node has set inode flags, which can make writes synchronous.
+    InodeFlags,
+    /// This file, escaped for display, has a hard link outside the directory.
+    OutsideLink(String),
+    /// The node has made i386 or x32 system calls, which the tracer does not interpret.
+    ForeignCalls,
+    /// The node has synced a file descriptor that the tracer may not inspect.
+    UnidentifiedSync,
+    /// The tracer failed to read the directory.
+    Unreadable(io::ErrorKind),
+}
+
+impl fmt::Display for UnmodeledStorage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::InodeFlags => f.write_str("it set inode flags, as `chattr` does"),
+            Self::OutsideLink(file) => {
+                write!(f, "{file} has a hard link outside the data directory")
+            }
+            Self::ForeignCalls => f.write_str("it made 32-bit system calls"),
+            Self::UnidentifiedSync => f.write_str("it synced a file that cannot be inspected"),
+            Self::Unreadable(error) => write!(f, "its data directory cannot be read ({error})"),
+        }
+    }
+}
+
+/// The system calls of one incarnation that the tracer has failed with `ENOSYS`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Refusals {
+    /// The number of refused calls.
+    pub count: u64,
+    /// The number of refused calls after which the node has shown that it can continue, for example
+    /// by sending a message.
+    pub tolerated: u64,
+    /// The name of the last refused call, unless the node has shown that since.
+    pub unresolved: Option<&'static str>,
+}
+
 /// The reason why [`Tracer::run`] returned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Halt {
@@ -127,6 +183,16 @@ pub enum Halt {
     Blocked {
         /// The name of the system call, if known.
         call: Option<&'static str>,
+    },
+    /// A thread relies on a kernel feature although the tracer has refused to set it up.
+    NoFallback {
+        /// The name of the system call.
+        call: &'static str,
+    },
+    /// The tracer failed to install the virtual clock in a new program.
+    SetupFailed {
+        /// The error of the system call that failed, if one did.
+        errno: Option<i32>,
     },
     /// A process of the node has exceeded the memory limit of 2 GiB.
     MemoryLimit,

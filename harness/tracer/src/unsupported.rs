@@ -7,9 +7,9 @@ use std::os::fd::OwnedFd;
 use std::path::Path;
 use std::process::Command;
 
-use swelkie_protocol::{CrashPoint, Rng};
+use swelkie_protocol::Rng;
 
-use crate::{Exit, Halt, Tracee};
+use crate::{DiskCall, Exit, Halt, Refusals, Tracee, UnmodeledStorage};
 
 /// Does nothing on this platform.
 pub fn wait_for_tracer(
@@ -78,10 +78,28 @@ impl Tracer {
     pub fn halt_at_disk_calls(&mut self, _: usize, _: bool) {
         match self.0 {}
     }
-    pub fn take_disk_call(&mut self, _: usize) -> Option<(CrashPoint, String)> {
+    pub fn take_disk_call(&mut self, _: usize) -> Option<DiskCall> {
         match self.0 {}
     }
     pub fn has_unsynced(&self, _: &Path) -> bool {
+        match self.0 {}
+    }
+    pub fn unmodeled_storage(&self, _: &Path) -> Option<UnmodeledStorage> {
+        match self.0 {}
+    }
+    pub fn file_outside(&self, _: &Path) -> Option<String> {
+        match self.0 {}
+    }
+    pub fn refusals(&self, _: usize) -> Refusals {
+        match self.0 {}
+    }
+    pub fn uses_sockets(&self) -> bool {
+        match self.0 {}
+    }
+    pub fn poll_files(&mut self, _: usize) -> bool {
+        match self.0 {}
+    }
+    pub fn stalled_on_tcp(&self) -> Option<usize> {
         match self.0 {}
     }
     pub fn lose_power(&mut self, _: &Path, _: &mut Rng) -> io::Result<Vec<String>> {

@@ -64,6 +64,7 @@ fn spawn(program: &Path) -> Tracee {
         stdout: stdout.into(),
         stderr: stderr.into(),
         start_ns: 0,
+        start_date_ns: 2_000_000_000_000_000_000,
         random: Box::new(random),
         explore: None,
         log_syscalls: false,

@@ -13,7 +13,7 @@ mod wire;
 
 use std::io;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use swelkie_protocol::{NodeId, Seed, Time};
 
@@ -59,6 +59,9 @@ pub struct ProgramSettings {
     pub log_syscalls: bool,
     /// The mean duration of a sync in the data directory of a traced program.
     pub disk_latency: Duration,
+    /// The wall-clock time of traced programs at the start of the run. `None` means a time in the
+    /// first days of 2035 that depends on the seed.
+    pub start_date: Option<SystemTime>,
     /// The seed of the run, from which the seed of each incarnation is derived.
     pub seed: Seed,
     /// The maximum length of a line in bytes.
@@ -86,6 +89,7 @@ impl ProgramSettings {
             explore: false,
             log_syscalls: false,
             disk_latency: Duration::ZERO,
+            start_date: None,
             seed,
             line_limit: 64 << 20,
             backlog_limit: 64 << 20,

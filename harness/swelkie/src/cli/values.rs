@@ -5,7 +5,7 @@
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::PathBuf;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use clap::builder::{PossibleValue, StringValueParser, TypedValueParser};
@@ -37,6 +37,14 @@ pub(crate) fn positive_seconds(text: &str) -> Result<Duration> {
 /// Parses a duration. A bare number means milliseconds.
 pub(crate) fn millis(text: &str) -> Result<Duration, UnitError> {
     parse_duration(text, Some(Unit::Millis))
+}
+
+/// Parses a date in UTC, with or without a time of day.
+pub(crate) fn date(text: &str) -> Result<SystemTime> {
+    humantime::parse_rfc3339_weak(text)
+        .or_else(|_| humantime::parse_rfc3339(&format!("{text}T00:00:00Z")))
+        .ok()
+        .context("expected a UTC date such as 2038-01-19 or 2038-01-19T03:14:00Z")
 }
 
 /// Parses a latency, such as `5ms` or `5ms exponential`. A bare number means milliseconds.

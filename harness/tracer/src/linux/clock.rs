@@ -34,6 +34,8 @@ pub(crate) struct Clock {
     pub(crate) limit: u64,
     /// The offset of the wall clock from the monotonic clock.
     pub(crate) wall_offset: u64,
+    /// The wall-clock time at the start of the run without skew, in nanoseconds since 1970.
+    start_date: u64,
     rate: Rate,
 }
 
@@ -63,8 +65,6 @@ pub(crate) const NEVER: Deadline = Deadline {
 impl Clock {
     /// The monotonic time at the start of the run, as if the machine had been up for 1,000 s.
     pub(crate) const START: u64 = 1_000_000_000_000;
-    /// The default wall-clock offset, with which the run starts on November 14, 2023.
-    const WALL_OFFSET: u64 = 1_700_000_000_000_000_000 - Clock::START;
     /// The maximum time by which a node may be ahead of the run.
     const MAX_LEAD: u64 = 1_000_000;
     /// The time that one clock read takes. The assembly in `vdso.rs` duplicates this value.
@@ -83,7 +83,8 @@ impl Clock {
     const CREDIT_PER_BYTE: i64 = 20;
     const TYPICAL_REQUEST_BYTES: usize = 250;
 
-    pub(crate) fn new() -> Clock {
+    /// Creates a clock whose run starts at `start_date`, in nanoseconds since 1970.
+    pub(crate) fn new(start_date: u64) -> Clock {
         let rate = Rate {
             run: 0,
             node: Clock::START,
@@ -96,7 +97,8 @@ impl Clock {
             free_work: Clock::FREE_STARTUP_WORK,
             is_throttled: false,
             limit: 0,
-            wall_offset: Clock::WALL_OFFSET,
+            wall_offset: start_date.saturating_sub(Clock::START),
+            start_date,
             rate,
         }
     }
@@ -167,7 +169,7 @@ impl Clock {
     /// effective from the run time `run`.
     pub(crate) fn set_skew(&mut self, run: u64, offset: i128, drift_ppm: i64) {
         // The wall clock cannot be before 1970, and must leave room to advance.
-        let wall_offset = i128::from(Clock::WALL_OFFSET) + offset;
+        let wall_offset = i128::from(self.start_date) - i128::from(Clock::START) + offset;
         self.wall_offset = wall_offset.clamp(0, i64::MAX.into()) as u64;
         self.rate = Rate {
             run,
@@ -238,16 +240,18 @@ const MILLISECOND: i64 = 1_000_000;
 mod tests {
     use super::*;
 
+    const START_DATE: u64 = 2_000_000_000_000_000_000;
+
     #[test]
     fn each_read_advances_the_clock() {
-        let mut clock = Clock::new();
+        let mut clock = Clock::new(START_DATE);
         let reads: Vec<u64> = (0..1_000).map(|_| clock.read()).collect();
         assert!(reads.windows(2).all(|pair| pair[0] + 1_000 < pair[1]));
     }
 
     #[test]
     fn polling_the_clock_reaches_the_limit() {
-        let mut clock = Clock::new();
+        let mut clock = Clock::new(START_DATE);
         clock.catch_up(0, true);
         while !clock.is_ahead() {
             clock.read();
@@ -257,7 +261,7 @@ mod tests {
 
     #[test]
     fn only_excess_work_takes_time() {
-        let mut clock = Clock::new();
+        let mut clock = Clock::new(START_DATE);
         clock.charge_work(Clock::FREE_STARTUP_WORK as u64 - 1);
         assert_eq!(clock.now(), Clock::START);
         let mut steps = 0_u64;
@@ -276,7 +280,7 @@ mod tests {
     #[test]
     fn large_request_earns_more_credit() {
         for (bytes, throttled) in [(80, true), (8_000, false)] {
-            let mut clock = Clock::new();
+            let mut clock = Clock::new(START_DATE);
             clock.mark_started();
             clock.credit_request(bytes);
             clock.charge_work(100_000);
@@ -286,7 +290,7 @@ mod tests {
 
     #[test]
     fn clock_is_monotonic() {
-        let mut clock = Clock::new();
+        let mut clock = Clock::new(START_DATE);
         clock.catch_up(100, true);
         clock.advance(50);
         clock.catch_up(120, true);
@@ -295,7 +299,7 @@ mod tests {
 
     #[test]
     fn slow_clock_reaches_its_deadlines() {
-        let mut clock = Clock::new();
+        let mut clock = Clock::new(START_DATE);
         clock.set_skew(0, -5_000, -999_999);
         assert_eq!(clock.run_time(clock.after(u64::MAX / 2)), u64::MAX);
         let deadline = clock.after(7);
@@ -306,7 +310,7 @@ mod tests {
 
     #[test]
     fn skew_and_drift_move_deadlines() {
-        let mut clock = Clock::new();
+        let mut clock = Clock::new(START_DATE);
         clock.catch_up(1_000, true);
         let (monotonic, wall) = (
             clock.after(2_000_000),

@@ -1,7 +1,6 @@
 //! Handlers for the ptrace stops of the running thread: system calls, `clone`, `execve`, signals
 //! and exit. A handler that returns `bool` returns `true` if the thread is still running.
 
-use crate::Exit;
 use crate::system::Tracer;
 use crate::system::calls::{self, Call};
 use crate::system::clock::NEVER;
@@ -12,6 +11,7 @@ use crate::system::schedule::{ERESTARTSYS, RETRY_INTERVAL, SYSCALLS_PER_SLICE};
 use crate::system::space;
 use crate::system::sys::{self, StopReason, Tid, Until};
 use crate::system::thread::{CallAction, Continuation, Resume, ThreadId, ThreadState, Wait};
+use crate::{Exit, Halt, UnmodeledStorage};
 
 impl Tracer {
     pub(super) fn handle_syscall_entry(&mut self, call: Call) -> bool {
@@ -30,6 +30,7 @@ impl Tracer {
         }
         let Some(entry) = calls::lookup(registers.syscall_number()) else {
             self.record_nondeterminism("a program made 32-bit system calls");
+            self.record_unmodeled(node, UnmodeledStorage::ForeignCalls);
             return self.continue_thread(id, Until::Event, 0);
         };
         if let Some(calls) = &mut self.nodes[node].syscall_log {
@@ -41,6 +42,7 @@ impl Tracer {
             let done = attempts == 0 || space::patch_libstdcxx(tid);
             self.nodes[node].libstdcxx_patch = (!done).then(|| (process, attempts - 1));
         }
+        self.nodes[node].refusals.observe(&call);
         let idle_count = self.nodes[node].idle_count;
         let action = match (entry.handler)(self, &call) {
             CallAction::Native if self.nodes[node].halt_after_output && call.is_write() => {
@@ -218,11 +220,16 @@ impl Tracer {
         state.timers.clear();
         state.segv_handler = None;
         let space = self.new_id();
+        // The new program is not affected by what its predecessor was refused.
+        self.nodes[node].refusals.resolve();
         match space::prepare(tid, &mut self.nodes[node].random) {
             Ok(page) => drop(self.spaces.insert(space, page)),
-            Err(error) => self.record_nondeterminism(&format!(
-                "failed to replace a program's real clock: {error}"
-            )),
+            Err(error) => {
+                let errno = error.raw_os_error();
+                self.nodes[node].halt_with(Halt::SetupFailed { errno });
+                self.make_ready(id, Resume::Run);
+                return false;
+            }
         }
         let thread = self.threads.get_mut(&id).expect("the thread is traced");
         (

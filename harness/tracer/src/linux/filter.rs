@@ -31,6 +31,11 @@ fn compile() -> Result<BpfProgram, BackendError> {
         .collect();
     let is_sigsegv = argument(0, SeccompCmpOp::Eq, libc::SIGSEGV as u32)?;
     rules.insert(libc::SYS_rt_sigaction, vec![is_sigsegv]);
+    let sets_inode_flags = calls::INODE_FLAG_REQUESTS
+        .into_iter()
+        .map(|request| argument(1, SeccompCmpOp::Eq, request))
+        .collect::<Result<_, _>>()?;
+    rules.insert(libc::SYS_ioctl, sets_inode_flags);
 
     let filter = SeccompFilter::new(
         rules,

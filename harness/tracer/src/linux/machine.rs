@@ -2,6 +2,7 @@
 //! its load. Runtimes size their heaps and thread pools from these files.
 
 use crate::RandomSource;
+use crate::system::clock::Clock;
 
 /// The hostname. Every resolver can resolve it without the network.
 pub(crate) const HOSTNAME: &str = "localhost";
@@ -16,8 +17,13 @@ pub(crate) fn is_hidden(path: &str) -> bool {
     PREFIXES.iter().any(|prefix| path.starts_with(prefix))
 }
 
-/// Returns the contents of `path` at `uptime` nanoseconds after boot, if the file is emulated.
-pub(crate) fn emulated_file(path: &str, uptime: u64, random: &mut RandomSource) -> Option<String> {
+/// Returns the contents of `path` at the current time of `clock`, if the file is emulated.
+pub(crate) fn emulated_file(
+    path: &str,
+    clock: &Clock,
+    random: &mut RandomSource,
+) -> Option<String> {
+    let uptime = clock.now();
     let cpus = 0..crate::CPU_COUNT;
     let text = match path {
         "/proc/meminfo" => {
@@ -47,7 +53,8 @@ pub(crate) fn emulated_file(path: &str, uptime: u64, random: &mut RandomSource) 
             let suffixes = std::iter::once(" ".to_owned()).chain(names);
             let lines = suffixes
                 .map(|name| format!("cpu{name} 0 0 0 {} 0 0 0 0 0 0\n", uptime / CLOCK_TICK));
-            lines.collect::<String>() + "ctxt 0\nbtime 1699999000"
+            let boot_time = clock.wall_offset / 1_000_000_000;
+            format!("{}ctxt 0\nbtime {boot_time}", lines.collect::<String>())
         }
         "/proc/loadavg" => "0.00 0.00 0.00 1/100 100".to_owned(),
         "/proc/uptime" => format!(

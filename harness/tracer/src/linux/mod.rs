@@ -15,7 +15,9 @@ mod machine;
 mod node;
 mod output;
 mod proc;
+mod refusals;
 mod schedule;
+mod sockets;
 mod space;
 mod spin_loop;
 mod sys;
@@ -37,13 +39,15 @@ use futexes::Futexes;
 use node::VirtualHost;
 use rustc_hash::{FxHashMap, FxHashSet};
 use schedule::Stagnation;
-use swelkie_protocol::{CrashPoint, Rng};
+use swelkie_protocol::Rng;
 use sys::{SharedPage, StopReason, Tid, Until, Watchdog};
 use thread::{Resume, Thread, ThreadId, ThreadState, Wait};
 
 pub use filter::wait_for_tracer;
 
-use crate::{ASLR_ENABLED, DiskSettings, Exit, HOST_PIDS, Tracee};
+use crate::{
+    ASLR_ENABLED, DiskCall, DiskSettings, Exit, HOST_PIDS, Refusals, Tracee, UnmodeledStorage,
+};
 
 /// A traced process.
 struct Process {
@@ -78,6 +82,7 @@ pub struct Tracer {
     stagnation: Stagnation,
     /// `true` if `pidfd_getfd` is unavailable, so the tracer cannot poll tracees' file descriptors.
     pidfd_getfd_denied: bool,
+    uses_sockets: bool,
     emulates_cpuid: bool,
     cpu: PinnedCpu,
     faulting: Faulting,
@@ -105,6 +110,7 @@ impl Tracer {
             native_waits: 0,
             stagnation: Stagnation::default(),
             pidfd_getfd_denied: false,
+            uses_sockets: false,
             emulates_cpuid: cpuid::is_supported(),
             cpu: PinnedCpu::acquire(),
             faulting: Faulting::new(),
@@ -249,6 +255,12 @@ impl Tracer {
         self.nodes[node].exit
     }
 
+    /// Returns the system calls of a node that the tracer has refused.
+    #[must_use]
+    pub fn refusals(&self, node: usize) -> Refusals {
+        self.nodes[node].refusals.refusals()
+    }
+
     /// Sends SIGTERM to a node's main process.
     pub fn terminate(&mut self, node: usize) {
         self.nodes[node].signal_pending = true;
@@ -307,9 +319,8 @@ impl Tracer {
         self.nodes[node].halt_at_disk_calls = halt;
     }
 
-    /// Takes the disk call at which a node has [halted](Tracer::halt_at_disk_calls). Returns its
-    /// kind, and its file relative to the data directory and escaped for display.
-    pub fn take_disk_call(&mut self, node: usize) -> Option<(CrashPoint, String)> {
+    /// Takes the disk call at which a node has [halted](Tracer::halt_at_disk_calls).
+    pub fn take_disk_call(&mut self, node: usize) -> Option<DiskCall> {
         self.nodes[node].disk_call.take()
     }
 
@@ -318,6 +329,20 @@ impl Tracer {
     #[must_use]
     pub fn has_unsynced(&self, directory: &Path) -> bool {
         self.disks.get(directory).is_some_and(Disk::has_unsynced)
+    }
+
+    /// Returns the reason why [`Tracer::lose_power`] could undo changes to a data directory that a
+    /// real power failure would keep, if there is one.
+    #[must_use]
+    pub fn unmodeled_storage(&self, directory: &Path) -> Option<UnmodeledStorage> {
+        self.disks.get(directory)?.unmodeled()
+    }
+
+    /// Returns a file that the owner of a [tracked](DiskSettings::tracks_unsynced) data directory
+    /// has opened for writing elsewhere, escaped for display. Power failures do not affect it.
+    #[must_use]
+    pub fn file_outside(&self, directory: &Path) -> Option<String> {
+        self.disks.get(directory)?.outside_file()
     }
 
     /// Completes a power failure by writing what survives it to a

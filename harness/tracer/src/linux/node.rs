@@ -7,17 +7,17 @@ use std::os::fd::AsRawFd as _;
 use std::path::Path;
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use swelkie_protocol::CrashPoint;
 
 use crate::system::calls::TimerAction;
 use crate::system::clock::Clock;
 use crate::system::disk::DataDir;
 use crate::system::explore::Explorer;
 use crate::system::output::OutputMeter;
+use crate::system::refusals::RefusalLog;
 use crate::system::sys::Tid;
 use crate::system::thread::ThreadId;
 use crate::system::timers::Timers;
-use crate::{Exit, RandomSource, Tracee, Watch};
+use crate::{DiskCall, Exit, Halt, RandomSource, Tracee, Watch};
 
 pub(crate) struct VirtualHost {
     /// The PID of the node's main process.
@@ -38,12 +38,17 @@ pub(crate) struct VirtualHost {
     /// `true` if the scheduler sees even small writes to pipes, sockets and other files.
     pub(crate) schedules_all_writes: bool,
     pub(crate) halt_at_disk_calls: bool,
-    /// The kind and the file of the disk call at which the node has halted.
-    pub(crate) disk_call: Option<(CrashPoint, String)>,
+    /// The disk call at which the node has halted.
+    pub(crate) disk_call: Option<DiskCall>,
     pub(crate) halt_after_output: bool,
     /// `true` if a thread has just written output or begun a disk call, and the tracer must
     /// return to its caller.
     pub(crate) must_halt: bool,
+    /// The reason for the pending halt, unless it is [`Halt::Idle`].
+    pub(crate) halt_reason: Option<Halt>,
+    pub(crate) refusals: RefusalLog,
+    /// `true` if the node has connected to a loopback address, other than to look up a name.
+    pub(crate) has_connected_locally: bool,
     pub(crate) explorer: Option<Explorer>,
     pub(crate) syscall_log: Option<Vec<String>>,
     pub(crate) watch: Option<Watch>,
@@ -81,7 +86,7 @@ impl VirtualHost {
         VirtualHost {
             main_pid,
             exit: None,
-            clock: Clock::new(),
+            clock: Clock::new(tracee.start_date_ns),
             timers: Timers::new(),
             ready: VecDeque::new(),
             spinning: Vec::new(),
@@ -97,6 +102,9 @@ impl VirtualHost {
             disk_call: None,
             halt_after_output: tracee.halt_after_output,
             must_halt: false,
+            halt_reason: None,
+            refusals: RefusalLog::default(),
+            has_connected_locally: false,
             explorer: tracee.explore.map(Explorer::new),
             syscall_log: tracee.log_syscalls.then(Vec::new),
             watch: tracee.watch,
@@ -139,6 +147,19 @@ impl VirtualHost {
     pub(crate) fn tracked_directory(&self) -> Option<&Path> {
         let settings = &self.data_dir.as_ref()?.settings;
         settings.tracks_unsynced.then_some(&*settings.directory)
+    }
+
+    /// Discards the cached paths of the files in the data directory.
+    pub(crate) fn forget_paths(&mut self) {
+        if let Some(data_dir) = &mut self.data_dir {
+            data_dir.forget_paths();
+        }
+    }
+
+    /// Makes the tracer return `reason` to its caller as soon as the running thread stops.
+    pub(crate) fn halt_with(&mut self, reason: Halt) {
+        self.must_halt = true;
+        self.halt_reason = Some(reason);
     }
 
     /// Lets the child proceed to `execve`.

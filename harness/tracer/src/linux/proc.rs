@@ -1,8 +1,11 @@
 //! Reads information about tracees from procfs. See proc(5).
 
+use std::ffi::OsStr;
 use std::fs;
 use std::io;
+use std::ops::Range;
 use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
@@ -113,46 +116,94 @@ pub(crate) fn canonical_directory(path: &Path) -> Option<PathBuf> {
     fs::read_link(format!("/proc/self/fd/{}", directory.as_raw_fd())).ok()
 }
 
-/// Returns the thread's path of the file that is mapped at `address`.
-pub(crate) fn mapped_file(tid: Tid, address: u64) -> Option<PathBuf> {
-    let text = fs::read_to_string(format!("/proc/{tid}/maps")).unwrap_or_default();
-    text.lines().find_map(|line| {
-        let range = line.split(' ').next()?;
-        let (start, end) = range.split_once('-')?;
-        let [start, end] = [start, end].map(|field| u64::from_str_radix(field, 16).unwrap_or(0));
-        // The links in `map_files` would be simpler, but only root may follow them.
-        let path = &line[line.find('/')?..];
-        (start..end).contains(&address).then(|| path.into())
-    })
+/// A memory mapping, as listed in `/proc/<tid>/maps`.
+pub(crate) struct Mapping {
+    pub(crate) range: Range<u64>,
+    pub(crate) is_executable: bool,
+    pub(crate) is_shared: bool,
+    /// The offset of the mapping in its file.
+    pub(crate) offset: u64,
+    pub(crate) inode: u64,
+    /// The thread's path of the file. The links in `map_files` would be more precise, but only root
+    /// may follow them.
+    pub(crate) path: Option<PathBuf>,
+}
+
+impl Mapping {
+    /// Parses a line such as `7f00-7f10 r-xp 00001000 fe:00 1234  /usr/lib/libc.so.6`.
+    fn parse(line: &[u8]) -> Option<Mapping> {
+        let path_start = line.iter().position(|&byte| byte == b'/');
+        let (columns, path) = line.split_at(path_start.unwrap_or(line.len()));
+
+        let mut fields = str::from_utf8(columns).ok()?.split_whitespace();
+        let (start, end) = fields.next()?.split_once('-')?;
+        let permissions = fields.next()?;
+        let offset = fields.next()?;
+        let _device = fields.next()?;
+        let inode = fields.next()?;
+
+        Some(Mapping {
+            range: parse_hex(start)?..parse_hex(end)?,
+            is_executable: permissions.contains('x'),
+            is_shared: permissions.ends_with('s'),
+            offset: parse_hex(offset)?,
+            inode: inode.parse().ok()?,
+            path: path_start.map(|_| OsStr::from_bytes(path).into()),
+        })
+    }
+}
+
+fn parse_hex(digits: &str) -> Option<u64> {
+    u64::from_str_radix(digits, 16).ok()
+}
+
+/// Returns the memory mappings of a thread, by ascending address.
+pub(crate) fn mappings(tid: Tid) -> Vec<Mapping> {
+    let text = fs::read(format!("/proc/{tid}/maps")).unwrap_or_default();
+    text.split(|&byte| byte == b'\n')
+        .filter_map(Mapping::parse)
+        .collect()
+}
+
+/// Returns the file descriptors of a process that are TCP sockets.
+pub(crate) fn tcp_sockets(process: Tid) -> Vec<i32> {
+    let Ok(entries) = fs::read_dir(format!("/proc/{process}/fd")) else {
+        return Vec::new();
+    };
+    entries
+        .flatten()
+        .filter(|entry| is_tcp_socket(&entry.path()))
+        .filter_map(|entry| entry.file_name().to_str()?.parse().ok())
+        .collect()
+}
+
+fn is_tcp_socket(fd_path: &Path) -> bool {
+    let mut protocol = [0_u8; 32];
+    let result = rustix::fs::getxattr(fd_path, "system.sockprotoname", &mut protocol[..]);
+    result.is_ok() && protocol.starts_with(b"TCP")
 }
 
 /// Returns the base address and path of the library whose path contains `name`, if its code is
 /// mapped.
 pub(crate) fn mapped_library(tid: Tid, name: &str) -> Option<(u64, PathBuf)> {
-    let text = fs::read_to_string(format!("/proc/{tid}/maps")).unwrap_or_default();
-    let mut lines = text.lines().filter(|line| line.contains(name));
-    let first = lines.next()?;
-    lines.find(|line| line.contains(" r-xp "))?;
-    let (start, _) = first.split_once('-')?;
-    let path = first
-        .find('/')
-        .map(|index| PathBuf::from(&first[index..]))?;
-    Some((u64::from_str_radix(start, 16).ok()?, path))
+    let mut library = mappings(tid).into_iter().filter(|mapping| {
+        let path = mapping.path.as_deref();
+        path.is_some_and(|path| path.to_string_lossy().contains(name))
+    });
+    let first = library.next()?;
+    if !library.any(|mapping| mapping.is_executable) {
+        return None;
+    }
+    Some((first.range.start, first.path?))
 }
 
 /// Returns the inode and file offset of `address`, if it is in a shared mapping.
 pub(crate) fn shared_mapping(tid: Tid, address: u64) -> Option<(u64, u64)> {
-    let text = fs::read_to_string(format!("/proc/{tid}/maps")).unwrap_or_default();
-    text.lines().find_map(|line| {
-        let mut fields = line.split_whitespace();
-        let (range, permissions, offset) = (fields.next()?, fields.next()?, fields.next()?);
-        let (_device, inode) = (fields.next()?, fields.next()?);
-        let (start, end) = range.split_once('-')?;
-        let [start, end, offset] =
-            [start, end, offset].map(|field| u64::from_str_radix(field, 16).unwrap_or(0));
-        let is_shared = (start..end).contains(&address) && permissions.ends_with('s');
-        is_shared.then(|| (inode.parse().unwrap_or(0), offset + address - start))
-    })
+    let mapping = mappings(tid)
+        .into_iter()
+        .find(|mapping| mapping.is_shared && mapping.range.contains(&address))?;
+    let offset = mapping.offset + address - mapping.range.start;
+    Some((mapping.inode, offset))
 }
 
 /// Returns a field of `/proc/<pid>/fdinfo/<fd>`.

@@ -139,7 +139,7 @@ impl Tracer {
                     self.wake_spinning(node);
                 }
                 if std::mem::take(&mut self.nodes[node].must_halt) {
-                    break Halt::Idle;
+                    break self.nodes[node].halt_reason.take().unwrap_or(Halt::Idle);
                 }
                 continue;
             }
@@ -166,7 +166,7 @@ impl Tracer {
         if state.undrained_bytes > 0 || !state.stdout_buffer.is_empty() || state.exit.is_some() {
             return None;
         }
-        if state.has_watched_text || state.opened_watched_file {
+        if state.has_watched_text || state.opened_watched_file || self.uses_sockets {
             return None;
         }
         let was_blocked = state.ready.is_empty();

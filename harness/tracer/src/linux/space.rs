@@ -105,9 +105,10 @@ fn map_clock(injector: &mut Injector) -> io::Result<Rc<SharedPage>> {
     const READ: u64 = libc::PROT_READ as u64;
     let name = injector.write_to_stack(b"clock\0");
     let fd = injector.syscall(libc::SYS_memfd_create, [name, 0, 0, 0, 0, 0])?;
-    injector.syscall(libc::SYS_ftruncate, [fd, SIZE, 0, 0, 0, 0])?;
     let path = proc::fd_path(injector.tid, fd as i32);
     let file = File::options().read(true).write(true).open(path)?;
+    // The tracer sets the length, because `RLIMIT_FSIZE` may not permit the tracee to.
+    file.set_len(vdso::DATA_LEN)?;
     let page = SharedPage::map(&file)?;
     let (protection, flags) = (
         READ | libc::PROT_WRITE as u64,

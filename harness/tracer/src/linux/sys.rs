@@ -393,6 +393,48 @@ pub(crate) fn receive_timeout(fd: &OwnedFd) -> Option<u64> {
     Some(timeout.as_nanos().try_into().unwrap_or(u64::MAX))
 }
 
+/// The state of a TCP socket, as far as the tracer distinguishes it.
+#[derive(Clone, Copy)]
+pub(crate) enum TcpState {
+    Connecting,
+    Established,
+    Other,
+}
+
+pub(crate) fn tcp_state(socket: &OwnedFd) -> TcpState {
+    const TCP_ESTABLISHED: u8 = 1;
+    const TCP_SYN_SENT: u8 = 2;
+
+    // The state is the first byte of `struct tcp_info`.
+    let mut state = 0_u8;
+    let mut length: libc::socklen_t = 1;
+    // SAFETY: the kernel writes at most `length` bytes to `state`.
+    unsafe {
+        libc::getsockopt(
+            socket.as_raw_fd(),
+            libc::IPPROTO_TCP,
+            libc::TCP_INFO,
+            (&raw mut state).cast(),
+            &raw mut length,
+        );
+    }
+    match state {
+        TCP_ESTABLISHED => TcpState::Established,
+        TCP_SYN_SENT => TcpState::Connecting,
+        _ => TcpState::Other,
+    }
+}
+
+/// Returns the number of bytes that a TCP socket has accepted but not yet sent.
+pub(crate) fn unsent_bytes(socket: &OwnedFd) -> c_int {
+    const SIOCOUTQNSD: libc::Ioctl = 0x894b;
+
+    let mut bytes: c_int = 0;
+    // SAFETY: the request writes one `c_int` to `bytes`, or fails.
+    unsafe { libc::ioctl(socket.as_raw_fd(), SIOCOUTQNSD, &raw mut bytes) };
+    bytes
+}
+
 /// Returns the next range of a sparse file that contains data.
 pub(crate) fn next_data(file: &File, source: u64) -> Option<std::ops::Range<u64>> {
     let start = rustix::fs::seek(file, SeekFrom::Data(source)).ok()?;

@@ -94,7 +94,7 @@ mod tests {
             process: 1,
             id: TimerId::Posix(id),
         };
-        let mut clock = Clock::new();
+        let mut clock = Clock::new(2_000_000_000_000_000_000);
         let mut timers = Timers::new();
         timers.arm(key(1), clock.after(50), 20, "periodic");
         timers.arm(key(2), clock.after(40), 0, "once");

@@ -18,6 +18,8 @@ pub(crate) const BASE: usize = 0;
 pub(crate) const READS: usize = 1;
 pub(crate) const WALL_OFFSET: usize = 2;
 pub(crate) const LIMIT: usize = 3;
+/// The number of bytes of the clock page that are in use.
+pub(crate) const DATA_LEN: u64 = 4 * 8;
 
 // The offsets are the indices above times 8. The constant 1100 is `Clock::READ_COST`.
 global_asm!(

@@ -222,6 +222,11 @@ pub(crate) struct TestOptions {
     #[arg(long, value_name = "TIME", help_heading = FAULTS, hide_short_help = true)]
     pub disk_latency: Option<Setting<syntax::Millis>>,
 
+    /// With --sim, start the nodes' clocks at this UTC date, such as 2038-01-19 or
+    /// 2038-01-19T03:14:00Z [default: early in January 2035, depending on the seed]
+    #[arg(long, value_name = "DATE", help_heading = FAULTS, hide_short_help = true)]
+    pub start_date: Option<Setting<syntax::Date>>,
+
     /// Set the seed of every random choice [default: random, and printed]
     #[arg(long, value_name = "N", help_heading = FAULTS)]
     #[serde(skip_serializing)]

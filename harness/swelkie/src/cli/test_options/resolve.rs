@@ -71,6 +71,7 @@ impl TestOptions {
             faults: value(&self.faults).map(InputFile::shared),
             explore: is_set(self.explore),
             disk_latency: value(&self.disk_latency),
+            start_date: value(&self.start_date),
             seed: Seed(seed),
             init_timeout: value(&self.init_timeout).unwrap_or(default.init_timeout),
             rpc_timeout: value(&self.rpc_timeout),

@@ -133,16 +133,25 @@ pub(crate) fn first_line(error: serde_untagged::de::Error) -> serde_untagged::de
     serde::de::Error::custom(error.to_string().lines().next().unwrap_or_default())
 }
 
-/// The text of a TOML string or number.
+/// The text of a TOML string, number or date.
 struct Scalar(String);
 
 impl<'de> Deserialize<'de> for Scalar {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        const EXPECTED: &str = "a string or a number";
         UntaggedEnumVisitor::new()
-            .expecting("a string or a number")
+            .expecting(EXPECTED)
             .string(|text| Ok(Scalar(text.to_owned())))
             .i128(|number| Ok(Scalar(number.to_string())))
             .f64(|number| Ok(Scalar(number.to_string())))
+            // `toml` presents a date as a table.
+            .map(|table| match table.deserialize::<toml::value::Datetime>() {
+                Ok(date) => Ok(Scalar(date.to_string())),
+                Err(_) => Err(serde::de::Error::invalid_type(
+                    serde::de::Unexpected::Map,
+                    &EXPECTED,
+                )),
+            })
             .deserialize(deserializer)
     }
 }

@@ -44,6 +44,7 @@ syntax! {
     Seconds: Duration = |text| values::seconds(utf8(text)?);
     PositiveSeconds: Duration = |text| values::positive_seconds(utf8(text)?);
     Millis: Duration = |text| values::millis(utf8(text)?);
+    Date: std::time::SystemTime = |text| values::date(utf8(text)?);
     Latency: swelkie_network::Latency = |text| values::latency(utf8(text)?);
     Alpha: f64 = |text| values::alpha(utf8(text)?);
     Rate: swelkie_engine::Rate = |text| values::rate(utf8(text)?);

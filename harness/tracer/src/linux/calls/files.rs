@@ -1,7 +1,5 @@
 //! System calls that block on file descriptors, and reads whose results must be deterministic.
 
-use std::net::Ipv4Addr;
-
 use super::*;
 use crate::system::schedule::Stagnation;
 use crate::system::sys::{StopReason, Until};
@@ -187,34 +185,13 @@ pub(super) fn accept(tracer: &mut Tracer, call: &Call) -> CallAction {
     wait_until_readable(tracer, call)
 }
 
-/// Reports network connections as nondeterminism, because the tracer cannot control what a server
-/// sends or when. For example, a runtime may query DNS to check for updates.
-pub(super) fn connect(tracer: &mut Tracer, call: &Call) -> CallAction {
-    let sockaddr: [u8; 8] = call.read(call.argument(1)).unwrap_or_default();
-    let family = i32::from(u16::from_ne_bytes([sockaddr[0], sockaddr[1]]));
-    let port = u16::from_be_bytes([sockaddr[2], sockaddr[3]]);
-    let peer = match family {
-        AF_INET => format!(
-            "{}:{port}",
-            Ipv4Addr::from([4, 5, 6, 7].map(|index| sockaddr[index]))
-        ),
-        AF_INET6 => format!("port {port}"),
-        _ => return CallAction::Native,
-    };
-    // Connecting to port 0 only looks up the route.
-    if port != 0 {
-        tracer.record_nondeterminism(&format!("a program connected to {peer}"));
-    }
-    CallAction::Native
-}
-
 /// Splits a large blocking write to a pipe or socket into chunks that cannot block.
 pub(super) fn write(tracer: &mut Tracer, call: &Call) -> CallAction {
     let (fd, length) = (call.int_argument(0), call.argument(2));
     if call.is_output() {
         return charge_output(tracer, call, &[(call.argument(1), length)]);
     }
-    let may_block = length > SMALL_WRITE.into() && proc::is_pipe_or_socket(call.process, fd);
+    let may_block = length > disk::SMALL_WRITE.into() && proc::is_pipe_or_socket(call.process, fd);
     if !may_block || proc::has_flag(call.process, fd, O_NONBLOCK) {
         return disk::delay(tracer, call);
     }
@@ -308,7 +285,7 @@ fn handle_open(tracer: &mut Tracer, call: &Call, address: u64, flags: i32) -> Ca
         node.opened_random_device = true;
     } else if path.contains(vdso::LIBSTDCXX) {
         node.libstdcxx_patch = Some((call.process, MAX_PATCH_ATTEMPTS));
-    } else if let Some(text) = machine::emulated_file(&path, node.clock.now(), &mut node.random) {
+    } else if let Some(text) = machine::emulated_file(&path, &node.clock, &mut node.random) {
         // Substitute a memfd with the emulated contents.
         let memfd_flags = if flags & O_CLOEXEC == 0 {
             0

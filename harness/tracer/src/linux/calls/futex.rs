@@ -107,7 +107,7 @@ pub(super) fn futex(tracer: &mut Tracer, call: &Call) -> CallAction {
             0
         }
         // Only old versions of glibc use the other operations, and they have fallbacks.
-        _ => return fail(ENOSYS),
+        _ => return refused::refuse(tracer, call),
     };
     CallAction::Return(result as i64)
 }

@@ -8,7 +8,9 @@ mod disk;
 mod files;
 mod futex;
 mod process;
+mod refused;
 mod sleep;
+mod sockets;
 mod time;
 mod timer;
 
@@ -39,7 +41,7 @@ pub(crate) struct Call {
     pub(crate) registers: Registers,
     pidfd: Rc<OwnedFd>,
     /// The effect on the data directory, which is expensive to determine.
-    disk_call: OnceCell<Option<disk::DiskCall>>,
+    disk_handling: OnceCell<Option<disk::Handling>>,
 }
 
 /// An entry of [`TABLE`].
@@ -97,7 +99,9 @@ table! {
     SYS_recvmmsg files::recvfrom,
     SYS_accept files::accept,
     SYS_accept4 files::accept,
-    SYS_connect files::connect,
+    SYS_bind sockets::bind,
+    SYS_listen sockets::listen,
+    SYS_connect sockets::connect,
     SYS_write files::write,
     SYS_writev files::writev,
     SYS_open files::open,
@@ -116,9 +120,12 @@ table! {
     SYS_copy_file_range disk::delay,
 
     SYS_futex futex::futex,
-    SYS_futex_waitv unsupported,
-    SYS_io_uring_setup unsupported,
-    SYS_rseq unsupported,
+    SYS_futex_waitv refused::refuse,
+    SYS_io_setup refused::refuse,
+    SYS_io_submit refused::submit,
+    SYS_io_uring_setup refused::refuse,
+    SYS_io_uring_enter refused::submit,
+    SYS_rseq refused::rseq,
 
     SYS_timerfd_settime timer::timerfd_settime,
     SYS_timerfd_gettime timer::timerfd_gettime,
@@ -155,12 +162,14 @@ table! {
     SYS_creat SYS_openat2 SYS_truncate SYS_ftruncate SYS_fallocate SYS_splice
     SYS_mkdir SYS_mkdirat SYS_link SYS_linkat SYS_symlink SYS_symlinkat
     SYS_unlink SYS_unlinkat SYS_rmdir SYS_rename SYS_renameat SYS_renameat2
+    SYS_mknod SYS_mknodat SYS_ioctl
+    SYS_chmod SYS_fchmod SYS_fchmodat SYS_chown SYS_fchown SYS_lchown SYS_fchownat
+    SYS_setxattr SYS_fsetxattr SYS_lsetxattr SYS_removexattr SYS_fremovexattr SYS_lremovexattr
 }
 
-/// Fails with `ENOSYS`. Programs have fallbacks for these system calls.
-fn unsupported(_: &mut Tracer, _: &Call) -> CallAction {
-    CallAction::Return(-i64::from(ENOSYS))
-}
+/// The only `ioctl` requests that are intercepted: `FS_IOC_SETFLAGS`, `FS_IOC_SETVERSION` and
+/// `FS_IOC_FSSETXATTR`. An inode flag can make every write to a file synchronous.
+pub(crate) const INODE_FLAG_REQUESTS: [u32; 3] = [0x4008_6602, 0x4008_7602, 0x401c_5820];
 
 /// Looks up a system call. Returns `None` if it is not in the table, as for an i386 or x32 call.
 pub(crate) fn lookup(number: i64) -> Option<&'static Syscall> {
@@ -168,8 +177,6 @@ pub(crate) fn lookup(number: i64) -> Option<&'static Syscall> {
 }
 
 const SECOND: u64 = 1_000_000_000;
-/// The size up to which a write is assumed not to block, unless it goes to stdout or stderr.
-const SMALL_WRITE: u32 = 4_096;
 
 impl Call {
     pub(crate) fn new(id: ThreadId, thread: &Thread, registers: Registers) -> Call {
@@ -180,7 +187,7 @@ impl Call {
             node: thread.node,
             registers,
             pidfd: Rc::clone(&thread.pidfd),
-            disk_call: OnceCell::new(),
+            disk_handling: OnceCell::new(),
         }
     }
 
@@ -191,6 +198,18 @@ impl Call {
     /// Returns `true` if the call is `write` or `writev`.
     pub(crate) fn is_write(&self) -> bool {
         [SYS_write, SYS_writev].contains(&self.registers.syscall_number())
+    }
+
+    /// Returns `true` if the only purpose of the call is to sync.
+    fn is_sync(&self) -> bool {
+        [SYS_fsync, SYS_fdatasync, SYS_msync, SYS_sync, SYS_syncfs]
+            .contains(&self.registers.syscall_number())
+    }
+
+    /// Returns the name of a call that is in [`TABLE`].
+    fn name(&self) -> &'static str {
+        let entry = lookup(self.registers.syscall_number());
+        entry.expect("only calls in the table have a handler").name
     }
 
     /// Returns `true` if the call writes to a standard stream. Such output is charged by the line.
@@ -242,7 +261,7 @@ impl Call {
     }
 
     /// Returns an argument of type `int`.
-    fn int_argument(&self, index: usize) -> i32 {
+    pub(crate) fn int_argument(&self, index: usize) -> i32 {
         self.argument(index) as i32
     }
 

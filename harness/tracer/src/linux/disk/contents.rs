@@ -39,6 +39,15 @@ impl Contents {
         }
     }
 
+    /// Returns the offsets and bytes of the blocks that differ from those of `older`.
+    pub(super) fn differences_from(&self, older: &Contents) -> Vec<(u64, Vec<u8>)> {
+        let old_extents: BTreeMap<u64, &[u8]> = older.extents().collect();
+        self.extents()
+            .filter(|(offset, bytes)| old_extents.get(offset) != Some(bytes))
+            .map(|(offset, bytes)| (offset, bytes.to_vec()))
+            .collect()
+    }
+
     /// Iterates over the offsets and bytes of everything except holes.
     pub(super) fn extents(&self) -> impl Iterator<Item = (u64, &[u8])> {
         let blocks = self.blocks.iter();

@@ -2,122 +2,68 @@
 //!
 //! Programs use the host's file system. [`Disk`] mirrors their changes in a [`Model`], from which
 //! it rebuilds the directory after a power failure. It finds the effect of a directory operation by
-//! listing the directory, so it does not depend on the semantics of each system call.
+//! listing the directory, and that of a sync by reading the whole file. Whatever a program has
+//! synced therefore survives, regardless of the system calls that wrote it.
 
 mod contents;
+mod data_dir;
 mod model;
+mod outside;
+mod tree;
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File, Metadata};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::fs::{File, Metadata};
 use std::io;
 use std::ops::Range;
-use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt, symlink};
+use std::os::fd::AsRawFd as _;
+use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
-use rand::RngExt as _;
-use swelkie_protocol::{CrashPoint, Rng};
+use swelkie_protocol::Rng;
+use swelkie_protocol::text::excerpt;
 
-use crate::DiskSettings;
-use crate::system::proc;
-use crate::system::sys::{self, Tid};
+use crate::UnmodeledStorage;
 use contents::Contents;
-use model::{Change, Entries, Entry, FileId, MAX_BUFFERED_BYTES, Model};
+use model::{Change, Entries, FileId, MAX_BUFFERED_BYTES, Model, Target};
+use outside::OutsideFiles;
+use tree::{Inode, read_contents};
 
+pub(crate) use data_dir::DataDir;
 pub(crate) use model::display;
+pub(crate) use tree::open;
 
-/// The device and inode numbers of a file.
-type Inode = (u64, u64);
-
-fn inode(file: &Metadata) -> Inode {
-    (file.dev(), file.ino())
-}
-
-/// The data directory as one incarnation of a node uses it.
-pub(crate) struct DataDir {
-    pub(crate) settings: DiskSettings,
-    /// The directory's path in the node's mount namespace, once it is known.
-    mounted_at: Option<PathBuf>,
-    /// The directory's inode, and a handle that prevents its reuse if the node removes it.
-    root: Option<(Inode, File)>,
-    /// The relative paths of the files that the node has used since its last directory operation.
-    paths: BTreeMap<Inode, PathBuf>,
-    /// `true` if the node has opened a file in the directory for writing.
-    pub(crate) has_writers: bool,
-    /// `true` if the node has opened a file with `O_SYNC` or `O_DSYNC`.
-    pub(crate) has_sync_writers: bool,
-}
-
-impl DataDir {
-    pub(crate) fn new(settings: DiskSettings) -> DataDir {
-        let root = File::open(&settings.directory).ok();
-        DataDir {
-            root: root.and_then(|root| Some((inode(&root.metadata().ok()?), root))),
-            paths: BTreeMap::new(),
-            settings,
-            mounted_at: None,
-            has_writers: false,
-            has_sync_writers: false,
-        }
-    }
-
-    /// Converts a canonical path in the mount namespace of thread `tid` to a path relative to the
-    /// directory. Returns `None` if the path is outside of the directory.
-    pub(crate) fn relative(&mut self, tid: Tid, path: &Path) -> Option<PathBuf> {
-        if self.mounted_at.is_none() {
-            let directory = &self.settings.directory;
-            let identity = |path: &Path| path.metadata().ok().as_ref().map(inode);
-            let is_directory = |ancestor: &&Path| {
-                ancestor.file_name() == directory.file_name()
-                    && identity(&proc::rooted(tid, ancestor))
-                        .is_some_and(|found| Some(found) == identity(directory))
-            };
-            self.mounted_at = path.ancestors().find(is_directory).map(Path::to_owned);
-        }
-        let relative = path.strip_prefix(self.mounted_at.as_ref()?);
-        relative.ok().map(Path::to_owned)
-    }
-
-    /// Returns `true` if `file` is the data directory itself.
-    pub(crate) fn is_root(&self, file: &Metadata) -> bool {
-        matches!(self.root, Some((root, _)) if root == inode(file))
-    }
-
-    /// Like [`DataDir::relative`], but for the `file` that thread `tid` has open as `fd`.
-    pub(crate) fn locate_fd(&mut self, tid: Tid, fd: i32, file: &Metadata) -> Option<PathBuf> {
-        if self.is_root(file) {
-            return Some(PathBuf::new());
-        }
-        // The inode of a removed file may be reused, and that of a linked file has several paths.
-        let is_cacheable = file.nlink() == 1;
-        if is_cacheable && let Some(path) = self.paths.get(&inode(file)) {
-            return Some(path.clone());
-        }
-        let path = self.relative(tid, &proc::fd_path(tid, fd).read_link().ok()?)?;
-        if is_cacheable {
-            self.paths.insert(inode(file), path.clone());
-        }
-        Some(path)
-    }
-
-    /// Discards the cached paths before a directory operation takes effect.
-    pub(crate) fn forget_paths(&mut self) {
-        self.paths.clear();
-    }
-
-    /// Draws the duration of a call in nanoseconds. Only a sync has to wait for the device.
-    pub(crate) fn draw_latency(&mut self, call: CrashPoint) -> u64 {
-        let divisor = if call == CrashPoint::Sync { 1 } else { 10 };
-        let mean = self.settings.sync_latency_ns / divisor;
-        (self.settings.rng).random_range(mean / 2..=mean.saturating_add(mean / 2))
-    }
-}
+/// The number of files without a name that are tracked. If an older one is given a name, its
+/// contents count as durable.
+const MAX_UNNAMED_FILES: usize = 16;
 
 /// The unsynced changes to a data directory. They outlive the incarnation that made them.
 pub(crate) struct Disk {
     directory: PathBuf,
     model: Model,
-    /// The files that have a name, by inode number.
-    files: BTreeMap<u64, FileId>,
+    named: BTreeMap<Inode, NamedFile>,
+    /// The most recent files that were created with `O_TMPFILE` and have no name yet.
+    unnamed: VecDeque<UnnamedFile>,
+    /// The first change that the model could not record.
+    unmodeled: Option<UnmodeledStorage>,
+    pub(crate) outside: OutsideFiles,
+}
+
+/// A regular file in the directory.
+struct NamedFile {
+    id: FileId,
+    /// The first of its names, relative to the directory.
+    path: PathBuf,
+    /// The number of its hard links that are not in the directory.
+    outside_links: u64,
+}
+
+struct UnnamedFile {
+    inode: Inode,
+    /// A handle that prevents the reuse of the inode.
+    handle: File,
+    /// The contents at the last sync.
+    synced: Contents,
 }
 
 impl Disk {
@@ -126,10 +72,12 @@ impl Disk {
         let mut disk = Disk {
             directory,
             model: Model::default(),
-            files: BTreeMap::new(),
+            named: BTreeMap::new(),
+            unnamed: VecDeque::new(),
+            unmodeled: None,
+            outside: OutsideFiles::default(),
         };
-        disk.record_entries()?;
-        disk.model.commit();
+        disk.record_sync_all()?;
         Ok(disk)
     }
 
@@ -137,32 +85,90 @@ impl Disk {
         self.model.has_unsynced()
     }
 
+    /// Returns a name of a regular file, relative to the directory, if the file is in it.
+    pub(crate) fn name_of(&self, file: &Metadata) -> Option<&Path> {
+        Some(&self.named.get(&Inode::of(file))?.path)
+    }
+
+    /// Returns the relative name of a tracked file, and a path through which it can be opened.
+    pub(crate) fn find_by_inode_number(&self, number: u64) -> Option<(PathBuf, PathBuf)> {
+        if let Some((_, file)) = self.named.iter().find(|(inode, _)| inode.number == number) {
+            return Some((file.path.clone(), self.directory.join(&file.path)));
+        }
+        let file = self
+            .unnamed
+            .iter()
+            .find(|file| file.inode.number == number)?;
+        let path = format!("/proc/self/fd/{}", file.handle.as_raw_fd());
+        Some((tree::UNNAMED.into(), path.into()))
+    }
+
+    /// Returns the reason why the outcome of a power failure cannot be determined, if any.
+    pub(crate) fn unmodeled(&self) -> Option<UnmodeledStorage> {
+        if self.unmodeled.is_some() {
+            return self.unmodeled.clone();
+        }
+        // Rebuilding the directory would separate such a file from its other names.
+        let linked = self.named.values().filter(|file| file.outside_links > 0);
+        let path = linked.map(|file| &file.path).min()?;
+        Some(UnmodeledStorage::OutsideLink(display(path)))
+    }
+
+    /// Returns a file that the node has written outside the directory, escaped for display.
+    pub(crate) fn outside_file(&self) -> Option<String> {
+        const MAX_LENGTH: usize = 200;
+        let path = self.outside.first_existing()?;
+        Some(excerpt(path.as_os_str().as_bytes(), MAX_LENGTH))
+    }
+
+    pub(crate) fn record_unmodeled(&mut self, storage: UnmodeledStorage) {
+        self.unmodeled.get_or_insert(storage);
+    }
+
     /// Records that `range` of a file has been written.
     pub(crate) fn record_write(&mut self, file: &File, range: Range<u64>) -> io::Result<()> {
-        if let Some(&id) = self.files.get(&file.metadata()?.ino()) {
-            // The model does not buffer a write of this size, so the rest is irrelevant.
-            let mut bytes = vec![0; MAX_BUFFERED_BYTES.min((range.end - range.start) as usize)];
-            let offset = range.start;
-            file.read_exact_at(&mut bytes, offset)?;
-            self.model.change(id, Change::Write { offset, bytes });
-        }
+        let Some(named) = self.named.get(&Inode::of(&file.metadata()?)) else {
+            return Ok(());
+        };
+
+        // The model does not buffer a write of this size, so the rest is irrelevant.
+        let mut bytes = vec![0; MAX_BUFFERED_BYTES.min((range.end - range.start) as usize)];
+        let offset = range.start;
+        file.read_exact_at(&mut bytes, offset)?;
+        self.model.change(named.id, Change::Write { offset, bytes });
         Ok(())
     }
 
     /// Records that the length of a file has been set.
     pub(crate) fn record_resize(&mut self, file: &Metadata) {
-        if let Some(&id) = self.files.get(&file.ino()) {
-            self.model.change(id, Change::Resize(file.len()));
+        if let Some(named) = self.named.get(&Inode::of(file)) {
+            self.model.change(named.id, Change::Resize(file.len()));
         }
+    }
+
+    /// Records that a file has been created with `O_TMPFILE`.
+    pub(crate) fn record_unnamed(&mut self, handle: File) -> io::Result<()> {
+        if self.unnamed.len() == MAX_UNNAMED_FILES {
+            self.unnamed.pop_front();
+        }
+        self.unnamed.push_back(UnnamedFile {
+            inode: Inode::of(&handle.metadata()?),
+            handle,
+            synced: Contents::default(),
+        });
+        Ok(())
     }
 
     /// Records a sync of a file in the directory. Without one, only commits the journal.
     pub(crate) fn record_sync(&mut self, file: Option<&File>) -> io::Result<()> {
         self.record_entries()?;
-        if let Some(file) = file
-            && let Some(&id) = self.files.get(&file.metadata()?.ino())
-        {
-            self.model.sync(id, read_contents(file)?);
+        if let Some(file) = file {
+            let inode = Inode::of(&file.metadata()?);
+            if let Some(named) = self.named.get(&inode) {
+                self.model.sync(named.id, read_contents(file)?);
+            } else if let Some(unnamed) = self.unnamed.iter_mut().find(|file| file.inode == inode) {
+                unnamed.synced = read_contents(file)?;
+            }
         }
         self.model.commit();
         Ok(())
@@ -170,121 +176,111 @@ impl Disk {
 
     /// Records a sync of the whole file system.
     pub(crate) fn record_sync_all(&mut self) -> io::Result<()> {
-        *self = Disk::new(self.directory.clone())?;
+        for file in &mut self.unnamed {
+            file.synced = read_contents(&file.handle)?;
+        }
+
+        self.model = Model::default();
+        self.named.clear();
+        self.record_entries()?;
+        self.model.commit();
         Ok(())
     }
 
-    /// Records a directory operation. A file that appears with contents, such as a linked
-    /// `O_TMPFILE`, may have been synced before, so those contents count as durable.
+    /// Records a directory operation, or a change of attributes.
     pub(crate) fn record_entries(&mut self) -> io::Result<()> {
-        let (mut entries, mut files) = (Entries::new(), BTreeMap::new());
-        for (relative, metadata) in list_tree(&self.directory)? {
-            let (path, inode) = (self.directory.join(&relative), metadata.ino());
-            let entry = if metadata.is_dir() {
-                Entry::Directory(metadata.mode())
-            } else if metadata.is_symlink() {
-                Entry::Symlink(path.read_link()?)
-            } else if metadata.is_file() {
-                let id = match self.files.get(&inode).or(files.get(&inode)) {
-                    Some(&id) => id,
-                    None => self.model.add_file(read_contents(&open(&path)?)?),
+        let root = self.directory.clone();
+        let mut entries = Entries::new();
+        let mut named = BTreeMap::new();
+
+        // The node may have deleted or replaced its directory.
+        if root.symlink_metadata().is_ok_and(|root| root.is_dir()) {
+            tree::walk(&root, &mut |path, metadata| {
+                let relative = path
+                    .strip_prefix(&root)
+                    .expect("the walk starts at the root");
+                let target = if metadata.is_dir() {
+                    Target::Directory
+                } else if metadata.is_symlink() {
+                    Target::Symlink(path.read_link()?)
+                } else if metadata.is_file() {
+                    Target::File(self.record_name(relative, metadata, &mut named)?)
+                } else {
+                    let device = metadata.rdev();
+                    Target::Special { device }
                 };
-                files.insert(inode, id);
-                Entry::File(id, metadata.mode())
-            } else {
-                continue;
-            };
-            entries.insert(relative, entry);
+                let entry = tree::read_entry(path, metadata, target)?;
+                entries.insert(relative.to_owned(), entry);
+                Ok(())
+            })?;
         }
-        self.files = files;
+
+        self.named = named;
         self.model.set_entries(entries);
         Ok(())
+    }
+
+    /// Adds one name of a regular file to `named`. Returns the file's identity in the model.
+    fn record_name(
+        &mut self,
+        relative: &Path,
+        metadata: &Metadata,
+        named: &mut BTreeMap<Inode, NamedFile>,
+    ) -> io::Result<FileId> {
+        let inode = Inode::of(metadata);
+        if let Some(file) = named.get_mut(&inode) {
+            file.outside_links = file.outside_links.saturating_sub(1);
+            return Ok(file.id);
+        }
+
+        let id = match self.named.get(&inode) {
+            Some(known) => known.id,
+            None => self.add_file(inode, &open(&self.directory.join(relative))?)?,
+        };
+        let file = NamedFile {
+            id,
+            path: relative.to_owned(),
+            outside_links: metadata.nlink().saturating_sub(1),
+        };
+        named.insert(inode, file);
+        Ok(id)
+    }
+
+    /// Adds a file that has appeared in the directory to the model.
+    fn add_file(&mut self, inode: Inode, file: &File) -> io::Result<FileId> {
+        let contents = read_contents(file)?;
+        let index = self.unnamed.iter().position(|file| file.inode == inode);
+        let Some(unnamed) = index.and_then(|index| self.unnamed.remove(index)) else {
+            // The file is new, or comes from elsewhere and may have been synced there.
+            return Ok(self.model.add_file(contents));
+        };
+
+        let writes = contents.differences_from(&unnamed.synced);
+        let id = self.model.add_file(unnamed.synced);
+        for (offset, bytes) in writes {
+            self.model.change(id, Change::Write { offset, bytes });
+        }
+        Ok(id)
     }
 
     /// Writes what survives a power failure to the directory, which must be empty. Returns distinct
     /// descriptions of the changes that were undone.
     pub(crate) fn lose_power(self, rng: &mut Rng) -> io::Result<Vec<String>> {
-        let mut survivors = self.model.lose_power(rng);
-        let mut rebuilt: BTreeMap<FileId, PathBuf> = BTreeMap::new();
-        for (path, entry) in survivors.entries {
-            let path = self.directory.join(path);
-            match entry {
-                Entry::Directory(mode) => {
-                    fs::create_dir(&path)?;
-                    // Keep the directory writable, since its entries have yet to be created.
-                    fs::set_permissions(path, fs::Permissions::from_mode(mode | 0o700))?;
-                }
-                Entry::Symlink(target) => symlink(target, path)?,
-                Entry::File(id, mode) => match rebuilt.insert(id, path.clone()) {
-                    Some(existing) => fs::hard_link(existing, path)?,
-                    None => {
-                        write_contents(&File::create(&path)?, &survivors.files[&id])?;
-                        fs::set_permissions(path, fs::Permissions::from_mode(mode))?;
-                    }
-                },
-            }
-        }
+        let survivors = self.model.lose_power(rng);
+        tree::rebuild(&self.directory, &survivors)?;
+
+        let mut undone = survivors.undone;
         let mut seen = BTreeSet::new();
-        survivors.undone.retain(|text| seen.insert(text.clone()));
-        Ok(survivors.undone)
-    }
-}
-
-/// Lists everything below `root`, by relative path.
-fn list_tree(root: &Path) -> io::Result<BTreeMap<PathBuf, Metadata>> {
-    let mut tree = BTreeMap::new();
-    // The node may have deleted or replaced its directory.
-    let exists = root.symlink_metadata().is_ok_and(|root| root.is_dir());
-    let mut pending = Vec::from_iter(exists.then(PathBuf::new));
-    while let Some(directory) = pending.pop() {
-        for entry in fs::read_dir(root.join(&directory))? {
-            let entry = entry?;
-            let (path, metadata) = (directory.join(entry.file_name()), entry.metadata()?);
-            if metadata.is_dir() {
-                pending.push(path.clone());
-            }
-            tree.insert(path, metadata);
-        }
-    }
-    Ok(tree)
-}
-
-fn read_contents(file: &File) -> io::Result<Contents> {
-    let mut contents = Contents::default();
-    let length = file.metadata()?.len();
-    while contents.len() < length
-        && let Some(data) = sys::next_data(file, contents.len())
-    {
-        let mut bytes = vec![0; (data.end - data.start) as usize];
-        file.read_exact_at(&mut bytes, data.start)?;
-        contents.write(data.start, &bytes);
-    }
-    contents.set_len(length);
-    Ok(contents)
-}
-
-fn write_contents(file: &File, contents: &Contents) -> io::Result<()> {
-    file.set_len(contents.len())?;
-    let mut extents = contents.extents();
-    extents.try_for_each(|(offset, bytes)| file.write_all_at(bytes, offset))
-}
-
-/// Opens a node's file for reading, even if the node has removed the read permission.
-pub(crate) fn open(path: &Path) -> io::Result<File> {
-    match File::open(path) {
-        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
-            let permissions = path.metadata()?.permissions();
-            fs::set_permissions(path, fs::Permissions::from_mode(permissions.mode() | 0o400))?;
-            let file = File::open(path);
-            fs::set_permissions(path, permissions)?;
-            file
-        }
-        result => result,
+        undone.retain(|text| seen.insert(text.clone()));
+        Ok(undone)
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+    use std::os::unix::fs::symlink;
+
     use swelkie_protocol::Seed;
 
     use super::*;

@@ -6,12 +6,13 @@
 //!   file b                   wri╳te ─ write                         its last write may be torn
 //! ```
 //!
-//! Directory operations and truncations are atomic, and reach the disk in order through the
-//! journal. Any sync commits the journal. Writes are buffered per file, and a sync persists only
-//! those of the synced file. The guide lists the resulting persistence properties in the terms of
-//! Pillai et al., "All File Systems Are Not Created Equal" (OSDI 2014).
+//! Directory operations, truncations and changes of attributes are atomic, and reach the disk in
+//! order through the journal. Any sync commits the journal. Writes are buffered per file, and a sync
+//! persists only those of the synced file. The guide lists the resulting persistence properties in
+//! the terms of Pillai et al., "All File Systems Are Not Created Equal" (OSDI 2014).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::OsString;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
@@ -32,12 +33,56 @@ const MAX_JOURNAL_RECORDS: usize = 10_000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct FileId(u64);
 
-/// The target of a directory entry, with its mode.
+/// A directory entry, with the metadata of its inode.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Entry {
-    Directory(u32),
-    File(FileId, u32),
+pub(super) struct Entry {
+    pub(super) target: Target,
+    pub(super) attributes: Attributes,
+    pub(super) times: Times,
+}
+
+impl Entry {
+    /// Compares everything except the timestamps. The host sets them from its real clock, so they
+    /// must not influence the length of the journal.
+    fn is_equivalent(&self, other: &Entry) -> bool {
+        self.target == other.target && self.attributes == other.attributes
+    }
+}
+
+/// The file to which a directory entry refers.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Target {
+    Directory,
+    File(FileId),
     Symlink(PathBuf),
+    /// A FIFO, a socket or a device.
+    Special {
+        device: u64,
+    },
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Attributes {
+    /// The file type and the permissions.
+    pub(super) mode: u32,
+    pub(super) user: u32,
+    pub(super) group: u32,
+    /// The extended attributes, by name.
+    pub(super) extended: BTreeMap<OsString, Vec<u8>>,
+}
+
+/// The timestamps of a file, each as seconds and nanoseconds since 1970.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Times {
+    pub(super) accessed: (i64, i64),
+    pub(super) modified: (i64, i64),
+}
+
+/// The change of one directory entry. `None` means that the entry does not exist.
+struct EntryChange {
+    path: PathBuf,
+    old_target: Option<Target>,
+    new: Option<Entry>,
 }
 
 /// A directory tree, by relative path. Each directory precedes its entries.
@@ -71,8 +116,8 @@ impl Change {
 
 /// An atomic operation in the journal.
 enum Record {
-    /// The entries that a directory operation changed. `None` is a removal.
-    Entries(Vec<(PathBuf, Option<Entry>)>),
+    /// The entries that a directory operation changed.
+    Entries(Vec<EntryChange>),
     /// The [`Change::Resize`] of this file that has the same sequence number.
     Resize(FileId),
 }
@@ -153,12 +198,25 @@ impl Model {
 
     /// Records one atomic directory operation, after which the tree consists of `entries`.
     pub(super) fn set_entries(&mut self, entries: Entries) {
-        let removed = (self.visible.keys()).filter(|path| !entries.contains_key(*path));
-        let changed = (entries.iter()).filter(|(path, new)| self.visible.get(*path) != Some(new));
+        let removed = self
+            .visible
+            .keys()
+            .filter(|path| !entries.contains_key(*path));
+        let changed = entries
+            .iter()
+            .filter_map(|(path, new)| match self.visible.get(path) {
+                Some(old) if old.is_equivalent(new) => None,
+                _ => Some(path),
+            });
         let difference: Vec<_> = removed
-            .map(|path| (path.clone(), None))
-            .chain(changed.map(|(path, entry)| (path.clone(), Some(entry.clone()))))
+            .chain(changed)
+            .map(|path| EntryChange {
+                path: path.clone(),
+                old_target: self.visible.get(path).map(|old| old.target.clone()),
+                new: entries.get(path).cloned(),
+            })
             .collect();
+
         self.visible = entries;
         if !difference.is_empty() {
             let sequence = self.next_sequence();
@@ -191,12 +249,20 @@ impl Model {
         self.commit();
     }
 
-    /// Makes all directory operations and truncations durable.
+    /// Makes all directory operations, truncations, attributes and timestamps durable.
     pub(super) fn commit(&mut self) {
-        if self.journal.is_empty() {
-            return;
+        if !self.journal.is_empty() {
+            self.commit_prefix(self.journal.len());
+            self.drop_removed_files();
         }
-        self.commit_prefix(self.journal.len());
+
+        // Both trees now have the same paths.
+        for (durable, visible) in self.durable.values_mut().zip(self.visible.values()) {
+            durable.times = visible.times;
+        }
+    }
+
+    fn drop_removed_files(&mut self) {
         let named: BTreeSet<FileId> = file_names(&self.durable).into_keys().collect();
         self.files.retain(|id, file| {
             let is_named = named.contains(id);
@@ -260,8 +326,8 @@ impl Model {
                 // Without the earlier writes, the new length could expose zeros in their place.
                 Record::Resize(id) => self.flush(id, sequence),
                 Record::Entries(difference) => {
-                    for (path, entry) in difference {
-                        match entry {
+                    for EntryChange { path, new, .. } in difference {
+                        match new {
                             Some(entry) => self.durable.insert(path, entry),
                             None => self.durable.remove(&path),
                         };
@@ -324,23 +390,37 @@ impl File {
 
 /// Returns one name for each file in `entries`.
 fn file_names(entries: &Entries) -> BTreeMap<FileId, &Path> {
-    let names = entries.iter().filter_map(|(path, entry)| match entry {
-        Entry::File(id, _) => Some((*id, path.as_path())),
-        _ => None,
-    });
+    let names = entries
+        .iter()
+        .filter_map(|(path, entry)| match entry.target {
+            Target::File(id) => Some((id, path.as_path())),
+            _ => None,
+        });
     names.collect()
 }
 
 /// Names the directory operation that caused `difference`, which is not empty.
-fn describe_operation(difference: &[(PathBuf, Option<Entry>)]) -> String {
-    let first = |exists: bool| {
-        let found = difference.iter().find(|(_, new)| new.is_some() == exists);
-        found.map(|(path, _)| display(path))
+fn describe_operation(difference: &[EntryChange]) -> String {
+    let name = |change: &EntryChange| match display(&change.path) {
+        root if root.is_empty() => "the data directory".to_owned(),
+        path => path,
     };
-    match (first(false), first(true)) {
-        (Some(from), Some(to)) => format!("rename of {from} to {to}"),
-        (Some(path), None) => format!("removal of {path}"),
-        (None, path) => format!("creation of {}", path.unwrap_or_default()),
+    let removed = difference.iter().find(|change| change.new.is_none());
+    let mut linked = difference.iter().filter(|change| {
+        let new_target = change.new.as_ref().map(|entry| &entry.target);
+        new_target.is_some() && new_target != change.old_target.as_ref()
+    });
+
+    match (removed, linked.next()) {
+        (Some(from), Some(to)) => format!("rename of {} to {}", name(from), name(to)),
+        (Some(removed), None) => format!("removal of {}", name(removed)),
+        (None, Some(first)) => match linked.next() {
+            Some(second) if first.old_target.is_some() && second.old_target.is_some() => {
+                format!("exchange of {} and {}", name(first), name(second))
+            }
+            _ => format!("creation of {}", name(first)),
+        },
+        (None, None) => format!("change of the attributes of {}", name(&difference[0])),
     }
 }
 

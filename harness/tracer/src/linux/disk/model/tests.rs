@@ -91,11 +91,16 @@ impl Machine {
     }
 
     fn open(&mut self, name: usize) -> (FileId, Vec<u8>) {
-        if let Some(Entry::File(id, _)) = self.entries.get(Path::new(NAMES[name])) {
-            return (*id, self.versions[id].last().unwrap().clone());
+        if let Some(id) = file_id(&self.entries, NAMES[name]) {
+            return (id, self.versions[&id].last().unwrap().clone());
         }
         let id = self.model.add_file(Contents::default());
-        self.edit(|entries| drop(entries.insert(NAMES[name].into(), Entry::File(id, 0))));
+        let entry = Entry {
+            target: Target::File(id),
+            attributes: Attributes::default(),
+            times: Times::default(),
+        };
+        self.edit(|entries| drop(entries.insert(NAMES[name].into(), entry)));
         self.versions.insert(id, vec![Vec::new()]);
         (id, Vec::new())
     }
@@ -124,11 +129,16 @@ fn to_bytes(contents: &Contents) -> Vec<u8> {
     bytes
 }
 
-fn read(survivors: &Survivors, name: &str) -> Option<Vec<u8>> {
-    match survivors.entries.get(Path::new(name))? {
-        Entry::File(id, _) => Some(to_bytes(&survivors.files[id])),
+fn file_id(entries: &Entries, name: &str) -> Option<FileId> {
+    match entries.get(Path::new(name))?.target {
+        Target::File(id) => Some(id),
         _ => None,
     }
+}
+
+fn read(survivors: &Survivors, name: &str) -> Option<Vec<u8>> {
+    let id = file_id(&survivors.entries, name)?;
+    Some(to_bytes(&survivors.files[&id]))
 }
 
 /// Returns `true` if `bytes` is `new` up to a sector boundary or beyond the end of `old`, and `old`

@@ -1,0 +1,227 @@
+//! Tests that the simulator does not blame a node for what it does not model, and that it excuses
+//! nothing else.
+
+use std::time::{Duration, SystemTime};
+
+use swelkie::options::Target;
+use swelkie_checkers::Validity;
+use swelkie_engine::Rate;
+use swelkie_protocol::Seed;
+use swelkie_store::report::Report;
+
+use crate::common::{Run, report_json, require_tracer, swelkie, text};
+
+const POWER_FAILURES: &str =
+    "[[fault]]\nkind = 'power'\ntargets = 'all'\nat = '500ms'\nfor = '100ms'\nevery = '500ms'\n";
+const RESTART: &str = "[[fault]]\nkind = 'restart'\ntargets = 'all'\nat = '1s'\n";
+
+fn simulated(workload: &str, script: &str, args: &[&str]) -> Run {
+    Run::script(workload, script, args)
+        .nodes(1)
+        .with(|options| {
+            options.sim = true;
+            options.seed = Seed(1);
+            options.rate = Rate::PerSecond(20.0);
+            options.time_limit = Duration::from_secs(2);
+        })
+}
+
+fn echo(args: &[&str]) -> Run {
+    simulated("echo", "unmodeled.py", args)
+}
+
+fn with_power_failures(args: &[&str]) -> Report {
+    let run = simulated("g-set", "mechanisms.py", args);
+    run.schedule(POWER_FAILURES).report()
+}
+
+#[track_caller]
+fn assert_valid(report: &Report) {
+    assert_eq!(report.validity, Validity::Valid, "{}", report_json(report));
+}
+
+#[track_caller]
+fn assert_invalid(report: &Report, kind: &str) {
+    let has_kind = report.anomalies.iter().any(|anomaly| anomaly.kind == kind);
+    let is_invalid = report.validity == Validity::Invalid;
+    assert!(is_invalid && has_kind, "{}", report_json(report));
+}
+
+#[track_caller]
+fn assert_limit(report: &Report, reason: &str) {
+    let has_limit = report
+        .anomalies
+        .iter()
+        .any(|anomaly| anomaly.kind == "simulator-limit" && anomaly.text.contains(reason));
+    let is_unknown = report.validity == Validity::Unknown;
+    assert!(is_unknown && has_limit, "{}", report_json(report));
+}
+
+fn assert_survives_only_if_synced(mechanism: &str) {
+    let report = with_power_failures(&[mechanism]);
+    assert_valid(&report);
+    assert!(!report.warnings.concat().contains("did not test"));
+
+    assert_invalid(&with_power_failures(&[mechanism, "nosync"]), "lost");
+}
+
+/// Returns `true` if a Python `statement` succeeds on a `file` in the temporary directory.
+fn file_system_supports(statement: &str) -> bool {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let script = format!("import fcntl, os; file = 0; {statement}");
+    let mut python = std::process::Command::new("python3");
+    python.args(["-c", &script]).stdin(file.reopen().unwrap());
+    python.output().unwrap().status.success()
+}
+
+#[test]
+fn metadata_survives_only_if_synced() {
+    require_tracer!();
+    assert_survives_only_if_synced("Mtime");
+    assert_survives_only_if_synced("Fifo");
+    if file_system_supports("os.setxattr(file, 'user.a', b'')") {
+        assert_survives_only_if_synced("Xattr");
+        assert_survives_only_if_synced("DirectoryXattr");
+    }
+}
+
+#[test]
+fn indirectly_opened_files_survive_only_if_synced() {
+    require_tracer!();
+    for mechanism in ["Tmpfile", "Reopened", "LinkedIn"] {
+        assert_survives_only_if_synced(mechanism);
+    }
+}
+
+#[test]
+fn unmodeled_storage_is_unknown() {
+    require_tracer!();
+    assert_limit(&with_power_failures(&["UncheckedAio"]), "`io_submit`");
+    assert_limit(&with_power_failures(&["LinkedOut"]), "hard link outside");
+    let set_sync_flag = "flags = fcntl.ioctl(file, 0x80086601, bytes(8)); \
+                         fcntl.ioctl(file, 0x40086602, bytes([flags[0] | 8]) + flags[1:])";
+    if file_system_supports(set_sync_flag) {
+        assert_limit(&with_power_failures(&["SyncFlag"]), "inode flags");
+    }
+}
+
+#[test]
+fn power_failure_warns_about_files_outside_the_data_directory() {
+    require_tracer!();
+    let report = with_power_failures(&["Outside", "nosync"]);
+    assert_valid(&report);
+    let warnings = report.warnings.concat();
+    assert!(warnings.contains("n0/state, which n0 opened"), "{warnings}");
+}
+
+#[test]
+fn exit_after_a_refused_call_is_unknown() {
+    require_tracer!();
+    for (number, name) in [
+        ("206", "`io_setup`"),
+        ("334", "`rseq`"),
+        ("425", "`io_uring_setup`"),
+        ("449", "`futex_waitv`"),
+    ] {
+        assert_limit(&echo(&["require", number]).report(), name);
+    }
+}
+
+#[test]
+fn crash_after_a_fallback_is_invalid() {
+    require_tracer!();
+    for run in [
+        echo(&["crash"]),
+        echo(&["probe", "init"]),
+        echo(&["probe", "echo"]),
+        echo(&["probe", "restart"]).schedule(RESTART),
+    ] {
+        assert_invalid(&run.report(), "crashed");
+    }
+}
+
+#[test]
+fn file_size_limit_does_not_affect_the_tracer() {
+    require_tracer!();
+    let run = echo(&["date"]).with(|options| {
+        let Target::Binary(binary) = &mut options.target else {
+            unreachable!("a script is a binary");
+        };
+        let wrapper = ["/bin/sh", "-c", r#"ulimit -f 0; exec "$@""#, "sh"];
+        binary.wrap = wrapper.map(Into::into).into();
+    });
+    assert_valid(&run.report());
+}
+
+#[test]
+fn stalled_tcp_connection_is_unknown() {
+    require_tracer!();
+    assert_limit(&echo(&["tcp", "TCP_CORK"]).report(), "loopback TCP");
+
+    // On a slow machine, the acknowledgment for which Nagle's algorithm waits may arrive in time.
+    let report = echo(&["tcp", "TCP_NAGLE"]).report();
+    assert_ne!(report.validity, Validity::Invalid);
+}
+
+#[test]
+fn tcp_without_a_stall_works() {
+    require_tracer!();
+    assert_valid(&echo(&["tcp", "TCP_NODELAY"]).report());
+    assert_valid(&echo(&["peers"]).nodes(2).report());
+}
+
+#[test]
+fn clock_starts_in_2035_or_at_the_given_date() {
+    require_tracer!();
+    const JANUARY_2035: std::ops::Range<u64> = 2_051_222_400..2_053_900_800;
+    let logged_date = |start_date| -> u64 {
+        let run = echo(&["date"]).with(|options| options.start_date = start_date);
+        assert_valid(&run.report());
+        let log = text(&run.bytes("nodes/n0.stderr.log"));
+        log.trim().parse().unwrap()
+    };
+
+    assert!(JANUARY_2035.contains(&logged_date(None)));
+    for seconds in [31_536_000, 7_000_000_000] {
+        let date = SystemTime::UNIX_EPOCH + Duration::from_secs(seconds);
+        assert_eq!(logged_date(Some(date)), seconds);
+    }
+}
+
+#[test]
+fn start_date_is_a_suite_key_and_is_reproduced() {
+    require_tracer!();
+    let directory = tempfile::tempdir().unwrap();
+    let suite = "[[test]]\nname = 'a'\nworkload = 'echo'\nsim = true\nbin = 'false'\n\
+                 start-date = 2040-02-29\n";
+    std::fs::write(directory.path().join("suite.toml"), suite).unwrap();
+
+    let stdout = text(&swelkie(directory.path(), &["suite", "suite.toml"]).stdout);
+    assert!(stdout.contains("--start-date 2040-02-29"), "{stdout}");
+}
+
+#[test]
+fn bad_start_date_is_rejected() {
+    require_tracer!();
+    let directory = tempfile::tempdir().unwrap();
+    for (flags, expected) in [
+        (
+            "--bin cat --sim --start-date 2040-13-01",
+            "expected a UTC date",
+        ),
+        ("--bin cat --sim --start-date 2200-01-01", "1971 to 2199"),
+        (
+            "--bin cat --start-date 2040-01-01",
+            "requires --sim and --bin",
+        ),
+        (
+            "--builtin echo --sim --start-date 2040-01-01",
+            "requires --sim and --bin",
+        ),
+    ] {
+        let line = format!("test -w echo {flags}");
+        let output = swelkie(directory.path(), &line.split(' ').collect::<Vec<_>>());
+        assert_eq!(output.status.code(), Some(254), "{flags}");
+        assert!(text(&output.stderr).contains(expected), "{output:?}");
+    }
+}

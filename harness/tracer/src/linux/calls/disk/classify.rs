@@ -1,0 +1,278 @@
+//! Determines whether and how a system call affects the data directory.
+
+use std::ffi::OsString;
+use std::fs::Metadata;
+use std::os::unix::ffi::OsStringExt as _;
+use std::path::{Path, PathBuf};
+
+use swelkie_protocol::CrashPoint;
+
+use super::{DelayedCall, DiskEffect, Handling, OpenKind};
+use crate::UnmodeledStorage;
+use crate::system::calls::Call;
+use crate::system::disk::{DataDir, Disk};
+use crate::system::proc::{self, Mapping};
+
+/// A system call, with the state that is needed to find its files.
+pub(super) struct Classifier<'a> {
+    pub(super) call: &'a Call,
+    pub(super) dir: &'a mut DataDir,
+    /// The node's disk, if unsynced changes are tracked.
+    pub(super) disk: Option<&'a Disk>,
+}
+
+impl Classifier<'_> {
+    /// Returns the handling of the call, or `None` if it does not affect the data directory.
+    pub(super) fn classify(&mut self) -> Option<Handling> {
+        use CrashPoint::{Create, Remove, Rename};
+
+        let call = self.call;
+        let fd = call.int_argument(0);
+        match call.registers.syscall_number() {
+            libc::SYS_write
+            | libc::SYS_writev
+            | libc::SYS_pwrite64
+            | libc::SYS_pwritev
+            | libc::SYS_sendfile => self.write(fd, 0),
+            libc::SYS_pwritev2 => self.write(fd, call.int_argument(5)),
+            libc::SYS_copy_file_range | libc::SYS_splice => self.write(call.int_argument(2), 0),
+
+            libc::SYS_open => self.open(call.int_argument(1), || path(call, 0)),
+            libc::SYS_openat => self.open(call.int_argument(2), || path_at(call, 0)),
+            libc::SYS_creat => {
+                let flags = libc::O_CREAT | libc::O_WRONLY | libc::O_TRUNC;
+                self.open(flags, || path(call, 0))
+            }
+            libc::SYS_openat2 => {
+                // The flags are the first field of `struct open_how`.
+                let flags = call.read_u32(call.argument(2))?.cast_signed();
+                self.open(flags, || path_at(call, 0))
+            }
+
+            libc::SYS_truncate => self.truncate(path(call, 0)),
+            libc::SYS_ftruncate => self.resize(fd, DiskEffect::Resize),
+            libc::SYS_fallocate => self.fallocate(fd, call.int_argument(1)),
+
+            libc::SYS_mkdir | libc::SYS_mknod => self.entries(Create, &[path(call, 0)]),
+            libc::SYS_mkdirat | libc::SYS_mknodat => self.entries(Create, &[path_at(call, 0)]),
+            libc::SYS_link | libc::SYS_symlink => self.entries(Create, &[path(call, 1)]),
+            libc::SYS_linkat => self.entries(Create, &[path_at(call, 2)]),
+            libc::SYS_symlinkat => self.entries(Create, &[path_at(call, 1)]),
+            libc::SYS_unlink | libc::SYS_rmdir => self.entries(Remove, &[path(call, 0)]),
+            libc::SYS_unlinkat => self.entries(Remove, &[path_at(call, 0)]),
+            libc::SYS_rename => self.entries(Rename, &[path(call, 0), path(call, 1)]),
+            libc::SYS_renameat | libc::SYS_renameat2 => {
+                self.entries(Rename, &[path_at(call, 0), path_at(call, 2)])
+            }
+
+            libc::SYS_fsync | libc::SYS_fdatasync => self.sync_of_fd(fd).map(Handling::Delay),
+            libc::SYS_msync => self.msync(),
+            libc::SYS_sync | libc::SYS_syncfs => {
+                Some(delay(CrashPoint::Sync, PathBuf::new(), DiskEffect::SyncAll))
+            }
+
+            libc::SYS_ioctl => self.set_inode_flags(fd),
+            number if ATTRIBUTE_CALLS.contains(&number) => self.observe(DiskEffect::Entries),
+            _ => None,
+        }
+    }
+
+    /// Observes a call without delaying it, if there is a disk to record its effect.
+    fn observe(&self, effect: DiskEffect) -> Option<Handling> {
+        self.disk.is_some().then_some(Handling::Observe(effect))
+    }
+
+    /// Classifies a write. `flags` are those of `pwritev2`.
+    fn write(&mut self, fd: i32, flags: i32) -> Option<Handling> {
+        if !self.dir.has_writers {
+            return None;
+        }
+
+        // A FIFO may be in the directory too.
+        let file = self.call.fd_metadata(fd).filter(Metadata::is_file)?;
+        let path = self.locate_fd(fd, &file)?;
+        let syncs = flags & (libc::RWF_SYNC | libc::RWF_DSYNC) != 0 || self.is_synchronous(fd);
+        let effect = DiskEffect::Write { fd, syncs };
+        Some(delay(CrashPoint::Write, path, effect))
+    }
+
+    fn is_synchronous(&self, fd: i32) -> bool {
+        // `O_SYNC` includes the bit of `O_DSYNC`.
+        self.dir.has_sync_writers && proc::has_flag(self.call.tid, fd, libc::O_DSYNC)
+    }
+
+    /// Classifies an `open`, which takes time only if it creates a file or empties one.
+    fn open(&mut self, flags: i32, read_path: impl FnOnce() -> PathBuf) -> Option<Handling> {
+        if flags & (libc::O_ACCMODE | libc::O_CREAT | libc::O_TRUNC) == libc::O_RDONLY {
+            return None;
+        }
+
+        // A symbolic link may lead into the directory, and a synchronous write must not be missed.
+        self.dir.has_sync_writers |= flags & libc::O_DSYNC != 0;
+        self.dir.has_writers |= self.dir.has_sync_writers;
+        if flags & libc::O_TMPFILE == libc::O_TMPFILE {
+            self.dir.has_writers = true;
+            return self.observe(DiskEffect::Open(OpenKind::Unnamed));
+        }
+
+        let file = read_path();
+        let length = file.metadata().ok().map(|metadata| metadata.len());
+        let truncates = flags & libc::O_TRUNC != 0 && length != Some(0);
+        let effect = DiskEffect::Open(if truncates {
+            OpenKind::Truncate
+        } else {
+            OpenKind::Plain
+        });
+        let Some(path) = self.locate(&file) else {
+            return self.observe(effect);
+        };
+
+        self.dir.has_writers = true;
+        match length {
+            Some(_) if truncates => Some(delay(CrashPoint::Truncate, path, effect)),
+            None if flags & libc::O_CREAT != 0 => Some(delay(CrashPoint::Create, path, effect)),
+            _ => self.observe(effect),
+        }
+    }
+
+    fn truncate(&mut self, file: PathBuf) -> Option<Handling> {
+        let path = self.locate(&file)?;
+        Some(delay(CrashPoint::Truncate, path, DiskEffect::Resize(file)))
+    }
+
+    fn resize(&mut self, fd: i32, effect: fn(PathBuf) -> DiskEffect) -> Option<Handling> {
+        let path = self.locate_fd(fd, &self.call.fd_metadata(fd)?)?;
+        let file = proc::fd_path(self.call.tid, fd);
+        Some(delay(CrashPoint::Truncate, path, effect(file)))
+    }
+
+    fn fallocate(&mut self, fd: i32, mode: i32) -> Option<Handling> {
+        // Ext4 flushes a file before it shifts its blocks. The new length without the shift would
+        // be a state that no real failure produces.
+        let shifts = mode & (libc::FALLOC_FL_COLLAPSE_RANGE | libc::FALLOC_FL_INSERT_RANGE) != 0;
+        if shifts || self.is_synchronous(fd) {
+            self.resize(fd, DiskEffect::DurableChange)
+        } else {
+            self.resize(fd, DiskEffect::Resize)
+        }
+    }
+
+    /// Classifies a directory operation on `files`.
+    fn entries(&mut self, kind: CrashPoint, files: &[PathBuf]) -> Option<Handling> {
+        match files.iter().find_map(|file| self.locate(file)) {
+            Some(path) => Some(delay(kind, path, DiskEffect::Entries)),
+            // The tracer cannot resolve every path, for example one through `/proc/self`.
+            None => self.observe(DiskEffect::Entries),
+        }
+    }
+
+    pub(super) fn sync_of_fd(&mut self, fd: i32) -> Option<DelayedCall> {
+        let file = self.call.fd_metadata(fd)?;
+        if !file.is_file() && !file.is_dir() {
+            return None;
+        }
+        Some(DelayedCall {
+            kind: CrashPoint::Sync,
+            path: self.locate_fd(fd, &file)?,
+            effect: DiskEffect::Sync(vec![proc::fd_path(self.call.tid, fd)]),
+        })
+    }
+
+    /// Classifies an `msync`, whose range may span the mappings of several files.
+    fn msync(&mut self) -> Option<Handling> {
+        // Runtimes also call `msync` to test whether an address is mapped.
+        if !self.dir.has_writers || self.call.int_argument(2) & libc::MS_SYNC == 0 {
+            return None;
+        }
+
+        let start = self.call.argument(0);
+        let end = start.saturating_add(self.call.argument(1).max(1));
+        let (paths, files): (Vec<_>, Vec<_>) = proc::mappings(self.call.tid)
+            .iter()
+            .filter(|mapping| mapping.range.start < end && start < mapping.range.end)
+            .filter_map(|mapping| self.locate_mapping(mapping))
+            .unzip();
+        let first = paths.into_iter().next()?;
+        Some(delay(CrashPoint::Sync, first, DiskEffect::Sync(files)))
+    }
+
+    /// Classifies one of the [`INODE_FLAG_REQUESTS`](crate::system::calls::INODE_FLAG_REQUESTS).
+    fn set_inode_flags(&mut self, fd: i32) -> Option<Handling> {
+        self.locate_fd(fd, &self.call.fd_metadata(fd)?)?;
+        self.observe(DiskEffect::Unmodeled(UnmodeledStorage::InodeFlags))
+    }
+
+    /// Returns the path of `file` relative to the data directory. Only its parent has to exist.
+    fn locate(&mut self, file: &Path) -> Option<PathBuf> {
+        let parent = file.parent()?;
+        let name = file.file_name()?;
+        if self.dir.is_root(&parent.metadata().ok()?) {
+            return Some(name.into());
+        }
+        let canonical = proc::canonical_directory(parent)?.join(name);
+        self.dir.relative(self.call.tid, &canonical)
+    }
+
+    /// Returns the path of the `file` that is open as `fd`, relative to the data directory.
+    pub(super) fn locate_fd(&mut self, fd: i32, file: &Metadata) -> Option<PathBuf> {
+        // The file may have been opened elsewhere, and then linked into the directory.
+        self.dir
+            .locate_fd(self.call.tid, fd, file)
+            .or_else(|| self.disk?.name_of(file).map(Path::to_owned))
+    }
+
+    /// Returns the path of a mapped file relative to the data directory, and a path through which
+    /// the tracer can open it.
+    fn locate_mapping(&mut self, mapping: &Mapping) -> Option<(PathBuf, PathBuf)> {
+        let mapped = mapping.path.as_ref()?;
+        let file = proc::rooted(self.call.tid, mapped);
+        if file.is_file() {
+            Some((self.dir.relative(self.call.tid, mapped)?, file))
+        } else {
+            // The name under which the file was opened is gone, or it never had one.
+            self.disk?.find_by_inode_number(mapping.inode)
+        }
+    }
+}
+
+/// The calls that change the mode, the owner or the extended attributes of a file.
+const ATTRIBUTE_CALLS: [libc::c_long; 13] = [
+    libc::SYS_chmod,
+    libc::SYS_fchmod,
+    libc::SYS_fchmodat,
+    libc::SYS_chown,
+    libc::SYS_fchown,
+    libc::SYS_lchown,
+    libc::SYS_fchownat,
+    libc::SYS_setxattr,
+    libc::SYS_fsetxattr,
+    libc::SYS_lsetxattr,
+    libc::SYS_removexattr,
+    libc::SYS_fremovexattr,
+    libc::SYS_lremovexattr,
+];
+
+fn delay(kind: CrashPoint, path: PathBuf, effect: DiskEffect) -> Handling {
+    Handling::Delay(DelayedCall { kind, path, effect })
+}
+
+/// Returns a path through procfs for the path in argument `index`.
+fn path(call: &Call, index: usize) -> PathBuf {
+    resolve(call, libc::AT_FDCWD, call.argument(index))
+}
+
+/// Like [`path`], but for a directory file descriptor in argument `index` and a path in the next.
+fn path_at(call: &Call, index: usize) -> PathBuf {
+    resolve(call, call.int_argument(index), call.argument(index + 1))
+}
+
+fn resolve(call: &Call, dir_fd: i32, address: u64) -> PathBuf {
+    let path = PathBuf::from(OsString::from_vec(call.read_c_string(address)));
+    if path.is_absolute() {
+        proc::rooted(call.tid, &path)
+    } else if dir_fd == libc::AT_FDCWD {
+        proc::cwd_path(call.tid).join(path)
+    } else {
+        proc::fd_path(call.tid, dir_fd).join(path)
+    }
+}

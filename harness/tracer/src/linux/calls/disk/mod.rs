@@ -1,0 +1,328 @@
+//! System calls that change or sync files in a node's data directory.
+//!
+//! ```text
+//!   entry ─► the thread waits for the latency ─► the call takes effect ─► the disk records it
+//! ```
+//!
+//! The wait comes first, so a kill can land between any earlier action and the call. Real syncs are
+//! skipped, since the host does not lose power.
+
+mod classify;
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use swelkie_protocol::CrashPoint;
+
+use super::Call;
+use crate::system::clock::Deadline;
+use crate::system::disk::{self, Disk};
+use crate::system::thread::{CallAction, Continuation, Resume, ThreadId, Wait};
+use crate::system::{Tracer, proc};
+use crate::{DiskCall, UnmodeledStorage};
+use classify::Classifier;
+
+/// The size up to which a write is assumed not to block, unless it goes to stdout or stderr.
+pub(super) const SMALL_WRITE: u32 = 4_096;
+
+/// The way in which the tracer handles a call on a file.
+#[derive(Clone)]
+pub(super) enum Handling {
+    /// The call takes virtual time, and is a crash point.
+    Delay(DelayedCall),
+    /// The call runs immediately. The disk only records its effect.
+    Observe(DiskEffect),
+}
+
+/// A call that takes virtual time.
+#[derive(Clone)]
+pub(super) struct DelayedCall {
+    kind: CrashPoint,
+    /// The affected file, relative to the data directory.
+    path: PathBuf,
+    effect: DiskEffect,
+}
+
+/// The effect of a call on the data directory. Paths lead to the tracee's files through procfs.
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) enum DiskEffect {
+    /// Creates, renames or removes a directory entry, or changes the attributes of one.
+    Entries,
+    /// Opens a file for writing, which may create it.
+    Open(OpenKind),
+    /// Sets the length of a file.
+    Resize(PathBuf),
+    /// Changes a file, and makes it durable in the same step.
+    DurableChange(PathBuf),
+    /// Writes to a file descriptor, and then syncs it if `syncs` is set.
+    Write { fd: i32, syncs: bool },
+    /// Syncs these files or directories.
+    Sync(Vec<PathBuf>),
+    /// Syncs the whole file system.
+    SyncAll,
+    /// Has an effect that the disk cannot record.
+    Unmodeled(UnmodeledStorage),
+}
+
+/// The effect of opening a file for writing, apart from creating it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum OpenKind {
+    Plain,
+    /// `O_TRUNC` on a file that may have contents.
+    Truncate,
+    /// `O_TMPFILE`.
+    Unnamed,
+}
+
+/// Delays or observes the call if it affects the data directory.
+pub(super) fn delay(tracer: &mut Tracer, call: &Call) -> CallAction {
+    tracer.begin_disk_call(call).unwrap_or(CallAction::Native)
+}
+
+/// Handles `fsync` and `fdatasync`.
+pub(super) fn fsync(tracer: &mut Tracer, call: &Call) -> CallAction {
+    if let Some(action) = tracer.begin_disk_call(call) {
+        return action;
+    }
+
+    match call.fd_metadata(call.int_argument(0)) {
+        Some(file) if file.is_file() || file.is_dir() => {
+            // The file may be on the same file system, like the parent of the data directory.
+            tracer.with_disk(call.node, |disk| disk.record_sync(None));
+            CallAction::Return(0)
+        }
+        // Let the kernel return the appropriate error.
+        Some(_) => CallAction::Native,
+        // The call fails, unless the process hides its file descriptors from the tracer.
+        None => {
+            let effect = DiskEffect::Unmodeled(UnmodeledStorage::UnidentifiedSync);
+            CallAction::Then(Continuation::Disk(effect))
+        }
+    }
+}
+
+/// Handles `sync` and `syncfs`.
+pub(super) fn sync(tracer: &mut Tracer, call: &Call) -> CallAction {
+    let action = tracer.begin_disk_call(call);
+    action.unwrap_or(CallAction::Return(0))
+}
+
+impl Tracer {
+    /// Returns `true` if a call is intercepted only in case it affects the data directory, and does
+    /// not. It must then run as if it had not been intercepted, without any effect on scheduling.
+    pub(crate) fn ignores(&mut self, call: &Call) -> bool {
+        let is_disk_only = match call.registers.syscall_number() {
+            libc::SYS_write => {
+                let is_small = call.argument(2) as u32 <= SMALL_WRITE;
+                is_small && !call.is_output() && !self.nodes[call.node].schedules_all_writes
+            }
+            number => super::DISK_ONLY.contains(&number),
+        };
+        is_disk_only && self.disk_handling(call).is_none()
+    }
+
+    fn classifier<'a>(&'a mut self, call: &'a Call) -> Option<Classifier<'a>> {
+        let node = &mut self.nodes[call.node];
+        let directory = node.tracked_directory();
+        Some(Classifier {
+            disk: directory.and_then(|path| self.disks.get(path)),
+            dir: node.data_dir.as_mut()?,
+            call,
+        })
+    }
+
+    fn disk_handling<'a>(&mut self, call: &'a Call) -> Option<&'a Handling> {
+        call.disk_handling
+            .get_or_init(|| self.classifier(call)?.classify())
+            .as_ref()
+    }
+
+    /// Returns the action for a call that affects the data directory, and `None` for other calls.
+    fn begin_disk_call(&mut self, call: &Call) -> Option<CallAction> {
+        Some(match self.disk_handling(call)?.clone() {
+            Handling::Delay(delayed) => {
+                let (wait, deadline) = self.wait_for_disk(call.node, delayed);
+                CallAction::Wait(wait, deadline)
+            }
+            Handling::Observe(effect) => CallAction::Then(Continuation::Disk(effect)),
+        })
+    }
+
+    fn wait_for_disk(&mut self, node: usize, call: DelayedCall) -> (Wait, Deadline) {
+        let node = &mut self.nodes[node];
+        if node.halt_at_disk_calls {
+            node.disk_call = Some(DiskCall {
+                kind: call.kind,
+                file: disk::display(&call.path),
+            });
+            node.must_halt = true;
+        }
+
+        let data_dir = node.data_dir.as_mut().expect("the call was classified");
+        let deadline = node.clock.after(data_dir.draw_latency(call.kind));
+        (Wait::Disk(call.effect), deadline)
+    }
+
+    /// Lets a call take effect after its latency. Returns the way in which its thread resumes.
+    pub(crate) fn execute_disk_call(&mut self, id: ThreadId, effect: DiskEffect) -> Resume {
+        let thread = self.threads.get_mut(&id).expect("the thread is traced");
+        let (call, continuation) = thread.call.as_mut().expect("the thread is in a call");
+        let node = call.node;
+        let after_sync = if call.is_sync() {
+            Resume::Return(0)
+        } else {
+            // A synchronous write, which already has its result.
+            Resume::Run
+        };
+
+        match effect {
+            DiskEffect::Sync(paths) => {
+                for path in paths {
+                    self.sync_file(node, &path);
+                }
+                after_sync
+            }
+            DiskEffect::SyncAll => {
+                self.with_disk(node, Disk::record_sync_all);
+                after_sync
+            }
+            change => {
+                let host = &mut self.nodes[node];
+                if matches!(change, DiskEffect::Entries | DiskEffect::Open(_)) {
+                    host.forget_paths();
+                }
+                let syncs = matches!(change, DiskEffect::Write { syncs: true, .. });
+                if syncs || host.tracked_directory().is_some() {
+                    *continuation = Some(Continuation::Disk(change));
+                }
+                Resume::Run
+            }
+        }
+    }
+
+    /// Records the effect of a call that has returned `result`. Returns the wait for the sync of a
+    /// synchronous write.
+    pub(crate) fn finish_disk_call(
+        &mut self,
+        call: &Call,
+        effect: DiskEffect,
+        result: i64,
+    ) -> Option<(Wait, Deadline)> {
+        // A call that failed has no effect.
+        let result = u64::try_from(result).ok()?;
+
+        match effect {
+            DiskEffect::Entries => {
+                self.nodes[call.node].forget_paths();
+                self.with_disk(call.node, Disk::record_entries);
+            }
+            DiskEffect::Open(kind) => self.record_open(call, result as i32, kind),
+            DiskEffect::Resize(path) => self.with_disk(call.node, |disk| {
+                disk.record_resize(&path.metadata()?);
+                Ok(())
+            }),
+            DiskEffect::DurableChange(path) => self.sync_file(call.node, &path),
+            DiskEffect::Write { fd, syncs } if result > 0 => {
+                self.record_write(call, fd, result);
+                if syncs {
+                    let sync = self.classifier(call)?.sync_of_fd(fd)?;
+                    return Some(self.wait_for_disk(call.node, sync));
+                }
+            }
+            DiskEffect::Unmodeled(storage) => self.record_unmodeled(call.node, storage),
+            DiskEffect::Write { .. } | DiskEffect::Sync(_) | DiskEffect::SyncAll => {}
+        }
+        None
+    }
+
+    fn sync_file(&mut self, node: usize, path: &Path) {
+        self.with_disk(node, |disk| disk.record_sync(Some(&disk::open(path)?)));
+    }
+
+    fn record_write(&mut self, call: &Call, fd: i32, written: u64) {
+        self.with_disk(call.node, |disk| {
+            let file = disk::open(&proc::fd_path(call.tid, fd))?;
+            let end = end_of_write(call, fd, written, file.metadata()?.len());
+            disk.record_write(&file, end.saturating_sub(written)..end)
+        });
+    }
+
+    /// Records that a call has opened `fd` for writing. Only the file descriptor tells reliably
+    /// which file that is, because the path may lead through symbolic links or `/proc/self`.
+    fn record_open(&mut self, call: &Call, fd: i32, kind: OpenKind) {
+        let Some(metadata) = call.fd_metadata(fd).filter(std::fs::Metadata::is_file) else {
+            return;
+        };
+        let path = proc::fd_path(call.tid, fd);
+        let is_inside = self
+            .classifier(call)
+            .is_some_and(|mut classifier| classifier.locate_fd(fd, &metadata).is_some());
+        let watch = self.nodes[call.node].watch;
+        let is_watched = watch.is_some_and(|watch| {
+            path.read_link()
+                .is_ok_and(|name| name.ends_with(watch.file_name))
+        });
+
+        self.with_disk(call.node, |disk| {
+            if !is_inside {
+                if !is_watched {
+                    disk.outside.record(&path);
+                }
+            } else if kind == OpenKind::Unnamed {
+                disk.record_unnamed(disk::open(&path)?)?;
+            } else if disk.name_of(&metadata).is_none() {
+                disk.record_entries()?;
+            } else if kind == OpenKind::Truncate {
+                disk.record_resize(&metadata);
+            }
+            Ok(())
+        });
+    }
+
+    /// Records that the outcome of a power failure on a node can no longer be determined.
+    pub(crate) fn record_unmodeled(&mut self, node: usize, storage: UnmodeledStorage) {
+        if let Some(disk) = self.tracked_disk(node) {
+            disk.record_unmodeled(storage);
+        }
+    }
+
+    /// Applies `action` to the node's disk, if unsynced changes are tracked.
+    fn with_disk(&mut self, node: usize, action: impl FnOnce(&mut Disk) -> io::Result<()>) {
+        if let Some(disk) = self.tracked_disk(node)
+            && let Err(error) = action(disk)
+        {
+            disk.record_unmodeled(UnmodeledStorage::Unreadable(error.kind()));
+        }
+    }
+
+    fn tracked_disk(&mut self, node: usize) -> Option<&mut Disk> {
+        self.disks.get_mut(self.nodes[node].tracked_directory()?)
+    }
+}
+
+/// Returns the offset after the last of the `written` bytes that a call wrote to `fd`. `length` is
+/// the length of the file.
+fn end_of_write(call: &Call, fd: i32, written: u64, length: u64) -> u64 {
+    /// The offset with which `pwritev2` uses the position of the file descriptor.
+    const CURRENT_POSITION: u64 = u64::MAX;
+
+    let offset = call.argument(3);
+    match call.registers.syscall_number() {
+        libc::SYS_pwritev2 if call.int_argument(5) & libc::RWF_APPEND != 0 => length,
+        libc::SYS_pwrite64 | libc::SYS_pwritev | libc::SYS_pwritev2
+            if offset != CURRENT_POSITION =>
+        {
+            // Linux ignores the offset if the file was opened for appending.
+            if proc::has_flag(call.tid, fd, libc::O_APPEND) {
+                length
+            } else {
+                offset + written
+            }
+        }
+        // These calls take a pointer to the offset, which they advance.
+        libc::SYS_copy_file_range | libc::SYS_splice if offset != 0 => {
+            call.read(offset).map_or(length, u64::from_le_bytes)
+        }
+        _ => proc::fd_position(call.tid, fd).unwrap_or(length),
+    }
+}

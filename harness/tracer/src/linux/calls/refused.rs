@@ -1,0 +1,39 @@
+//! System calls that the tracer does not model. They fail as on a kernel that lacks them.
+
+use super::Call;
+use crate::Halt;
+use crate::system::Tracer;
+use crate::system::thread::CallAction;
+
+const NOT_IMPLEMENTED: CallAction = CallAction::Return(-(libc::ENOSYS as i64));
+
+/// Fails with `ENOSYS`. Most programs have a fallback.
+pub(super) fn refuse(tracer: &mut Tracer, call: &Call) -> CallAction {
+    let refusals = &mut tracer.nodes[call.node].refusals;
+    refusals.record(call.thread, call.name());
+    NOT_IMPLEMENTED
+}
+
+/// Refuses `rseq`. The attempt that glibc makes at the start of every program is not recorded.
+pub(super) fn rseq(tracer: &mut Tracer, call: &Call) -> CallAction {
+    let follows_thread_setup = matches!(
+        &tracer.threads[&call.thread].call,
+        Some((previous, _)) if previous.registers.syscall_number() == libc::SYS_set_tid_address
+    );
+    if follows_thread_setup {
+        NOT_IMPLEMENTED
+    } else {
+        refuse(tracer, call)
+    }
+}
+
+/// Refuses `io_submit` or `io_uring_enter`. A program that submits requests has ignored that it
+/// could not create their queue, so its data would silently be lost.
+pub(super) fn submit(tracer: &mut Tracer, call: &Call) -> CallAction {
+    let request_count = call.int_argument(1);
+    if request_count > 0 {
+        tracer.nodes[call.node].halt_with(Halt::NoFallback { call: call.name() });
+        return CallAction::Yield;
+    }
+    refuse(tracer, call)
+}

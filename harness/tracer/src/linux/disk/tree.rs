@@ -1,0 +1,240 @@
+//! Reads and writes the files of a data directory on the host.
+
+use std::collections::BTreeMap;
+use std::ffi::{OsStr, OsString};
+use std::fs::{self, File, Metadata, Permissions};
+use std::io;
+use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::fs::{
+    FileExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, lchown, symlink,
+};
+use std::path::{Path, PathBuf};
+
+use rustix::fs::{AtFlags, CWD, FileType, Mode, Timespec, Timestamps, XattrFlags};
+use rustix::io::Errno;
+
+use super::contents::Contents;
+use super::model::{Attributes, Entry, FileId, Survivors, Target, Times};
+use crate::system::sys;
+
+/// The name that is displayed for a file that was created with `O_TMPFILE`.
+pub(super) const UNNAMED: &str = "(unnamed)";
+
+/// The identity of a file on the host.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Inode {
+    device: u64,
+    pub(super) number: u64,
+}
+
+impl Inode {
+    pub(super) fn of(file: &Metadata) -> Inode {
+        Inode {
+            device: file.dev(),
+            number: file.ino(),
+        }
+    }
+}
+
+/// Replaces the name that procfs shows for an `O_TMPFILE`, which differs between runs.
+pub(super) fn without_inode_number(mut path: PathBuf, file: &Metadata) -> PathBuf {
+    if path.ends_with(format!("#{} (deleted)", file.ino())) {
+        path.set_file_name(UNNAMED);
+    }
+    path
+}
+
+/// Calls `visit` with the path and metadata of `path` and of everything below it, in sorted order.
+pub(super) fn walk(
+    path: &Path,
+    visit: &mut impl FnMut(&Path, &Metadata) -> io::Result<()>,
+) -> io::Result<()> {
+    const READ_AND_SEARCH: u32 = 0o500;
+
+    let metadata = path.symlink_metadata()?;
+    visit(path, &metadata)?;
+    if !metadata.is_dir() {
+        return Ok(());
+    }
+
+    with_permission(path, &metadata, READ_AND_SEARCH, || {
+        let mut children = fs::read_dir(path)?
+            .map(|entry| Ok(entry?.path()))
+            .collect::<io::Result<Vec<_>>>()?;
+        children.sort();
+        children.iter().try_for_each(|child| walk(child, visit))
+    })
+}
+
+/// Runs `action` with the permission `bits` on a file, even if the node has removed them.
+fn with_permission<T>(
+    path: &Path,
+    metadata: &Metadata,
+    bits: u32,
+    action: impl FnOnce() -> io::Result<T>,
+) -> io::Result<T> {
+    if metadata.mode() & bits == bits {
+        return action();
+    }
+    fs::set_permissions(path, Permissions::from_mode(metadata.mode() | bits))?;
+    let result = action();
+    fs::set_permissions(path, metadata.permissions())?;
+    result
+}
+
+/// Opens a node's file for reading, if possible without a trace in its access time.
+pub(crate) fn open(path: &Path) -> io::Result<File> {
+    let mut options = File::options();
+    options.read(true).custom_flags(libc::O_NOATIME);
+    match options.open(path) {
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
+            // Only the owner may use `O_NOATIME`.
+            with_permission(path, &path.metadata()?, libc::S_IRUSR, || File::open(path))
+        }
+        result => result,
+    }
+}
+
+pub(super) fn read_contents(file: &File) -> io::Result<Contents> {
+    let mut contents = Contents::default();
+    let length = file.metadata()?.len();
+    while contents.len() < length
+        && let Some(data) = sys::next_data(file, contents.len())
+    {
+        let mut bytes = vec![0; (data.end - data.start) as usize];
+        file.read_exact_at(&mut bytes, data.start)?;
+        contents.write(data.start, &bytes);
+    }
+    contents.set_len(length);
+    Ok(contents)
+}
+
+/// Returns the entry for the file at `path`, whose contents are `target`.
+pub(super) fn read_entry(path: &Path, metadata: &Metadata, target: Target) -> io::Result<Entry> {
+    let attributes = Attributes {
+        mode: metadata.mode(),
+        user: metadata.uid(),
+        group: metadata.gid(),
+        extended: read_extended_attributes(path, metadata)?,
+    };
+    let times = Times {
+        accessed: (metadata.atime(), metadata.atime_nsec()),
+        modified: (metadata.mtime(), metadata.mtime_nsec()),
+    };
+    Ok(Entry {
+        target,
+        attributes,
+        times,
+    })
+}
+
+fn read_extended_attributes(
+    path: &Path,
+    metadata: &Metadata,
+) -> io::Result<BTreeMap<OsString, Vec<u8>>> {
+    let names = match read_sized(|buffer| rustix::fs::llistxattr(path, buffer)) {
+        Err(Errno::NOTSUP) => Vec::new(),
+        result => result?,
+    };
+
+    let mut attributes = BTreeMap::new();
+    for name in names.split(|&byte| byte == 0) {
+        if name.is_empty() {
+            continue;
+        }
+        let name = OsStr::from_bytes(name);
+        let value = with_permission(path, metadata, libc::S_IRUSR, || {
+            read_sized(|buffer| rustix::fs::lgetxattr(path, name, buffer)).map_err(Into::into)
+        })?;
+        attributes.insert(name.to_owned(), value);
+    }
+    Ok(attributes)
+}
+
+/// Makes a call that returns the required size if its buffer is empty, and otherwise fills it.
+fn read_sized(call: impl Fn(&mut [u8]) -> Result<usize, Errno>) -> Result<Vec<u8>, Errno> {
+    let mut buffer = vec![0; call(&mut [])?];
+    if !buffer.is_empty() {
+        call(&mut buffer)?;
+    }
+    Ok(buffer)
+}
+
+/// Creates the surviving files in `root`, which must be an empty directory.
+pub(super) fn rebuild(root: &Path, survivors: &Survivors) -> io::Result<()> {
+    let mut created: BTreeMap<FileId, PathBuf> = BTreeMap::new();
+    for (relative, entry) in &survivors.entries {
+        let path = root.join(relative);
+        match &entry.target {
+            Target::Directory => fs::create_dir_all(path)?,
+            Target::Symlink(target) => symlink(target, path)?,
+            Target::Special { device } => {
+                let kind = FileType::from_raw_mode(entry.attributes.mode);
+                rustix::fs::mknodat(CWD, path, kind, Mode::RWXU, *device)?;
+            }
+            Target::File(id) => match created.get(id) {
+                Some(existing) => fs::hard_link(existing, path)?,
+                None => {
+                    write_contents(&File::create(&path)?, &survivors.files[id])?;
+                    created.insert(*id, path);
+                }
+            },
+        }
+    }
+
+    // This comes last, because creating an entry changes the timestamps of its directory.
+    for (relative, entry) in &survivors.entries {
+        let is_further_link = matches!(
+            entry.target,
+            Target::File(id) if created[&id] != root.join(relative)
+        );
+        if !is_further_link {
+            restore_attributes(&root.join(relative), entry)?;
+        }
+    }
+    Ok(())
+}
+
+fn write_contents(file: &File, contents: &Contents) -> io::Result<()> {
+    file.set_len(contents.len())?;
+    for (offset, bytes) in contents.extents() {
+        file.write_all_at(bytes, offset)?;
+    }
+    Ok(())
+}
+
+fn restore_attributes(path: &Path, entry: &Entry) -> io::Result<()> {
+    let attributes = &entry.attributes;
+    let created = path.symlink_metadata()?;
+    if (created.uid(), created.gid()) != (attributes.user, attributes.group) {
+        lchown(path, Some(attributes.user), Some(attributes.group))?;
+    }
+
+    for (name, value) in &attributes.extended {
+        let result = rustix::fs::lsetxattr(path, name, value, XattrFlags::empty());
+        // The system labels new files itself, and may not permit anyone else to do so.
+        if !name.as_bytes().starts_with(b"security.") {
+            result?;
+        }
+    }
+
+    match entry.target {
+        Target::Symlink(_) => {}
+        // The harness must be able to list and remove the directory.
+        Target::Directory => {
+            let mode = attributes.mode | libc::S_IRWXU;
+            fs::set_permissions(path, Permissions::from_mode(mode))?;
+        }
+        Target::File(_) | Target::Special { .. } => {
+            fs::set_permissions(path, Permissions::from_mode(attributes.mode))?;
+        }
+    }
+
+    let timespec = |(tv_sec, tv_nsec)| Timespec { tv_sec, tv_nsec };
+    let times = Timestamps {
+        last_access: timespec(entry.times.accessed),
+        last_modification: timespec(entry.times.modified),
+    };
+    rustix::fs::utimensat(CWD, path, &times, AtFlags::SYMLINK_NOFOLLOW)?;
+    Ok(())
+}
