@@ -117,7 +117,10 @@ impl Disk {
     /// Returns a file that the node has written outside the directory, escaped for display.
     pub(crate) fn outside_file(&self) -> Option<String> {
         const MAX_LENGTH: usize = 200;
-        let path = self.outside.first_existing()?;
+
+        // A file may have been moved into the directory since it was opened.
+        let mut files = self.outside.existing();
+        let (_, path) = files.find(|(inode, _)| !self.named.contains_key(inode))?;
         Some(excerpt(path.as_os_str().as_bytes(), MAX_LENGTH))
     }
 

@@ -40,9 +40,11 @@ impl OutsideFiles {
         }
     }
 
-    /// Returns the node's path of the first file that still exists.
-    pub(super) fn first_existing(&self) -> Option<PathBuf> {
-        self.0.iter().find_map(|(_, handle)| current_path(handle))
+    /// Iterates over the files that still exist, with the node's path of each.
+    pub(super) fn existing(&self) -> impl Iterator<Item = (Inode, PathBuf)> {
+        self.0
+            .iter()
+            .filter_map(|(inode, handle)| Some((*inode, current_path(handle)?)))
     }
 }
 

@@ -10,6 +10,7 @@ use std::os::unix::fs::{
 };
 use std::path::{Path, PathBuf};
 
+use rustix::buffer::spare_capacity;
 use rustix::fs::{AtFlags, CWD, FileType, Mode, Timespec, Timestamps, XattrFlags};
 use rustix::io::Errno;
 
@@ -132,10 +133,14 @@ fn read_extended_attributes(
     path: &Path,
     metadata: &Metadata,
 ) -> io::Result<BTreeMap<OsString, Vec<u8>>> {
-    let names = match read_sized(|buffer| rustix::fs::llistxattr(path, buffer)) {
-        Err(Errno::NOTSUP) => Vec::new(),
-        result => result?,
-    };
+    /// The kernel's limit for a list of names, and for a value.
+    const MAX_SIZE: usize = 64 << 10;
+
+    let mut names = Vec::with_capacity(MAX_SIZE);
+    match rustix::fs::llistxattr(path, spare_capacity(&mut names)) {
+        Ok(_) | Err(Errno::NOTSUP) => {}
+        Err(error) => return Err(error.into()),
+    }
 
     let mut attributes = BTreeMap::new();
     for name in names.split(|&byte| byte == 0) {
@@ -143,21 +148,14 @@ fn read_extended_attributes(
             continue;
         }
         let name = OsStr::from_bytes(name);
-        let value = with_permission(path, metadata, libc::S_IRUSR, || {
-            read_sized(|buffer| rustix::fs::lgetxattr(path, name, buffer)).map_err(Into::into)
+        let mut value = Vec::with_capacity(MAX_SIZE);
+        with_permission(path, metadata, libc::S_IRUSR, || {
+            rustix::fs::lgetxattr(path, name, spare_capacity(&mut value)).map_err(Into::into)
         })?;
+        value.shrink_to_fit();
         attributes.insert(name.to_owned(), value);
     }
     Ok(attributes)
-}
-
-/// Makes a call that returns the required size if its buffer is empty, and otherwise fills it.
-fn read_sized(call: impl Fn(&mut [u8]) -> Result<usize, Errno>) -> Result<Vec<u8>, Errno> {
-    let mut buffer = vec![0; call(&mut [])?];
-    if !buffer.is_empty() {
-        call(&mut buffer)?;
-    }
-    Ok(buffer)
 }
 
 /// Creates the surviving files in `root`, which must be an empty directory.
