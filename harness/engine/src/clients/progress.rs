@@ -40,8 +40,6 @@ pub struct ProgressRecord {
     /// The violations that the operations revealed, if they are not part of the run's history. See
     /// [`progress::split_off_probes`].
     pub revealed: Vec<Anomaly>,
-    /// The size of `messages.jsonl` at the start of the phase, in bytes.
-    pub journal_size: u64,
 }
 
 /// A condition under which even a correct cluster may fail to make progress.
@@ -108,6 +106,7 @@ impl Engine {
         }
         self.enter_stage(now, Stage::Probing);
         self.milestones.probed = Some(now);
+        self.milestones.probed_offset = Some(self.journal.messages_size());
 
         let timeout = self.progress_timeout();
         let persistence = if self.config.simulated {
@@ -125,7 +124,6 @@ impl Engine {
                 stalled: Vec::new(),
                 excuse: None,
                 revealed: Vec::new(),
-                journal_size: self.journal.messages_size(),
             },
             prober: Prober::new(now, probes, nodes, timeout, persistence),
             slots: self.clients.add_readers(node_count, &mut self.directory),

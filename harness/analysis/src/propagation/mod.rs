@@ -1,0 +1,210 @@
+//! Reconstructs how values propagated from the contents of messages.
+//!
+//! A value has reached a node once a message that contains it is delivered there. The
+//! `propagation` metrics use this definition, whereas the checkers' `visibility` metrics are based
+//! on reads. The journal is streamed after the run. Memory use is linear in the number of messages
+//! in flight and in values × nodes.
+//!
+//! ```text
+//!   messages.jsonl ─► bodies ─► values ─┬─► first arrivals ─► metrics
+//!                                       └─► traces of selected values ─► Path ─► explanation
+//! ```
+//!
+//! The result is exact for built-in nodes, whose message formats are known. For other programs, an
+//! extra pass infers from causality which fields contain values (see `inference.rs`), and the
+//! result is marked as inexact. A message is attributed to its actual sender, regardless of its
+//! `src` field.
+//!
+//! A node that is killed may lose the values that it received. The metrics count only the first
+//! arrival at a node across all of its incarnations, but a [`Path`] distinguishes incarnations.
+
+mod archive;
+mod arrivals;
+mod bodies;
+mod breakdown;
+mod endpoints;
+mod explain;
+mod inference;
+mod manifest;
+mod path;
+mod reader;
+#[cfg(test)]
+mod tests;
+mod trace;
+mod values;
+
+use std::io::{self, BufRead};
+
+use swelkie_checkers::{Anomaly, History, Metrics, Nanos, ValueId, Verdict};
+use swelkie_protocol::NodeId;
+use swelkie_store::report::ValueSource;
+
+use arrivals::Arrivals;
+use breakdown::MessageCounts;
+use endpoints::Endpoints;
+use reader::PropagationReader;
+use trace::ValueTrace;
+
+pub use archive::added_history;
+pub(crate) use explain::{dropped_messages, format_faults};
+pub use manifest::Manifest;
+pub use path::{Arrival, EndpointState, Path};
+pub use trace::{Attempts, DropGroup, Loss};
+pub use values::AddedValues;
+
+/// The parameters of a propagation analysis.
+#[derive(Clone, Copy, Debug)]
+pub struct Query<'a> {
+    /// The client history, which provides the nodes and the added values.
+    pub history: &'a History,
+    /// The names of the services that were available to nodes.
+    pub services: &'a [&'a str],
+    /// `true` if every node is built in, so that the message formats are known.
+    pub builtin: bool,
+    /// The values whose paths are traced.
+    pub selection: Selection<'a>,
+    /// The maximum journal size in bytes, usually [`DEFAULT_LIMIT`]. Larger journals are skipped.
+    pub limit: u64,
+}
+
+/// The values to trace for [`Propagation::paths`] and [`Propagation::explain`].
+#[derive(Clone, Copy, Debug)]
+pub enum Selection<'a> {
+    /// The values that the verdict reports as missing, up to a memory limit.
+    Missing(&'a Verdict),
+    /// The given values, as JSON text.
+    Values(&'a [&'a str]),
+    /// All values. This takes a few hundred bytes per value and node.
+    All,
+    /// The given values, as JSON text. Also records each of their drops ([`Path::losses`]) and the
+    /// contents of every message ([`Propagation::manifest`]).
+    Detailed(&'a [&'a str]),
+}
+
+/// The default journal size limit: 1 GiB, which takes two to ten seconds to analyze.
+pub const DEFAULT_LIMIT: u64 = 1 << 30;
+
+/// The limit on values × endpoints when missing values are traced.
+const MAX_TRACES: usize = 1 << 18;
+
+/// The result of a propagation analysis.
+pub struct Propagation {
+    exact: bool,
+    carriers: Vec<String>,
+    warnings: Vec<String>,
+    skipped: bool,
+    added: AddedValues,
+    arrivals: Arrivals,
+    message_counts: MessageCounts,
+    traces: Vec<ValueTrace>,
+    /// For each value, its index in `traces`, or [`reader::NONE`].
+    trace_index: Vec<u32>,
+    endpoints: Endpoints,
+    manifest: Option<Manifest>,
+    all_losses: bool,
+}
+
+impl Propagation {
+    /// Analyzes a journal.
+    ///
+    /// `open` must return the journal from its start. It is called twice if fields are inferred.
+    /// A truncated last line is ignored, and other malformed lines produce a warning.
+    ///
+    /// # Errors
+    /// Returns an error if the journal cannot be opened or read.
+    pub fn read<'a>(
+        query: &Query,
+        open: &dyn Fn() -> io::Result<Box<dyn BufRead + 'a>>,
+    ) -> io::Result<Propagation> {
+        let mut reader = PropagationReader::new(query);
+        if reader.is_too_large() {
+            return Ok(reader.skip("the run has too many values for its number of nodes"));
+        }
+        if !query.builtin {
+            reader.infer_carriers(open()?)?;
+        }
+        reader.trace_values(open()?)?;
+        Ok(reader.finish())
+    }
+
+    /// Returns the message fields that values were extracted from.
+    #[must_use]
+    pub fn source(&self) -> ValueSource {
+        ValueSource {
+            exact: self.exact,
+            carriers: self.carriers.clone(),
+        }
+    }
+
+    /// Returns `true` if the journal could not be analyzed, in which case there are no metrics or
+    /// paths. [`Propagation::warnings`] gives the reason.
+    #[must_use]
+    pub fn is_skipped(&self) -> bool {
+        self.skipped
+    }
+
+    /// Returns caveats about the analysis.
+    #[must_use]
+    pub fn warnings(&self) -> &[String] {
+        &self.warnings
+    }
+
+    /// Sets the `<prefix>.propagation.*` metrics.
+    ///
+    /// - `time-to-node`, `time-to-90%` (of the nodes) and `time-to-all` are measured from the
+    ///   invocation of the add.
+    /// - `reached-all` is the number of values that reached every node.
+    /// - `redundant-deliveries` is the mean number of deliveries per value to a node that already
+    ///   had it.
+    /// - `hops` is the length of the path to a node, which is 0 if a client sent the value there.
+    ///
+    /// Values whose add definitely failed and nodes that are not checked are excluded.
+    pub(crate) fn set_metrics(&self, history: &History, prefix: &str, metrics: &mut Metrics) {
+        if !self.skipped {
+            self.arrivals
+                .set_metrics(history, &self.added, prefix, metrics);
+        }
+    }
+
+    /// Returns `true` unless [`Path::losses`] was truncated because there were too many drops.
+    #[must_use]
+    pub fn has_all_losses(&self) -> bool {
+        self.all_losses
+    }
+
+    /// Returns the contents of each message, if [`Selection::Detailed`] was requested.
+    #[must_use]
+    pub fn manifest(&self) -> Option<&Manifest> {
+        self.manifest.as_ref().filter(|_| !self.skipped)
+    }
+
+    /// Returns the nodes followed by the services. [`Path::endpoints`] has the same order.
+    #[must_use]
+    pub fn endpoints(&self) -> &[NodeId] {
+        &self.endpoints.names
+    }
+
+    /// Returns the start time of each incarnation of an endpoint.
+    pub(crate) fn incarnations(&self, endpoint: usize) -> &[Nanos] {
+        &self.endpoints.incarnations[endpoint]
+    }
+
+    /// Returns an endpoint's neighbors in the topology, and the senders of messages to it.
+    pub(crate) fn upstream(&self, endpoint: usize) -> impl Iterator<Item = usize> {
+        (self.endpoints.upstream(endpoint as u32)).map(|peer| peer as usize)
+    }
+
+    /// Returns the time at which a value first reached a node, if it did.
+    #[must_use]
+    pub fn first_arrival(&self, value: ValueId, node: usize) -> Option<Nanos> {
+        let is_known = !self.skipped && (value as usize) < self.added.id_bound();
+        is_known
+            .then(|| self.arrivals.first_arrival(value, node))
+            .flatten()
+    }
+}
+
+/// Returns `true` if the anomaly reports a value that is missing on a node.
+fn is_missing_value(anomaly: &Anomaly) -> bool {
+    matches!(&*anomaly.kind, "lost" | "partial" | "vanished")
+}

@@ -1,0 +1,150 @@
+//! `swelkie show`: the summary of a stored run, the path of one value, or the list of runs.
+
+mod list;
+
+use anyhow::Result;
+use clap::Args;
+use serde::Serialize;
+use swelkie::ExitStatus;
+use swelkie_report::show::follow::{self, ValueTrace};
+use swelkie_report::show::{self, Terminal, metrics};
+use swelkie_report::summary::Detail;
+use swelkie_store::archive::Archive;
+
+use super::error::{bail_usage, usage_error};
+use super::runs::RunSelector;
+use super::{print, terminal};
+use list::ListArguments;
+
+/// The text at the end of `swelkie show --help`.
+pub(crate) const EXAMPLES: &str = "\
+Examples:
+  swelkie show                                    the latest run
+  swelkie show broadcast/2026-11-22T12 --all      the run with this name prefix, with all evidence
+  swelkie show --follow-value 17                  the path of value 17, and where it stopped
+  swelkie show --follow-value 17 --node n3        its path to n3
+  swelkie show --metrics 'broadcast.*'            metrics by name
+  swelkie show --list -w broadcast --verdict invalid,unknown --limit 10
+  swelkie show --list --verdict invalid --json | jq -r '.[].directory'";
+
+/// The arguments of `swelkie show`.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct ShowArguments {
+    #[command(flatten)]
+    selection: RunSelector,
+    /// Show all evidence, faults and arrivals
+    #[arg(long)]
+    all: bool,
+    /// Show every metric, or those that match a pattern: 'broadcast.*', latency
+    #[arg(long, value_name = "PATTERN", num_args = 0..=1, default_missing_value = "*")]
+    #[arg(conflicts_with_all = ["follow_value", "node"])]
+    metrics: Option<String>,
+    /// Show the path of one value (JSON or a plain word) from node to node, and where it stopped
+    #[arg(long, value_name = "VALUE", allow_hyphen_values = true)]
+    follow_value: Option<String>,
+    /// Restrict --follow-value to the path to this node
+    #[arg(long, requires = "follow_value")]
+    node: Option<String>,
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
+    /// Exit with the run's status: 0 valid, 1 invalid, 2 unknown
+    #[arg(long)]
+    exit_status: bool,
+    /// Print only ASCII [default: if the locale is not UTF-8]
+    #[arg(long)]
+    ascii: bool,
+    #[command(flatten)]
+    listing: ListArguments,
+}
+
+/// Prints the requested view. Returns the exit status.
+pub(crate) fn run(arguments: &ShowArguments) -> Result<ExitStatus> {
+    let display = Terminal {
+        width: terminal::stdout_width().unwrap_or(100),
+        color: terminal::color_on_stdout(),
+        ascii: arguments.ascii || !terminal::supports_unicode(),
+    };
+    if arguments.listing.list {
+        return list::run(
+            &arguments.listing,
+            &arguments.selection.store,
+            arguments.json,
+            &display,
+        );
+    }
+    let archive = arguments.selection.open()?;
+    let output = if let Some(pattern) = &arguments.metrics {
+        format_metrics(arguments, &archive, pattern, &display)?
+    } else if let Some(value) = &arguments.follow_value {
+        format_value_path(arguments, &archive, value, &display)?
+    } else if arguments.json {
+        json(&archive.report)?
+    } else {
+        let detail = if arguments.all {
+            Detail::Full
+        } else {
+            Detail::Abridged
+        };
+        terminal::with_spinner("reading messages", || show::run(&archive, &display, detail))
+    };
+    print(&output)?;
+    let status = archive.report.exit_status;
+    Ok(if arguments.exit_status {
+        status
+    } else {
+        ExitStatus::Success
+    })
+}
+
+fn format_metrics(
+    arguments: &ShowArguments,
+    archive: &Archive,
+    pattern: &str,
+    display: &Terminal,
+) -> Result<String> {
+    let all = &archive.report.metrics;
+    let matching = metrics::filter(all, pattern);
+    if matching.0.is_empty() && !archive.report.is_finished() {
+        bail_usage!("this run has no metrics: it is still in progress, or Swelkie was killed");
+    }
+    if matching.0.is_empty() {
+        bail_usage!(
+            "none of the {} metrics matches `{}`\nhelp: list all metrics with `{} --metrics`",
+            all.0.len(),
+            terminal::display_name(pattern),
+            swelkie_report::shell::for_run("show", &archive.directory)
+        );
+    }
+    match arguments.json {
+        true => json(&matching),
+        false => Ok(metrics::render(&matching, display)),
+    }
+}
+
+fn format_value_path(
+    arguments: &ShowArguments,
+    archive: &Archive,
+    value: &str,
+    display: &Terminal,
+) -> Result<String> {
+    let node = arguments.node.as_deref();
+    let read = terminal::with_spinner("reading messages", || {
+        ValueTrace::read(archive, value, node)
+    });
+    let path = read.map_err(|error| match error {
+        follow::Error::Io(error) => {
+            anyhow::Error::new(error).context(archive.directory.display().to_string())
+        }
+        error => usage_error(error),
+    })?;
+    match arguments.json {
+        true => json(&path),
+        false => Ok(follow::render(&path, display, arguments.all)),
+    }
+}
+
+fn json(value: &impl Serialize) -> Result<String> {
+    let text = serde_json::to_string_pretty(value)?;
+    Ok(format!("{text}\n"))
+}

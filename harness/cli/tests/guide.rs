@@ -1,0 +1,424 @@
+//! Runs the examples in the README and the guide, and checks their documented output.
+//!
+//! Code blocks are interpreted as follows:
+//!
+//! ```text
+//!   This is `faults.toml`:    the next block creates that file for all later examples
+//!   ... in `my_node.py`:      the next block, a `diff`, patches that file
+//!   sh                        must succeed
+//!   console                   must print the output shown; `…` matches anything
+//!   json                      a request and its reply
+//! ```
+//!
+//! Each example runs in a new directory. Examples run concurrently, except that simulations of
+//! external programs are CPU-bound and run one at a time.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::Mutex;
+
+use regex_lite::Regex;
+use serde_json::{Value, json};
+use swelkie_engine::services;
+use swelkie_faults::FaultKind;
+use swelkie_network::Endpoint;
+use swelkie_protocol::{Body, Seed};
+use swelkie_workloads::registry;
+
+use crate::common::{program, with_timeout};
+
+/// Shell prelude that redirects `cargo run` to the prebuilt binary and shortens waits.
+const PRELUDE: &str = r#"
+cargo() {
+    if [ "$1" = run ]; then
+        while [ "$1" != -- ]; do shift; done
+        shift
+        swelkie "$@" --seed 1 --agreement 0
+    fi
+}
+swelkie() { command swelkie "$@" $more; }
+"#;
+
+/// Separator between the outputs of consecutive commands.
+const SEPARATOR: &str = "\u{1}";
+
+/// Returns the README and the guide's pages, by path.
+fn pages() -> BTreeMap<PathBuf, String> {
+    let harness = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/.."));
+    let guide = fs::read_dir(harness.join("guide")).unwrap();
+    let files = guide.map(|file| file.unwrap().path());
+    let pages = files.filter(|path| path.extension().is_some_and(|extension| extension == "md"));
+    pages
+        .chain([harness.join("../README.md")])
+        .map(|path| (path.clone(), fs::read_to_string(path).unwrap()))
+        .collect()
+}
+
+/// An example, with the files defined earlier on its page.
+struct Example {
+    /// `true` if the example includes the expected output.
+    console: bool,
+    text: String,
+    files: BTreeMap<String, String>,
+}
+
+impl Example {
+    fn needs_jq(&self) -> bool {
+        self.text.split_whitespace().any(|word| word == "jq")
+    }
+
+    fn needs_tracer(&self) -> bool {
+        let has = |words: &[&str]| words.iter().any(|word| self.text.contains(word));
+        let simulates = has(&["--sim"]) || has(&["swelkie hunt"]) && !has(&["--live"]);
+        has(&["swelkie doctor"]) || has(&["--bin ", "--client "]) && simulates
+    }
+}
+
+fn examples(page: &str) -> Vec<Example> {
+    let file_name = Regex::new(r"`([\w.]+)`:\s*$").unwrap();
+    let (mut examples, mut files) = (Vec::new(), BTreeMap::new());
+    let parts: Vec<&str> = page.split("\n```").collect();
+    for pair in parts.chunks_exact(2) {
+        let (language, text) = pair[1].split_once('\n').expect("empty code block");
+        let text = format!("{text}\n");
+        let file = file_name.captures(pair[0]).map(|found| found[1].to_owned());
+        match (language, file) {
+            ("sh" | "console", _) => examples.push(Example {
+                console: language == "console",
+                text,
+                files: files.clone(),
+            }),
+            ("diff", Some(file)) => {
+                let text = apply_diff(&files[&file], &text);
+                files.insert(file, text);
+            }
+            (_, Some(file)) => drop(files.insert(file, text)),
+            _ => {}
+        }
+    }
+    examples
+}
+
+/// Applies `diff` to `file`. Lines without a diff prefix mark omitted context.
+fn apply_diff(file: &str, diff: &str) -> String {
+    let mut lines: Vec<&str> = file.lines().collect();
+    let mut cursor = 0;
+    for line in diff.lines() {
+        if let Some(added) = line.strip_prefix('+') {
+            lines.insert(cursor, added);
+            cursor += 1;
+        } else if let Some(context) = line.strip_prefix([' ', '-']) {
+            let found = lines[cursor..].iter().position(|line| *line == context);
+            cursor += found.unwrap_or_else(|| panic!("diff line not found in the file: {context}"));
+            if line.starts_with('-') {
+                lines.remove(cursor);
+            } else {
+                cursor += 1;
+            }
+        }
+    }
+    lines.join("\n") + "\n"
+}
+
+/// Returns an example's commands with their expected output, or `None` if only success is required.
+fn commands(example: &Example) -> Vec<(String, Option<&str>)> {
+    if !example.console {
+        return vec![(format!("(set -e\n{})", example.text), None)];
+    }
+    let text = example
+        .text
+        .strip_prefix("$ ")
+        .expect("a console block must start with a command");
+    let commands = text.trim_end().split("\n$ ");
+    let parts = commands.map(|text| text.split_once('\n').unwrap_or((text, "")));
+    parts
+        .map(|(command, expected)| (command.to_owned(), Some(expected)))
+        .collect()
+}
+
+/// Returns `true` if the output matches. For `live` runs, numbers may differ and extra lines may
+/// appear.
+fn output_matches(expected: &str, printed: &str, live: bool) -> bool {
+    let spaces = Regex::new("[ \t]+").unwrap();
+    let numbers = Regex::new(r"\d[\d.]*( (µs|ms|s)\b)?").unwrap();
+    let normalize = |text: &str| {
+        let text = spaces.replace_all(text.trim(), " ").replace(" \n", "\n");
+        match live {
+            true => numbers.replace_all(&text, "0").into_owned(),
+            false => text,
+        }
+    };
+    let mut pattern = regex_lite::escape(&normalize(expected));
+    if live {
+        pattern = pattern.replace('\n', "…");
+    }
+    let pattern = format!("^{}$", pattern.replace('…', "(?s:.*)"));
+    Regex::new(&pattern).unwrap().is_match(&normalize(printed))
+}
+
+/// Runs an example and describes the first mismatch.
+fn run(example: &Example) -> Result<(), String> {
+    if example.needs_tracer() && !swelkie_drivers::traced::is_available() {
+        return Ok(());
+    }
+    static CPU_BOUND: Mutex<()> = Mutex::new(());
+    let is_cpu_bound = example.text.contains("--bin ") && example.text.contains("--sim");
+    let _guard = is_cpu_bound.then(|| CPU_BOUND.lock().unwrap());
+    let directory = tempfile::tempdir().unwrap();
+    for (name, text) in &example.files {
+        let file = directory.path().join(name);
+        fs::write(&file, text).unwrap();
+        fs::set_permissions(&file, fs::Permissions::from_mode(0o755)).unwrap();
+    }
+    let commands = commands(example);
+    let mut script = format!("PATH=${{SWELKIE%/*}}:$PATH\n{PRELUDE}status=0\n");
+    for (command, expected) in &commands {
+        // Lost values never reappear, so shorten the recovery of runs that are expected to fail.
+        let expects_invalid = command.contains("--bin ")
+            && expected.is_some_and(|expected| expected.starts_with("INVALID"));
+        let more = if expects_invalid { "--recovery 2s" } else { "" };
+        // Restore the previous command's exit status, for examples that use `$?`.
+        script += &format!("more='{more}'; (exit $status)\n{command}\n");
+        script += &format!("status=$?; printf '{SEPARATOR}%s{SEPARATOR}' $status\n");
+    }
+    let output = with_timeout(Command::new("bash"))
+        .args(["-c", &script])
+        .current_dir(directory.path())
+        .env("SWELKIE", program().get_program())
+        .env("LC_ALL", "C.UTF-8")
+        .env_remove("CLICOLOR_FORCE")
+        .env_remove("GITHUB_ACTIONS")
+        .env_remove("GITLAB_CI")
+        .stdin(Stdio::null())
+        .output()
+        .expect("failed to start bash");
+    let (out, err) = (
+        String::from_utf8_lossy(&output.stdout),
+        String::from_utf8_lossy(&output.stderr),
+    );
+    let mut parts = out.split(SEPARATOR);
+    for (command, expected) in &commands {
+        let printed = parts.next().unwrap_or_default();
+        let status = parts.next().unwrap_or_default();
+        let is_match = match expected {
+            None | Some("") => status == "0",
+            Some(expected) => output_matches(expected, printed, command.contains("--bin ")),
+        };
+        if !is_match {
+            return Err(format!(
+                "$ {command}\n{printed}\n{err}\nexit status {status}"
+            ));
+        }
+    }
+    Ok(())
+}
+
+#[test]
+fn examples_match_their_output() {
+    let count = check_examples(|example| !example.needs_jq());
+    assert!(count > 5, "{count} examples");
+}
+
+#[test]
+#[cfg_attr(not(feature = "external-tools"), ignore = "needs jq")]
+fn jq_examples_match_their_output() {
+    assert!(check_examples(Example::needs_jq) > 0);
+}
+
+/// Runs the selected examples concurrently and fails if any of them prints something else.
+/// Returns the number of examples.
+fn check_examples(is_selected: fn(&Example) -> bool) -> usize {
+    let mut count = 0;
+    let pages = pages();
+    let failures: Vec<String> = std::thread::scope(|scope| {
+        let mut runs = Vec::new();
+        for (path, page) in &pages {
+            for example in examples(page).into_iter().filter(is_selected) {
+                runs.push((path, scope.spawn(move || run(&example))));
+            }
+        }
+        count = runs.len();
+        let results = runs
+            .into_iter()
+            .map(|(path, run)| (path, run.join().unwrap()));
+        results
+            .filter_map(|(path, run)| Some(format!("{}: {}", path.display(), run.err()?)))
+            .collect()
+    });
+    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+    count
+}
+
+#[test]
+fn links_resolve_and_summary_is_complete() {
+    let link = Regex::new(r"\]\(([^)#:]+)\)").unwrap();
+    let source = Regex::new(r"\b(harness|workloads|checkers)/[\w./-]*").unwrap();
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let pages = pages();
+    for (path, page) in &pages {
+        let links = link
+            .captures_iter(page)
+            .map(|found| path.with_file_name(&found[1]));
+        let sources = source
+            .find_iter(page)
+            .map(|found| root.join(found.as_str()));
+        for file in links.chain(sources) {
+            assert!(file.exists(), "{}: {}", path.display(), file.display());
+        }
+    }
+    let (_, summary) = pages
+        .iter()
+        .find(|(path, _)| path.ends_with("SUMMARY.md"))
+        .unwrap();
+    for name in pages
+        .keys()
+        .map(|path| path.file_name().unwrap().to_str().unwrap())
+    {
+        let listed = summary.contains(&format!("({name})"));
+        assert!(
+            listed || ["README.md", "SUMMARY.md"].contains(&name),
+            "{name}"
+        );
+    }
+}
+
+#[test]
+fn fault_page_lists_every_kind() {
+    let page = include_str!("../../guide/fault-injection.md");
+    let kinds: String = (page.lines().filter(|line| line.starts_with("| `")))
+        .filter_map(|row| row.split('|').nth(1))
+        .collect();
+    for kind in FaultKind::ALL {
+        assert!(kinds.contains(&format!("`{kind}`")), "{kind}");
+    }
+}
+
+/// Extracts the example messages from `swelkie list` pages: requests as JSON lines, and replies.
+fn messages(pages: &[String]) -> (String, Vec<Value>) {
+    let (mut requests, mut replies) = (String::new(), Vec::new());
+    for page in pages {
+        let output = program()
+            .arg("list")
+            .args(page.split(' '))
+            .output()
+            .unwrap();
+        assert!(output.status.success(), "{page}");
+        let text = String::from_utf8(output.stdout).unwrap();
+        for line in text.lines().filter(|line| line.starts_with('{')) {
+            let message: Value = serde_json::from_str(line).expect(line);
+            match message["body"].get("in_reply_to") {
+                None => requests += &format!("{line}\n"),
+                Some(_) => replies.push(message),
+            }
+        }
+    }
+    assert!(!replies.is_empty(), "{pages:?}");
+    (requests, replies)
+}
+
+/// Sends `requests` to a built-in node one at a time and returns its replies. Service requests
+/// from the node are answered in-process.
+fn collect_replies(node: &str, requests: &str) -> Vec<Value> {
+    let mut process = program()
+        .args(["node", node])
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let mut stdin = process.stdin.take().unwrap();
+    let mut lines = BufReader::new(process.stdout.take().unwrap()).lines();
+    let (mut services, mut rng) = (services::all(), Seed(1).rng());
+    let mut replies = Vec::new();
+    for request in requests.lines() {
+        writeln!(stdin, "{request}").unwrap();
+        let parsed: Value = serde_json::from_str(request).unwrap();
+        loop {
+            let line = lines
+                .next()
+                .expect("the node exited without replying")
+                .unwrap();
+            let message: Value = serde_json::from_str(&line).unwrap();
+            if message["dest"] == parsed["src"] {
+                replies.push(message);
+                break;
+            }
+            let service = services
+                .iter_mut()
+                .find(|service| message["dest"] == service.name());
+            if let Some(service) = service {
+                let body = service.handle(Endpoint(0), &Body::encode(&message["body"]), &mut rng);
+                let body = std::str::from_utf8(body.as_bytes()).unwrap();
+                let name = service.name();
+                writeln!(stdin, r#"{{"src":"{name}","dest":"n0","body":{body}}}"#).unwrap();
+            }
+        }
+    }
+    drop(stdin);
+    process.wait().unwrap();
+    replies
+}
+
+#[test]
+fn documented_workload_replies_match_nodes() {
+    for workload in registry::checked_names() {
+        let (requests, replies) =
+            messages(&["workloads".to_owned(), format!("workloads {workload}")]);
+        let node = match workload {
+            "broadcast" => "flood",
+            "lin-kv" => "lin-kv-proxy",
+            "txn-list-append" | "txn-rw-register" => "txn",
+            workload => workload,
+        };
+        // Generated IDs differ between runs.
+        let without_id = |mut message: Value| {
+            message["body"]["id"].take();
+            message
+        };
+        let actual: Vec<_> = collect_replies(node, &requests)
+            .into_iter()
+            .map(without_id)
+            .collect();
+        let replies: Vec<_> = replies.into_iter().map(without_id).collect();
+        assert_eq!(actual, replies, "{workload}");
+    }
+}
+
+#[test]
+fn documented_service_replies_match_services() {
+    // This node sends each request in turn before it replies to `init`.
+    const NODE: &str = r#"read -r init
+        while read -r request <&3; do echo "$request"; read -r reply; done 3< "$0"
+        echo '{"src": "n0", "dest": "c0", "body": {"type": "init_ok", "in_reply_to": 1}}'
+        cat > /dev/null"#;
+    let names = ["lin-kv", "seq-kv", "lww-kv", "lin-tso"];
+    let (requests, replies) = messages(&names.map(|name| format!("services {name}")));
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("requests");
+    fs::write(&file, requests).unwrap();
+    let mut test = program();
+    test.current_dir(&directory)
+        .args(["test", "-w", "echo", "--node-count", "1"]);
+    test.args(["--time-limit", "0", "--bin", "bash", "--", "-c", NODE])
+        .arg(&file);
+    let output = test.output().unwrap();
+
+    let journal = fs::read_to_string(directory.path().join("store/latest/messages.jsonl"));
+    let journal = journal.unwrap();
+    let sent = journal
+        .lines()
+        .map(|line| serde_json::from_str::<Value>(line).unwrap());
+    let actual = sent.filter(|line| names.iter().any(|name| line["src"] == *name));
+    let envelope =
+        |line: Value| json!({"src": line["src"], "dest": line["dest"], "body": line["body"]});
+    let actual: Vec<Value> = actual.map(envelope).collect();
+    assert_eq!(
+        actual,
+        replies,
+        "{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
+}

@@ -1,0 +1,568 @@
+//! `swelkie check`: checking externally recorded histories and rejecting malformed input.
+
+use std::fs;
+use std::io::{Read as _, Write as _};
+use std::path::Path;
+use std::process::{Output, Stdio};
+use std::time::Duration;
+
+use flate2::read::GzDecoder;
+use proptest::prelude::*;
+use serde_json::Value;
+use swelkie_analysis::histories::{self, Error};
+use swelkie_checkers::Validity::{Invalid, Unknown, Valid};
+use swelkie_checkers::Verdict;
+use swelkie_checkers::transactions::Model;
+use swelkie_engine::Rate;
+use swelkie_workloads::registry::{self, Options};
+
+use crate::common::{Run, program, swelkie, text};
+
+/// Runs `swelkie check` with `history` on stdin.
+fn check(workload: &str, extra_args: &[&str], history: &str) -> Output {
+    let mut process = program()
+        .args(["check", "-w", workload, "-"])
+        .args(extra_args)
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    // The process may reject the first line and exit without reading the rest.
+    let _ = process.stdin.take().unwrap().write_all(history.as_bytes());
+    process.wait_with_output().unwrap()
+}
+
+#[test]
+fn recorded_histories_match_maelstrom_verdicts() {
+    let recorded = Path::new(concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../analysis/tests/histories"
+    ));
+    let mut count = 0;
+    for workload in ["kafka"] {
+        let directory = recorded.join(workload);
+        let verdicts = fs::read_to_string(directory.join("verdicts.jsonl")).unwrap();
+        for line in verdicts.lines() {
+            let expected: Value = serde_json::from_str(line).unwrap();
+            let name = expected["file"].as_str().unwrap();
+            let file = fs::File::open(directory.join(format!("{name}.gz"))).unwrap();
+            let mut history = String::new();
+            GzDecoder::new(file).read_to_string(&mut history).unwrap();
+            let output = check(workload, &["--json"], &history);
+            let verdict: Value = serde_json::from_slice(&output.stdout).unwrap();
+            let mut kinds: Vec<&str> = (verdict["anomalies"].as_array().unwrap().iter())
+                .map(|anomaly| anomaly["kind"].as_str().unwrap())
+                .collect();
+            kinds.sort_unstable();
+            kinds.dedup();
+            assert_eq!(Value::from(kinds), expected["anomalies"], "{name}");
+            let valid = output.status.code() == Some(0);
+            assert_eq!(Value::from(valid), expected["valid"], "{name}");
+            count += 1;
+        }
+    }
+    assert!(count >= 5, "{count}");
+}
+
+#[test]
+fn parses_multiline_jepsen_edn() {
+    let history = r#"
+; The first message of log 9.
+{:type :invoke, :f :send, :value [[:send 9 1]], :time 5, :process 0, :index 0}
+#jepsen.history.Op{:type :ok, :f :send,
+  :value [[:send 9 [0 1]]], :time 6, :process 0, :index 1}
+{:type :info, :f :start-partition, :value "a \"b\"", :process :nemesis}
+{:type :invoke, :f :poll, :value [[:poll]], :time 7, :process 1}
+{:type :ok, :f :poll, :value [[:poll {9 [[0 1] [1 2]]}]], :time 8, :process 1}
+"#;
+    let output = check("kafka", &[], history);
+    assert_eq!(output.status.code(), Some(1), "{}", text(&output.stderr));
+    insta::assert_snapshot!(text(&output.stdout));
+}
+
+#[test]
+fn rejects_malformed_histories() {
+    let event =
+        |kind: &str| format!(r#"{{"process":0,"type":"{kind}","f":"poll","value":[["poll"]]}}"#);
+    let invoke = event("invoke");
+    let histories = [
+        "[1, 2]".to_owned(),
+        "\nhello".to_owned(),
+        event("ok"),
+        format!("{invoke}\n{invoke}"),
+        invoke.replace("poll\",\"v", "pull\",\"v"),
+        event("done"),
+        "{:process 0".to_owned(),
+    ];
+    let errors = histories.map(|history| {
+        let output = check("kafka", &[], &history);
+        assert_eq!(output.status.code(), Some(254), "{history}");
+        format!("input: {history:?}\n{}", text(&output.stderr))
+    });
+    insta::assert_snapshot!(errors.join("\n"));
+}
+
+#[test]
+fn rejects_non_numeric_process() {
+    let history = r#"{"process":"c1","type":"invoke","f":"read","value":[1,null]}"#;
+    let output = check("lin-kv", &[], history);
+    assert_eq!(output.status.code(), Some(254));
+    insta::assert_snapshot!(text(&output.stderr));
+}
+
+/// Workloads and built-in nodes: a correct node for every workload, and some buggy nodes.
+pub(crate) const BUILTINS: [(&str, &str); 18] = [
+    ("echo", "echo"),
+    ("echo", "broken-echo-garbles"),
+    ("unique-ids", "unique-ids"),
+    ("unique-ids", "broken-id-reuse"),
+    ("broadcast", "full-set"),
+    ("broadcast", "broken-skips-n0"),
+    ("broadcast", "broken-forgets-in-reads"),
+    ("broadcast", "broken-forgets-on-kill"),
+    ("g-set", "g-set"),
+    ("g-counter", "g-counter"),
+    ("g-counter", "broken-counter-loses-add"),
+    ("pn-counter", "pn-counter"),
+    ("lin-kv", "lin-kv-proxy"),
+    ("kafka", "kafka"),
+    ("kafka", "broken-kafka-reuses-offsets"),
+    ("txn-list-append", "txn"),
+    ("txn-list-append", "broken-lost-update"),
+    ("txn-rw-register", "txn"),
+];
+
+/// Returns a short simulated run with kills.
+pub(crate) fn recorded_run(workload: &str, builtin: &str) -> Run {
+    Run::sim(workload, builtin).nodes(3).with(|options| {
+        options.time_limit = Duration::from_secs(5);
+        options.rate = Rate::PerSecond(40.0);
+        options.nemesis = vec!["kill".to_owned()];
+        options.nemesis_interval = Duration::from_secs(1);
+    })
+}
+
+fn try_verdict(workload: &str, history: &str) -> Result<Verdict, Error> {
+    let workload = registry::build(workload, &Options::default()).unwrap();
+    histories::check(&mut history.as_bytes(), &*workload)
+}
+
+pub(crate) fn verdict(workload: &str, history: &str) -> Verdict {
+    try_verdict(workload, history).unwrap_or_else(|error| panic!("{error}\n{history}"))
+}
+
+/// Expands `f argument -> type result; …` into sequential EDN events, one per line. Further
+/// fields may follow a value. `fault` is a nemesis event.
+fn edn(operations: &str) -> String {
+    let expand = |operation: &str| {
+        if operation == "fault" {
+            return "{:process :nemesis :type :info :f :kill}\n".to_owned();
+        }
+        let (invocation, completion) = operation.split_once(" -> ").unwrap();
+        let (f, argument) = invocation.split_once(' ').unwrap();
+        let (kind, result) = completion.split_once(' ').unwrap();
+        format!(
+            "{{:process 0 :type :invoke :f :{f} :value {argument}}}\n\
+             {{:process 0 :type :{kind} :f :{f} :value {result}}}\n"
+        )
+    };
+    operations.split("; ").map(expand).collect()
+}
+
+#[test]
+fn check_agrees_with_run() {
+    assert!(registry::checked_names().all(|name| BUILTINS.iter().any(|case| case.0 == name)));
+    for (workload, builtin) in BUILTINS {
+        let run = recorded_run(workload, builtin);
+        let report = run.report_unchecked();
+        let checked = verdict(workload, &text(&run.bytes("history.jsonl")));
+        assert_eq!(checked.validity, report.validity, "{builtin}: {checked:?}");
+        let [found, expected] = [checked.anomalies, report.anomalies]
+            .map(|list| Vec::from_iter(list.into_iter().map(|anomaly| anomaly.kind)));
+        assert_eq!(found, expected, "{builtin}");
+    }
+}
+
+#[test]
+fn check_inherits_options_of_stored_run() {
+    for (workload, options, stricter) in [
+        (
+            "broadcast",
+            "broken-duplicate-reads --duplicates allow",
+            "--duplicates forbid",
+        ),
+        (
+            "txn-list-append",
+            "txn:isolation=read-committed --consistency-models read-committed",
+            "--consistency-models serializable",
+        ),
+    ] {
+        let directory = tempfile::tempdir().unwrap();
+        let status = |line: String| {
+            let arguments: Vec<_> = line.split(' ').collect();
+            swelkie(directory.path(), &arguments).status.code()
+        };
+        let run = "test --sim --seed 1 --time-limit 5 --rate 100 --latency 10";
+        assert_eq!(
+            status(format!("{run} -w {workload} --builtin {options}")),
+            Some(0)
+        );
+        let check = format!("check -w {workload} store/latest/history.jsonl");
+        assert_eq!(status(format!("{check} {stricter}")), Some(1));
+        assert_eq!(status(check), Some(0));
+    }
+}
+
+#[test]
+fn parses_histories_wrapped_in_collections() {
+    for (read, expected) in [(1, Valid), (2, Invalid)] {
+        let noise = r#":note été :c \) :x ##NaN :o #object[a.B 0x1f "}"] #_ :skipped"#;
+        let events = edn(&format!(
+            "write 1N {noise} -> ok 1; fault; read nil -> ok {read}"
+        ));
+        let array = serde_json::json!([
+            {"process": 0, "type": "invoke", "f": "write", "value": 1},
+            {"process": 0, "type": "ok", "f": "write"},
+            {"process": 0, "type": "invoke", "f": "read", "time": -1},
+            {"process": 0, "type": "ok", "f": "read", "value": read},
+        ]);
+        for history in [
+            format!("\u{feff}[{events}]"),
+            format!("; header\n({})", events.replace(":f", "; a } comment\n:f")),
+            events.replace('\n', " "),
+            format!("{array}"),
+            format!("{array:#}"),
+        ] {
+            assert_eq!(verdict("lin-kv", &history).validity, expected, "{history}");
+        }
+    }
+}
+
+#[test]
+fn transactions_need_no_f() {
+    let history = edn("txn [[:w x 1]] -> ok [[:w x 1]]; txn [[:r x]] -> ok [[:r x nil]]")
+        .replace(":f :txn", "");
+    for history in [history.replace(":process 0", ""), history] {
+        assert_eq!(verdict("txn-rw-register", &history).validity, Invalid);
+    }
+}
+
+#[test]
+fn checks_external_history_formats() {
+    let (big, next) = (u128::MAX - 1, u128::MAX);
+    let sent = "send [[:send 9 1]] -> ok [[:send 9 [0 1]]]";
+    let poll = "poll [[:poll]] -> ok [[:poll {8 nil 9 [[0 1]]}]]";
+    let powers: Vec<_> = (1..40)
+        .map(|n| format!("add {} -> info nil", 3_i64.pow(n)))
+        .collect();
+    let powers = powers.join("; ");
+    #[rustfmt::skip]
+    let cases = [
+        (Valid, "lin-kv", "write 1 :key :a -> ok 1; write 2 :key :b -> ok 2; read nil :key :a -> ok 1"),
+        (Invalid, "lin-kv", "write [1 2] :key :a -> ok nil; read nil :key :b -> ok [1 2]"),
+        (Valid, "lin-kv", "write #{1 2 3} -> ok nil; read nil -> ok #{3 1 2}"),
+        (Invalid, "lin-kv", &format!("write {big} -> ok nil; read nil -> ok {next}")),
+        (Valid, "unique-ids", &format!("generate nil -> ok {big}; generate nil -> ok {next}")),
+        (Valid, "echo", r#"echo "a" -> ok {:type "echo_ok" :echo "a"}"#),
+        (Invalid, "echo", r#"echo "a" -> ok {:type "echo_ok" :echo "b"}"#),
+        (Invalid, "kafka", &format!("{sent}; {poll}; assign [9] -> ok [9]; {poll}")),
+        (Valid, "kafka", &format!("{sent}; {poll}; assign [9] :seek-to-beginning? true -> ok [9]; {poll}")),
+        (Valid, "kafka", &format!("{sent}; {poll}; crash nil -> info nil; {poll}")),
+        (Valid, "g-counter", "add 2 -> ok 2; read nil -> ok 0; read nil -> ok 2"),
+        (Invalid, "g-counter", "add 2 -> ok 2; read nil :final? true -> ok 0; read nil :final? true -> ok 2"),
+        (Invalid, "g-counter", "add 2 -> ok 2; read nil -> ok 3"),
+        (Unknown, "g-counter", "read nil -> ok 0; add 2 -> ok 2"),
+        (Unknown, "g-counter", &format!("{powers}; add 1 -> ok 1; read nil -> ok 2")),
+        (Unknown, "g-set", "add 1 -> ok 1; read nil -> ok nil :value_omitted true"),
+    ];
+    for (expected, workload, operations) in cases {
+        assert_eq!(
+            verdict(workload, &edn(operations)).validity,
+            expected,
+            "{operations}"
+        );
+    }
+}
+
+#[test]
+fn register_history_needs_a_write_and_a_read() {
+    for (expected, operations) in [
+        (Unknown, "fault"),
+        (Unknown, "read nil -> fail nil"),
+        (Unknown, "write 1 -> info 1; read nil -> ok nil"),
+        (Invalid, "write 1 -> fail 1; read nil -> ok 1"),
+        (Unknown, "read nil -> ok nil"),
+        (Unknown, "write 1 -> ok 1; cas [2 3] -> fail nil"),
+        (
+            Valid,
+            "write 1 -> ok 1; cas [2 3] -> fail nil :error :precondition-failed",
+        ),
+        (
+            Valid,
+            "write 1 -> ok 1; cas [2 3] -> fail nil; read nil -> ok 1",
+        ),
+        (Valid, "cas [nil 1] -> ok nil"),
+    ] {
+        assert_eq!(
+            verdict("lin-kv", &edn(operations)).validity,
+            expected,
+            "{operations}"
+        );
+    }
+}
+
+#[test]
+fn history_that_exercises_nothing_is_unknown() {
+    #[rustfmt::skip]
+    let cases = [
+        ("echo", "echo 1 -> info nil"),
+        ("unique-ids", "generate nil -> fail nil"),
+        ("broadcast", "read nil :final true -> ok []"),
+        ("broadcast", "broadcast 1 -> ok 1"),
+        ("g-set", "read nil -> ok []"),
+        ("g-counter", "read nil :final true -> ok 0"),
+        ("pn-counter", "read nil -> ok 0"),
+        ("lin-kv", "write 1 -> ok 1"),
+        ("kafka", "poll [[:poll]] -> ok [[:poll {}]]"),
+        ("kafka", "assign [9] -> ok [9]"),
+        ("kafka", "send [[:send 9 1]] -> ok [[:send 9 [0 1]]]"),
+        ("txn-list-append", "txn [[:r 1 nil]] -> ok [[:r 1 []]]"),
+        ("txn-list-append", "txn [[:append 1 1]] -> ok [[:append 1 1]]; txn [] -> ok []"),
+        ("txn-rw-register", "txn [[:r 1 nil]] -> ok [[:r 1 nil]]"),
+        ("txn-rw-register", "txn [[:w 1 1]] -> ok [[:w 1 1]]"),
+    ];
+    assert!(registry::checked_names().all(|name| cases.iter().any(|case| case.0 == name)));
+    for (workload, operations) in cases {
+        let validity = verdict(workload, &edn(operations)).validity;
+        assert_eq!(validity, Unknown, "{workload}: {operations}");
+    }
+}
+
+#[test]
+fn sets_use_nodes_and_markers_where_present() {
+    // Each case: the reads that follow one acknowledged add, then the expected anomalies and
+    // warnings.
+    #[rustfmt::skip]
+    let cases = [
+        ("[1] | nil | #{1}", "", "pooled-reads"),
+        ("[1] | []", "lost", "pooled-reads"),
+        ("[1 2]", "unexpected", "pooled-reads"),
+        ("[1] :node a | [] :node a | [1] :node a", "vanished", "pooled-reads"),
+        ("[1] :node a; fault | [] :node a | [1] :node a", "", "pooled-reads"),
+        ("[] :final? true | [1] :final? true", "lost", "no-nodes"),
+        ("[] :node a :recovery true | [1] :node b :recovery true", "lost", ""),
+        ("[] :node a :recovery true | [1] :node a :recovery true", "", ""),
+        ("[] :node a | [1] :node b :final true", "no-final-read", ""),
+        ("[] :node a; fault | [1] :node b :final true", "", "unread-nodes"),
+        ("[1] :final? true; add 2 -> ok 2", "", "early-final-read pooled-reads"),
+    ];
+    for (reads, anomalies, warnings) in cases {
+        let operations = format!("add 1 -> ok 1 | {reads}").replace(" | ", "; read nil -> ok ");
+        let verdict = verdict("g-set", &edn(&operations));
+        let found: Vec<_> = verdict
+            .anomalies
+            .iter()
+            .map(|anomaly| &*anomaly.kind)
+            .collect();
+        let warned: Vec<_> = verdict
+            .warnings
+            .iter()
+            .map(|warning| warning.kind)
+            .collect();
+        assert_eq!(
+            [found.join(" "), warned.join(" ")],
+            [anomalies, warnings],
+            "{reads}"
+        );
+    }
+}
+
+#[test]
+fn sets_respect_audiences() {
+    let value = "{:id 0 :sensitivity :team :audience [a]}";
+    for (outsider, expected) in [("", Valid), (value, Invalid)] {
+        let history = edn(&format!(
+            "add {value} -> ok nil; read nil -> ok [{value}] :node a :final true; \
+             read nil -> ok [{outsider}] :node b :final true"
+        ));
+        assert_eq!(verdict("g-set", &history).validity, expected);
+    }
+}
+
+#[test]
+fn malformed_input_names_its_line() {
+    let write = edn("write 1 -> ok 1");
+    #[rustfmt::skip]
+    let cases = [
+        (2, "lin-kv", format!("[{write}")),
+        (4, "lin-kv", format!("[{write}]\n{write}")),
+        (3, "lin-kv", write + &"{".repeat(100_000)),
+        (1, "lin-kv", edn("cas 3 -> ok 3")),
+        (1, "lin-kv", edn("cas [7 [1 2 3]] -> fail nil")),
+        (2, "lin-kv", edn("read [7 nil] -> ok [8 1]")),
+        (2, "lin-kv", edn("read [7 nil] -> ok 1")),
+        (2, "lin-kv", edn("write 1 -> ok 2")),
+        (3, "lin-kv", edn("write [7 1] -> ok nil; read nil -> ok [7 1]")),
+        (3, "lin-kv", edn("write 1 :key 7 -> ok 1; read nil -> ok 1")),
+        (1, "txn-list-append", edn("txn [[:w 1 1]] -> fail nil")),
+        (2, "txn-list-append", edn("txn [[:r 1 nil]] -> ok [[:r 1 5]]")),
+        (1, "txn-rw-register", edn("txn [[:w 1 nil]] -> info nil")),
+        (2, "txn-rw-register", edn("txn [[:w 1 1]] -> ok []")),
+        (1, "kafka", edn("send [[:send 9 1] [:send 9 2]] -> info nil")),
+        (2, "kafka", edn("send [[:send 9 1]] -> ok [[:send 9 1]]")),
+        (3, "kafka", edn("send [[:send 9 1]] -> info nil; send [[:send 9 1]] -> info nil")),
+        (2, "kafka", edn("poll [[:poll]] -> ok [[:poll {9 [1]}]]")),
+        (1, "kafka", edn("assign 9 -> ok 9")),
+        (2, "broadcast", edn("read nil -> ok 1")),
+        (1, "g-set", edn("read [0 nil] -> ok [0 #{}]")),
+        (1, "g-set", edn("add 1 :key 0 -> ok 1")),
+        (1, "pn-counter", edn("add 1.5 -> ok 1.5")),
+    ];
+    for (expected, workload, history) in cases {
+        let result = try_verdict(workload, &history);
+        assert!(
+            matches!(result, Err(Error::Malformed { line, .. }) if line == expected),
+            "{history}: {result:?}"
+        );
+    }
+}
+
+proptest! {
+    #[test]
+    fn corrupt_input_never_reaches_a_checker(
+        position: prop::sample::Index,
+        removed in 0..3_usize,
+        inserted in r#"[\[\]{}()#_"\\;: 0-9é-]{0,3}"#,
+    ) {
+        for (workload, operations) in [
+            ("lin-kv", "cas [7 [nil 2]] -> ok [7 [nil 2]]; read [7 nil] -> ok [7 2]"),
+            ("txn-list-append", "txn [[:append 1 2] [:r 1]] -> ok [[:append 1 2] [:r 1 [2]]]"),
+            ("kafka", "assign [9] -> ok {9 0}; poll [[:poll]] -> ok [[:poll {9 [[0 1]]}]]"),
+            ("kafka", "send [[:send 9 1]] -> ok [[:send 9 [0 1]]]"),
+            ("g-set", "add 1 -> ok 1; read nil -> ok #{1}"),
+        ] {
+            let mut history = edn(operations);
+            let start = position.index(history.len() - removed);
+            history.replace_range(start..start + removed, &inserted);
+            if let Ok(verdict) = try_verdict(workload, &history) {
+                prop_assert!(verdict.anomalies.iter().all(|anomaly| anomaly.kind != "unreadable"));
+            }
+        }
+    }
+}
+
+#[test]
+fn warns_without_read_dependencies() {
+    let (registers, lists) = ("txn-rw-register", "txn-list-append");
+    #[rustfmt::skip]
+    let cases = [
+        (true, registers, "[[:w 1 1] [:r 1 1]] | [[:r 1 nil]]"),
+        (true, registers, "[[:w 1 1]] | [[:r 1 0]]"),
+        (false, registers, "[[:w 1 0]] | [[:r 1 0]]"),
+        (false, registers, "[[:r 1 1]] | [[:w 1 1]]"),
+        (true, lists, "[[:append 1 1] [:r 1 [1]]] | [[:r 1 []]]"),
+        (false, lists, "[[:append 1 1]] | [[:append 1 2] [:r 1 [1 2]]]"),
+    ];
+    let mut options = Options::default();
+    options.transactions.models = vec![Model::from_name("read-committed").unwrap()];
+    for (warns, workload, transactions) in cases {
+        let history: String = (transactions.split(" | "))
+            .map(|steps| edn(&format!("txn {steps} -> ok {steps}")))
+            .collect();
+        let workload = registry::build(workload, &options).unwrap();
+        let verdict = histories::check(&mut history.as_bytes(), &*workload).unwrap();
+        assert_eq!(verdict.validity, Valid, "{transactions}");
+        let kinds: Vec<_> = verdict
+            .warnings
+            .iter()
+            .map(|warning| warning.kind)
+            .collect();
+        assert_eq!(kinds == ["no-read-dependencies"], warns, "{transactions}");
+    }
+}
+
+#[test]
+fn warns_if_no_read_returned_a_value() {
+    let history = edn("txn [[:r 1 nil] [:w 1 1]] -> ok [[:r 1 nil] [:w 1 1]]");
+    let warning = &verdict("txn-rw-register", &history).warnings[0].text;
+    assert!(
+        warning.starts_with("no read ever returned a value"),
+        "{warning}"
+    );
+}
+
+#[test]
+fn linearizable_is_accepted_only_with_lin_kv() {
+    let directory = tempfile::tempdir().unwrap();
+    let stale = edn("write 1 -> ok 1; read nil -> ok nil");
+    std::fs::write(directory.path().join("h"), stale).unwrap();
+    for (expected, command) in [
+        (1, "check -w lin-kv h"),
+        (0, "test -w lin-kv --builtin lin-kv-proxy --sim --seed 1"),
+        (254, "test -w txn-rw-register --builtin txn --sim"),
+    ] {
+        let line = format!("{command} --consistency-models linearizable");
+        let output = swelkie(directory.path(), &Vec::from_iter(line.split(' ')));
+        assert_eq!(output.status.code(), Some(expected), "{line}");
+    }
+}
+
+#[test]
+fn registers_start_with_the_initial_value() {
+    let (kv, txn) = ("lin-kv", "txn-rw-register");
+    let (write, read) = (
+        "txn [[:w 1 1]] -> ok [[:w 1 1]]",
+        "txn [[:r 1 nil]] -> ok [[:r 1 -1]]",
+    );
+    #[rustfmt::skip]
+    let cases = [
+        (0, kv, "0", "read nil -> ok 0; write 1 -> ok 1; write 0 -> ok 0; read nil -> ok 0"),
+        (0, kv, "0", "cas [7 [0 1]] -> ok nil; read [8 nil] -> ok [8 0]"),
+        (0, kv, r#""""#, r#"read nil :key :a -> ok ""; write 1 :key :a -> ok 1"#),
+        (0, kv, r#"{"a": [1]}"#, "read nil -> ok {:a [1]}; write 1 -> ok 1"),
+        (0, kv, ":empty", "read nil -> ok :empty; write 1 -> ok 1"),
+        (0, kv, "nil", "read nil -> ok nil; write 1 -> ok 1"),
+        (1, kv, "0", "read nil -> ok nil"),
+        (1, kv, "0", "write 1 -> ok 1; read nil -> ok 0"),
+        (1, kv, "0", "cas [0 1] -> fail nil :error :precondition-failed"),
+        (2, kv, "0", "write 1 -> fail 1; read nil -> ok 0"),
+        (0, txn, "-1", &format!("{read}; {write}")),
+        (1, txn, "-1", &format!("{write}; {read}")),
+        (254, txn, "1", write),
+        (254, kv, "1 2", "read nil -> ok 1"),
+        (254, "g-counter", "1", "read nil -> ok 1"),
+    ];
+    let directory = tempfile::tempdir().unwrap();
+    for (expected, workload, initial, operations) in cases {
+        std::fs::write(directory.path().join("h"), edn(operations)).unwrap();
+        let arguments = ["check", "-w", workload, "--initial-value", initial, "h"];
+        let output = swelkie(directory.path(), &arguments);
+        assert_eq!(output.status.code(), Some(expected), "{operations}");
+    }
+}
+
+#[test]
+fn initial_value_is_not_an_operation() {
+    let history = edn("write 1 -> ok 1; read nil -> ok 0");
+    let workload = registry::build("lin-kv", &Options::default()).unwrap();
+    let initial = "0".parse().unwrap();
+    let verdict =
+        histories::check_from(&mut history.as_bytes(), &*workload, Some(&initial)).unwrap();
+    let mut cited = verdict.anomalies[0].operations.clone();
+    cited.sort_unstable();
+    assert_eq!(cited, [0, 1]);
+    assert_eq!(verdict.metrics.get("ops.count").unwrap().as_f64(), 2.0);
+}
+
+#[test]
+fn initial_value_precedes_every_session() {
+    let other = edn("read nil -> ok 0").replace(":process 0", ":process 1");
+    let history = other + &edn("write 1 -> ok 1; read nil -> ok 0");
+    let workload = registry::build("lin-kv", &Options::default()).unwrap();
+    let initial = "0".parse().unwrap();
+    let verdict =
+        histories::check_from(&mut history.as_bytes(), &*workload, Some(&initial)).unwrap();
+    // The explanation must not claim that the history is sequentially consistent.
+    insta::assert_snapshot!(verdict.anomalies[0].text);
+}
