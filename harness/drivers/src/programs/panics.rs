@@ -2,8 +2,9 @@
 
 use std::sync::LazyLock;
 
+use memchr::memmem::Finder;
 use memchr::{memrchr, memrchr_iter};
-use regex::bytes::Regex;
+use regex_lite::Regex;
 use swelkie_protocol::text::strip_colors;
 
 use super::excerpt::excerpt;
@@ -16,24 +17,64 @@ const MAX_CONTEXT: usize = 4 << 10;
 const MAX_HEADER_LINES: usize = 4;
 const PYTHON_HEADER: &str = "Traceback (most recent call last)";
 
-/// A match starts in the first line of a panic.
-static PANIC: LazyLock<Regex> = LazyLock::new(|| {
-    let patterns = [
+/// The ways in which a panic begins. A match starts in the first line of the panic.
+static SIGNATURES: LazyLock<Vec<Signature>> = LazyLock::new(|| {
+    vec![
         // Python
-        &regex::escape(PYTHON_HEADER),
+        Signature::new(PYTHON_HEADER, &regex_lite::escape(PYTHON_HEADER)),
         // Python, Java
-        r"^Exception in thread ",
+        Signature::new("Exception in thread ", r"^Exception in thread "),
         // Rust
-        r"thread '.*' (\(\d+\) )?panicked at ",
+        Signature::new("panicked at ", r"thread '.*' (\(\d+\) )?panicked at "),
         // Go, including a recovered panic that was logged
-        r"(^| )panic: |^fatal error: |runtime error: |\n+goroutine \d+ \[running\]",
+        Signature::new("panic: ", r"(^| )panic: "),
+        Signature::new("fatal error: ", r"^fatal error: "),
+        Signature::new("runtime error: ", r"runtime error: "),
+        Signature::new("[running]", r"\n+goroutine \d+ \[running\]"),
         // Ruby
-        r"terminated with exception|:\d+:in [`'].*': |\n\s*\S+:\d+:in [`'][^'\n]*'\n",
-        // Java, Node.js, .NET: the message precedes the first frame.
-        r"\n(\x1b\[\d+m)?[ \t]+at \S.*(\)|:\d+:\d+)",
-    ];
-    Regex::new(&format!("(?m-u){}", patterns.join("|"))).expect("the patterns are valid")
+        Signature::new("terminated with exception", r"terminated with exception"),
+        Signature::new(":in ", r":\d+:in [`'].*': |\n\s*\S+:\d+:in [`'][^'\n]*'\n"),
+        // Java, Node.js, .NET: the message precedes the first frame, which is indented.
+        Signature::new("\tat ", r"\n(\x1b\[\d+m)?[ \t]*\tat \S.*(\)|:\d+:\d+)"),
+        Signature::new("  at ", r"\n(\x1b\[\d+m)?[ \t]*  at \S.*(\)|:\d+:\d+)"),
+    ]
 });
+
+/// A pattern, and a text that each of its matches contains.
+///
+/// All of a node's stderr is searched, and `regex_lite` is far slower than a substring search. The
+/// pattern therefore runs only on output that contains the marker.
+struct Signature {
+    marker: Finder<'static>,
+    pattern: Regex,
+}
+
+impl Signature {
+    fn new(marker: &'static str, pattern: &str) -> Signature {
+        Signature {
+            marker: Finder::new(marker),
+            pattern: Regex::new(&format!("(?m){pattern}")).expect("the pattern is valid"),
+        }
+    }
+
+    /// Returns the offset of the first match in `output`.
+    fn find(&self, output: &[u8]) -> Option<usize> {
+        self.marker.find(output)?;
+
+        // The output need not be UTF-8. Replacing single bytes keeps the offsets.
+        let ascii: String = output
+            .iter()
+            .map(|&byte| {
+                if byte.is_ascii() {
+                    char::from(byte)
+                } else {
+                    '?'
+                }
+            })
+            .collect();
+        Some(self.pattern.find(&ascii)?.start())
+    }
+}
 
 /// A streaming search for the first panic, in bounded memory.
 #[derive(Default)]
@@ -48,9 +89,15 @@ impl PanicFinder {
     pub(super) fn feed(&mut self, chunk: &[u8]) {
         self.buffer.extend_from_slice(chunk);
         if !self.found {
-            let panic = PANIC.find(&self.buffer);
-            self.found = panic.is_some();
-            let (newline, position) = match panic.map(|panic| panic.start()) {
+            let panic_start = SIGNATURES
+                .iter()
+                .filter_map(|signature| signature.find(&self.buffer))
+                .min();
+            self.found = panic_start.is_some();
+
+            // Keep the line in which the panic starts. Until then, keep the last few lines, because
+            // a pattern can span lines and chunks.
+            let (newline, position) = match panic_start {
                 Some(start) => (memrchr(b'\n', &self.buffer[..start]), start),
                 None => (memrchr_iter(b'\n', &self.buffer).nth(2), self.buffer.len()),
             };
@@ -140,6 +187,13 @@ mod tests {
     #[test]
     fn ignores_ordinary_logs() {
         assert_eq!(excerpt(LOG, 5), None);
+    }
+
+    #[test]
+    fn finds_a_panic_after_invalid_utf8() {
+        let mut finder = PanicFinder::default();
+        finder.feed(b"\xff\xfe\xff\xfe\xff\xfe\xff\xfe\npanic: \xc3\xa9\nsent\n");
+        assert_eq!(finder.excerpt().as_deref(), Some("panic: é"));
     }
 
     #[test]

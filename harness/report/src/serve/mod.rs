@@ -28,7 +28,9 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::middleware::from_fn_with_state;
-use hyper_util::rt::TokioTimer;
+use hyper::server::conn::http1;
+use hyper_util::rt::{TokioIo, TokioTimer};
+use hyper_util::service::TowerToHyperService;
 use tempfile::TempPath;
 
 use token::Authenticator;
@@ -39,6 +41,8 @@ pub use listen::{Listen, Listening, ParseListenError};
 const READER_THREADS: usize = 16;
 /// The time limit for receiving the headers of a request. Responses have no time limit.
 const HEADER_TIMEOUT: Duration = Duration::from_secs(10);
+/// The wait after a connection could not be accepted.
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// An error from [`Server::bind`].
 #[derive(Debug, thiserror::Error)]
@@ -118,17 +122,27 @@ impl Server {
     }
 }
 
-/// Serves `app` over HTTP/1. Uses `axum_server`, because `axum::serve` never closes an idle
+/// Serves `app` over HTTP/1. Uses `hyper` directly, because `axum::serve` never closes an idle
 /// connection.
 async fn serve(listener: TcpListener, app: Router, header_timeout: Duration) -> io::Result<()> {
     listener.set_nonblocking(true)?;
-    let mut server = axum_server::from_tcp(listener)?.http1_only();
-    server
-        .http_builder()
-        .http1()
-        .timer(TokioTimer::new())
+    let listener = tokio::net::TcpListener::from_std(listener)?;
+
+    let mut http = http1::Builder::new();
+    http.timer(TokioTimer::new())
         .header_read_timeout(header_timeout);
-    server.serve(app.into_make_service()).await
+
+    loop {
+        match listener.accept().await {
+            // An error on a connection concerns only that client, so the result is ignored.
+            Ok((stream, _)) => {
+                let service = TowerToHyperService::new(app.clone());
+                tokio::spawn(http.serve_connection(TokioIo::new(stream), service));
+            }
+            // The process may be out of file descriptors until another connection closes.
+            Err(_) => tokio::time::sleep(ACCEPT_RETRY_DELAY).await,
+        }
+    }
 }
 
 #[cfg(test)]
