@@ -10,7 +10,7 @@ use swelkie_workloads::Workload;
 
 use crate::services::Service;
 
-/// The configuration of an [`Engine`](super::Engine).
+/// The configuration of an [`Engine`](crate::Engine).
 pub struct Config {
     /// The ids of the nodes under test.
     pub nodes: Vec<NodeId>,
@@ -31,7 +31,7 @@ pub struct Config {
     /// Number of client slots. Slot `i` sends its requests to node `i % nodes.len()`.
     pub concurrency: usize,
     /// `true` if each slot is a client program, which chooses its own requests and nodes. See
-    /// [`Engine::client_programs`](super::Engine::client_programs).
+    /// [`Engine::client_programs`](crate::Engine::client_programs).
     pub client_programs: bool,
     /// The timeout for each node's replies to `init` (counted from its own start) and `topology`.
     pub init_timeout: Duration,
@@ -92,8 +92,14 @@ impl Rate {
     /// Returns the longest time between two invocations, provided that a client is free.
     #[must_use]
     pub fn max_interval(self) -> Duration {
+        self.interval(1.0)
+    }
+
+    /// Maps a `uniform` sample from 0 to 1 to an interval between 0 and `2 / rate` seconds.
+    pub(crate) fn interval(self, uniform: f64) -> Duration {
         match self {
-            Rate::PerSecond(rate) => crate::clients::interval(rate, 1.0),
+            // Without a minimum of 1 ns, virtual time would never advance.
+            Rate::PerSecond(rate) => Duration::from_secs_f64((2.0 * uniform / rate).clamp(1e-9, 1e9)),
             Rate::Max => Duration::ZERO,
         }
     }

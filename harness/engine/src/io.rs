@@ -197,6 +197,29 @@ pub enum Input {
 }
 
 impl Input {
+    /// Returns `true` if the event reports the start of a process, its failure to start or its exit.
+    pub(crate) fn is_start_or_exit(&self) -> bool {
+        matches!(
+            self,
+            Input::Started { .. } | Input::SpawnFailed { .. } | Input::Exited { .. }
+        )
+    }
+
+    /// Returns the index and the incarnation of the process, if the event is about its life cycle
+    /// or its pipes.
+    pub(crate) fn incarnation(&self) -> Option<(usize, u32)> {
+        match *self {
+            Input::Started { node, incarnation }
+            | Input::SpawnFailed { node, incarnation, .. }
+            | Input::DiscardedLine { node, incarnation, .. }
+            | Input::PartialLine { node, incarnation, .. }
+            | Input::StdoutClosed { node, incarnation }
+            | Input::StdinClosed { node, incarnation }
+            | Input::Exited { node, incarnation, .. } => Some((node, incarnation)),
+            _ => None,
+        }
+    }
+
     /// Returns the index of the process that the event is about, if there is one.
     pub(crate) fn process(&self) -> Option<usize> {
         match self {

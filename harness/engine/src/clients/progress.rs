@@ -9,15 +9,17 @@
 
 use std::time::Duration;
 
-use swelkie_checkers::{Anomaly, Operation, Phase, liveness};
+use swelkie_checkers::{Anomaly, History, Operation, Phase, liveness};
 use swelkie_network::{LinkFault, Role};
 use swelkie_protocol::Time;
-use swelkie_workloads::GeneratorContext;
+use swelkie_workloads::Workload;
 use swelkie_workloads::progress::{self, Probe};
 
+use super::operations::Operations;
 use super::prober::{Persistence, Prober, Step};
-use crate::lifecycle::NodeStatus;
-use crate::{EndReason, Engine, Stage, Traffic};
+use crate::cluster::Cluster;
+use crate::config::Config;
+use crate::context::Context;
 
 /// A simulation waits for at least this many recovery timeouts.
 const RECOVERY_TIMEOUTS: u32 = 10;
@@ -57,17 +59,44 @@ pub enum Excuse {
     Live,
 }
 
+/// The settings of the progress phase.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ProgressConfig {
+    is_simulated: bool,
+    /// The time without any success after which the phase fails, if no clock has stepped.
+    timeout: Duration,
+    /// `true` if the network loses messages even without faults.
+    is_lossy: bool,
+}
+
+impl ProgressConfig {
+    pub(crate) fn new(config: &Config) -> ProgressConfig {
+        let recovery = config.recovery.timeout;
+        let timeout = if config.simulated {
+            // Exponential backoff can pause for about as long as the faults have lasted.
+            let longest_backoff = config.time_limit.saturating_mul(2);
+            longest_backoff.max(recovery.saturating_mul(RECOVERY_TIMEOUTS))
+        } else {
+            recovery
+        };
+
+        let mut permanent_faults = config.network.permanent_faults.iter();
+        ProgressConfig {
+            is_simulated: config.simulated,
+            timeout,
+            is_lossy: permanent_faults.any(|(_, fault)| loses_messages(fault)),
+        }
+    }
+}
+
 /// The state of the progress phase.
 pub(crate) struct ProgressPhase {
+    config: ProgressConfig,
     record: ProgressRecord,
     prober: Prober,
     /// The client slot of each node.
     slots: Vec<usize>,
     status: Status,
-    /// The network statistics at the start of the phase.
-    traffic: Traffic,
-    /// The number of messages that were in flight at the start of the phase.
-    in_flight: u64,
 }
 
 #[derive(Clone, Copy)]
@@ -81,6 +110,54 @@ enum Status {
 }
 
 impl ProgressPhase {
+    /// Starts the phase, or returns `None` if it could not change the verdict.
+    pub(crate) fn start(
+        now: Time,
+        config: ProgressConfig,
+        operations: &mut Operations,
+        cluster: &Cluster,
+        cx: &mut Context,
+    ) -> Option<ProgressPhase> {
+        let probes = progress::required_probes(operations.workload(), operations.history());
+        let suspects = liveness::suspects(operations.history());
+        let mut nodes: Vec<usize> = cluster.fleet.up_nodes().collect();
+        if probes.is_empty() || nodes.is_empty() || cluster.fleet.any_crashed() {
+            return None;
+        }
+
+        // Silence throughout recovery is already reported, and more timeouts would only keep the
+        // user of a live run waiting.
+        if !config.is_simulated && nodes.iter().all(|&node| suspects[node]) {
+            return None;
+        }
+        nodes.sort_by_key(|&node| suspects[node]);
+
+        // A node whose clock has stepped back may wait until the clock has caught up.
+        let catch_up = cluster.nemesis.largest_clock_step().saturating_mul(2);
+        let timeout = config.timeout.max(catch_up);
+        let persistence = if config.is_simulated {
+            Persistence::Thorough
+        } else {
+            Persistence::UntilTimeout
+        };
+
+        Some(ProgressPhase {
+            config,
+            record: ProgressRecord {
+                start: now,
+                timeout,
+                first_operation: operations.history().operations.len(),
+                operations: Vec::new(),
+                stalled: Vec::new(),
+                excuse: None,
+                revealed: Vec::new(),
+            },
+            prober: Prober::new(now, probes, nodes, timeout, persistence),
+            slots: operations.add_clients(cx),
+            status: Status::Waiting(now),
+        })
+    }
+
     /// Returns the time of the next attempt, or [`Time::MAX`] while one is in flight.
     pub(crate) fn next_deadline(&self) -> Time {
         match self.status {
@@ -88,225 +165,140 @@ impl ProgressPhase {
             Status::Probing(_) | Status::Rechecking => Time::MAX,
         }
     }
-}
-
-impl Engine {
-    /// Ends the recovery phase. Starts the progress phase, or else ends the run.
-    pub(super) fn end_recovery(&mut self, now: Time) {
-        let probes = progress::required_probes(&*self.config.workload, &self.history);
-        let nodes = self.nodes_to_probe();
-        let has_failed = self.ongoing_storm().is_some() || self.has_crashed_node();
-        if probes.is_empty() || nodes.is_empty() || has_failed || !self.is_worth_probing(&nodes) {
-            self.finish(now, EndReason::Complete);
-            return;
-        }
-
-        if self.config.workload.has_final_state() {
-            self.record_responsiveness(now);
-        }
-        self.enter_stage(now, Stage::Probing);
-        self.milestones.probed = Some(now);
-        self.milestones.probed_offset = Some(self.journal.messages_size());
-
-        let timeout = self.progress_timeout();
-        let persistence = if self.config.simulated {
-            Persistence::Thorough
-        } else {
-            Persistence::UntilTimeout
-        };
-        let node_count = self.config.nodes.len();
-        self.progress = Some(ProgressPhase {
-            record: ProgressRecord {
-                start: now,
-                timeout,
-                first_operation: self.history.operations.len(),
-                operations: Vec::new(),
-                stalled: Vec::new(),
-                excuse: None,
-                revealed: Vec::new(),
-            },
-            prober: Prober::new(now, probes, nodes, timeout, persistence),
-            slots: self.clients.add_readers(node_count, &mut self.directory),
-            status: Status::Waiting(now),
-            traffic: self.traffic.clone(),
-            in_flight: self.messages_in_flight(),
-        });
-    }
-
-    /// Returns the nodes that are up. Those that left their last request unanswered come last.
-    fn nodes_to_probe(&self) -> Vec<usize> {
-        let suspects = liveness::suspects(&self.history);
-        let mut nodes: Vec<usize> = (0..self.config.nodes.len())
-            .filter(|&node| self.fleet.is_up(node))
-            .collect();
-        nodes.sort_by_key(|&node| suspects[node]);
-        nodes
-    }
-
-    fn has_crashed_node(&self) -> bool {
-        (0..self.config.nodes.len()).any(|node| self.fleet.node(node).status == NodeStatus::Crashed)
-    }
-
-    /// Returns `false` if the run is live and all `nodes` have been silent throughout recovery.
-    /// That is already reported, and more timeouts would only keep the user waiting.
-    fn is_worth_probing(&self, nodes: &[usize]) -> bool {
-        let suspects = liveness::suspects(&self.history);
-        self.config.simulated || nodes.iter().any(|&node| !suspects[node])
-    }
-
-    /// Returns the time without any success after which the phase fails.
-    fn progress_timeout(&self) -> Duration {
-        let recovery = self.config.recovery.timeout;
-        if !self.config.simulated {
-            return recovery;
-        }
-
-        // Exponential backoff can pause for about as long as the faults have lasted, and a node
-        // whose clock has stepped back may wait until the clock has caught up.
-        recovery
-            .saturating_mul(RECOVERY_TIMEOUTS)
-            .max(self.config.time_limit.saturating_mul(2))
-            .max(self.nemesis.largest_clock_step().saturating_mul(2))
-    }
 
     /// Makes the attempt that is due.
-    pub(crate) fn attempt_probe(&mut self, now: Time) {
-        let prober = &self.progress_phase().prober;
-        let probe = prober.probe();
-        let node = prober.node();
-
-        let operation = self.invoke_probe(now, probe, node);
-        self.progress_phase().status = Status::Probing(operation);
+    pub(crate) fn on_deadline(
+        &mut self,
+        now: Time,
+        operations: &mut Operations,
+        cluster: &Cluster,
+        cx: &mut Context,
+    ) {
+        let slot = self.slots[self.prober.node()];
+        let invocation = operations.generate_probe(slot, self.prober.probe().kind);
+        let op = operations.invoke(now, slot, invocation, Phase::Progress, cluster, cx);
+        self.status = Status::Probing(op);
     }
 
-    /// Invokes `probe` on `node`, and returns the operation's index in the history.
-    fn invoke_probe(&mut self, now: Time, probe: Probe, node: usize) -> usize {
-        let slot = self.progress_phase().slots[node];
-        let mut context = GeneratorContext {
-            process: self.clients.slot(slot).process,
-            slot,
-            node,
-            nodes: self.config.nodes.len(),
-            slots: self.config.concurrency,
-            values: &mut self.history.values,
-            rng: &mut self.workload_rng,
+    /// Evaluates the current attempt once it has completed. Returns `true` if the phase is over.
+    pub(crate) fn advance(
+        &mut self,
+        now: Time,
+        operations: &mut Operations,
+        cluster: &Cluster,
+        cx: &mut Context,
+    ) -> bool {
+        let attempt = match self.status {
+            Status::Waiting(_) => return false,
+            Status::Rechecking => return operations.slots().is_idle(),
+            Status::Probing(op) => &operations.history().operations[op],
         };
-        let invocation = self.config.workload.probe(probe.kind, &mut context);
-        self.invoke(now, slot, invocation, Phase::Progress)
-    }
-
-    /// Evaluates an attempt that has completed, and schedules the next one or ends the run.
-    pub(crate) fn maybe_finish_attempt(&mut self, now: Time) {
-        match self.progress_phase().status {
-            Status::Waiting(_) => {}
-            Status::Probing(operation) => {
-                if self.history.operations[operation].completed.is_some() {
-                    self.evaluate_attempt(now, operation);
-                }
-            }
-            Status::Rechecking => {
-                if self.clients.is_idle() {
-                    self.finish(now, EndReason::Complete);
-                }
-            }
+        if attempt.completed.is_none() {
+            return false;
         }
-    }
 
-    fn evaluate_attempt(&mut self, now: Time, operation: usize) {
-        let is_success = progress::is_success(&self.history.operations[operation]);
-        if !is_success && self.has_crashed_node() {
+        let probe = self.prober.probe();
+        let step = if progress::is_success(attempt) {
+            self.prober.on_success(now)
+        } else if cluster.fleet.any_crashed() {
             // The crash already makes the run invalid, and may explain any lack of progress.
-            self.finish(now, EndReason::Complete);
-            return;
-        }
-
-        let phase = self.progress_phase();
-        let probe = phase.prober.probe();
-        let step = if is_success {
-            phase.prober.on_success(now)
+            return true;
         } else {
-            phase.prober.on_failure(now)
+            self.prober.on_failure(now)
         };
+
         match step {
-            Step::AttemptAt(time) => phase.status = Status::Waiting(time),
-            Step::Done => self.recheck_silent_nodes(now, probe),
+            Step::AttemptAt(time) => {
+                self.status = Status::Waiting(time);
+                false
+            }
+            Step::Done => {
+                self.recheck_silent_nodes(now, probe, operations, cluster, cx);
+                operations.slots().is_idle()
+            }
             Step::GiveUp(stalled) => {
-                phase.record.stalled = stalled;
-                self.finish(now, EndReason::Complete);
+                self.record.stalled = stalled;
+                true
             }
         }
     }
 
     /// Gives each node that left its last request unanswered one more chance, if the cluster has
     /// only just recovered. The node may have dropped requests because there was no leader.
-    fn recheck_silent_nodes(&mut self, now: Time, probe: Probe) {
-        let phase = self.progress_phase();
-        phase.status = Status::Rechecking;
-        let first_operation = phase.record.first_operation;
+    fn recheck_silent_nodes(
+        &mut self,
+        now: Time,
+        probe: Probe,
+        operations: &mut Operations,
+        cluster: &Cluster,
+        cx: &mut Context,
+    ) {
+        self.status = Status::Rechecking;
 
-        let attempts = &self.history.operations[first_operation..];
-        let had_to_wait = !attempts.iter().all(progress::is_success);
-        if had_to_wait && !self.config.workload.has_final_state() {
-            let suspects = liveness::suspects(&self.history);
-            for node in self.nodes_to_probe() {
-                if suspects[node] {
-                    self.invoke_probe(now, probe, node);
-                }
-            }
+        let attempts = &operations.history().operations[self.record.first_operation..];
+        let worked_at_once = attempts.iter().all(progress::is_success);
+        if worked_at_once || operations.workload().has_final_state() {
+            return;
         }
-        self.maybe_finish_attempt(now);
+
+        let suspects = liveness::suspects(operations.history());
+        for node in cluster.fleet.up_nodes().filter(|&node| suspects[node]) {
+            let slot = self.slots[node];
+            let invocation = operations.generate_probe(slot, probe.kind);
+            operations.invoke(now, slot, invocation, Phase::Progress, cluster, cx);
+        }
     }
 
-    fn progress_phase(&mut self) -> &mut ProgressPhase {
-        self.progress
-            .as_mut()
-            .expect("the progress phase should have started")
-    }
-
-    /// Takes the record of the progress phase, and restores the network statistics to their state
-    /// at its start. Also returns the number of messages that were in flight then.
-    pub(crate) fn take_progress_record(&mut self) -> Option<(ProgressRecord, u64)> {
-        let phase = self.progress.take()?;
-
-        let mut record = phase.record;
-        record.excuse = self.excuse();
-        record.operations = self.history.operations[record.first_operation..].to_vec();
-        record.revealed = progress::split_off_probes(&*self.config.workload, &mut self.history);
-
-        self.traffic = phase.traffic;
-        Some((record, phase.in_flight))
+    /// Completes the record of the phase. Removes the phase's operations from `history` if the
+    /// workload must be checked without them.
+    pub(crate) fn into_record(
+        self,
+        workload: &dyn Workload,
+        history: &mut History,
+        cluster: &Cluster,
+        cx: &Context,
+    ) -> ProgressRecord {
+        ProgressRecord {
+            excuse: self.excuse(cluster, cx),
+            operations: history.operations[self.record.first_operation..].to_vec(),
+            revealed: progress::split_off_probes(workload, history),
+            ..self.record
+        }
     }
 
     /// Returns a reason why a correct cluster might not make progress in this run.
-    fn excuse(&self) -> Option<Excuse> {
-        for node in 0..self.config.nodes.len() {
-            let state = self.fleet.node(node);
-            if !self.fleet.is_up(node) {
+    fn excuse(&self, cluster: &Cluster, cx: &Context) -> Option<Excuse> {
+        let fleet = &cluster.fleet;
+        for node in 0..fleet.len() {
+            if !fleet.is_up(node) {
                 return Some(Excuse::NodeDown(node));
             }
-            if state.was_wiped {
+            if fleet.was_wiped(node) {
                 return Some(Excuse::Wiped(node));
             }
+
             // Only simulation drivers report stored data.
-            let was_killed = state.incarnation > 0 && self.config.simulated;
-            if was_killed && !state.has_stored_data && !self.uses_service(node) {
+            let was_killed = fleet.incarnation(node) > 0 && self.config.is_simulated;
+            if was_killed && !fleet.has_stored_data(node) && !uses_service(node, cx) {
                 return Some(Excuse::StoresNothing(node));
             }
         }
 
-        let permanent = &self.config.network.permanent_faults;
-        if permanent.iter().any(|(_, fault)| loses_messages(fault)) {
-            return Some(Excuse::MessageLoss);
+        if self.config.is_lossy {
+            Some(Excuse::MessageLoss)
+        } else if self.config.is_simulated {
+            None
+        } else {
+            Some(Excuse::Live)
         }
-        (!self.config.simulated).then_some(Excuse::Live)
     }
+}
 
-    /// Returns `true` if `node` has sent a request to a service, which outlives the node.
-    fn uses_service(&self, node: usize) -> bool {
-        self.traffic
-            .links()
-            .any(|(src, dest, _)| src.index() == node && self.directory.role(dest) == Role::Service)
-    }
+/// Returns `true` if `node` has sent a request to a service, which outlives the node.
+fn uses_service(node: usize, cx: &Context) -> bool {
+    cx.traffic
+        .links()
+        .any(|(src, dest, _)| src.index() == node && cx.directory.role(dest) == Role::Service)
 }
 
 fn loses_messages(fault: &LinkFault) -> bool {

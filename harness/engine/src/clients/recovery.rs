@@ -25,8 +25,11 @@ use swelkie_protocol::Time;
 use swelkie_workloads::Invocation;
 
 use super::convergence::ConvergenceMonitor;
-use crate::storm::StormEvidence;
-use crate::{Engine, Stage};
+use super::operations::Operations;
+use crate::cluster::Cluster;
+use crate::config::Recovery;
+use crate::context::Context;
+use crate::storm::{StormDetector, StormEvidence};
 
 const INITIAL_BACKOFF: Duration = Duration::from_millis(5);
 /// The maximum backoff between rounds while the nodes have not converged.
@@ -36,253 +39,340 @@ const MAX_EXTENSION: Duration = Duration::from_secs(60);
 /// Number of retries that a failed final read gets even after recovery has ended (about 2 s).
 const MIN_RETRIES: u32 = 10;
 
-/// The progress of the recovery phase.
-#[derive(Debug, Default)]
-pub(crate) struct RecoveryState {
-    /// Number of rounds started.
-    pub rounds: u32,
+/// The state of the recovery phase.
+pub(crate) struct RecoveryPhase {
+    config: Recovery,
+    /// The time for which the final reads must stay correct.
+    agreement: Duration,
     /// The latest time at which a new round can start.
-    pub deadline: Time,
-    next_round: Option<Time>,
-    backoff: Duration,
+    deadline: Time,
+    /// The client slot of each node.
     readers: Vec<usize>,
-    /// The operations of the last round.
-    round: Vec<usize>,
-    /// The next step of the workload's final phase in the current round.
+    /// The time of the next round or retry. `None` while reads are in flight.
+    next_reads: Option<Time>,
+    /// The pause after the current round.
+    backoff: Duration,
+    /// Number of rounds started.
+    rounds: u32,
+    round: Round,
+    /// The time from which the final reads have continuously satisfied the workload.
+    recovered: Option<Time>,
+    convergence: ConvergenceMonitor,
+}
+
+/// One round of final reads on all nodes.
+#[derive(Default)]
+struct Round {
+    start: Time,
+    /// The indices of the round's operations in the history.
+    operations: Vec<usize>,
+    /// The next step of the workload's final phase.
     step: usize,
-    /// `true` while the current round is waiting for replies.
-    in_progress: bool,
-    /// Start time of the current round.
-    round_start: Time,
-    /// Reads of the current step that returned an error, by operation index.
-    failed: Vec<(usize, Invocation)>,
+    /// The reads of the current step that returned an error.
+    rejected: Vec<usize>,
     /// Number of retries since the last step without errors.
     retries: u32,
-    /// `true` if the current round has retried a read.
-    delayed: bool,
-    pub convergence: ConvergenceMonitor,
+    /// `true` if any read has been retried.
+    is_delayed: bool,
 }
 
-impl RecoveryState {
-    /// Returns the time of the next round or retry, or [`Time::MAX`] if none is scheduled.
-    #[must_use]
-    pub(crate) fn next_deadline(&self) -> Time {
-        self.next_round.unwrap_or(Time::MAX)
-    }
-}
-
-impl Engine {
-    /// Starts the recovery phase. Requires that no operation is in flight and all restarts are
-    /// done.
-    pub(crate) fn start_recovery(&mut self, now: Time) {
-        self.enter_stage(now, Stage::Recovering);
-        self.milestones.settled = Some(now);
-        self.traffic.at_settled = self.traffic.servers;
-        if self.programs.is_enabled() {
-            return self.schedule_final_phase(now);
-        }
+impl RecoveryPhase {
+    /// Starts the phase, or returns `None` if there is nothing to read or to wait for. Requires that
+    /// no operation is in flight and all restarts are done.
+    pub(crate) fn start(
+        now: Time,
+        config: Recovery,
+        agreement: Duration,
+        operations: &mut Operations,
+        cluster: &Cluster,
+        cx: &mut Context,
+    ) -> Option<RecoveryPhase> {
         // A user's checker may expect the nodes to have had the time to converge.
-        let must_wait = self.config.recovery.fixed && !self.config.workload.schema().is_checked();
-        if self.nodes_to_read().is_empty() && !must_wait {
-            self.end_recovery(now);
+        let must_wait = config.fixed && !operations.workload().schema().is_checked();
+        if nodes_to_read(operations, cluster).is_empty() && !must_wait {
+            return None;
+        }
+
+        let deadline = deadline(now, config.timeout, operations, cluster);
+        Some(RecoveryPhase {
+            config,
+            agreement,
+            deadline,
+            readers: operations.add_clients(cx),
+            next_reads: Some(if config.fixed { deadline } else { now }),
+            backoff: INITIAL_BACKOFF,
+            rounds: 0,
+            round: Round::default(),
+            recovered: None,
+            convergence: ConvergenceMonitor::new(cluster.messages_in_flight()),
+        })
+    }
+
+    /// Returns the time of the next round or retry, or [`Time::MAX`] if none is scheduled.
+    pub(crate) fn next_deadline(&self) -> Time {
+        self.next_reads.unwrap_or(Time::MAX)
+    }
+
+    /// Returns the number of rounds started.
+    pub(crate) fn rounds(&self) -> u32 {
+        self.rounds
+    }
+
+    /// Returns the time from which the final reads have continuously satisfied the workload.
+    pub(crate) fn recovered(&self) -> Option<Time> {
+        self.recovered
+    }
+
+    /// Returns `true` if the nodes have had their full time to recover by `time`.
+    pub(crate) fn has_expired(&self, time: Time) -> bool {
+        self.deadline <= time
+    }
+
+    /// Returns the monitor that must see the messages of the phase.
+    pub(crate) fn convergence(&mut self) -> &mut ConvergenceMonitor {
+        &mut self.convergence
+    }
+
+    /// Retries the rejected reads of the current round, or else starts a new round.
+    pub(crate) fn on_deadline(
+        &mut self,
+        now: Time,
+        operations: &mut Operations,
+        cluster: &Cluster,
+        cx: &mut Context,
+    ) {
+        self.next_reads = None;
+        if !self.round.rejected.is_empty() {
+            self.retry_rejected(now, operations, cluster, cx);
             return;
         }
-        let nodes = self.config.nodes.len();
-        let recovery = self.config.recovery;
-        self.recovery.readers = self.clients.add_readers(nodes, &mut self.directory);
-        self.recovery.deadline = now + recovery.timeout;
-        // If messages sent before recovery will arrive late, leave time to propagate them.
-        let last_delivery = self.network.last_deadline().unwrap_or(now);
-        if last_delivery > now + recovery.timeout / 2 {
-            self.recovery.deadline = last_delivery.min(now + MAX_EXTENSION) + recovery.timeout;
-        }
-        if !self.config.workload.has_final_state() {
-            // A node whose clock has stepped back may be silent until the clock has caught up.
-            let catch_up = self.nemesis.largest_clock_step().saturating_mul(2);
-            self.recovery.deadline = self.recovery.deadline + catch_up;
-        }
-        self.recovery.convergence = ConvergenceMonitor::new(self.messages_in_flight());
-        self.recovery.backoff = INITIAL_BACKOFF;
-        self.recovery.next_round = Some(if recovery.fixed {
-            self.recovery.deadline
-        } else {
-            now
-        });
-    }
 
-    /// Returns the nodes to read in the next round, which are normally all that are up.
-    ///
-    /// Without final reads, only nodes that left a request unanswered are probed. They may have
-    /// been paused or partitioned, or they may have hung.
-    fn nodes_to_read(&self) -> Vec<usize> {
-        let up = (0..self.config.nodes.len()).filter(|&node| self.fleet.is_up(node));
-        if self.has_final_phase() {
-            return up.collect();
+        for &op in &self.round.operations {
+            operations.supersede(op);
         }
-        let suspects = liveness::suspects(&self.history);
-        up.filter(|&node| suspects[node]).collect()
-    }
-
-    fn has_final_phase(&self) -> bool {
-        self.config.workload.final_invocation(0, 0).is_some()
-    }
-
-    /// Retries the failed reads of the current round, or starts a new round.
-    pub(crate) fn recovery_round(&mut self, now: Time) {
-        self.recovery.next_round = None;
-        self.recovery.in_progress = true;
-        if !self.recovery.failed.is_empty() {
-            return self.retry_failed(now);
-        }
-        for op in std::mem::take(&mut self.recovery.round) {
-            self.history.operations[op].phase = Phase::Recovery;
-        }
-        self.recovery.rounds += 1;
-        self.recovery.convergence.on_round_start();
-        self.recovery.round_start = now;
-        self.recovery.retries = 0;
-        self.recovery.delayed = false;
-        self.recovery.step = 0;
-        self.invoke_step(now);
-    }
-
-    /// Marks the operation of client `slot` for a retry, if it is a final read.
-    pub(crate) fn note_error_reply(&mut self, slot: usize) {
-        if self.stage == Stage::Recovering
-            && self.has_final_phase()
-            && let Some(pending) = &self.clients.slot(slot).pending
-            // An error in a follow-up request does not fail the read.
-            && pending.result.is_none()
-        {
-            self.recovery
-                .failed
-                .push((pending.op, pending.invocation.clone()));
-        }
-    }
-
-    /// Schedules a retry of the failed reads, with exponential backoff. Returns `true` if it did.
-    fn schedule_retry(&mut self, now: Time) -> bool {
-        let state = &mut self.recovery;
-        if state.failed.is_empty() {
-            state.retries = 0;
-            return false;
-        }
-        // A fixed recovery starts reading at the deadline, and retries for one more timeout.
-        let recovery = self.config.recovery;
-        let deadline = if recovery.fixed {
-            state.deadline + recovery.timeout
-        } else {
-            state.deadline
+        self.rounds += 1;
+        self.round = Round {
+            start: now,
+            ..Round::default()
         };
-        if now >= deadline && state.retries >= MIN_RETRIES {
-            state.failed.clear();
-            return false;
-        }
-        let backoff = INITIAL_BACKOFF * 2_u32.saturating_pow(state.retries);
-        state.next_round = Some(now + backoff.min(MAX_BACKOFF));
-        state.retries += 1;
-        state.delayed = true;
-        state.in_progress = false;
-        true
+        self.convergence.on_round_start();
+        self.invoke_step(now, operations, cluster, cx);
     }
 
-    fn retry_failed(&mut self, now: Time) {
-        for (op, invocation) in std::mem::take(&mut self.recovery.failed) {
-            let failed = &mut self.history.operations[op];
-            failed.phase = Phase::Recovery;
-            let slot = self.recovery.readers[failed.node];
-            let retry = self.invoke(now, slot, invocation, Phase::Final);
-            self.recovery.round.push(retry);
+    /// Marks an operation that was answered with an error for a retry, if it is a final read.
+    pub(crate) fn on_rejected(&mut self, op: usize, operations: &Operations) {
+        if has_final_reads(operations) {
+            self.round.rejected.push(op);
         }
     }
 
-    /// Invokes the next step of the final phase on each node. Returns `true` if there was one.
-    fn invoke_step(&mut self, now: Time) -> bool {
-        let step = self.recovery.step;
-        self.recovery.step += 1;
-        let before = self.recovery.round.len();
-        let generated = step == 0 && !self.has_final_phase();
-        for node in self.nodes_to_read() {
-            let slot = self.recovery.readers[node];
-            let request = match generated {
-                true => self.generate(slot),
-                false => self.config.workload.final_invocation(node, step),
+    fn retry_rejected(
+        &mut self,
+        now: Time,
+        operations: &mut Operations,
+        cluster: &Cluster,
+        cx: &mut Context,
+    ) {
+        for op in std::mem::take(&mut self.round.rejected) {
+            operations.supersede(op);
+
+            let rejected = &operations.history().operations[op];
+            let slot = self.readers[rejected.node];
+            let invocation = Invocation {
+                f: rejected.f,
+                input: rejected.input.clone(),
             };
-            if let Some(request) = request {
-                let op = self.invoke(now, slot, request, Phase::Final);
-                self.recovery.round.push(op);
+            let retry = operations.invoke(now, slot, invocation, Phase::Final, cluster, cx);
+            self.round.operations.push(retry);
+        }
+    }
+
+    /// Invokes the next step of the round on each node. Returns `true` if there was one.
+    fn invoke_step(
+        &mut self,
+        now: Time,
+        operations: &mut Operations,
+        cluster: &Cluster,
+        cx: &mut Context,
+    ) -> bool {
+        let step = self.round.step;
+        self.round.step += 1;
+
+        // Without final reads, a round is one ordinary operation.
+        let is_generated = step == 0 && !has_final_reads(operations);
+        let count_before = self.round.operations.len();
+        for node in nodes_to_read(operations, cluster) {
+            let slot = self.readers[node];
+            let invocation = if is_generated {
+                operations.generate(slot)
+            } else {
+                operations.workload().final_invocation(node, step)
+            };
+            if let Some(invocation) = invocation {
+                let op = operations.invoke(now, slot, invocation, Phase::Final, cluster, cx);
+                self.round.operations.push(op);
             }
         }
-        self.recovery.round.len() > before
+        self.round.operations.len() > count_before
     }
 
     /// Returns the ongoing message storm, if any.
     ///
     /// There is no storm if any read of the round succeeded: a healthy node may consult its peers
     /// before it replies, and receive a lot of gossip in the meantime.
-    pub(crate) fn ongoing_storm(&self) -> Option<&StormEvidence> {
-        let succeeded = |&op: &usize| self.history.operations[op].outcome == Outcome::Ok;
-        if self.recovery.round.iter().any(succeeded) {
+    pub(crate) fn ongoing_storm<'a>(
+        &self,
+        detector: Option<&'a StormDetector>,
+        operations: &Operations,
+    ) -> Option<&'a StormEvidence> {
+        let history = operations.history();
+        let mut reads = self.round.operations.iter();
+        if reads.any(|&op| history.operations[op].outcome == Outcome::Ok) {
             return None;
         }
-        self.storm.as_ref()?.ongoing_storm()
+        detector?.ongoing_storm()
     }
 
-    /// Evaluates the round once its last read has completed, then ends the run or schedules more.
-    pub(crate) fn maybe_finish_round(&mut self, now: Time) {
-        if !self.recovery.in_progress || !self.clients.is_idle() || self.schedule_retry(now) {
-            return;
+    /// Continues the round once its reads have completed. Returns `true` if the phase is over.
+    pub(crate) fn advance(
+        &mut self,
+        now: Time,
+        storm_detector: Option<&StormDetector>,
+        operations: &mut Operations,
+        cluster: &Cluster,
+        cx: &mut Context,
+    ) -> bool {
+        if self.next_reads.is_some() || !operations.slots().is_idle() || self.schedule_retry(now) {
+            return false;
         }
-        while self.invoke_step(now) {
-            if !self.clients.is_idle() {
-                return;
+        // A step that is local to the clients completes at once.
+        while self.invoke_step(now, operations, cluster, cx) {
+            if !operations.slots().is_idle() {
+                return false;
             }
         }
-        self.recovery.in_progress = false;
-        if !self.has_final_phase() {
-            // One extra round is needed, because the first may have overlapped the end of a fault.
-            let probed_enough = self.recovery.rounds as usize > liveness::MIN_UNANSWERED;
-            let conclusive = probed_enough || !liveness::is_inconclusive(&self.history);
-            let answered = self.nodes_to_read().is_empty();
-            if answered {
-                self.milestones.recovered = Some(now);
-                self.traffic.at_recovery = self.traffic.servers;
-            }
-            if answered || (conclusive && now >= self.recovery.deadline) {
-                self.end_recovery(now);
-            } else {
-                self.recovery.next_round =
-                    Some(now.max(self.recovery.round_start + INITIAL_BACKOFF));
-            }
-            return;
+
+        let was_recovered = self.recovered.is_some();
+        self.next_reads = if has_final_reads(operations) {
+            let has_converged = self.ongoing_storm(storm_detector, operations).is_none()
+                && operations.workload().recovered(operations.history());
+            self.after_final_reads(now, has_converged)
+        } else {
+            self.after_liveness_round(now, operations, cluster)
+        };
+        if self.recovered.is_some() && !was_recovered {
+            cx.traffic.at_recovery = cx.traffic.servers;
         }
-        let converged =
-            self.ongoing_storm().is_none() && self.config.workload.recovered(&self.history);
-        if !converged {
-            self.milestones.recovered = None;
-            let round_start = self.recovery.round_start;
-            self.recovery.convergence.on_wrong_round(round_start);
-        } else if self.milestones.recovered.is_none() {
-            self.milestones.recovered = Some(now);
-            self.traffic.at_recovery = self.traffic.servers;
-        }
-        let stable_at = self
-            .milestones
-            .recovered
-            .map_or(Time::MAX, |since| since + self.config.agreement);
-        let last_round = stable_at.min(self.recovery.deadline);
-        // Reads from before the retries are too old to show the state at the deadline.
-        let outdated =
-            stable_at > now && self.recovery.delayed && self.recovery.round_start < last_round;
-        if last_round <= now && !outdated {
-            self.end_recovery(now);
-            return;
-        }
-        if !converged {
-            self.recovery.backoff = self.recovery.backoff.min(MAX_BACKOFF);
-        }
-        let next = now + self.recovery.backoff;
-        self.recovery.next_round = Some(next.min(last_round).max(now));
-        self.recovery.backoff *= 2;
+        self.next_reads.is_none()
     }
+
+    /// Schedules a retry of the rejected reads, with exponential backoff. Returns `true` if it did.
+    fn schedule_retry(&mut self, now: Time) -> bool {
+        let round = &mut self.round;
+        if round.rejected.is_empty() {
+            round.retries = 0;
+            return false;
+        }
+
+        // A fixed recovery starts reading at the deadline, and retries for one more timeout.
+        let deadline = if self.config.fixed {
+            self.deadline + self.config.timeout
+        } else {
+            self.deadline
+        };
+        if now >= deadline && round.retries >= MIN_RETRIES {
+            round.rejected.clear();
+            return false;
+        }
+
+        let backoff = INITIAL_BACKOFF * 2_u32.saturating_pow(round.retries);
+        self.next_reads = Some(now + backoff.min(MAX_BACKOFF));
+        round.retries += 1;
+        round.is_delayed = true;
+        true
+    }
+
+    /// Evaluates a round of requests to silent nodes. Returns the start of the next round, if any.
+    fn after_liveness_round(
+        &mut self,
+        now: Time,
+        operations: &Operations,
+        cluster: &Cluster,
+    ) -> Option<Time> {
+        if nodes_to_read(operations, cluster).is_empty() {
+            self.recovered = Some(now);
+            return None;
+        }
+
+        // One extra round is needed, because the first may have overlapped the end of a fault.
+        let has_enough_rounds = self.rounds as usize > liveness::MIN_UNANSWERED;
+        let is_conclusive = has_enough_rounds || !liveness::is_inconclusive(operations.history());
+        if is_conclusive && now >= self.deadline {
+            return None;
+        }
+        Some(now.max(self.round.start + INITIAL_BACKOFF))
+    }
+
+    /// Evaluates a round of final reads. Returns the start of the next round, if any.
+    fn after_final_reads(&mut self, now: Time, has_converged: bool) -> Option<Time> {
+        if has_converged {
+            self.recovered.get_or_insert(now);
+        } else {
+            self.recovered = None;
+            self.convergence.on_wrong_round(self.round.start);
+            self.backoff = self.backoff.min(MAX_BACKOFF);
+        }
+
+        let stable_at = match self.recovered {
+            Some(since) => since + self.agreement,
+            None => Time::MAX,
+        };
+        let last_round = stable_at.min(self.deadline);
+        // Reads from before the retries are too old to show the state at the deadline.
+        let is_outdated = stable_at > now && self.round.is_delayed && self.round.start < last_round;
+        if last_round <= now && !is_outdated {
+            return None;
+        }
+
+        let next_round = (now + self.backoff).min(last_round).max(now);
+        self.backoff *= 2;
+        Some(next_round)
+    }
+}
+
+/// Returns the latest time at which a round can start, for a phase that starts at `now`.
+fn deadline(now: Time, timeout: Duration, operations: &Operations, cluster: &Cluster) -> Time {
+    // If messages sent before recovery will arrive late, leave time to propagate them.
+    let start = match cluster.network.last_deadline() {
+        Some(last_delivery) if last_delivery > now + timeout / 2 => {
+            last_delivery.min(now + MAX_EXTENSION)
+        }
+        _ => now,
+    };
+
+    // A node whose clock has stepped back may be silent until the clock has caught up.
+    let catch_up = if operations.workload().has_final_state() {
+        Duration::ZERO
+    } else {
+        cluster.nemesis.largest_clock_step().saturating_mul(2)
+    };
+    start + timeout + catch_up
+}
+
+/// Returns the nodes to read in the next round, which are normally all that are up.
+///
+/// Without final reads, only nodes that left a request unanswered are read. They may have been
+/// paused or partitioned, or they may have hung.
+fn nodes_to_read(operations: &Operations, cluster: &Cluster) -> Vec<usize> {
+    let up_nodes = cluster.fleet.up_nodes();
+    if has_final_reads(operations) {
+        return up_nodes.collect();
+    }
+
+    let suspects = liveness::suspects(operations.history());
+    up_nodes.filter(|&node| suspects[node]).collect()
+}
+
+fn has_final_reads(operations: &Operations) -> bool {
+    operations.workload().final_invocation(0, 0).is_some()
 }

@@ -10,11 +10,14 @@
 //! on synchronized timers looks the same, so such a message counts only if it is both immediate
 //! and outside the node's periodic schedule.
 
+use std::collections::BTreeMap;
 use std::hash::BuildHasher as _;
 use std::time::Duration;
 
 use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
 use swelkie_protocol::{Body, Time};
+
+use crate::messaging::{Directory, Packet};
 
 /// Longest delay of an inferred response.
 const MAX_DELAY: Duration = Duration::from_millis(50);
@@ -49,14 +52,62 @@ impl Rhythm {
         let Some(interval) = interval.filter(|&interval| interval > IMMEDIATE) else {
             return false;
         };
+
         let previous = self.interval.replace(interval);
         previous.is_some_and(|previous| previous.abs_diff(interval) > TIMER_JITTER)
     }
 }
 
+/// A monitor for each node that has not replied to a client since a request timed out.
+#[derive(Default)]
+pub(crate) struct PeerMonitors(BTreeMap<usize, PeerMonitor>);
+
+impl PeerMonitors {
+    /// Starts to monitor `node`, unless it is being monitored already.
+    pub(super) fn watch(&mut self, node: usize) {
+        self.0.entry(node).or_default();
+    }
+
+    pub(super) fn forget(&mut self, node: usize) {
+        self.0.remove(&node);
+    }
+
+    /// Records that a message was sent.
+    pub(crate) fn on_send(&mut self, now: Time, packet: &Packet, directory: &Directory) {
+        if let Some(monitor) = self.0.get_mut(&packet.src.index())
+            && is_between_peers(packet, directory)
+        {
+            monitor.on_send(now, packet.dest.index(), &packet.payload.body);
+        }
+    }
+
+    /// Records that a message was delivered.
+    pub(crate) fn on_receive(&mut self, now: Time, packet: &Packet, directory: &Directory) {
+        if let Some(monitor) = self.0.get_mut(&packet.dest.index())
+            && is_between_peers(packet, directory)
+        {
+            monitor.on_receive(now, packet.src.index(), &packet.payload.body);
+        }
+    }
+
+    /// Returns the monitored nodes that have responded to a peer, and have not since ignored their
+    /// peers for `timeout`.
+    pub(super) fn responsive_nodes(&self, now: Time, timeout: Duration) -> Vec<usize> {
+        self.0
+            .iter()
+            .filter(|(_, monitor)| monitor.is_responsive(now, timeout))
+            .map(|(&node, _)| node)
+            .collect()
+    }
+}
+
+fn is_between_peers(packet: &Packet, directory: &Directory) -> bool {
+    packet.src != packet.dest && directory.is_node(packet.src) && directory.is_node(packet.dest)
+}
+
 /// The traffic between one node and its peers since a client of the node timed out.
 #[derive(Default)]
-pub(crate) struct PeerMonitor {
+struct PeerMonitor {
     /// Sender and hashed `msg_id` of each unanswered request.
     open_requests: FxHashSet<(usize, u64)>,
     /// The latest request of each peer.
@@ -75,22 +126,24 @@ pub(crate) struct PeerMonitor {
 
 impl PeerMonitor {
     /// Records that a message from `peer` was delivered to the node.
-    pub(crate) fn on_receive(&mut self, now: Time, peer: usize, body: &Body) {
+    fn on_receive(&mut self, now: Time, peer: usize, body: &Body) {
         let Ok(header) = body.header() else { return };
         // Typed languages often write 0 for an absent field.
         if header.in_reply_to().is_some_and(|id| id != 0) {
             return;
         }
+
+        if let Some(msg_id) = header.msg_id {
+            self.open_requests.insert((peer, hash(msg_id.get())));
+        }
         let kind = hash(&header.kind);
-        self.open_requests
-            .extend(header.msg_id.map(|id| (peer, hash(id.get()))));
         self.last_request.insert(peer, (kind, now));
         increment(self.received.entry(kind).or_default());
         self.ignoring_since.get_or_insert(now);
     }
 
     /// Records that the node sent a message to `peer`.
-    pub(crate) fn on_send(&mut self, now: Time, peer: usize, body: &Body) {
+    fn on_send(&mut self, now: Time, peer: usize, body: &Body) {
         let Ok(header) = body.header() else { return };
         let request = header.in_reply_to.filter(|id| id.get() != "0");
         let is_reply = request.is_some_and(|id| self.open_requests.remove(&(peer, hash(id.get()))));
@@ -100,10 +153,12 @@ impl PeerMonitor {
         }
     }
 
+    /// Records a message of type `kind` to `peer`, and returns `true` if it looks like a response.
     fn infer_response(&mut self, now: Time, peer: usize, kind: Kind) -> bool {
         let sent = increment(self.sent.entry(kind).or_default());
         let previous = self.last_sent.insert((peer, kind), now);
         let is_irregular = self.rhythms.entry(kind).or_default().record(now);
+
         let Some(&(request, arrived)) = self.last_request.get(&peer) else {
             return false;
         };
@@ -113,6 +168,7 @@ impl PeerMonitor {
         if delay > MAX_DELAY || !is_new {
             return false;
         }
+
         let exchanges = self.exchanges.entry((request, kind)).or_default();
         if request == kind {
             // `sent` includes the node's own requests, so responses need not be the majority.
@@ -120,20 +176,25 @@ impl PeerMonitor {
                 && is_irregular
                 && increment(&mut exchanges.immediate) >= MIN_EXCHANGES.max(sent / 4);
         }
+
         exchanges.prompt += 1;
         exchanges.immediate += u64::from(delay <= IMMEDIATE);
-        let is_most = |count: u64, total: u64| count >= MIN_EXCHANGES && 3 * count >= 2 * total;
         is_most(exchanges.immediate, sent)
             || is_most(exchanges.prompt, sent.max(self.received[&request]))
     }
 
     /// Returns `true` if the node has responded, and has not since ignored its peers for `timeout`.
-    pub(crate) fn is_responsive(&self, now: Time, timeout: Duration) -> bool {
+    fn is_responsive(&self, now: Time, timeout: Duration) -> bool {
         self.has_responded
             && self
                 .ignoring_since
                 .is_none_or(|since| now - since < timeout)
     }
+}
+
+/// Returns `true` if `count` exchanges are a pattern that covers two thirds of `total` messages.
+fn is_most(count: u64, total: u64) -> bool {
+    count >= MIN_EXCHANGES && 3 * count >= 2 * total
 }
 
 fn hash(text: &str) -> u64 {
@@ -153,7 +214,8 @@ mod tests {
     /// the same type from that peer, at these times in milliseconds.
     fn is_responsive(exchanges: [(u64, usize); 8]) -> bool {
         let body = Body::concat(&[r#"{"type":"peer"}"#]);
-        let (mut monitor, mut now) = (PeerMonitor::default(), Time(0));
+        let mut monitor = PeerMonitor::default();
+        let mut now = Time::ZERO;
         for (millis, peer) in exchanges {
             now = Time(millis * 1_000_000);
             monitor.on_receive(now, peer, &body);

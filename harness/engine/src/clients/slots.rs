@@ -14,14 +14,13 @@
 //! ```
 
 use std::collections::VecDeque;
-use std::time::Duration;
 
 use swelkie_checkers::Value;
-use swelkie_network::{Endpoint, Packet};
+use swelkie_network::Endpoint;
 use swelkie_protocol::Time;
 use swelkie_workloads::Invocation;
 
-use crate::{Directory, Payload};
+use crate::messaging::{Directory, Packet};
 
 /// A sequential client of one node.
 pub(crate) struct Slot {
@@ -37,6 +36,21 @@ pub(crate) struct Slot {
     pub pending: Option<PendingOperation>,
 }
 
+impl Slot {
+    pub(super) fn node_endpoint(&self) -> Endpoint {
+        Endpoint(self.node as u32)
+    }
+
+    /// Returns the operation in flight, if a message with this `in_reply_to` answers its request.
+    pub(super) fn awaiting(&self, in_reply_to: Option<u64>) -> Option<&PendingOperation> {
+        if in_reply_to == Some(self.last_msg_id) {
+            self.pending.as_ref()
+        } else {
+            None
+        }
+    }
+}
+
 /// An operation in flight.
 pub(crate) struct PendingOperation {
     /// The operation's index in the history.
@@ -44,30 +58,58 @@ pub(crate) struct PendingOperation {
     /// The function and its argument.
     pub invocation: Invocation,
     /// `true` if the request or its reply was lost, or was still in the network at the timeout.
-    pub undelivered: bool,
-    /// The result and its JSON text, held while a follow-up request is in flight.
-    pub result: Option<(Value, String)>,
+    pub is_undelivered: bool,
+    /// The result of the main request, while a follow-up request is in flight.
+    pub result: Option<HeldResult>,
     /// The node's reply, held while the operation of a client program is being completed.
-    pub reply: Option<Box<Packet<Payload>>>,
+    pub reply: Option<Box<Packet>>,
+}
+
+impl PendingOperation {
+    pub(super) fn new(op: usize, invocation: Invocation) -> PendingOperation {
+        PendingOperation {
+            op,
+            invocation,
+            is_undelivered: false,
+            result: None,
+            reply: None,
+        }
+    }
+}
+
+/// The result of an operation that has not completed yet.
+pub(crate) struct HeldResult {
+    pub value: Value,
+    /// The result as JSON text, for the journal.
+    pub json: String,
+}
+
+/// The deadline of an operation.
+#[derive(Clone, Copy)]
+struct Timeout {
+    deadline: Time,
+    slot: usize,
+    op: usize,
 }
 
 /// All client slots.
-pub(crate) struct Clients {
+pub(crate) struct Slots {
     slots: Vec<Slot>,
     /// The slot of each client number, or `None` if the client is not in use.
     slot_of: Vec<Option<usize>>,
     /// The idle slots available to the generator.
     free: Vec<usize>,
-    /// The deadline, slot and operation of each timeout. Sorted, because all timeouts are equal.
-    timeouts: VecDeque<(Time, usize, usize)>,
+    /// Sorted by deadline, because all operations have the same timeout. The entries of operations
+    /// that have completed are stale.
+    timeouts: VecDeque<Timeout>,
+    /// The number of slots that belong to the generator. They come first.
     concurrency: usize,
 }
 
-impl Clients {
+impl Slots {
     /// Creates `concurrency` slots, assigned to the nodes round-robin.
-    #[must_use]
-    pub(crate) fn new(concurrency: usize, nodes: usize, directory: &mut Directory) -> Clients {
-        let mut clients = Clients {
+    pub(super) fn new(concurrency: usize, directory: &mut Directory) -> Slots {
+        let mut slots = Slots {
             slots: Vec::with_capacity(concurrency),
             slot_of: Vec::new(),
             free: (0..concurrency).collect(),
@@ -75,70 +117,68 @@ impl Clients {
             concurrency,
         };
         for index in 0..concurrency {
-            clients.add_slot(index % nodes, index as u64, directory);
+            slots.add(index % directory.node_count(), index as u64, directory);
         }
-        clients
+        slots
     }
 
-    /// Adds one slot per node for final reads, with unused process numbers. Returns their indices.
-    pub(crate) fn add_readers(&mut self, nodes: usize, directory: &mut Directory) -> Vec<usize> {
-        let highest = self
-            .slots
-            .iter()
-            .map(|slot| slot.process)
-            .max()
-            .unwrap_or(0);
-        let step = self.concurrency.max(1) as u64;
-        let first = (highest / step + 1) * step;
-        (0..nodes)
-            .map(|node| self.add_slot(node, first + node as u64, directory))
+    /// Adds one slot per node, with unused process numbers. Returns their indices.
+    pub(super) fn add_one_per_node(&mut self, directory: &mut Directory) -> Vec<usize> {
+        let highest_process = self.slots.iter().map(|slot| slot.process).max();
+        let stride = self.concurrency.max(1) as u64;
+        let first_process = (highest_process.unwrap_or(0) / stride + 1) * stride;
+
+        (0..directory.node_count())
+            .map(|node| self.add(node, first_process + node as u64, directory))
             .collect()
     }
 
     /// Returns the slot at `index`.
-    #[must_use]
-    pub(crate) fn slot(&self, index: usize) -> &Slot {
+    pub(crate) fn get(&self, index: usize) -> &Slot {
         &self.slots[index]
     }
 
     /// Returns the operation that a slot has in flight.
-    pub(crate) fn pending_mut(&mut self, slot: usize) -> Option<&mut PendingOperation> {
+    pub(super) fn pending_mut(&mut self, slot: usize) -> Option<&mut PendingOperation> {
         self.slots[slot].pending.as_mut()
     }
 
+    /// Returns the operation of a slot that is known to have one in flight.
+    pub(super) fn expect_pending(&mut self, slot: usize) -> &mut PendingOperation {
+        self.pending_mut(slot)
+            .expect("the operation should be in flight")
+    }
+
     /// Returns the number of slots.
-    #[must_use]
-    pub(crate) fn len(&self) -> usize {
+    pub(super) fn len(&self) -> usize {
         self.slots.len()
     }
 
-    /// Returns the slot that currently uses the given client number.
-    #[must_use]
-    pub(crate) fn slot_of(&self, client_index: usize) -> Option<usize> {
-        self.slot_of.get(client_index).copied().flatten()
+    /// Returns the number of slots that belong to the generator.
+    pub(super) fn concurrency(&self) -> usize {
+        self.concurrency
+    }
+
+    /// Returns the slot that currently uses the endpoint `client`.
+    pub(crate) fn find(&self, client: Endpoint, directory: &Directory) -> Option<usize> {
+        *self.slot_of.get(directory.client_index(client))?
     }
 
     /// Returns the idle slots available to the generator, in arbitrary order.
-    #[must_use]
     pub(crate) fn free(&self) -> &[usize] {
         &self.free
     }
 
     /// Returns `true` if no operation is in flight.
-    #[must_use]
     pub(crate) fn is_idle(&self) -> bool {
         // The last slots usually finish last, so checking in reverse fails fastest.
         self.slots.iter().rev().all(|slot| slot.pending.is_none())
     }
 
     /// Marks an operation as in flight until `deadline`.
-    pub(crate) fn start_operation(
-        &mut self,
-        slot: usize,
-        pending: PendingOperation,
-        deadline: Time,
-    ) {
-        self.timeouts.push_back((deadline, slot, pending.op));
+    pub(super) fn start_operation(&mut self, slot: usize, pending: PendingOperation, deadline: Time) {
+        let op = pending.op;
+        self.timeouts.push_back(Timeout { deadline, slot, op });
         if let Some(position) = self.free.iter().position(|&free| free == slot) {
             self.free.swap_remove(position);
         }
@@ -147,20 +187,21 @@ impl Clients {
 
     /// Allocates the `msg_id` for a request that is about to be sent. Each client counts from 1
     /// without gaps.
-    pub(crate) fn next_msg_id(&mut self, slot: usize) -> u64 {
+    pub(super) fn next_msg_id(&mut self, slot: usize) -> u64 {
         let slot = &mut self.slots[slot];
         slot.last_msg_id += 1;
         slot.last_msg_id
     }
 
     /// Sets the node and the `msg_id` that a client program chose for its next request.
-    pub(crate) fn assign(&mut self, slot: usize, node: usize, msg_id: u64) {
+    pub(super) fn assign(&mut self, slot: usize, node: usize, msg_id: u64) {
         let slot = &mut self.slots[slot];
-        (slot.node, slot.last_msg_id) = (node, msg_id);
+        slot.node = node;
+        slot.last_msg_id = msg_id;
     }
 
     /// Removes and returns the slot's operation in flight.
-    pub(crate) fn take_operation(&mut self, slot: usize) -> Option<PendingOperation> {
+    pub(super) fn take_operation(&mut self, slot: usize) -> Option<PendingOperation> {
         let pending = self.slots[slot].pending.take()?;
         if slot < self.concurrency {
             self.free.push(slot);
@@ -169,13 +210,14 @@ impl Clients {
     }
 
     /// Gives a slot a new process number.
-    pub(crate) fn replace_process(&mut self, index: usize) {
+    pub(super) fn replace_process(&mut self, index: usize) {
         self.slots[index].process += self.concurrency as u64;
     }
 
     /// Gives a slot a new process number and client id.
-    pub(crate) fn retire(&mut self, index: usize, directory: &mut Directory) {
+    pub(super) fn retire(&mut self, index: usize, directory: &mut Directory) {
         self.replace_process(index);
+
         let client = directory.add_client();
         let slot = &mut self.slots[index];
         self.slot_of[directory.client_index(slot.client)] = None;
@@ -185,32 +227,24 @@ impl Clients {
     }
 
     /// Returns the earliest deadline of an operation in flight.
-    pub(crate) fn next_timeout(&mut self) -> Option<Time> {
-        while let Some(&(deadline, slot, op)) = self.timeouts.front() {
-            let waiting = self.slots[slot]
-                .pending
-                .as_ref()
-                .is_some_and(|pending| pending.op == op);
-            if waiting {
-                return Some(deadline);
+    pub(super) fn next_timeout(&mut self) -> Option<Time> {
+        while let Some(timeout) = self.timeouts.front() {
+            let pending = self.slots[timeout.slot].pending.as_ref();
+            if pending.is_some_and(|pending| pending.op == timeout.op) {
+                return Some(timeout.deadline);
             }
             self.timeouts.pop_front();
         }
         None
     }
 
-    /// Pops a slot whose operation has timed out by `now`.
-    pub(crate) fn poll_timeout(&mut self, now: Time) -> Option<usize> {
-        let due = self.next_timeout().is_some_and(|deadline| deadline <= now);
-        due.then(|| {
-            self.timeouts
-                .pop_front()
-                .expect("a due timeout should be queued")
-                .1
-        })
+    /// Removes the deadline that [`Slots::next_timeout`] has just returned, and returns its slot.
+    pub(super) fn pop_timeout(&mut self) -> usize {
+        let timeout = self.timeouts.pop_front();
+        timeout.expect("a timeout should be due").slot
     }
 
-    fn add_slot(&mut self, node: usize, process: u64, directory: &mut Directory) -> usize {
+    fn add(&mut self, node: usize, process: u64, directory: &mut Directory) -> usize {
         let client = directory.add_client();
         let index = self.slots.len();
         self.slots.push(Slot {
@@ -226,16 +260,9 @@ impl Clients {
 
     fn register(&mut self, client: Endpoint, slot: usize, directory: &Directory) {
         let number = directory.client_index(client);
-        self.slot_of
-            .resize((number + 1).max(self.slot_of.len()), None);
+        if self.slot_of.len() <= number {
+            self.slot_of.resize(number + 1, None);
+        }
         self.slot_of[number] = Some(slot);
     }
-}
-
-/// Maps a `uniform` sample from 0 to 1 to a delay between 0 and `2 / rate` seconds.
-///
-/// The delay is at least 1 ns, because virtual time would otherwise never advance.
-#[must_use]
-pub(crate) fn interval(rate: f64, uniform: f64) -> Duration {
-    Duration::from_secs_f64((2.0 * uniform / rate).clamp(1e-9, 1e9))
 }

@@ -1,4 +1,4 @@
-//! Node startup and exit: spawning, `init`, `topology`, and the handling of crashes.
+//! Node startup and exit: `init`, `topology`, and the handling of crashes.
 //!
 //! ```text
 //!   Started ─► init ─► init_ok ─► topology ─► topology_ok ─► up     (each request has a timeout)
@@ -7,571 +7,364 @@
 //! Time zero of the fault schedule is when all nodes are first up. A node that fails to start
 //! before then ends the run. A node that fails to restart later is considered permanently crashed.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use rustc_hash::FxHashMap;
 use swelkie_network::Endpoint;
-use swelkie_protocol::text::{excerpt, excerpt_of_prefix};
+use swelkie_protocol::text::excerpt;
 use swelkie_protocol::{Body, Time};
 use swelkie_workloads::ReplyFields;
 
-use super::state::NodeStatus;
-use crate::{
-    Directory, EndReason, Engine, Exit, Input, Output, Packet, Payload, Stage, Violation,
-    ViolationKind,
-};
+use super::Fleet;
+use super::control::RequestId;
+use super::state::{NodeStatus, Stdin};
+use crate::context::{Context, Effect};
+use crate::io::{Exit, Output};
+use crate::messaging::Packet;
+use crate::schema::check_reply_schema;
+use crate::stage::EndReason;
+use crate::violations::ViolationKind;
 
-/// The age at which a partial line counts as a violation. On a busy machine, a node may pause
-/// briefly in the middle of a line.
-const PARTIAL_LINE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The time that an unresponsive node gets to exit after its stdin is closed.
 const EXIT_GRACE_PERIOD: Duration = Duration::from_secs(1);
 
-/// The client that sends `init` and `topology`.
-pub(crate) struct ControlClient {
-    /// The control client's endpoint, which is an ordinary client endpoint.
-    pub client: Endpoint,
-    /// Number of requests sent to each node. `msg_id`s count from 1 per node, so that all nodes get
-    /// an identical `topology` body and can share one allocation.
-    sent: FxHashMap<usize, u64>,
-    /// Requests without a reply, by node and `msg_id`.
-    pending: BTreeMap<(usize, u64), PendingRequest>,
-    /// The request deadlines in ascending order. Entries that match no pending request are stale.
-    deadlines: VecDeque<(Time, (usize, u64))>,
-    /// The `msg_id` and body of the last `topology` request.
-    topology: Option<(u64, Body)>,
-    /// The ids of all nodes, as a JSON array.
-    members: String,
-    /// The first node that failed to start, and its violation.
-    failed: Option<(usize, ViolationKind)>,
-    /// Nodes that failed to start and have not exited yet. Their stderr arrives with the exit.
+/// The classification of a message to the control client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ControlReply {
+    /// The control client was waiting for the message, and has handled it.
+    Awaited,
+    /// The message replies to a request that has timed out or was already answered.
+    Late,
+    /// The message matches no request.
+    Unexpected,
+}
+
+/// The failures of the first startup, whose evidence is still being collected.
+pub(super) struct FailedStartup {
+    /// The first node that failed.
+    node: usize,
+    /// The violation of that node.
+    kind: ViolationKind,
+    /// The failed nodes that have not exited yet. Their stderr arrives with the exit.
     exiting: BTreeSet<usize>,
 }
 
-/// A request without a reply.
-#[derive(Clone, Copy)]
-struct PendingRequest {
-    incarnation: u32,
-    deadline: Time,
-}
-
-impl ControlClient {
-    /// Creates the control client and registers it in `directory`.
-    #[must_use]
-    pub(crate) fn new(directory: &mut Directory) -> ControlClient {
-        ControlClient {
-            client: directory.add_client(),
-            sent: FxHashMap::default(),
-            pending: BTreeMap::new(),
-            deadlines: VecDeque::new(),
-            topology: None,
-            members: String::new(),
-            failed: None,
-            exiting: BTreeSet::new(),
-        }
-    }
-
-    /// Returns `true` if request `msg_id` was sent to any incarnation of `node`.
-    #[must_use]
-    pub(crate) fn has_sent(&self, node: usize, msg_id: u64) -> bool {
-        let sent = self.sent.get(&node).copied().unwrap_or(0);
-        (1..=sent).contains(&msg_id)
-    }
-
-    /// Returns the earliest deadline of a pending request.
-    pub(crate) fn next_deadline(&mut self) -> Option<Time> {
-        while let Some((deadline, request)) = self.deadlines.front() {
-            if self
-                .pending
-                .get(request)
-                .is_some_and(|pending| pending.deadline == *deadline)
-            {
-                return Some(*deadline);
-            }
-            self.deadlines.pop_front();
-        }
-        None
-    }
-
-    fn register(&mut self, node: usize, incarnation: u32, deadline: Time) -> u64 {
-        let sent = self.sent.entry(node).or_default();
-        *sent += 1;
-        let pending = PendingRequest {
-            incarnation,
-            deadline,
-        };
-        self.pending.insert((node, *sent), pending);
-        self.deadlines.push_back((deadline, (node, *sent)));
-        *sent
-    }
-
-    /// Moves the deadline of the node's pending requests to `deadline`.
-    pub(crate) fn postpone(&mut self, node: usize, deadline: Time) {
-        for (&request, pending) in self.pending.range_mut((node, 0)..=(node, u64::MAX)) {
-            pending.deadline = deadline;
-            let position = self.deadlines.partition_point(|entry| entry.0 <= deadline);
-            self.deadlines.insert(position, (deadline, request));
-        }
-    }
-}
-
-impl Engine {
-    /// Starts the run by queuing every node for spawning.
-    pub(crate) fn start_nodes(&mut self) {
-        let members = serde_json::to_string(&self.config.nodes);
-        self.control.members = members.expect("strings should always serialize");
-        for node in 0..self.config.nodes.len() {
-            self.fleet.enqueue(node);
-        }
-        self.spawn_queued();
-        self.spawn_programs(self.config.options.spawn_limit.max(1));
-    }
-
-    /// Spawns queued nodes, up to the spawn limit.
-    pub(crate) fn spawn_queued(&mut self) {
-        while self.control.failed.is_none()
-            && let Some(node) = self.fleet.next_spawn()
-        {
-            let incarnation = self.fleet.node(node).incarnation;
-            let wipe = std::mem::take(&mut self.fleet.node_mut(node).wipe);
-            self.fleet.node_mut(node).was_wiped |= wipe;
-            self.outputs.push_back(Output::Start {
-                node,
-                incarnation,
-                wipe,
-            });
-        }
-    }
-
-    /// Handles an event about a node's process.
-    pub(crate) fn handle_node_event(&mut self, now: Time, input: Input) {
-        match input {
-            Input::Started { node, incarnation } if self.fleet.is_current(node, incarnation) => {
-                self.handle_started(now, node);
-            }
-            Input::SpawnFailed {
-                node,
-                incarnation,
-                error,
-            } if self.fleet.is_current(node, incarnation) => {
-                let name = self.config.nodes[node].clone();
-                self.crash(now, node, ViolationKind::SpawnFailed, || {
-                    format!("{name} could not be started: {error}; check the `--bin` path, its permissions and its shebang line")
-                });
-            }
-            Input::DiscardedLine {
-                node,
-                incarnation,
-                prefix,
-                len,
-                too_long,
-            } if self.fleet.is_current(node, incarnation) => {
-                self.handle_discarded_line(now, node, &prefix, len, too_long);
-            }
-            Input::PartialLine {
-                node,
-                incarnation,
-                prefix,
-                len,
-            } if self.fleet.is_current(node, incarnation) => {
-                let snippet = excerpt_of_prefix(&prefix, len, 120);
-                let description = format!("{len} bytes without a trailing newline: `{snippet}`");
-                let partial_line = &mut self.fleet.node_mut(node).partial_line;
-                // The same line may be reported again as it grows, so keep the original time.
-                let since = partial_line.as_ref().map_or(now, |(since, _)| *since);
-                *partial_line = Some((since, description));
-            }
-            Input::StdoutClosed { node, incarnation }
-                if self.fleet.is_current(node, incarnation) =>
-            {
-                let name = &self.config.nodes[node];
-                self.violations.record(ViolationKind::StdoutClosed, node, now, || {
-                    format!("{name} closed its stdout but is still running, so it can no longer reply; expected stdout to stay open until EOF on stdin")
-                });
-            }
-            Input::StdinClosed { node, incarnation }
-                if self.fleet.is_current(node, incarnation)
-                    && self.fleet.node(node).wrote_after_eof.is_none() =>
-            {
-                let name = &self.config.nodes[node];
-                self.violations.record(ViolationKind::StdinClosed, node, now, || {
-                    format!("{name} closed its stdin but is still running, so it can no longer receive messages; expected it to read stdin until EOF")
-                });
-            }
-            Input::Exited {
-                node,
-                incarnation,
-                exit,
-                stderr_tail,
-            } if self.fleet.node(node).incarnation == incarnation => {
-                self.handle_exit(now, node, exit, &stderr_tail);
-            }
-            _ => {}
-        }
-        self.update_stage(now);
-    }
-
-    fn handle_started(&mut self, now: Time, node: usize) {
-        if self.fleet.node(node).status != NodeStatus::Spawning {
+impl Fleet {
+    /// Sends `init` to a node whose process has started.
+    pub(crate) fn on_started(&mut self, now: Time, node: usize, cx: &mut Context) {
+        if self.nodes[node].status != NodeStatus::Spawning {
             return;
         }
-        self.fleet.set_status(node, NodeStatus::Init);
-        if self.fleet.node(node).pauses > 0 {
-            self.pause(node);
-            self.nemesis.note_paused(node);
+        self.set_status(node, NodeStatus::Init);
+
+        if self.nodes[node].pauses > 0 {
+            self.pause(node, cx);
+            cx.emit(Effect::StartedPaused { node });
         }
-        let name = serde_json::to_string(&self.config.nodes[node])
-            .expect("strings should always serialize");
-        let members = &self.control.members;
-        let init = [
-            "{\"type\":\"init\",\"node_id\":",
-            &name,
-            ",\"node_ids\":",
-            members,
-            "}",
-        ];
-        let init = Body::concat(&init);
-        self.send_control_request(now, node, |msg_id| {
-            init.with_field("msg_id", &msg_id.to_string())
+
+        let msg_id = self.register_request(now, node);
+        let init = self.control.init_body(cx.directory.node_name(node), msg_id);
+        cx.send(cx.control, Endpoint(node as u32), init);
+    }
+
+    pub(crate) fn on_spawn_failed(&mut self, now: Time, node: usize, error: &str, cx: &mut Context) {
+        let kind = ViolationKind::SpawnFailed;
+        cx.record_violation(now, node, kind, || {
+            format!(
+                "could not be started: {error}; check the `--bin` path, its permissions and its \
+                 shebang line"
+            )
         });
+        self.crash(node, kind, cx);
     }
 
-    /// Sends a control request and starts its timeout. `body` receives the `msg_id`.
-    fn send_control_request(&mut self, now: Time, node: usize, body: impl FnOnce(u64) -> Body) {
-        let incarnation = self.fleet.node(node).incarnation;
-        let deadline = now + self.config.init_timeout;
-        let msg_id = self.control.register(node, incarnation, deadline);
-        let (body, claimed_src) = (body(msg_id), None);
-        let dest = Endpoint(node as u32);
-        self.send(
-            now,
-            self.control.client,
-            dest,
-            Payload { body, claimed_src },
-        );
+    /// Starts the timeout of a new request to `node`, and returns the request's `msg_id`.
+    fn register_request(&mut self, now: Time, node: usize) -> u64 {
+        let incarnation = self.nodes[node].incarnation;
+        let deadline = now + self.init_timeout;
+        self.control.register(node, incarnation, deadline)
     }
 
-    /// Handles a message that was delivered to the control client.
-    pub(crate) fn handle_control_reply(&mut self, now: Time, packet: &Packet<Payload>) {
+    /// Handles a message from a node to the control client, if the client was waiting for it.
+    pub(crate) fn on_control_reply(
+        &mut self,
+        now: Time,
+        packet: &Packet,
+        cx: &mut Context,
+    ) -> ControlReply {
         let node = packet.src.index();
         let body = &packet.payload.body;
-        let header = body.header();
-        let reply_to = header.as_ref().ok().and_then(|header| header.in_reply_to());
-        let request = (node, reply_to.unwrap_or(0));
-        let pending = self.control.pending.get(&request);
-        let state = self.fleet.node(node);
-        if pending.is_none_or(|pending| pending.incarnation != state.incarnation) {
-            let is_init_ok = header.as_ref().is_ok_and(|header| header.kind == "init_ok");
-            if state.status == NodeStatus::Init && is_init_ok && reply_to.is_none() {
-                // This was the node's reply, so there is no point in waiting for the timeout.
-                self.journal.record_delivery(now, packet.id);
-                self.traffic.record_delivery(packet.src, packet.dest, 0);
-                self.handle_uncorrelated_init_ok(now, node, body);
-                self.update_stage(now);
+        let Ok(header) = body.header() else {
+            return ControlReply::Unexpected;
+        };
+
+        let Some(msg_id) = header.in_reply_to() else {
+            if self.nodes[node].status != NodeStatus::Init || header.kind != "init_ok" {
+                return ControlReply::Unexpected;
+            }
+            // This was the node's reply, so there is no point in waiting for the timeout.
+            cx.record_client_delivery(now, packet);
+            self.reject_uncorrelated_init_ok(now, node, body, cx);
+            return ControlReply::Awaited;
+        };
+
+        let request = RequestId { node, msg_id };
+        if self.control.awaited_incarnation(request) != Some(self.nodes[node].incarnation) {
+            let is_reply = matches!(&*header.kind, "init_ok" | "topology_ok" | "error");
+            return if is_reply && self.control.has_sent(request) {
+                ControlReply::Late
             } else {
-                self.handle_unexpected_reply(now, packet);
-            }
-            return;
+                ControlReply::Unexpected
+            };
         }
-        self.journal.record_delivery(now, packet.id);
-        self.traffic.record_delivery(packet.src, packet.dest, 0);
-        let status = state.status;
-        self.control.pending.remove(&request);
-        let kind = header.map(|header| header.kind).unwrap_or_default();
-        match status {
-            NodeStatus::Init if kind == "init_ok" => self.handle_init_ok(now, node),
+
+        cx.record_client_delivery(now, packet);
+        self.control.close(request);
+        self.on_awaited_reply(now, packet, &header.kind, cx);
+        ControlReply::Awaited
+    }
+
+    /// Handles the reply to `init` or `topology`, which has the type `kind`.
+    fn on_awaited_reply(&mut self, now: Time, packet: &Packet, kind: &str, cx: &mut Context) {
+        let node = packet.src.index();
+        let body = &packet.payload.body;
+        let (violation, request) = match self.nodes[node].status {
+            NodeStatus::Init if kind == "init_ok" => return self.on_init_ok(now, node, cx),
             NodeStatus::Topology if kind == "topology_ok" => {
-                self.check_reply_schema(now, packet, &ReplyFields::parse(body), None);
-                self.mark_up(now, node);
+                check_reply_schema(now, packet, &ReplyFields::parse(body), None, cx);
+                return self.mark_up(now, node, cx);
             }
-            NodeStatus::Init => {
-                self.handle_rejection(now, node, ViolationKind::InitRejected, "init", body)
-            }
-            NodeStatus::Topology => {
-                self.handle_rejection(now, node, ViolationKind::TopologyRejected, "topology", body)
-            }
-            _ => {}
-        }
-        self.update_stage(now);
+            NodeStatus::Init => (ViolationKind::InitRejected, "init"),
+            NodeStatus::Topology => (ViolationKind::TopologyRejected, "topology"),
+            // The node replied just before a kill landed.
+            _ => return,
+        };
+
+        cx.record_violation(now, node, violation, || {
+            format!(
+                "replied to {request} with `{}`; expected {}",
+                excerpt(body.as_bytes(), 120),
+                expected_reply(request)
+            )
+        });
+        self.crash(node, violation, cx);
     }
 
-    fn handle_init_ok(&mut self, now: Time, node: usize) {
-        self.fleet.set_status(node, NodeStatus::Topology);
-        self.spawn_queued();
-        match self.config.topology.clone() {
-            Some(topology) => {
-                let last = self.control.topology.take();
-                let mut numbered = None;
-                self.send_control_request(now, node, |msg_id| {
-                    let cached = last.filter(|(number, _)| *number == msg_id);
-                    let fresh = || topology.with_field("msg_id", &msg_id.to_string());
-                    let body = cached.map_or_else(fresh, |(_, body)| body);
-                    numbered = Some((msg_id, body.clone()));
-                    body
-                });
-                self.control.topology = numbered;
-            }
-            None => self.mark_up(now, node),
+    fn on_init_ok(&mut self, now: Time, node: usize, cx: &mut Context) {
+        self.set_status(node, NodeStatus::Topology);
+        self.spawn_queued(cx);
+
+        if self.control.sends_topology() {
+            let msg_id = self.register_request(now, node);
+            let topology = self.control.topology_body(msg_id);
+            cx.send(cx.control, Endpoint(node as u32), topology);
+        } else {
+            self.mark_up(now, node, cx);
         }
-        self.deliver_queued(now, node);
+        cx.emit(Effect::DeliverQueued { node });
     }
 
-    fn mark_up(&mut self, now: Time, node: usize) {
-        self.fleet.set_status(node, NodeStatus::Up);
-        self.history.nodes[node].last_served = now.nanos();
-        self.monitors.remove(&node);
-        if self.stage != Stage::Starting {
-            self.fleet.node_mut(node).last_affected = Some(now);
-            self.nemesis.note_restarted(node);
+    fn mark_up(&mut self, now: Time, node: usize, cx: &mut Context) {
+        self.set_status(node, NodeStatus::Up);
+        cx.emit(Effect::NodeUp { node });
+
+        if !self.is_first_startup {
+            self.nodes[node].last_affected = Some(now);
+            self.restarts += 1;
         }
     }
 
-    fn handle_rejection(
+    /// Fails a node whose `init_ok` has no valid `in_reply_to`.
+    fn reject_uncorrelated_init_ok(
         &mut self,
         now: Time,
         node: usize,
-        kind: ViolationKind,
-        request: &str,
         body: &Body,
+        cx: &mut Context,
     ) {
-        let name = self.config.nodes[node].clone();
-        let snippet = excerpt(body.as_bytes(), 120);
-        self.crash(now, node, kind, || {
-            format!("{name} replied to {request} with `{snippet}`; expected {{\"type\":\"{request}_ok\",\"in_reply_to\":…}}")
+        let kind = ViolationKind::InitRejected;
+        cx.record_violation(now, node, kind, || {
+            format!(
+                "replied to init without an integer `in_reply_to`: `{}`; expected the `msg_id` of \
+                 the request",
+                excerpt(body.as_bytes(), 120)
+            )
         });
+        self.crash(node, kind, cx);
     }
 
-    /// Handles an `init_ok` that has no valid `in_reply_to`.
-    fn handle_uncorrelated_init_ok(&mut self, now: Time, node: usize, body: &Body) {
-        let name = self.config.nodes[node].clone();
-        let snippet = excerpt(body.as_bytes(), 120);
-        self.crash(now, node, ViolationKind::InitRejected, || {
-            format!("{name} replied to init without an integer `in_reply_to`: `{snippet}`; expected the `msg_id` of the request")
-        });
+    /// Returns the earliest deadline for a reply to `init` or `topology`.
+    pub(crate) fn next_deadline(&mut self) -> Option<Time> {
+        self.control.next_deadline()
     }
 
-    /// Handles the expiry of the earliest `init` or `topology` deadline.
-    pub(crate) fn handle_startup_timeout(&mut self, now: Time) {
-        let Some((_, request)) = self.control.deadlines.pop_front() else {
+    /// Handles the expiry of [`Fleet::next_deadline`].
+    pub(crate) fn on_deadline(&mut self, now: Time, cx: &mut Context) {
+        let Some(request) = self.control.pop_deadline() else {
             return;
         };
-        let Some(&PendingRequest { incarnation, .. }) = self.control.pending.get(&request) else {
+        let node = request.node;
+        if self.control.awaited_incarnation(request) != Some(self.nodes[node].incarnation) {
+            self.control.close(request);
             return;
-        };
-        let node = request.0;
-        let state = self.fleet.node(node);
-        if state.incarnation == incarnation && state.paused {
+        }
+
+        if self.nodes[node].is_paused {
             // A paused node cannot reply. Its timeout restarts when it resumes.
-            self.control.postpone(node, now + self.config.init_timeout);
-            return;
-        }
-        if state.incarnation == incarnation && self.has_no_output(node) {
+            self.control.postpone(node, now + self.init_timeout);
+        } else if self.has_no_output(node, cx) {
             // The reply may be stuck in an unflushed buffer. Closing stdin makes the node flush it.
-            self.fleet.node_mut(node).wrote_after_eof = Some(false);
+            self.nodes[node].stdin = Stdin::Closed;
             self.control.postpone(node, now + EXIT_GRACE_PERIOD);
-            self.outputs.push_back(Output::CloseStdin { node });
-            return;
-        }
-        self.control.pending.remove(&request);
-        if state.incarnation == incarnation {
-            self.fail_startup(now, node);
+            cx.output(Output::CloseStdin { node });
+        } else {
+            self.control.close(request);
+            self.time_out(now, node, cx);
         }
     }
 
     /// Returns `true` if a node in its first `init` has written nothing and still has its stdin.
-    fn has_no_output(&self, node: usize) -> bool {
-        let state = self.fleet.node(node);
+    fn has_no_output(&self, node: usize, cx: &Context) -> bool {
+        let state = &self.nodes[node];
         let is_first_init = state.incarnation == 0 && state.status == NodeStatus::Init;
-        let has_violation = || {
-            self.violations
-                .iter()
-                .any(|violation| violation.node == node)
-        };
         is_first_init
-            && state.wrote_after_eof.is_none()
+            && state.stdin == Stdin::Open
             && state.partial_line.is_none()
-            && !has_violation()
+            && cx.violations.iter().all(|violation| violation.node != node)
     }
 
     /// Fails a node that did not reply to `init` or `topology`.
-    fn fail_startup(&mut self, now: Time, node: usize) {
-        let state = self.fleet.node(node);
-        let (kind, request) = match state.status {
+    fn time_out(&mut self, now: Time, node: usize, cx: &mut Context) {
+        let (kind, request) = match self.nodes[node].status {
             NodeStatus::Init => (ViolationKind::InitTimeout, "init"),
             NodeStatus::Topology => (ViolationKind::TopologyTimeout, "topology"),
             _ => return,
         };
-        let wrote_after_eof = state.wrote_after_eof == Some(true);
-        let name = self.config.nodes[node].clone();
-        let timeout = self.config.init_timeout;
-        let partial_line = self.partial_line_note(node);
-        // If the node wrote a malformed reply, lead with that violation.
-        let lost_reply =
-            |violation: &&Violation| violation.node == node && violation.kind.can_lose_reply();
-        let bad_reply = self.violations.iter().find(lost_reply);
-        let bad_reply = bad_reply.map(|violation| violation.description.clone());
-        self.crash(now, node, kind, || match bad_reply {
-            _ if wrote_after_eof => format!("{name} did not reply to {request} within {timeout:?}, but wrote output as soon as its stdin was closed, so its stdout is buffered; flush stdout after every line"),
-            Some(description) => format!("{description}. It did not reply to {request} within {timeout:?}"),
-            None => format!("{name} did not reply to {request} within {timeout:?}{partial_line}; expected {{\"type\":\"{request}_ok\",\"in_reply_to\":…}} and a newline on stdout, flushed (use `--init-timeout` to wait longer)"),
-        });
+
+        let description = self.describe_timeout(node, request, cx);
+        cx.violations.record(kind, node, now, || description);
+        self.crash(node, kind, cx);
     }
 
-    /// Returns a clause about the node's partial line, which may explain a missing reply. Returns
-    /// an empty string if there is no partial line.
-    pub(crate) fn partial_line_note(&self, node: usize) -> String {
-        let partial_line = self.fleet.node(node).partial_line.as_ref();
-        partial_line.map_or_else(String::new, |(_, line)| format!("; it wrote {line}"))
-    }
-
-    /// Records a violation for each line that has long been incomplete at the end of the run.
-    pub(crate) fn report_partial_lines(&mut self, now: Time) {
-        for (node, name) in self.config.nodes.iter().enumerate() {
-            let partial_line = self.fleet.node_mut(node).partial_line.take();
-            if let Some((since, line)) =
-                partial_line.filter(|(since, _)| now - *since >= PARTIAL_LINE_TIMEOUT)
-            {
-                self.violations.record(ViolationKind::IncompleteLine, node, since, || {
-                    format!("{name} wrote {line}, and never completed the line; end every message with a newline and flush stdout")
-                });
-            }
+    fn describe_timeout(&self, node: usize, request: &str, cx: &Context) -> String {
+        let name = cx.directory.node_name(node);
+        let problem = format!("did not reply to {request} within {:?}", self.init_timeout);
+        if self.nodes[node].stdin == Stdin::ClosedAndFlushed {
+            return format!(
+                "{name} {problem}, but wrote output as soon as its stdin was closed, so its stdout \
+                 is buffered; flush stdout after every line"
+            );
         }
+
+        // If the node wrote a malformed reply, lead with that violation.
+        let lost_reply = cx
+            .violations
+            .iter()
+            .find(|violation| violation.node == node && violation.kind.can_lose_reply());
+        if let Some(violation) = lost_reply {
+            return format!("{}. It {problem}", violation.description);
+        }
+
+        format!(
+            "{name} {problem}{}; expected {} and a newline on stdout, flushed (use \
+             `--init-timeout` to wait longer)",
+            self.partial_line_note(node),
+            expected_reply(request)
+        )
     }
 
-    fn handle_discarded_line(
+    /// Handles the exit of a node's latest process.
+    pub(crate) fn on_exit(
         &mut self,
         now: Time,
         node: usize,
-        prefix: &[u8],
-        len: u64,
-        too_long: bool,
+        exit: Exit,
+        stderr_tail: &str,
+        cx: &mut Context,
     ) {
-        let name = &self.config.nodes[node];
-        let snippet = excerpt_of_prefix(prefix, len, 120);
-        if too_long {
-            self.violations.record(ViolationKind::LineTooLong, node, now, || {
-                format!("{name} wrote a line of {len} bytes, which exceeds the length limit and was discarded: `{snippet}`")
-            });
-        } else {
-            self.violations.record(ViolationKind::IncompleteLine, node, now, || {
-                format!("{name} wrote {len} bytes without a trailing newline before its stdout ended: `{snippet}`; end every message with a newline and flush stdout")
-            });
-        }
-    }
-
-    /// Handles the exit of a node's process.
-    fn handle_exit(&mut self, now: Time, node: usize, exit: Exit, stderr_tail: &str) {
-        self.drop_queued(now, node);
-        let state = self.fleet.node_mut(node);
-        (state.paused, state.stopping) = (false, false);
+        cx.emit(Effect::DropQueued { node });
+        let state = &mut self.nodes[node];
+        state.is_paused = false;
+        state.is_stopping = false;
         state.partial_line = None;
-        match self.fleet.node(node).status {
+
+        match state.status {
+            NodeStatus::Waiting | NodeStatus::Down => return,
             NodeStatus::Dying => {
-                self.fleet.set_status(node, NodeStatus::Down);
-                self.maybe_restart(node);
+                self.set_status(node, NodeStatus::Down);
+                self.restart_if_released(node, cx);
                 return;
             }
             // The node had already failed, and the engine killed it.
-            NodeStatus::Crashed => {
-                self.violations.attach_stderr(node, stderr_tail);
-                self.control.exiting.remove(&node);
-                return;
+            NodeStatus::Crashed => {}
+            NodeStatus::Init if state.stdin != Stdin::Open => self.time_out(now, node, cx),
+            NodeStatus::Spawning | NodeStatus::Init | NodeStatus::Topology | NodeStatus::Up => {
+                cx.record_violation(now, node, ViolationKind::Crashed, || {
+                    format!("{exit} unexpectedly; a node must keep running until EOF on stdin")
+                });
+                self.crash(node, ViolationKind::Crashed, cx);
             }
-            NodeStatus::Init if self.fleet.node(node).wrote_after_eof.is_some() => {
-                self.fail_startup(now, node);
-                self.violations.attach_stderr(node, stderr_tail);
-                self.control.exiting.remove(&node);
-                return;
-            }
-            NodeStatus::Waiting | NodeStatus::Down => return,
-            NodeStatus::Spawning | NodeStatus::Init | NodeStatus::Topology | NodeStatus::Up => {}
         }
-        let name = self.config.nodes[node].clone();
-        self.crash(now, node, ViolationKind::Crashed, || {
-            format!("{name} {exit} unexpectedly; a node must keep running until EOF on stdin")
-        });
-        self.violations.attach_stderr(node, stderr_tail);
+
+        cx.violations.attach_stderr(node, stderr_tail);
+        if let Some(failed) = &mut self.failed_startup {
+            failed.exiting.remove(&node);
+        }
     }
 
-    /// Ends the run if a node failed to start and all the evidence has arrived.
+    /// Returns the node that failed the first startup, once all the evidence has arrived.
     ///
     /// Live nodes start a few milliseconds apart, and so time out a few milliseconds apart. After
     /// a timeout the run waits for the other deadlines, so that it reports every node that hangs.
-    pub(crate) fn maybe_abort_startup(&mut self, now: Time) {
-        let Some((node, kind)) = self.control.failed else {
-            return;
-        };
-        let timed_out = matches!(
-            kind,
+    pub(crate) fn startup_failure(&self) -> Option<usize> {
+        let failed = self.failed_startup.as_ref()?;
+        let has_timed_out = matches!(
+            failed.kind,
             ViolationKind::InitTimeout | ViolationKind::TopologyTimeout
         );
-        let is_starting = |node| {
-            matches!(
-                self.fleet.node(node).status,
-                NodeStatus::Spawning | NodeStatus::Init | NodeStatus::Topology
-            )
-        };
-        let waiting = timed_out && (0..self.config.nodes.len()).any(is_starting);
-        if !waiting && self.control.exiting.is_empty() {
-            self.finish(now, EndReason::StartFailed { node });
-        }
+        let awaits_others =
+            has_timed_out && self.nodes.iter().any(|state| state.status.is_starting());
+        (!awaits_others && failed.exiting.is_empty()).then_some(failed.node)
     }
 
-    /// Drops the queued messages of a node that went down, and completes its operations.
-    ///
-    /// If `awaits_replies` is set, an operation whose reply is in flight stays pending.
-    pub(crate) fn abandon(&mut self, now: Time, node: usize, awaits_replies: bool) {
-        self.drop_queued(now, node);
-        let mut answered = BTreeSet::new();
-        if awaits_replies {
-            answered.extend(self.network.queued().map(|packet| packet.dest));
-        }
-        for slot in 0..self.clients.len() {
-            let state = self.clients.slot(slot);
-            if state.node == node && !answered.contains(&state.client) {
-                self.abandon_operation(now, slot);
-            }
-        }
-    }
+    /// Marks a node as permanently crashed after a violation of this `kind`, and kills the node if
+    /// it is still running. During the first startup, this ends the run.
+    fn crash(&mut self, node: usize, kind: ViolationKind, cx: &mut Context) {
+        self.set_status(node, NodeStatus::Crashed);
+        cx.emit(Effect::NodeLost { node });
+        cx.emit(Effect::DropQueued { node });
+        cx.emit(Effect::AbandonOperations {
+            node,
+            awaits_replies: false,
+        });
 
-    pub(crate) fn drop_queued(&mut self, now: Time, node: usize) {
-        for packet in self.fleet.take_queued(node) {
-            let reason = crate::DropReason::NodeDown;
-            self.traffic.record_drop(reason);
-            self.journal.record_drop(now, packet.id, reason.as_str());
-        }
-    }
-
-    /// Marks a node as permanently crashed and kills it if necessary. During startup, this ends
-    /// the run.
-    fn crash(
-        &mut self,
-        now: Time,
-        node: usize,
-        kind: ViolationKind,
-        description: impl FnOnce() -> String,
-    ) {
-        self.violations.record(kind, node, now, description);
-        self.fleet.set_status(node, NodeStatus::Crashed);
-        self.history.nodes[node].checked = false;
-        self.abandon(now, node, false);
         let is_running = !matches!(kind, ViolationKind::Crashed | ViolationKind::SpawnFailed);
         if is_running {
-            let power_loss = false;
-            self.outputs.push_back(Output::Kill { node, power_loss });
+            cx.output(Output::Kill {
+                node,
+                power_loss: false,
+            });
         }
-        match (self.stage, kind) {
-            (Stage::Starting, ViolationKind::SpawnFailed) => {
-                self.finish(now, EndReason::SpawnFailed { node });
-            }
+
+        if !self.is_first_startup {
+            self.spawn_queued(cx);
+        } else if kind == ViolationKind::SpawnFailed {
+            cx.finish(EndReason::SpawnFailed { node });
+        } else if is_running {
             // Wait for the exit, which brings the stderr that may explain the failure.
-            (Stage::Starting, _) if is_running => {
-                self.control.failed.get_or_insert((node, kind));
-                self.control.exiting.insert(node);
-            }
-            (Stage::Starting, _) => self.finish(now, EndReason::StartFailed { node }),
-            _ => self.spawn_queued(),
+            let failed = self.failed_startup.get_or_insert_with(|| FailedStartup {
+                node,
+                kind,
+                exiting: BTreeSet::new(),
+            });
+            failed.exiting.insert(node);
+        } else {
+            cx.finish(EndReason::StartFailed { node });
         }
     }
+}
+
+/// Returns the outline of a successful reply to `request`.
+fn expected_reply(request: &str) -> String {
+    format!(r#"{{"type":"{request}_ok","in_reply_to":…}}"#)
 }

@@ -22,17 +22,20 @@ impl Directory {
     /// Creates a directory with the given nodes and services, and no clients.
     #[must_use]
     pub fn new(nodes: &[NodeId], services: &[&str]) -> Directory {
-        let is_default = |(index, name): (usize, &NodeId)| name.as_str() == format!("n{index}");
-        let services = services.iter().map(|&name| NodeId::from(name));
-        let names: Vec<NodeId> = nodes.iter().cloned().chain(services.clone()).collect();
-        let by_name = (0..).map(Endpoint);
+        let mut names = nodes.to_vec();
+        names.extend(services.iter().map(|&name| NodeId::from(name)));
+
+        let default_names = nodes
+            .iter()
+            .enumerate()
+            .all(|(index, name)| name.as_str() == format!("n{index}"));
         Directory {
             layout: Layout {
                 nodes: nodes.len() as u32,
                 services: services.len() as u32,
             },
-            by_name: names.iter().cloned().zip(by_name).collect(),
-            default_names: nodes.iter().enumerate().all(is_default),
+            by_name: names.iter().cloned().zip((0..).map(Endpoint)).collect(),
+            default_names,
             names,
         }
     }
@@ -66,6 +69,23 @@ impl Directory {
         &self.names[endpoint.index()]
     }
 
+    pub(crate) fn node_count(&self) -> usize {
+        self.layout.nodes as usize
+    }
+
+    pub(crate) fn node_name(&self, node: usize) -> &NodeId {
+        &self.names[node]
+    }
+
+    /// Returns the names of all nodes.
+    pub(crate) fn nodes(&self) -> &[NodeId] {
+        &self.names[..self.node_count()]
+    }
+
+    pub(crate) fn is_node(&self, endpoint: Endpoint) -> bool {
+        self.role(endpoint) == Role::Node
+    }
+
     /// Returns the role of an endpoint: node, service or client.
     #[must_use]
     pub fn role(&self, endpoint: Endpoint) -> Role {
@@ -75,12 +95,13 @@ impl Directory {
     /// Looks up an endpoint by name.
     #[must_use]
     pub fn find(&self, name: &str) -> Option<Endpoint> {
-        if let Some(number) = parse_number(name, b'n').filter(|_| self.default_names) {
-            return (number < self.layout.nodes as usize).then_some(Endpoint(number as u32));
+        if self.default_names && let Some(number) = parse_number(name, b'n') {
+            return (number < self.node_count()).then_some(Endpoint(number as u32));
         }
         if let Some(endpoint) = self.by_name.get(name) {
             return Some(*endpoint);
         }
+
         let index = self.first_client() + parse_number(name, b'c')?;
         (index < self.names.len()).then_some(Endpoint(index as u32))
     }

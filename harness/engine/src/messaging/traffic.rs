@@ -3,10 +3,14 @@
 //! As in Maelstrom, a message counts once regardless of how often it is delivered, and `servers`
 //! covers all messages without a client at either end, including those of services.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use hdrhistogram::Histogram;
 use swelkie_network::{Endpoint, Layout, Role};
+use swelkie_protocol::units::short_size;
+
+use super::Directory;
 
 /// A number of messages and their total size.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -154,26 +158,43 @@ impl Traffic {
         *self.dropped.entry(reason).or_default() += 1;
     }
 
-    /// Returns the `count` links that carried the most bytes, in descending order.
-    #[must_use]
-    pub(crate) fn busiest_links(&self, count: usize) -> Vec<(Endpoint, Endpoint, Volume)> {
+    /// Describes the links that carried the most data, to explain an overload.
+    pub(crate) fn describe_busiest_links(&self, directory: &Directory) -> String {
+        const MAX_LISTED: usize = 3;
+
         let mut links: Vec<_> = self.links().collect();
-        links.sort_by_key(|link| std::cmp::Reverse(link.2.bytes));
-        links.truncate(count);
-        links
+        links.sort_by_key(|(_, _, volume)| Reverse(volume.bytes));
+
+        let descriptions: Vec<String> = links
+            .iter()
+            .take(MAX_LISTED)
+            .map(|&(src, dest, volume)| {
+                format!(
+                    "{} to {}: {} messages, {}",
+                    directory.name(src),
+                    directory.name(dest),
+                    volume.messages,
+                    short_size(volume.bytes)
+                )
+            })
+            .collect();
+        format!("busiest links: {}", descriptions.join("; "))
     }
 
     /// Returns the source, destination and volume of each used link between nodes and services.
     pub fn links(&self) -> impl Iterator<Item = (Endpoint, Endpoint, Volume)> {
-        let width = self.width.max(1);
-        let to_link = move |(index, volume): (usize, &Volume)| {
-            let (src, dest) = ((index / width) as u32, (index % width) as u32);
-            (Endpoint(src), Endpoint(dest), *volume)
-        };
-        let dense = self.dense.iter().enumerate().map(to_link);
-        let sparse = (self.sparse.iter())
+        let dense = self.dense.iter().enumerate().map(|(index, &volume)| {
+            let src = Endpoint((index / self.width) as u32);
+            let dest = Endpoint((index % self.width) as u32);
+            (src, dest, volume)
+        });
+        let sparse = self
+            .sparse
+            .iter()
             .map(|(&(src, dest), &volume)| (Endpoint(src), Endpoint(dest), volume));
-        dense.chain(sparse).filter(|link| link.2.messages > 0)
+        dense
+            .chain(sparse)
+            .filter(|(_, _, volume)| volume.messages > 0)
     }
 
     /// Returns quantile `q` of the delay between due time and delivery, in nanoseconds.

@@ -14,6 +14,16 @@ use swelkie_protocol::text::excerpt;
 
 use crate::violations::ViolationKind;
 
+const EXPECTED: &str = r#"one {"src": string, "dest": string, "body": object} per line"#;
+
+/// A line that is not a message.
+#[derive(Debug)]
+pub(crate) struct InvalidLine {
+    pub kind: ViolationKind,
+    /// A verb phrase whose subject is the writer.
+    pub description: String,
+}
+
 /// A message that borrows from its line.
 #[derive(Debug)]
 pub(crate) struct Parsed<'a> {
@@ -48,38 +58,29 @@ pub(crate) fn is_integer(json: &RawValue) -> bool {
     digits.bytes().all(|byte| byte.is_ascii_digit())
 }
 
+/// Returns `true` for the line that the Antithesis SDKs for Python and Java print on stdout.
+pub(crate) fn is_antithesis_banner(line: &[u8]) -> bool {
+    line.starts_with(b"Assertion output will be sent to: \"")
+}
+
 /// Parses a line as a message.
 ///
 /// # Errors
-/// Returns the violation kind and its description if the line is not a single valid message.
-pub(crate) fn parse<'a>(line: &'a Bytes) -> Result<Parsed<'a>, (ViolationKind, String)> {
-    let (envelope, violation) = match serde_json::from_slice(line) {
-        Ok(StrictEnvelope {
-            src,
-            dest,
-            body,
-            id,
-        }) => {
-            let has_invalid_id = id.is_some_and(|id| !is_integer(id));
-            (
-                Envelope { src, dest, body },
-                has_invalid_id.then_some(ViolationKind::InvalidId),
-            )
-        }
-        Err(_) => {
-            let envelope = serde_json::from_slice(line);
-            let envelope: Envelope<'a> = envelope.map_err(|err| diagnose(line, &err))?;
-            (envelope, Some(ViolationKind::ExtraField))
-        }
-    };
+/// Returns an error if the line is not a single valid message.
+pub(crate) fn parse(line: &Bytes) -> Result<Parsed<'_>, InvalidLine> {
+    let (envelope, violation) = parse_envelope(line)?;
+
     let body = envelope.body.get().as_bytes();
     if body.first() != Some(&b'{') {
-        let description = format!(
-            "wrote a message whose body is not an object: `{}`; expected {EXPECTED}",
-            excerpt(line, 120)
-        );
-        return Err((ViolationKind::NotAMessage, description));
+        return Err(InvalidLine {
+            kind: ViolationKind::NotAMessage,
+            description: format!(
+                "wrote a message whose body is not an object: `{}`; expected {EXPECTED}",
+                excerpt(line, 120)
+            ),
+        });
     }
+
     Ok(Parsed {
         src: envelope.src,
         dest: envelope.dest,
@@ -88,11 +89,27 @@ pub(crate) fn parse<'a>(line: &'a Bytes) -> Result<Parsed<'a>, (ViolationKind, S
     })
 }
 
+/// Parses the envelope of a line, and returns it with the reason why Maelstrom would reject it.
+fn parse_envelope(line: &[u8]) -> Result<(Envelope<'_>, Option<ViolationKind>), InvalidLine> {
+    let Ok(strict) = serde_json::from_slice::<StrictEnvelope>(line) else {
+        let envelope = serde_json::from_slice(line).map_err(|error| diagnose(line, &error))?;
+        return Ok((envelope, Some(ViolationKind::ExtraField)));
+    };
+
+    let has_invalid_id = strict.id.is_some_and(|id| !is_integer(id));
+    let envelope = Envelope {
+        src: strict.src,
+        dest: strict.dest,
+        body: strict.body,
+    };
+    Ok((envelope, has_invalid_id.then_some(ViolationKind::InvalidId)))
+}
+
 /// Describes the violation in [`Parsed::violation`] for a line.
 pub(crate) fn describe_violation(line: &[u8]) -> String {
     let fields: BTreeMap<Cow<str>, IgnoredAny> = serde_json::from_slice(line).unwrap_or_default();
     let known = ["src", "dest", "body", "id"];
-    let extra = fields.keys().find(|name| !known.contains(&&***name));
+    let extra = fields.keys().find(|name| !known.contains(&name.as_ref()));
     let problem = match extra {
         Some(name) => format!(
             "unexpected top-level field `{}`",
@@ -103,43 +120,45 @@ pub(crate) fn describe_violation(line: &[u8]) -> String {
     format!("wrote `{}`; {problem}", excerpt(line, 120))
 }
 
-const EXPECTED: &str = r#"one {"src": string, "dest": string, "body": object} per line"#;
-
 /// Determines why a line failed to parse. This is the cold path.
-fn diagnose(line: &[u8], err: &serde_json::Error) -> (ViolationKind, String) {
-    let snippet = excerpt(line, 120);
+fn diagnose(line: &[u8], error: &serde_json::Error) -> InvalidLine {
     if line.iter().all(u8::is_ascii_whitespace) {
-        return (
-            ViolationKind::BlankLine,
-            format!("wrote a blank line; expected {EXPECTED}"),
-        );
+        return InvalidLine {
+            kind: ViolationKind::BlankLine,
+            description: format!("wrote a blank line; expected {EXPECTED}"),
+        };
     }
+
+    let snippet = excerpt(line, 120);
     let mut values = serde_json::Deserializer::from_slice(line).into_iter::<&RawValue>();
-    let first = values.next();
-    let second = values.next();
-    match (first, second) {
-        (Some(Ok(_)), Some(Ok(_))) => (
-            ViolationKind::SeveralObjects,
-            format!(
-                "wrote several JSON values on one line: `{snippet}`; expected {EXPECTED}; print a newline after each message"
+    match (values.next(), values.next()) {
+        (Some(Ok(_)), Some(Ok(_))) => InvalidLine {
+            kind: ViolationKind::SeveralObjects,
+            description: format!(
+                "wrote several JSON values on one line: `{snippet}`; expected {EXPECTED}; print a \
+                 newline after each message"
             ),
-        ),
-        (Some(Ok(_)), None) => (
-            ViolationKind::NotAMessage,
-            format!("wrote JSON that is not a message: `{snippet}` ({err}); expected {EXPECTED}"),
-        ),
-        _ if line.starts_with(b"{'") => (
-            ViolationKind::NotJson,
-            format!(
-                "wrote a Python dict, not JSON: `{snippet}`; use `print(json.dumps(message))` instead"
+        },
+        (Some(Ok(_)), None) => InvalidLine {
+            kind: ViolationKind::NotAMessage,
+            description: format!(
+                "wrote JSON that is not a message: `{snippet}` ({error}); expected {EXPECTED}"
             ),
-        ),
-        _ => (
-            ViolationKind::NotJson,
-            format!(
-                "wrote a line that is not JSON: `{snippet}` ({err}); expected {EXPECTED}; write logs to stderr, not stdout"
+        },
+        _ if line.starts_with(b"{'") => InvalidLine {
+            kind: ViolationKind::NotJson,
+            description: format!(
+                "wrote a Python dict, not JSON: `{snippet}`; use `print(json.dumps(message))` \
+                 instead"
             ),
-        ),
+        },
+        _ => InvalidLine {
+            kind: ViolationKind::NotJson,
+            description: format!(
+                "wrote a line that is not JSON: `{snippet}` ({error}); expected {EXPECTED}; write \
+                 logs to stderr, not stdout"
+            ),
+        },
     }
 }
 
@@ -150,7 +169,7 @@ mod tests {
     fn violation_kind(line: &'static [u8]) -> ViolationKind {
         match parse(&Bytes::from_static(line)) {
             Ok(_) => panic!("the line should be rejected"),
-            Err((kind, _)) => kind,
+            Err(invalid) => invalid.kind,
         }
     }
 

@@ -7,11 +7,11 @@ use rustc_hash::FxHashMap;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 use swelkie_faults::{MessageFilter, Pattern};
-use swelkie_network::{FaultId, Filter, Packet};
+use swelkie_network::{FaultId, Filter};
 use swelkie_protocol::Body;
 use swelkie_protocol::text::excerpt;
 
-use crate::Payload;
+use crate::messaging::{Packet, Payload};
 
 /// The fields of a JSON object. Values are parsed only when a pattern mentions them.
 #[derive(Default)]
@@ -28,7 +28,8 @@ impl<'a> Fields<'a> {
 
     fn contains(&self, expected: &Map<String, Value>) -> bool {
         expected.iter().all(|(key, expected)| {
-            (self.0.get(key.as_str())).is_some_and(|actual| value_matches(expected, actual))
+            let actual = self.0.get(key.as_str());
+            actual.is_some_and(|actual| value_matches(expected, actual))
         })
     }
 
@@ -48,7 +49,8 @@ fn value_matches(expected: &Value, actual: &RawValue) -> bool {
         }
         Value::Array(expected) => serde_json::from_str(text).is_ok_and(|items: Vec<&RawValue>| {
             let mut pairs = expected.iter().zip(&items);
-            items.len() == expected.len() && pairs.all(|(a, b)| value_matches(a, b))
+            items.len() == expected.len()
+                && pairs.all(|(expected, actual)| value_matches(expected, actual))
         }),
         _ => serde_json::from_str(text).is_ok_and(|actual: Value| {
             let is_float = expected.is_f64() || actual.is_f64();
@@ -71,12 +73,15 @@ impl MessageTypes {
     const LIMIT: usize = 64;
 
     pub(super) fn insert(&mut self, kind: Option<String>, is_between_nodes: bool) {
-        let types = match is_between_nodes {
-            true => &mut self.between_nodes,
-            false => &mut self.other,
+        let types = if is_between_nodes {
+            &mut self.between_nodes
+        } else {
+            &mut self.other
         };
-        if types.len() < Self::LIMIT {
-            types.extend(kind);
+        if let Some(kind) = kind
+            && types.len() < Self::LIMIT
+        {
+            types.insert(kind);
         }
     }
 }
@@ -113,9 +118,13 @@ impl Selections {
 
     /// Forgets a fault that has ended. Returns `true` if its filter selected a message.
     pub(super) fn remove(&mut self, fault: FaultId) -> bool {
-        self.by_fault.remove(&fault).is_some_and(|selection| {
-            (selection.filter).is_some_and(|filter| selection.matched > filter.skip)
-        })
+        let Some(Selection {
+            filter, matched, ..
+        }) = self.by_fault.remove(&fault)
+        else {
+            return false;
+        };
+        filter.is_some_and(|filter| matched > filter.skip)
     }
 
     /// Takes a fault that has reached its `count`.
@@ -125,7 +134,7 @@ impl Selections {
 }
 
 impl Filter<Payload> for Selections {
-    fn applies(&mut self, fault: FaultId, packet: &Packet<Payload>) -> bool {
+    fn applies(&mut self, fault: FaultId, packet: &Packet) -> bool {
         let Some(selection) = self.by_fault.get_mut(&fault) else {
             return true;
         };
@@ -135,14 +144,18 @@ impl Filter<Payload> for Selections {
         let Some(filter) = &selection.filter else {
             return true;
         };
+
+        // The number of the last matching message that the fault applies to.
         let last = filter.count.map(|count| filter.skip.saturating_add(count));
         if last == Some(selection.matched)
             || !Fields::parse(&packet.payload.body).matches(&filter.pattern)
         {
             return false;
         }
+
         selection.matched += 1;
         let applies = selection.matched > filter.skip;
+        // The network may ask again about this message, which must not be counted twice.
         if !applies || last.is_some() {
             selection.decided.insert(packet.id, applies);
         }

@@ -6,6 +6,7 @@
 //!
 //! | module | responsibility |
 //! |---|---|
+//! | `execution` | starts and ends activations |
 //! | `triggers` | evaluates `on` and `until` |
 //! | `targets` | resolves dynamic names |
 //! | `matching` | selects the messages for `match`, `skip` and `count` |
@@ -21,6 +22,7 @@
 //!   n0        up   |······· down ······| restarts
 //! ```
 
+mod execution;
 mod matching;
 mod processes;
 mod record;
@@ -30,12 +32,12 @@ mod triggers;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use swelkie_faults::{Action, Fault, Participants, ProcessFault, Schedule};
+use swelkie_faults::{Action, Fault, Participants, Schedule};
 use swelkie_network::{Endpoint, EndpointSet, FaultId, LinkFault, Links};
 use swelkie_protocol::Time;
-use tracing::info;
 
-use crate::{Engine, Network, Stage};
+use crate::lifecycle::Fleet;
+use crate::messaging::Payload;
 use targets::Senders;
 use triggers::{Interests, Occurrence, Watch};
 
@@ -43,6 +45,23 @@ pub use matching::MessageTypes;
 pub(crate) use matching::Selections;
 pub use record::{FaultNote, FaultRecord, NoEffectReason};
 pub use triggers::UnfiredFault;
+
+/// The network, whose link faults consult the nemesis about each message.
+pub(crate) type Network = swelkie_network::Network<Payload, Selections>;
+
+/// What the nemesis acts on.
+pub(crate) struct Target<'a> {
+    pub fleet: &'a mut Fleet,
+    pub network: &'a mut Network,
+}
+
+/// What became of the faults of a schedule.
+pub(crate) struct NemesisOutcome {
+    /// The activations in the order of their starts, followed by the faults that never started.
+    pub records: Vec<FaultRecord>,
+    pub unfired: Vec<UnfiredFault>,
+    pub message_types: MessageTypes,
+}
 
 /// A queued change. At equal times, ends come first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -119,9 +138,12 @@ pub(crate) struct Nemesis {
     message_types: MessageTypes,
     /// The time limit, from which no fault is armed.
     limit: Time,
+    /// The time from which no trigger fires.
+    trigger_limit: Time,
+    /// `true` if a restart empties the data directory, unless the fault says otherwise.
+    wipes_by_default: bool,
     /// The number of link faults that last for the whole run.
     permanent: usize,
-    restarts: Vec<u64>,
     /// The largest offset that clock faults have given any node's time of day.
     largest_clock_step: Duration,
 }
@@ -129,27 +151,34 @@ pub(crate) struct Nemesis {
 impl Nemesis {
     /// Creates a nemesis whose clock has not started.
     #[must_use]
-    pub(crate) fn new(schedule: &Schedule, cluster: Participants) -> Nemesis {
-        let faults = schedule.faults.iter().enumerate();
+    pub(crate) fn new(schedule: &Schedule, cluster: Participants, wipes_by_default: bool) -> Nemesis {
+        let faults = &schedule.faults;
+        let activations = faults
+            .iter()
+            .enumerate()
+            .map(|(index, fault)| Activation::new(index, fault));
+        let awaited = faults
+            .iter()
+            .filter_map(|fault| fault.reactive.after.clone());
         let senders = Senders::new(schedule, cluster.nodes.len());
+
         Nemesis {
             schedule: schedule.clone(),
             cluster,
             states: vec![FaultState::default(); faults.len()],
-            activations: (faults.map(|(index, fault)| Activation::new(index, fault))).collect(),
+            activations: activations.collect(),
             steps: BTreeSet::new(),
-            awaited: (schedule.faults.iter())
-                .filter_map(|fault| fault.reactive.after.clone())
-                .collect(),
+            awaited: awaited.collect(),
             watches: Vec::new(),
-            interests: Interests::new(schedule, !senders.groups.is_empty()),
+            interests: Interests::new(schedule, senders.has_groups()),
             senders,
             disk_users: BTreeSet::new(),
             targets: BTreeMap::new(),
             message_types: MessageTypes::default(),
             limit: Time::MAX,
+            trigger_limit: Time::ZERO,
+            wipes_by_default,
             permanent: 0,
-            restarts: Vec::new(),
             largest_clock_step: Duration::ZERO,
         }
     }
@@ -187,19 +216,28 @@ impl Nemesis {
     /// Returns the name of a fault, which is `network` for permanent link faults.
     #[must_use]
     pub(crate) fn name(&self, fault: FaultId) -> &str {
-        (self.activation_of(fault)).map_or("network", |index| &self.activations[index].record.name)
+        match self.activation_of(fault) {
+            Some(index) => &self.activations[index].record.name,
+            None => "network",
+        }
     }
 
     /// Returns the time of the next step, or [`Time::MAX`] if there is none.
     #[must_use]
     pub(crate) fn next_deadline(&self) -> Time {
-        self.steps.first().map_or(Time::MAX, |step| step.0)
+        self.steps.first().map_or(Time::MAX, |&(time, _)| time)
     }
 
     /// Sets time zero of the schedule.
     pub(crate) fn start_clock(&mut self, zero: Time) {
         self.limit = zero + self.cluster.time_limit;
+        self.trigger_limit = self.limit;
         self.queue_successors(zero, None);
+    }
+
+    /// Keeps triggers from firing at or after `time`, because the main phase ends early.
+    pub(crate) fn stop_triggers_at(&mut self, time: Time) {
+        self.trigger_limit = time;
     }
 
     /// Queues the arming of the faults whose `after` is `predecessor`, counting from `origin`.
@@ -214,14 +252,18 @@ impl Nemesis {
 
     /// Adds an activation of the fault `index`, which has yet to start, and returns its index.
     fn activate(&mut self, index: usize, cause: Option<Occurrence>) -> usize {
-        let (fault, state) = (&self.schedule.faults[index], &mut self.states[index]);
+        let fault = &self.schedule.faults[index];
+        let state = &mut self.states[index];
         state.activations += 1;
+
         let mut activation = Activation::new(index, fault);
         activation.cause = cause;
         if fault.reactive.times() > 1 {
             activation.record.name = format!("{}.{}", fault.name, state.activations);
             activation.record.activation_of = Some(fault.name.clone());
         }
+
+        // The first activation replaces the record of the fault that has not started.
         if state.activations == 1 {
             self.activations[index] = activation;
             return index;
@@ -237,11 +279,13 @@ impl Nemesis {
         if fault.reactive.is_static() {
             return true;
         }
+
         let binding = fault.bind(&self.cluster, |name| self.lookup(now, name, *cause));
         let Activation { record, action, .. } = &mut self.activations[index];
         match binding {
             Ok(binding) => {
-                (record.summary, record.scope) = (binding.summary, binding.scope);
+                record.summary = binding.summary;
+                record.scope = binding.scope;
                 *action = binding.action;
                 self.targets.insert(fault.name.clone(), binding.targets);
                 true
@@ -265,6 +309,7 @@ impl Nemesis {
         self.watches.retain(|watch| watch.ends != Some(activation));
         let index = self.activations[activation].record.index;
         self.states[index].ended += 1;
+
         let fault = &self.schedule.faults[index];
         if self.states[index].ended == fault.reactive.times() && self.awaited.contains(&fault.name)
         {
@@ -272,50 +317,19 @@ impl Nemesis {
         }
     }
 
-    /// Records that a node started during a pause fault and was paused immediately.
-    pub(crate) fn note_paused(&mut self, node: usize) {
-        for index in 0..self.activations.len() {
-            let activation = &self.activations[index];
-            let paused = matches!(&activation.action,
-                Action::Process { nodes, fault: ProcessFault::Pause, .. } if nodes.contains(&node));
-            if activation.is_active() && paused {
-                self.mark_affected(index, node);
-            }
-        }
-    }
-
-    /// Records that activation `index` affected `node`.
-    fn mark_affected(&mut self, index: usize, node: usize) {
-        let record = &mut self.activations[index].record;
-        record.affected_nodes.insert(node);
-        record.affected = record.affected_nodes.len() as u64;
-    }
-
-    /// Records that a killed node is up again.
-    pub(crate) fn note_restarted(&mut self, node: usize) {
-        self.restarts.resize((node + 1).max(self.restarts.len()), 0);
-        self.restarts[node] += 1;
-    }
-
     /// Returns `true` if a fault on the node's links was active at any time since `since`. Faults
     /// that never affected a message are ignored, because they are unobservable.
     pub(crate) fn affected_links_since(&self, node: usize, since: Time, network: &Network) -> bool {
-        let mut activations = self.activations.iter().enumerate();
-        activations.any(|(index, Activation { record, action, .. })| {
-            let was_active = record.start.is_some() && record.end.is_none_or(|end| end >= since);
-            let Action::Link { links, .. } = action else {
+        self.activations.iter().enumerate().any(|(index, activation)| {
+            let Action::Link { links, .. } = &activation.action else {
                 return false;
             };
+            let record = &activation.record;
+            let was_active = record.start.is_some() && record.end.is_none_or(|end| end >= since);
             was_active
                 && links.involves(Endpoint(node as u32))
                 && network.affected(self.fault_id(index)) > 0
         })
-    }
-
-    /// Returns the total number of node restarts.
-    #[must_use]
-    pub(crate) fn restarts(&self) -> u64 {
-        self.restarts.iter().sum()
     }
 
     /// Returns the largest offset that clock faults have given any node's time of day.
@@ -325,196 +339,38 @@ impl Nemesis {
 
     /// Returns the active faults.
     pub(crate) fn active(&self) -> impl Iterator<Item = &FaultRecord> {
-        let active = self
-            .activations
+        self.activations
             .iter()
-            .filter(|activation| activation.is_active());
-        active.map(|activation| &activation.record)
+            .filter(|activation| activation.is_active())
+            .map(|activation| &activation.record)
     }
 
-    /// Returns the records in the order of their starts, the faults that never fired, and the
-    /// message types seen. A run that was never `healed` ended too early for faults to be missed.
-    pub(crate) fn into_outcome(
-        mut self,
-        network: &Network,
-        healed: bool,
-    ) -> (Vec<FaultRecord>, Vec<UnfiredFault>, MessageTypes) {
-        let unfired = if healed { self.unfired() } else { Vec::new() };
-        for fault in &unfired {
-            if self.states[fault.index].binding_error.is_none() {
-                self.activations[fault.index]
-                    .record
-                    .notes
-                    .push(FaultNote::Unfired {
-                        reason: fault.reason.clone(),
-                    });
-            }
-        }
-        let record = |(index, activation): (usize, &Activation)| {
+    /// Returns what became of the faults. If the run never reached its final heal, it ended too
+    /// early for any fault to count as unfired.
+    pub(crate) fn into_outcome(self, network: &Network, is_healed: bool) -> NemesisOutcome {
+        let mut records = Vec::new();
+        for (index, activation) in self.activations.iter().enumerate() {
             let mut record = activation.record.clone();
             if record.on_links {
                 record.affected = network.affected(self.fault_id(index));
             }
-            record
-        };
-        let mut records: Vec<_> = self.activations.iter().enumerate().map(record).collect();
+            records.push(record);
+        }
+
+        let unfired = if is_healed { self.unfired() } else { Vec::new() };
+        for fault in &unfired {
+            // A failure to find targets was noted when it occurred.
+            if self.states[fault.index].binding_error.is_none() {
+                let reason = fault.reason.clone();
+                records[fault.index].notes.push(FaultNote::Unfired { reason });
+            }
+        }
+
         records.sort_by_key(|record| record.start.unwrap_or(Time::MAX));
-        (records, unfired, self.message_types)
-    }
-}
-
-impl Engine {
-    /// Executes the next step of the schedule.
-    pub(super) fn step_fault(&mut self, now: Time) {
-        let (due, step) = (self.nemesis.steps.pop_first()).expect("a step should be due");
-        match step {
-            Step::Arm(fault) => self.arm_fault(now, due, fault),
-            Step::Start(activation) => self.start_fault(now, due, activation),
-            Step::Timeout(fault) => {
-                if self.nemesis.states[fault].activations == 0 {
-                    self.nemesis.watches.retain(|watch| watch.fault != fault);
-                    self.start_untriggered(now, due, fault);
-                }
-            }
-            Step::End(activation) => self.end_fault(now, due, activation),
+        NemesisOutcome {
+            records,
+            unfired,
+            message_types: self.message_types,
         }
-    }
-
-    /// Queues the end of the link faults that have reached their `count`.
-    pub(super) fn expire_counted_faults(&mut self, now: Time) {
-        while let Some(id) = self.network.filter_mut().pop_exhausted() {
-            let nemesis = &mut self.nemesis;
-            let index = (nemesis.activation_of(id)).expect("permanent faults have no count");
-            let fault = &nemesis.schedule.faults[nemesis.activations[index].record.index];
-            // Ending a hold would release its messages before `for` or `until` says so.
-            let keeps_holding = matches!(
-                fault.action,
-                Action::Link {
-                    fault: LinkFault::Hold,
-                    ..
-                }
-            ) && (fault.duration.is_some() || fault.reactive.until.is_some());
-            if !keeps_holding {
-                nemesis.steps.insert((now, Step::End(index)));
-            }
-        }
-    }
-
-    /// Ends the main phase and heals all faults, except for permanent kills.
-    pub(super) fn heal(&mut self, now: Time) {
-        self.enter_stage(now, Stage::Draining);
-        self.milestones.healed = Some(now);
-        for activation in 0..self.nemesis.activations.len() {
-            self.end_fault(now, now, activation);
-        }
-        self.nemesis.steps.clear();
-        self.nemesis.watches.clear();
-    }
-
-    fn arm_fault(&mut self, now: Time, due: Time, fault: usize) {
-        self.nemesis.states[fault].is_armed = true;
-        let Some(on) = &self.nemesis.schedule.faults[fault].reactive.on else {
-            return self.start_untriggered(now, due, fault);
-        };
-        let watch = Watch::new(fault, None);
-        if let Some(within) = on.within {
-            if !self.nemesis.watches_disk_user(now, &watch) {
-                return self.start_untriggered(now, due, fault);
-            }
-            (self.nemesis.steps).insert((due + within, Step::Timeout(fault)));
-        }
-        self.nemesis.watches.push(watch);
-    }
-
-    fn start_untriggered(&mut self, now: Time, due: Time, fault: usize) {
-        let activation = self.nemesis.activate(fault, None);
-        self.start_fault(now, due, activation);
-    }
-
-    /// Starts an activation. Its duration counts from `due`, so that lateness does not add up.
-    fn start_fault(&mut self, now: Time, due: Time, index: usize) {
-        let nemesis = &mut self.nemesis;
-        if !nemesis.bind(now, index) {
-            return;
-        }
-        let id = nemesis.fault_id(index);
-        let Activation {
-            record,
-            action,
-            cause,
-        } = &mut nemesis.activations[index];
-        let fault = &nemesis.schedule.faults[record.index];
-        record.start = Some(now);
-        (self.journal).record_fault(now, "begin", &record.name, &record.summary);
-        info!(at = %now, fault = record.name, summary = record.summary, "fault started");
-        if let Some(duration) = fault.duration {
-            nemesis.steps.insert((due + duration, Step::End(index)));
-        }
-        if fault.reactive.until.is_some() {
-            nemesis.watches.push(Watch::new(record.index, Some(index)));
-        }
-        match action.clone() {
-            Action::Link {
-                links,
-                fault: effect,
-            } => {
-                if let Some(filter) = &fault.reactive.filter {
-                    self.network.filter_mut().add(id, filter.clone());
-                }
-                if let Some(message) = cause.and_then(|cause| cause.message) {
-                    self.network.filter_mut().exempt(id, message);
-                }
-                self.network.start_fault(now, id, links, effect);
-            }
-            Action::Process {
-                nodes,
-                fault,
-                forever,
-                wipe,
-            } => {
-                if fault.termination().is_some() && wipe.unwrap_or(self.config.options.wipe) {
-                    for &node in &nodes {
-                        self.fleet.node_mut(node).wipe = true;
-                    }
-                }
-                self.start_process_fault(now, index, &nodes, fault, forever);
-                if fault.is_instantaneous() {
-                    self.nemesis.activations[index].record.end = Some(now);
-                    self.nemesis.note_ended(due, index);
-                }
-            }
-        }
-    }
-
-    fn end_fault(&mut self, now: Time, due: Time, index: usize) {
-        let activation = &mut self.nemesis.activations[index];
-        if !activation.is_active() {
-            return;
-        }
-        let action = activation.action.clone();
-        if let Action::Process {
-            nodes,
-            forever: true,
-            ..
-        } = &action
-        {
-            return self.keep_down(now, nodes);
-        }
-        activation.record.end = Some(now);
-        let fault = activation.record.index;
-        match action {
-            Action::Link { .. } => {
-                let id = self.nemesis.fault_id(index);
-                self.network.end_fault(now, id);
-                self.nemesis.states[fault].filter_fired |= self.network.filter_mut().remove(id);
-            }
-            Action::Process { nodes, fault, .. } => {
-                self.end_process_fault(now, index, &nodes, fault)
-            }
-        }
-        let record = &self.nemesis.activations[index].record;
-        (self.journal).record_fault(now, "end", &record.name, &record.summary);
-        info!(at = %now, fault = record.name, "fault ended");
-        self.nemesis.note_ended(due, index);
     }
 }

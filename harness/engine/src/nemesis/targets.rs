@@ -17,19 +17,32 @@ const WINDOW: Duration = Duration::from_secs(1);
 
 /// The state behind the dynamic names that a schedule uses.
 pub(super) struct Senders {
-    /// The pattern and the latest sender of each `last-sent` group, by name.
-    pub(super) groups: BTreeMap<String, (Pattern, Option<Endpoint>)>,
+    /// The `last-sent` groups, by name.
+    groups: BTreeMap<String, Group>,
     /// `None` if the schedule does not use `busiest`.
     pub(super) activity: Option<Activity>,
 }
 
+/// A `last-sent` group, whose member is the node that last sent a matching message.
+struct Group {
+    pattern: Pattern,
+    last_sender: Option<Endpoint>,
+}
+
 impl Senders {
     pub(super) fn new(schedule: &Schedule, nodes: usize) -> Senders {
-        let (mut groups, mut activity) = (BTreeMap::new(), None);
-        for reference in (schedule.faults.iter()).flat_map(|fault| fault.reactive.references()) {
+        let mut groups = BTreeMap::new();
+        let mut activity = None;
+
+        let faults = schedule.faults.iter();
+        for reference in faults.flat_map(|fault| fault.reactive.references()) {
             match reference {
                 Reference::LastSent { group, pattern } => {
-                    groups.insert(group.clone(), (pattern.clone(), None));
+                    let state = Group {
+                        pattern: pattern.clone(),
+                        last_sender: None,
+                    };
+                    groups.insert(group.clone(), state);
                 }
                 Reference::Busiest => activity = Some(Activity::new(nodes)),
                 Reference::Sender | Reference::Receiver | Reference::Fault(_) => {}
@@ -38,11 +51,15 @@ impl Senders {
         Senders { groups, activity }
     }
 
+    pub(super) fn has_groups(&self) -> bool {
+        !self.groups.is_empty()
+    }
+
     /// Makes `node` the member of each group that its message matches.
     pub(super) fn update_groups(&mut self, node: Endpoint, fields: &Fields) {
-        for (pattern, sender) in self.groups.values_mut() {
-            if fields.matches(pattern) {
-                *sender = Some(node);
+        for group in self.groups.values_mut() {
+            if fields.matches(&group.pattern) {
+                group.last_sender = Some(node);
             }
         }
     }
@@ -50,10 +67,18 @@ impl Senders {
 
 /// The messages between nodes in the [`WINDOW`] that ends with the latest such message.
 pub(super) struct Activity {
-    /// Runs of `(time, sender, number of messages)`, oldest first.
-    recent: VecDeque<(Time, Endpoint, u64)>,
+    /// Oldest first.
+    recent: VecDeque<Burst>,
     /// The totals of `recent`, by node.
     totals: Vec<u64>,
+}
+
+/// Consecutive messages from one node at one instant.
+#[derive(Clone, Copy)]
+struct Burst {
+    time: Time,
+    sender: Endpoint,
+    count: u64,
 }
 
 impl Activity {
@@ -68,13 +93,18 @@ impl Activity {
     pub(super) fn record(&mut self, now: Time, node: Endpoint) {
         self.totals[node.index()] += 1;
         match self.recent.back_mut() {
-            Some((time, sender, count)) if (*time, *sender) == (now, node) => *count += 1,
-            _ => self.recent.push_back((now, node, 1)),
+            Some(last) if last.time == now && last.sender == node => last.count += 1,
+            _ => self.recent.push_back(Burst {
+                time: now,
+                sender: node,
+                count: 1,
+            }),
         }
-        while let Some(&(time, sender, count)) = self.recent.front()
-            && now - time > WINDOW
+
+        while let Some(&oldest) = self.recent.front()
+            && now - oldest.time > WINDOW
         {
-            self.totals[sender.index()] -= count;
+            self.totals[oldest.sender.index()] -= oldest.count;
             self.recent.pop_front();
         }
     }
@@ -82,12 +112,15 @@ impl Activity {
     /// Returns the node that sent the most messages in the window before `now` or, if that window
     /// is empty, in the window before the latest message. Ties go to the first node.
     fn busiest(&self, now: Time) -> Option<Endpoint> {
-        let &(latest, ..) = self.recent.back()?;
+        let latest = self.recent.back()?.time;
         let end = if now - latest > WINDOW { latest } else { now };
+
         let mut totals = self.totals.clone();
-        for (_, sender, count) in self.recent.iter().take_while(|run| end - run.0 > WINDOW) {
-            totals[sender.index()] -= count;
+        let bursts = self.recent.iter();
+        for expired in bursts.take_while(|burst| end - burst.time > WINDOW) {
+            totals[expired.sender.index()] -= expired.count;
         }
+
         let node = (0..totals.len()).min_by_key(|&node| Reverse(totals[node]))?;
         Some(Endpoint(node as u32))
     }
@@ -104,13 +137,14 @@ impl Nemesis {
         let endpoint = match reference {
             Reference::Sender => cause.map(|cause| cause.sender),
             Reference::Receiver => cause.and_then(|cause| cause.receiver),
-            Reference::Busiest => (self.senders.activity.as_ref()).and_then(|a| a.busiest(now)),
-            Reference::LastSent { group, .. } => self.senders.groups[group].1,
+            Reference::Busiest => self.senders.activity.as_ref().and_then(|activity| activity.busiest(now)),
+            Reference::LastSent { group, .. } => self.senders.groups[group].last_sender,
             Reference::Fault(name) => match self.targets.get(name) {
                 Some(targets) => return targets.clone(),
                 None => None,
             },
         };
+
         let mut set = EndpointSet::empty(self.cluster.layout());
         if let Some(endpoint) = endpoint {
             set.insert(endpoint);

@@ -5,13 +5,14 @@
 //! when it has finished with the event, and before it delivers another message.
 
 use swelkie_faults::{Event, Members, Schedule, Trigger};
-use swelkie_network::{Endpoint, Packet, Role};
+use swelkie_network::Endpoint;
 use swelkie_protocol::text::{counted, excerpt};
 use swelkie_protocol::{CrashPoint, Time};
 
 use super::matching::Fields;
-use super::{FaultNote, Nemesis, Step};
-use crate::{Engine, Payload, Stage};
+use super::{FaultNote, Nemesis, Step, Target};
+use crate::messaging::{Directory, Packet};
+use crate::stage::Stage;
 
 /// A fault that tested less than the schedule asked for, because it waited in vain.
 #[derive(Clone, Debug)]
@@ -36,6 +37,14 @@ pub(super) struct Occurrence {
 }
 
 impl Occurrence {
+    fn of(packet: &Packet) -> Occurrence {
+        Occurrence {
+            sender: packet.src,
+            receiver: Some(packet.dest),
+            message: Some(packet.id),
+        }
+    }
+
     /// Returns the occurrence of an event that involves only `node`.
     fn on(node: usize) -> Occurrence {
         Occurrence {
@@ -67,6 +76,33 @@ impl Observation<'_> {
             _ => false,
         }
     }
+
+    /// Describes the event for the record of the fault that it started or ended.
+    fn describe(&self, occurrence: Occurrence, directory: &Directory) -> String {
+        let sender = directory.name(occurrence.sender);
+        let receiver = match occurrence.receiver {
+            Some(receiver) => directory.name(receiver).as_str(),
+            None => "",
+        };
+
+        match self {
+            Observation::Sent(fields) => format!("{sender} sent {} to {receiver}", noun(fields)),
+            Observation::Delivered(fields) => {
+                format!("{receiver} received {} from {sender}", noun(fields))
+            }
+            Observation::Log(line) => format!("{sender} logged `{}`", excerpt(line, 80)),
+            Observation::Disk(CrashPoint::UnsyncedSend, _) => {
+                format!("{sender} sent a message while it had unsynced changes")
+            }
+            Observation::Disk(point, "") => format!("{sender} was about to {point} its directory"),
+            Observation::Disk(point, file) => format!("{sender} was about to {point} {file}"),
+        }
+    }
+}
+
+/// Returns the type of a message, for use as a noun.
+fn noun(fields: &Fields) -> String {
+    fields.kind().unwrap_or_else(|| "a message".to_owned())
 }
 
 /// A trigger that is waiting for its event.
@@ -91,302 +127,327 @@ impl Watch {
 
 /// The kinds of event that a schedule needs to see.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Interests {
+pub(crate) struct Interests {
     /// The bodies of sent messages.
     bodies: bool,
     deliveries: bool,
-    logs: bool,
     crash_points: bool,
+    /// `true` if the schedule has a `log` trigger.
+    pub logs: bool,
     /// `true` if the schedule has a power failure or waits for an unsynced send.
-    unsynced_changes: bool,
+    pub unsynced_changes: bool,
     /// `true` if a node's output can start or end a fault.
-    output: bool,
+    pub output: bool,
 }
 
 impl Interests {
     pub(super) fn new(schedule: &Schedule, has_groups: bool) -> Interests {
         let mut interests = Interests {
             bodies: has_groups,
-            unsynced_changes: (schedule.faults.iter()).any(|fault| fault.action.is_power_failure()),
             ..Interests::default()
         };
-        for reactive in schedule.faults.iter().map(|fault| &fault.reactive) {
-            if let Some(filter) = &reactive.filter {
+        for fault in &schedule.faults {
+            interests.unsynced_changes |= fault.action.is_power_failure();
+            if let Some(filter) = &fault.reactive.filter {
                 interests.bodies = true;
                 interests.output |= filter.count.is_some();
             }
-            for event in reactive.triggers().map(|trigger| &trigger.event) {
-                if let Event::Disk(kind) = event {
-                    interests.crash_points = true;
-                    interests.unsynced_changes |= kind.includes(CrashPoint::UnsyncedSend);
-                    continue;
-                }
-                interests.bodies |= event.pattern().is_some();
-                interests.deliveries |= matches!(event, Event::Delivered(_));
-                interests.logs |= matches!(event, Event::Log(_));
-                interests.output = true;
+            for trigger in fault.reactive.triggers() {
+                interests.add(&trigger.event);
             }
         }
         interests
     }
+
+    fn add(&mut self, event: &Event) {
+        if let Event::Disk(kind) = event {
+            self.crash_points = true;
+            self.unsynced_changes |= kind.includes(CrashPoint::UnsyncedSend);
+            return;
+        }
+
+        self.bodies |= event.pattern().is_some();
+        self.deliveries |= matches!(event, Event::Delivered(_));
+        self.logs |= matches!(event, Event::Log(_));
+        self.output = true;
+    }
 }
 
 impl Nemesis {
-    /// Returns `true` if the schedule has a `log` trigger.
-    pub(crate) fn has_log_triggers(&self) -> bool {
-        self.interests.logs
+    pub(crate) fn interests(&self) -> Interests {
+        self.interests
     }
 
-    fn trigger(&self, watch: &Watch) -> &Trigger {
-        let reactive = &self.schedule.faults[watch.fault].reactive;
-        let trigger = watch.ends.map_or(&reactive.on, |_| &reactive.until);
-        trigger.as_ref().expect("a watch belongs to a trigger")
+    /// Returns `true` if the nemesis must see the messages that are sent.
+    pub(crate) fn watches_sends(&self) -> bool {
+        self.interests.bodies || self.senders.activity.is_some()
     }
 
-    /// Returns `true` if the `from` and `to` of the watch's trigger allow `occurrence`.
-    fn has_endpoints(&self, now: Time, watch: &Watch, occurrence: Occurrence) -> bool {
-        let cause = (watch.ends).and_then(|activation| self.activations[activation].cause);
-        let allows = |members: &Option<Members>, endpoint: Option<Endpoint>| {
-            members
-                .as_ref()
-                .zip(endpoint)
-                .is_none_or(|(members, endpoint)| {
-                    let mut dynamic = members.dynamic.iter();
-                    members.fixed.contains(endpoint)
-                        || dynamic.any(|name| self.lookup(now, name, cause).contains(endpoint))
-                })
-        };
-        let trigger = self.trigger(watch);
-        allows(&trigger.from, Some(occurrence.sender)) && allows(&trigger.to, occurrence.receiver)
+    /// Returns `true` if the nemesis must currently see the crash points of `node`.
+    pub(crate) fn watches_disk(&self, node: usize) -> bool {
+        // Client programs follow the nodes, and have no crash points.
+        if !self.interests.crash_points || node >= self.cluster.nodes.len() {
+            return false;
+        }
+
+        // The first crash point of a node shows that it uses its disk.
+        !self.disk_users.contains(&node)
+            || self
+                .watches
+                .iter()
+                .any(|watch| matches!(self.trigger(watch).event, Event::Disk(_)))
     }
 
     /// Returns `true` if the watch's trigger allows a node that has made a disk call.
     pub(super) fn watches_disk_user(&self, now: Time, watch: &Watch) -> bool {
-        (self.disk_users.iter()).any(|&node| self.has_endpoints(now, watch, Occurrence::on(node)))
+        self.disk_users
+            .iter()
+            .any(|&node| self.has_endpoints(now, watch, Occurrence::on(node)))
     }
 
-    /// Returns the reactive faults that did not fire. Call this after the final heal.
-    pub(super) fn unfired(&self) -> Vec<UnfiredFault> {
-        let unfired = |index: usize| {
-            let fault = &self.schedule.faults[index];
-            Some(UnfiredFault {
-                index,
-                reason: self.explain_unfired(index)?,
-                name: fault.name.clone(),
-                optional: fault.reactive.optional,
-            })
-        };
-        (0..self.states.len()).filter_map(unfired).collect()
-    }
-
-    fn explain_unfired(&self, index: usize) -> Option<String> {
-        let (reactive, state) = (&self.schedule.faults[index].reactive, &self.states[index]);
-        if reactive.is_static() {
-            return None;
-        }
-        if !state.is_armed {
-            return Some(match &reactive.after {
-                Some(after) => format!("`{after}` did not end in time for it to start"),
-                None => "the time limit came first".to_owned(),
-            });
-        }
-        if let Some(on) = reactive.on.as_ref().filter(|_| state.activations == 0) {
-            let event = on.describe(&self.cluster);
-            return Some(explain_no_match(&format!("on {event}"), "event", on.skip));
-        }
-        if state.binding_error.is_some() {
-            return state.binding_error.clone();
-        }
-        if let Some(filter) = reactive.filter.as_ref().filter(|_| !state.filter_fired) {
-            let subject = format!("match {}", filter.pattern);
-            let reason = explain_no_match(&subject, "message", filter.skip);
-            return Some(format!("{reason} on its links"));
-        }
-        let until = reactive.until.as_ref().filter(|_| !state.until_fired)?;
-        let subject = format!("until {}", until.describe(&self.cluster));
-        Some(explain_no_match(&subject, "event", until.skip))
-    }
-}
-
-fn explain_no_match(subject: &str, noun: &str, skip: u64) -> String {
-    match skip {
-        0 => format!("`{subject}` saw no such {noun}"),
-        _ => {
-            let skipped = counted(skip, noun, &format!("{noun}s"));
-            format!("`{subject}` skips {skipped} and saw no more than that")
-        }
-    }
-}
-
-impl Engine {
-    /// Returns `true` if something that a node writes can start or end a fault. A simulation must
-    /// then execute the engine's outputs after each write, before the node runs any further.
-    #[must_use]
-    pub fn reacts_to_output(&self) -> bool {
-        self.nemesis.interests.output
-    }
-
-    /// Returns `true` if a simulation must track which changes to data directories are unsynced.
-    #[must_use]
-    pub fn needs_unsynced_changes(&self) -> bool {
-        self.nemesis.interests.unsynced_changes
-    }
-
-    /// Returns `true` if a simulation must currently report the crash points of `node`.
-    #[must_use]
-    pub fn watches_disk(&self, node: usize) -> bool {
-        let nemesis = &self.nemesis;
-        let is_on_disk = |watch| matches!(nemesis.trigger(watch).event, Event::Disk(_));
-        // Client programs follow the nodes, and have no crash points.
-        nemesis.interests.crash_points
-            && node < nemesis.cluster.nodes.len()
-            && (!nemesis.disk_users.contains(&node) || nemesis.watches.iter().any(is_on_disk))
-    }
-
-    /// Shows the nemesis a crash point that `node` has reached.
+    /// Handles a crash point that `node` has reached in a call on `file`.
     pub(crate) fn observe_crash_point(
         &mut self,
         now: Time,
         node: usize,
         point: CrashPoint,
         file: &str,
+        target: &mut Target,
+        directory: &Directory,
     ) {
-        self.nemesis.disk_users.insert(node);
-        self.evaluate(now, &Observation::Disk(point, file), Occurrence::on(node));
+        self.disk_users.insert(node);
+        let observation = Observation::Disk(point, file);
+        self.evaluate(now, &observation, Occurrence::on(node), target, directory);
     }
 
-    /// Shows the nemesis a message that is being sent.
-    #[inline]
-    pub(crate) fn observe_send(&mut self, now: Time, packet: &Packet<Payload>) {
-        if self.nemesis.interests.bodies || self.nemesis.senders.activity.is_some() {
-            self.inspect_send(now, packet);
-        }
-    }
-
-    fn inspect_send(&mut self, now: Time, packet: &Packet<Payload>) {
-        if !matches!(self.stage, Stage::Starting | Stage::Operating) {
+    /// Handles a message that is being sent in `stage`.
+    pub(crate) fn observe_send(
+        &mut self,
+        now: Time,
+        packet: &Packet,
+        stage: Stage,
+        target: &mut Target,
+        directory: &Directory,
+    ) {
+        if !matches!(stage, Stage::Starting | Stage::Operating) {
             return;
         }
-        let is_node = |endpoint| self.directory.role(endpoint) == Role::Node;
-        let is_between_nodes = is_node(packet.src) && is_node(packet.dest);
-        let nemesis = &mut self.nemesis;
-        if let Some(activity) = &mut nemesis.senders.activity
+
+        let is_between_nodes = directory.is_node(packet.src) && directory.is_node(packet.dest);
+        if let Some(activity) = &mut self.senders.activity
             && is_between_nodes
             && packet.src != packet.dest
         {
             activity.record(now, packet.src);
         }
-        if !nemesis.interests.bodies {
+        if !self.interests.bodies {
             return;
         }
+
         let fields = Fields::parse(&packet.payload.body);
-        if is_node(packet.src) {
-            nemesis.senders.update_groups(packet.src, &fields);
+        if directory.is_node(packet.src) {
+            self.senders.update_groups(packet.src, &fields);
         }
-        if self.stage == Stage::Operating {
-            (nemesis.message_types).insert(fields.kind(), is_between_nodes);
-            self.evaluate(now, &Observation::Sent(&fields), occurrence(packet));
+        if stage == Stage::Operating {
+            self.message_types.insert(fields.kind(), is_between_nodes);
+            let observation = Observation::Sent(&fields);
+            self.evaluate(now, &observation, Occurrence::of(packet), target, directory);
         }
     }
 
-    /// Shows the nemesis a message that is being handed to its recipient.
-    pub(crate) fn observe_delivery(&mut self, now: Time, packet: &Packet<Payload>) {
-        if self.nemesis.interests.deliveries && !self.nemesis.watches.is_empty() {
+    /// Handles a message that is being handed to its recipient.
+    pub(crate) fn observe_delivery(
+        &mut self,
+        now: Time,
+        packet: &Packet,
+        target: &mut Target,
+        directory: &Directory,
+    ) {
+        if self.interests.deliveries && !self.watches.is_empty() {
             let fields = Fields::parse(&packet.payload.body);
-            self.evaluate(now, &Observation::Delivered(&fields), occurrence(packet));
+            let observation = Observation::Delivered(&fields);
+            self.evaluate(now, &observation, Occurrence::of(packet), target, directory);
         }
     }
 
-    /// Shows the nemesis a line that `node` wrote to stderr.
-    pub(crate) fn observe_log(&mut self, now: Time, node: usize, line: &[u8]) {
-        if !self.nemesis.watches.is_empty() {
-            let occurrence = Occurrence::on(node);
+    /// Handles a line that `node` wrote to stderr.
+    pub(crate) fn observe_log(
+        &mut self,
+        now: Time,
+        node: usize,
+        line: &[u8],
+        target: &mut Target,
+        directory: &Directory,
+    ) {
+        if !self.watches.is_empty() {
             let line = String::from_utf8_lossy(line);
-            self.evaluate(
-                now,
-                &Observation::Log(line.trim_end_matches('\r')),
-                occurrence,
-            );
+            let observation = Observation::Log(line.trim_end_matches('\r'));
+            self.evaluate(now, &observation, Occurrence::on(node), target, directory);
         }
     }
 
     /// Fires the triggers that are waiting for this observation.
-    fn evaluate(&mut self, now: Time, observation: &Observation, occurrence: Occurrence) {
+    fn evaluate(
+        &mut self,
+        now: Time,
+        observation: &Observation,
+        occurrence: Occurrence,
+        target: &mut Target,
+        directory: &Directory,
+    ) {
         // What a live node writes before a kill lands must not use up the `times` of that kill.
         let is_from_killed_node = !matches!(observation, Observation::Delivered(_))
-            && self.directory.role(occurrence.sender) == Role::Node
-            && self.fleet.node(occurrence.sender.index()).is_killed();
-        if is_from_killed_node || now >= self.milestones.limit {
+            && directory.is_node(occurrence.sender)
+            && target.fleet.is_killed(occurrence.sender.index());
+        if is_from_killed_node || now >= self.trigger_limit {
             return;
         }
-        let mut watches = std::mem::take(&mut self.nemesis.watches);
+
+        let mut watches = std::mem::take(&mut self.watches);
         watches.retain_mut(|watch| {
-            let trigger = self.nemesis.trigger(watch);
-            if !observation.matches(&trigger.event)
-                || !self.nemesis.has_endpoints(now, watch, occurrence)
-            {
+            let trigger = self.trigger(watch);
+            if !observation.matches(&trigger.event) || !self.has_endpoints(now, watch, occurrence) {
                 return true;
             }
+
             watch.matched += 1;
             let firings = watch.matched.saturating_sub(trigger.skip);
             let keeps_waiting = firings < u64::from(trigger.times);
             if firings > 0 {
-                let event = self.describe_event(observation, occurrence);
-                self.nemesis.fire(now, watch, occurrence, event);
-                // The fault ends only after the network has seen this message.
-                if let Some((activation, message)) = watch.ends.zip(occurrence.message) {
-                    let fault = self.nemesis.fault_id(activation);
-                    self.network.filter_mut().exempt(fault, message);
-                }
+                let event = observation.describe(occurrence, directory);
+                self.fire(now, watch, occurrence, event, target);
             }
             keeps_waiting
         });
-        self.nemesis.watches = watches;
+        self.watches = watches;
     }
 
-    /// Describes an event for the record of the fault that it started or ended.
-    fn describe_event(&self, observation: &Observation, occurrence: Occurrence) -> String {
-        let sender = self.directory.name(occurrence.sender);
-        let receiver = (occurrence.receiver).map_or("", |dest| self.directory.name(dest).as_str());
-        let kind = |fields: &Fields| fields.kind().unwrap_or_else(|| "a message".to_owned());
-        match observation {
-            Observation::Sent(fields) => format!("{sender} sent {} to {receiver}", kind(fields)),
-            Observation::Delivered(fields) => {
-                format!("{receiver} received {} from {sender}", kind(fields))
-            }
-            Observation::Log(line) => format!("{sender} logged `{}`", excerpt(line, 80)),
-            Observation::Disk(CrashPoint::UnsyncedSend, _) => {
-                format!("{sender} sent a message while it had unsynced changes")
-            }
-            Observation::Disk(point, "") => format!("{sender} was about to {point} its directory"),
-            Observation::Disk(point, file) => format!("{sender} was about to {point} {file}"),
+    /// Queues the step for a trigger that has fired on `event`.
+    fn fire(
+        &mut self,
+        now: Time,
+        watch: &Watch,
+        occurrence: Occurrence,
+        event: String,
+        target: &mut Target,
+    ) {
+        let Some(activation) = watch.ends else {
+            let activation = self.activate(watch.fault, Some(occurrence));
+            self.steps.insert((now, Step::Start(activation)));
+            let notes = &mut self.activations[activation].record.notes;
+            notes.push(FaultNote::Started { event });
+            return;
+        };
+
+        self.states[watch.fault].until_fired = true;
+        self.steps.insert((now, Step::End(activation)));
+        let notes = &mut self.activations[activation].record.notes;
+        notes.push(FaultNote::Ended { event });
+
+        // The fault ends only after the network has seen this message.
+        if let Some(message) = occurrence.message {
+            let fault = self.fault_id(activation);
+            target.network.filter_mut().exempt(fault, message);
         }
     }
-}
 
-impl Nemesis {
-    /// Queues the step for a trigger that has fired.
-    fn fire(&mut self, now: Time, watch: &Watch, occurrence: Occurrence, event: String) {
-        let (activation, note) = match watch.ends {
-            Some(activation) => {
-                self.states[watch.fault].until_fired = true;
-                self.steps.insert((now, Step::End(activation)));
-                (activation, FaultNote::Ended { event })
-            }
-            None => {
-                let activation = self.activate(watch.fault, Some(occurrence));
-                self.steps.insert((now, Step::Start(activation)));
-                (activation, FaultNote::Started { event })
-            }
+    fn trigger(&self, watch: &Watch) -> &Trigger {
+        let reactive = &self.schedule.faults[watch.fault].reactive;
+        let trigger = match watch.ends {
+            Some(_) => &reactive.until,
+            None => &reactive.on,
         };
-        self.activations[activation].record.notes.push(note);
+        trigger.as_ref().expect("a watch belongs to a trigger")
+    }
+
+    /// Returns `true` if the `from` and `to` of the watch's trigger allow `occurrence`.
+    fn has_endpoints(&self, now: Time, watch: &Watch, occurrence: Occurrence) -> bool {
+        let trigger = self.trigger(watch);
+        if let Some(from) = &trigger.from
+            && !self.is_member(now, watch, from, occurrence.sender)
+        {
+            return false;
+        }
+
+        match (&trigger.to, occurrence.receiver) {
+            (Some(to), Some(receiver)) => self.is_member(now, watch, to, receiver),
+            _ => true,
+        }
+    }
+
+    /// Returns `true` if `endpoint` is currently among the `members` that a watch's trigger names.
+    fn is_member(&self, now: Time, watch: &Watch, members: &Members, endpoint: Endpoint) -> bool {
+        // In an `until`, names such as `sender` refer to the event that started the fault.
+        let cause = watch
+            .ends
+            .and_then(|activation| self.activations[activation].cause);
+        members.fixed.contains(endpoint)
+            || members
+                .dynamic
+                .iter()
+                .any(|name| self.lookup(now, name, cause).contains(endpoint))
+    }
+
+    /// Returns the reactive faults that did not fire. Call this after the final heal.
+    pub(super) fn unfired(&self) -> Vec<UnfiredFault> {
+        let faults = self.schedule.faults.iter().enumerate();
+        faults
+            .filter_map(|(index, fault)| {
+                Some(UnfiredFault {
+                    index,
+                    reason: self.explain_unfired(index)?,
+                    name: fault.name.clone(),
+                    optional: fault.reactive.optional,
+                })
+            })
+            .collect()
+    }
+
+    /// Returns the first condition of a fault that was never met, if there is one.
+    fn explain_unfired(&self, index: usize) -> Option<String> {
+        let reactive = &self.schedule.faults[index].reactive;
+        let state = &self.states[index];
+        if reactive.is_static() {
+            return None;
+        }
+
+        if !state.is_armed {
+            return Some(match &reactive.after {
+                Some(after) => format!("`{after}` did not end in time for it to start"),
+                None => "the time limit came first".to_owned(),
+            });
+        }
+        if let Some(on) = &reactive.on
+            && state.activations == 0
+        {
+            let subject = format!("on {}", on.describe(&self.cluster));
+            return Some(explain_no_match(&subject, "event", on.skip));
+        }
+        if let Some(error) = &state.binding_error {
+            return Some(error.clone());
+        }
+
+        if let Some(filter) = &reactive.filter
+            && !state.filter_fired
+        {
+            let subject = format!("match {}", filter.pattern);
+            let reason = explain_no_match(&subject, "message", filter.skip);
+            return Some(format!("{reason} on its links"));
+        }
+        if let Some(until) = &reactive.until
+            && !state.until_fired
+        {
+            let subject = format!("until {}", until.describe(&self.cluster));
+            return Some(explain_no_match(&subject, "event", until.skip));
+        }
+        None
     }
 }
 
-fn occurrence(packet: &Packet<Payload>) -> Occurrence {
-    Occurrence {
-        sender: packet.src,
-        receiver: Some(packet.dest),
-        message: Some(packet.id),
+fn explain_no_match(subject: &str, noun: &str, skip: u64) -> String {
+    if skip == 0 {
+        return format!("`{subject}` saw no such {noun}");
     }
+    let skipped = counted(skip, noun, &format!("{noun}s"));
+    format!("`{subject}` skips {skipped} and saw no more than that")
 }

@@ -52,13 +52,14 @@ impl<'a> KeyOperation<'a> {
                 value: request.value(),
             },
             "cas" => {
-                let ((from, to), create) = (request.cas_values(), request.creates_key());
+                let (from, to) = request.cas_values();
+                let create = request.creates_key();
                 KeyAction::Cas { from, to, create }
             }
             other => return Err(unsupported(service, "read, write and cas", other)),
         };
-        let key = canonical(request.key(&kind)?);
-        let key = key.map_err(|error| malformed(format!("invalid `key`: {error}")))?;
+
+        let key = canonical(request.key(&kind)?).map_err(|error| malformed(format!("invalid `key`: {error}")))?;
         Ok(KeyOperation { key, action })
     }
 }
@@ -69,41 +70,37 @@ impl<'a> KeyAction<'a> {
     where
         'a: 'v,
     {
-        let error = |code, text: &str| Transition {
-            reply: ServiceReply::Error(code, text.to_owned()),
-            value: None,
-        };
-        let absent = || error(ErrorCode::KeyDoesNotExist, "key does not exist");
         match (self, current) {
-            (KeyAction::Read, Some(value)) => Transition {
-                reply: ServiceReply::Value(value),
-                value: None,
-            },
-            (KeyAction::Write { value }, _) => Transition {
-                reply: ServiceReply::Ack("write_ok"),
-                value: Some(value),
-            },
+            (KeyAction::Read, Some(value)) => Transition::unchanged(ServiceReply::Value(value)),
+            (KeyAction::Write { value }, _) => Transition::written("write_ok", value),
             (KeyAction::Cas { from, to, .. }, Some(value)) if json_equal(value, from) => {
-                Transition {
-                    reply: ServiceReply::Ack("cas_ok"),
-                    value: Some(to),
-                }
+                Transition::written("cas_ok", to)
             }
             (KeyAction::Cas { from, .. }, Some(value)) => {
-                let (value, from) = (short(value), short(from));
-                let text = format!("current value {value} is not {from}");
-                error(ErrorCode::PreconditionFailed, &text)
+                let text = format!("current value {} is not {}", short(value), short(from));
+                Transition::unchanged(ServiceReply::Error(ErrorCode::PreconditionFailed, text))
             }
-            (
-                KeyAction::Cas {
-                    to, create: true, ..
-                },
-                None,
-            ) => Transition {
-                reply: ServiceReply::Ack("cas_ok"),
-                value: Some(to),
-            },
-            (KeyAction::Read | KeyAction::Cas { .. }, None) => absent(),
+            (KeyAction::Cas { to, create, .. }, None) if *create => {
+                Transition::written("cas_ok", to)
+            }
+            (KeyAction::Read | KeyAction::Cas { .. }, None) => {
+                let text = "key does not exist".to_owned();
+                Transition::unchanged(ServiceReply::Error(ErrorCode::KeyDoesNotExist, text))
+            }
+        }
+    }
+}
+
+impl<'v> Transition<'v> {
+    fn unchanged(reply: ServiceReply<'v>) -> Transition<'v> {
+        Transition { reply, value: None }
+    }
+
+    /// Returns the transition that writes `value` and replies with the type `acknowledgment`.
+    fn written(acknowledgment: &'static str, value: &'v str) -> Transition<'v> {
+        Transition {
+            reply: ServiceReply::Ack(acknowledgment),
+            value: Some(value),
         }
     }
 }

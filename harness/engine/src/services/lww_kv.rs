@@ -49,20 +49,20 @@ impl Service for LwwKv {
     }
 
     fn handle(&mut self, _client: Endpoint, body: &Body, rng: &mut Rng) -> Body {
-        let (from, to, serving) = (
-            rng.random_range(0..2),
-            rng.random_range(0..2),
-            rng.random_range(0..2),
-        );
+        let from = rng.random_range(0..2);
+        let to = rng.random_range(0..2);
+        let serving: usize = rng.random_range(0..2);
         if from != to {
             self.merge(from);
         }
-        let replica: &mut Replica = &mut self.replicas[serving];
+
+        let replica = &mut self.replicas[serving];
         respond(body, |request| {
             let KeyOperation { key, mut action } = KeyOperation::parse("lww-kv", request)?;
             if let KeyAction::Cas { create, .. } = &mut action {
                 *create = false;
             }
+
             let effect = action.apply(replica.values.get(&key).map(|stamped| &*stamped.value));
             let reply = request.reply(&effect.reply);
             if let Some(value) = effect.value.map(Box::from) {

@@ -64,14 +64,10 @@ impl<'a> Request<'a> {
         let Some(kind) = self.kind else {
             return Err(malformed("`type` is missing".to_owned()));
         };
-        let string = serde_json::from_str::<String>(kind.get());
-        let string = string.map_err(|_| {
-            malformed(format!(
-                "`type` must be a string, found {}",
-                short(kind.get())
-            ))
-        });
-        string.map(Cow::Owned)
+        serde_json::from_str(kind.get()).map_err(|_| {
+            let found = short(kind.get());
+            malformed(format!("`type` must be a string, found {found}"))
+        })
     }
 
     /// Returns the request's `key` as JSON text. `kind` is the request's type, for the error text.
@@ -79,19 +75,20 @@ impl<'a> Request<'a> {
     /// # Errors
     /// Returns the error reply if `key` is missing.
     pub(super) fn key(&self, kind: &str) -> Result<&'a str, ServiceReply<'static>> {
-        let missing = || malformed(format!("missing field `key` in {kind} request"));
-        self.key.map(RawValue::get).ok_or_else(missing)
+        match self.key {
+            Some(key) => Ok(key.get()),
+            None => Err(malformed(format!("missing field `key` in {kind} request"))),
+        }
     }
 
     /// Returns the `value` of a write.
     pub(super) fn value(&self) -> &'a str {
-        self.value.map_or("null", RawValue::get)
+        text_or_null(self.value)
     }
 
     /// Returns the `from` and `to` of a `cas`.
     pub(crate) fn cas_values(&self) -> (&'a str, &'a str) {
-        let text = |value: Option<&'a RawValue>| value.map_or("null", RawValue::get);
-        (text(self.from), text(self.to))
+        (text_or_null(self.from), text_or_null(self.to))
     }
 
     /// Returns `true` if `create_if_not_exists` is present and neither null nor false.
@@ -125,6 +122,7 @@ impl ServiceReply<'_> {
             code: u64,
             text: &'a str,
         }
+
         let body = match self {
             ServiceReply::Value(value) => {
                 raw_body(format!(r#"{{"type":"read_ok","value":{value}}}"#))
@@ -137,11 +135,16 @@ impl ServiceReply<'_> {
                 text,
             }),
         };
+
         match msg_id {
             Some(id) => body.with_field("in_reply_to", id.get()),
             None => body,
         }
     }
+}
+
+fn text_or_null(value: Option<&RawValue>) -> &str {
+    value.map_or("null", RawValue::get)
 }
 
 fn raw_body(text: String) -> Body {

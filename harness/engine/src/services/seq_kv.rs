@@ -67,12 +67,15 @@ impl Service for SeqKv {
     fn handle(&mut self, client: Endpoint, body: &Body, rng: &mut Rng) -> Body {
         respond(body, |request| {
             let KeyOperation { key, action } = KeyOperation::parse("seq-kv", request)?;
+
+            // A request that changes nothing can be served from a stale state.
             let picked = self.pick_state(client, rng);
             if let Some(effect) = self.apply_read_only(&key, &action, picked) {
                 let reply = request.reply(&effect.reply);
                 self.seen.insert(client, picked);
                 return Ok(reply);
             }
+
             let newest = self.newest();
             let effect = action.apply(self.value(&key, newest));
             let reply = request.reply(&effect.reply);
@@ -81,6 +84,7 @@ impl Service for SeqKv {
             {
                 self.append(key, value);
             }
+
             self.seen.insert(client, self.newest());
             self.compact();
             Ok(reply)
@@ -106,8 +110,8 @@ impl SeqKv {
 
     /// Picks a random state that the client is allowed to observe.
     fn pick_state(&self, client: Endpoint, rng: &mut Rng) -> State {
-        let (seen, newest) = (self.seen.get(&client).copied().unwrap_or(0), self.newest());
-        match rng.random_range(seen..=newest) {
+        let seen = self.seen.get(&client).copied().unwrap_or(0);
+        match rng.random_range(seen..=self.newest()) {
             0 => 0,
             picked => picked.max(self.oldest),
         }
@@ -168,6 +172,7 @@ impl SeqKv {
             .pop_front()
             .expect("there should be a change after the oldest state");
         self.oldest += 1;
+
         let values = self
             .values
             .get_mut(&key)

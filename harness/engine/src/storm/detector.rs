@@ -55,6 +55,12 @@ struct Backlog {
     earlier_peak: u64,
 }
 
+/// The copies of one message that are in flight on one link.
+struct LinkCopies<'a> {
+    count: u64,
+    example: &'a Body,
+}
+
 impl StormDetector {
     /// Creates a detector for `nodes` nodes.
     pub(crate) fn new(limit: u64, nodes: u32) -> StormDetector {
@@ -69,7 +75,9 @@ impl StormDetector {
     pub(crate) fn on_client_request(&mut self, now: Time, node: Endpoint, client: Endpoint) {
         let backlog = &mut self.backlogs[node.index()];
         if backlog.clients.is_empty() {
-            (backlog.since, backlog.received, backlog.sent) = (now, 0, 0);
+            backlog.since = now;
+            backlog.received = 0;
+            backlog.sent = 0;
         }
         backlog.clients.push(client);
     }
@@ -81,9 +89,7 @@ impl StormDetector {
         if backlog.clients.contains(&client) {
             backlog.clients.clear();
             backlog.copies.clear();
-            backlog.earlier_peak = backlog
-                .earlier_peak
-                .max(copy_count(backlog.last_peak.as_ref()));
+            backlog.earlier_peak = backlog.answered_peak();
             backlog.last_peak = backlog.peak.take();
         }
     }
@@ -125,60 +131,73 @@ impl StormDetector {
         total: u64,
         messages: impl Iterator<Item = (Endpoint, Endpoint, &'a Body)>,
     ) -> Option<StormEvidence> {
-        let mut links: BTreeMap<(u64, Endpoint, Endpoint), (u64, &Body)> = BTreeMap::new();
-        for (src, dest, body) in messages {
-            if let Some(hash) = fingerprint(body.as_bytes()) {
-                links.entry((hash, src, dest)).or_insert((0, body)).0 += 1;
+        self.next_scan = self.limit.max(2 * total);
+
+        let mut by_fingerprint: BTreeMap<u64, BTreeMap<_, LinkCopies>> = BTreeMap::new();
+        for (src, dest, example) in messages {
+            if let Some(hash) = fingerprint(example.as_bytes()) {
+                let links = by_fingerprint.entry(hash).or_default();
+                let copies = links
+                    .entry((src, dest))
+                    .or_insert(LinkCopies { count: 0, example });
+                copies.count += 1;
             }
         }
-        self.next_scan = self.limit.max(2 * total);
-        let links: Vec<_> = links.into_iter().collect();
-        let by_message = links.chunk_by(|left, right| left.0.0 == right.0.0);
-        let storm = by_message.into_iter().find(|links| {
-            let copies: u64 = links.iter().map(|(_, (copies, _))| copies).sum();
-            let used = links.len() as u64;
-            let allowance = self.limit.saturating_mul(FULL_LIMIT_LINKS.min(used));
-            copies > allowance.max(self.limit / FULL_LIMIT_LINKS * used)
+
+        let storm = by_fingerprint.values().find(|links| {
+            let count: u64 = links.values().map(|copies| copies.count).sum();
+            count > self.allowance(links.len() as u64)
         })?;
-        let busiest = storm.iter().max_by_key(|(_, (copies, _))| copies)?;
-        let &((_, src, dest), (copies, body)) = busiest;
+        let (&(src, dest), busiest) = storm.iter().max_by_key(|(_, copies)| copies.count)?;
         Some(StormEvidence {
-            body: body.clone(),
+            body: busiest.example.clone(),
             src,
             dest,
-            copies,
+            copies: busiest.count,
             waiting_since: None,
             time: now,
         })
     }
 
+    /// Returns the number of copies of one message that may be in flight on `links` links together.
+    fn allowance(&self, links: u64) -> u64 {
+        let for_few_links = self.limit.saturating_mul(FULL_LIMIT_LINKS.min(links));
+        for_few_links.max(self.limit / FULL_LIMIT_LINKS * links)
+    }
+
     /// Returns the ongoing storm, if any: one node has more unread copies than ever before, and
     /// some node has replied to a client from behind a backlog of copies.
     pub(crate) fn ongoing_storm(&self) -> Option<&StormEvidence> {
-        let busy = |backlog: &Backlog| {
-            backlog
-                .earlier_peak
-                .max(copy_count(backlog.last_peak.as_ref()))
-                >= BUSY_COPIES
-        };
-        if !self.backlogs.iter().any(busy) {
+        let mut backlogs = self.backlogs.iter();
+        if !backlogs.any(|backlog| backlog.answered_peak() >= BUSY_COPIES) {
             return None;
         }
-        let grown = self.backlogs.iter().filter_map(|backlog| {
-            let last = copy_count(backlog.last_peak.as_ref());
-            let (current, before) = if backlog.clients.is_empty() {
-                (backlog.last_peak.as_ref()?, backlog.earlier_peak)
-            } else {
-                (backlog.peak.as_ref()?, backlog.earlier_peak.max(last))
-            };
-            let grows = current.copies > self.limit / 100 && current.copies > before + before / 4;
-            grows.then_some(current)
-        });
-        grown.max_by_key(|evidence| evidence.copies)
+
+        self.backlogs
+            .iter()
+            .filter_map(|backlog| backlog.grown_peak(self.limit / 100))
+            .max_by_key(|evidence| evidence.copies)
     }
 }
 
 impl Backlog {
+    /// Returns the most copies that were ever ahead of a request that has since been answered.
+    fn answered_peak(&self) -> u64 {
+        self.earlier_peak.max(copy_count(self.last_peak.as_ref()))
+    }
+
+    /// Returns the latest peak if it has more than `minimum` copies, and a quarter more than any
+    /// earlier peak.
+    fn grown_peak(&self, minimum: u64) -> Option<&StormEvidence> {
+        let (latest, earlier) = if self.clients.is_empty() {
+            (self.last_peak.as_ref()?, self.earlier_peak)
+        } else {
+            (self.peak.as_ref()?, self.answered_peak())
+        };
+        let has_grown = latest.copies > minimum && latest.copies > earlier + earlier / 4;
+        has_grown.then_some(latest)
+    }
+
     /// Counts a copy, and returns the evidence if it sets a new peak.
     fn count(
         &mut self,
@@ -193,12 +212,14 @@ impl Backlog {
                 *copies > 0
             });
         }
+
         let copies = self.copies.entry((src, hash)).or_default();
         *copies += 1;
         // A node that sends nothing has hung. Its peers are retrying, and nothing is multiplying.
-        if *copies <= self::copy_count(self.peak.as_ref()) || *copies > self.sent {
+        if *copies <= copy_count(self.peak.as_ref()) || *copies > self.sent {
             return None;
         }
+
         self.peak = Some(StormEvidence {
             body: body.clone(),
             src,

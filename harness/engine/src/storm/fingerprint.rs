@@ -14,12 +14,14 @@ use swelkie_protocol::json::Str;
 #[must_use]
 pub fn fingerprint(body: &[u8]) -> Option<u64> {
     let mut fields: BTreeMap<Str, &RawValue> = serde_json::from_slice(body).ok()?;
-    let is_reply = (fields.get("in_reply_to")).is_some_and(|id| id.get() != "null");
+
+    let is_reply = fields.get("in_reply_to").is_some_and(|id| id.get() != "null");
     let kind = fields.get("type").map_or(r#""""#, |kind| kind.get());
     let Str(kind) = serde_json::from_str(kind).ok()?;
     if is_reply || kind == "error" {
         return None;
     }
+
     fields.remove("msg_id");
     let fields: Vec<_> = fields
         .iter()

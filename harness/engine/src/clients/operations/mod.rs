@@ -1,0 +1,509 @@
+//! The life cycle of a client operation: invocation, reply or timeout, and completion.
+//!
+//! ```text
+//!   generator ─ free slot ─► invoke ─► request ─► node … reply ─► ok | fail | info
+//!                              │ node down: fail immediately  timeout, or node dies: info
+//!                              └ (nothing was sent)           (fail for read-only operations)
+//! ```
+
+mod replies;
+
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use swelkie_checkers::{Cause, CauseKind, History, NodeRecord, Operation, Outcome, Phase, Value};
+use swelkie_network::Endpoint;
+use swelkie_protocol::{Body, Rng, Time};
+use swelkie_workloads::progress::ProbeKind;
+use swelkie_workloads::{GeneratorContext, Invocation, Workload};
+
+use super::programs::answer;
+use super::responsiveness::PeerMonitors;
+use super::slots::{PendingOperation, Slots};
+use crate::cluster::Cluster;
+use crate::config::Config;
+use crate::context::Context;
+use crate::journal::OpLine;
+
+pub(crate) use replies::ReplyOutcome;
+
+/// The workload, its clients, and the history of their operations.
+pub(crate) struct Operations {
+    workload: Box<dyn Workload>,
+    rng: Rng,
+    slots: Slots,
+    history: History,
+    /// `true` if each slot is a client program, which receives the results of its operations.
+    has_programs: bool,
+    /// The timeout of a request.
+    timeout: Duration,
+    /// Number of operations that completed as `ok`, `fail` and `info`.
+    completed: [u64; 3],
+    peers: PeerMonitors,
+    /// `true` once replies no longer change which nodes count as responsive.
+    is_liveness_fixed: bool,
+}
+
+impl Operations {
+    /// Creates the clients of a run, which takes over the workload of `config`.
+    pub(crate) fn new(config: Config, cx: &mut Context) -> Operations {
+        let nodes = config.nodes.iter().map(|name| NodeRecord {
+            name: name.to_string(),
+            checked: true,
+            last_served: 0,
+        });
+        Operations {
+            rng: config.seed.fork("workload"),
+            slots: Slots::new(config.concurrency, &mut cx.directory),
+            history: History {
+                nodes: nodes.collect(),
+                ..History::default()
+            },
+            has_programs: config.client_programs,
+            timeout: config.rpc_timeout,
+            completed: [0; 3],
+            peers: PeerMonitors::default(),
+            is_liveness_fixed: false,
+            workload: config.workload,
+        }
+    }
+
+    pub(crate) fn workload(&self) -> &dyn Workload {
+        &*self.workload
+    }
+
+    pub(crate) fn history(&self) -> &History {
+        &self.history
+    }
+
+    pub(crate) fn slots(&self) -> &Slots {
+        &self.slots
+    }
+
+    /// Returns the monitors that must see the messages between nodes.
+    pub(crate) fn peers(&mut self) -> &mut PeerMonitors {
+        &mut self.peers
+    }
+
+    /// Returns the number of operations that completed as `ok`, `fail` and `info`.
+    pub(crate) fn completed(&self) -> [u64; 3] {
+        self.completed
+    }
+
+    pub(crate) fn into_parts(self) -> (Box<dyn Workload>, History) {
+        (self.workload, self.history)
+    }
+
+    /// Adds one client per node that the generator does not use. Returns their slots, by node.
+    pub(super) fn add_clients(&mut self, cx: &mut Context) -> Vec<usize> {
+        self.slots.add_one_per_node(&mut cx.directory)
+    }
+
+    /// Marks a final read as superseded by a later one.
+    pub(super) fn supersede(&mut self, op: usize) {
+        self.history.operations[op].phase = Phase::Recovery;
+    }
+
+    /// Asks the workload for the next operation of `slot`.
+    pub(crate) fn generate(&mut self, slot: usize) -> Option<Invocation> {
+        self.with_generator(slot, |workload, generator| workload.generate(generator))
+    }
+
+    /// Asks the workload for an attempt of `slot` at a probe.
+    pub(super) fn generate_probe(&mut self, slot: usize, kind: ProbeKind) -> Invocation {
+        self.with_generator(slot, |workload, generator| workload.probe(kind, generator))
+    }
+
+    fn with_generator<T>(
+        &mut self,
+        slot: usize,
+        generate: impl FnOnce(&mut dyn Workload, &mut GeneratorContext) -> T,
+    ) -> T {
+        let state = self.slots.get(slot);
+        let mut generator = GeneratorContext {
+            process: state.process,
+            slot,
+            node: state.node,
+            nodes: self.history.nodes.len(),
+            slots: self.slots.concurrency(),
+            values: &mut self.history.values,
+            rng: &mut self.rng,
+        };
+        generate(&mut *self.workload, &mut generator)
+    }
+
+    /// Invokes an operation of the workload, and returns its index in the history.
+    pub(crate) fn invoke(
+        &mut self,
+        now: Time,
+        slot: usize,
+        invocation: Invocation,
+        phase: Phase,
+        cluster: &Cluster,
+        cx: &mut Context,
+    ) -> usize {
+        let request = self.workload.request(&invocation, &self.history.values);
+        let resets_client = self.workload.resets_client(invocation.f);
+        let op = self.begin(now, slot, invocation, phase, cluster, cx);
+
+        // Without a request, the operation is local to the client.
+        let Some(request) = request else {
+            self.succeed(now, slot, Value::Nothing, None, cx);
+            if resets_client {
+                self.slots.retire(slot, &mut cx.directory);
+            }
+            return op;
+        };
+
+        if !self.fail_if_down(now, slot, cluster, cx) {
+            self.send_request(slot, &request, cx);
+        }
+        op
+    }
+
+    /// Invokes the request that the client program of `slot` has written.
+    pub(super) fn invoke_request(
+        &mut self,
+        now: Time,
+        slot: usize,
+        request: ProgramRequest,
+        phase: Phase,
+        cluster: &Cluster,
+        cx: &mut Context,
+    ) {
+        let invocation = Invocation {
+            f: request.f,
+            input: Value::Json(request.body.text().into()),
+        };
+        self.slots.assign(slot, request.node, request.msg_id);
+        self.begin(now, slot, invocation, phase, cluster, cx);
+
+        if !self.fail_if_down(now, slot, cluster, cx) {
+            let state = self.slots.get(slot);
+            cx.send(state.client, state.node_endpoint(), request.body);
+        }
+    }
+
+    /// Records an invocation and starts its timeout. Returns its index in the history.
+    fn begin(
+        &mut self,
+        now: Time,
+        slot: usize,
+        invocation: Invocation,
+        phase: Phase,
+        cluster: &Cluster,
+        cx: &mut Context,
+    ) -> usize {
+        let state = self.slots.get(slot);
+        let op = self.history.operations.len();
+        self.history.operations.push(Operation {
+            process: state.process,
+            client: cx.directory.client_index(state.client) as u32,
+            node: state.node,
+            incarnation: cluster.fleet.incarnation(state.node),
+            phase,
+            f: invocation.f,
+            input: invocation.input.clone(),
+            invoked: now.nanos(),
+            prior_completions: self.history.completions.len(),
+            completed: None,
+            outcome: Outcome::Pending,
+            output: Value::Nothing,
+            cause: None,
+        });
+
+        let pending = PendingOperation::new(op, invocation);
+        self.journal(now, slot, &pending, None, cx);
+        self.slots.start_operation(slot, pending, now + self.timeout);
+        op
+    }
+
+    /// Fails the slot's operation if its node is down. Returns `true` if it did.
+    fn fail_if_down(&mut self, now: Time, slot: usize, cluster: &Cluster, cx: &mut Context) -> bool {
+        let node = self.slots.get(slot).node;
+        if cluster.fleet.is_up(node) {
+            return false;
+        }
+
+        let name = cx.directory.node_name(node);
+        let failure = Failure {
+            outcome: Outcome::Fail,
+            kind: CauseKind::NodeDown,
+            text: format!("{name} is down; nothing was sent"),
+        };
+        self.fail(now, slot, failure, cluster, cx);
+        true
+    }
+
+    /// Sends a request from the client of `slot` to its node.
+    fn send_request(&mut self, slot: usize, request: &Body, cx: &mut Context) {
+        let msg_id = self.slots.next_msg_id(slot);
+        let body = request.with_field("msg_id", itoa::Buffer::new().format(msg_id));
+
+        let state = self.slots.get(slot);
+        cx.send(state.client, state.node_endpoint(), body);
+    }
+
+    /// Records that the network has lost a request or a reply of `client`.
+    pub(crate) fn on_message_lost(&mut self, client: Endpoint, cx: &Context) {
+        if let Some(slot) = self.slots.find(client, &cx.directory)
+            && let Some(pending) = self.slots.pending_mut(slot)
+        {
+            pending.is_undelivered = true;
+        }
+    }
+
+    /// Returns the earliest deadline of an operation in flight.
+    pub(crate) fn next_timeout(&mut self) -> Option<Time> {
+        self.slots.next_timeout()
+    }
+
+    /// Completes the operation whose deadline is [`Operations::next_timeout`].
+    pub(crate) fn on_timeout(&mut self, now: Time, cluster: &Cluster, cx: &mut Context) {
+        let slot = self.slots.pop_timeout();
+        let state = self.slots.get(slot);
+        let node = state.node;
+        let is_in_network = cluster.has_message_between([state.client, state.node_endpoint()]);
+
+        self.peers.watch(node);
+        if let Some(pending) = self.slots.pending_mut(slot) {
+            pending.is_undelivered |= is_in_network;
+        }
+
+        let failure = Failure {
+            outcome: Outcome::Info,
+            kind: CauseKind::Timeout,
+            text: format!(
+                "no reply from {} within {:?}{}",
+                cx.directory.node_name(node),
+                self.timeout,
+                cluster.fleet.partial_line_note(node)
+            ),
+        };
+        self.fail(now, slot, failure, cluster, cx);
+    }
+
+    /// Completes the operations of a node that went down. If `awaits_replies` is set, an operation
+    /// whose reply is in flight stays pending.
+    pub(crate) fn abandon(
+        &mut self,
+        now: Time,
+        node: usize,
+        awaits_replies: bool,
+        cluster: &Cluster,
+        cx: &mut Context,
+    ) {
+        let answered: BTreeSet<Endpoint> = if awaits_replies {
+            cluster.network.queued().map(|packet| packet.dest).collect()
+        } else {
+            BTreeSet::new()
+        };
+
+        for slot in 0..self.slots.len() {
+            let state = self.slots.get(slot);
+            if state.node != node || state.pending.is_none() || answered.contains(&state.client) {
+                continue;
+            }
+
+            let name = cx.directory.node_name(node);
+            let failure = Failure {
+                outcome: Outcome::Info,
+                kind: CauseKind::NodeDown,
+                text: format!("{name} went down before it replied"),
+            };
+            self.fail(now, slot, failure, cluster, cx);
+        }
+    }
+
+    /// Completes the slot's operation as `ok`. The journal records `json`, or else the input.
+    fn succeed(
+        &mut self,
+        now: Time,
+        slot: usize,
+        output: Value,
+        json: Option<&str>,
+        cx: &mut Context,
+    ) {
+        let Some(pending) = self.slots.take_operation(slot) else {
+            return;
+        };
+        self.history.operations[pending.op].output = output;
+        self.complete(now, pending.op, Outcome::Ok);
+        self.journal(now, slot, &pending, json, cx);
+
+        if self.has_programs {
+            self.answer_program(slot, pending, cx);
+        }
+    }
+
+    /// Completes the slot's operation after a request that did not succeed.
+    fn fail(
+        &mut self,
+        now: Time,
+        slot: usize,
+        failure: Failure,
+        cluster: &Cluster,
+        cx: &mut Context,
+    ) {
+        let Some(pending) = self.slots.pending_mut(slot) else {
+            return;
+        };
+        let operation = &mut self.history.operations[pending.op];
+        let mut cause = Box::new(Cause {
+            kind: failure.kind,
+            text: failure.text,
+            affected: false,
+        });
+
+        // If the main request succeeded, the failure of its follow-up is only recorded.
+        if let Some(result) = pending.result.take() {
+            operation.cause = Some(cause);
+            self.succeed(now, slot, result.value, Some(&result.json), cx);
+            return;
+        }
+
+        cause.affected = pending.is_undelivered
+            || cluster.was_disturbed_since(operation.node, Time(operation.invoked));
+        operation.cause = Some(cause);
+
+        // A read-only operation has no effect, so it is never indeterminate.
+        let outcome = if self.workload.is_read_only(&pending.invocation) {
+            Outcome::Fail
+        } else {
+            failure.outcome
+        };
+        let pending = self.slots.take_operation(slot).expect("it was just seen");
+        self.complete(now, pending.op, outcome);
+        self.journal(now, slot, &pending, None, cx);
+
+        // As in Jepsen, a process never continues after an indeterminate operation.
+        if self.has_programs {
+            if outcome == Outcome::Info {
+                self.slots.replace_process(slot);
+            }
+            self.answer_program(slot, pending, cx);
+        } else if outcome == Outcome::Info {
+            self.slots.retire(slot, &mut cx.directory);
+        }
+    }
+
+    /// Records a completion in the history, and lets the workload see it.
+    fn complete(&mut self, now: Time, op: usize, outcome: Outcome) {
+        let operation = &mut self.history.operations[op];
+        operation.outcome = outcome;
+        operation.completed = Some(now.nanos());
+        self.workload.completed(operation);
+        self.history.completions.push(op);
+
+        let [ok, fail, info] = &mut self.completed;
+        match outcome {
+            Outcome::Ok => *ok += 1,
+            Outcome::Fail => *fail += 1,
+            Outcome::Info | Outcome::Pending => *info += 1,
+        }
+    }
+
+    fn answer_program(&mut self, slot: usize, pending: PendingOperation, cx: &mut Context) {
+        let operation = &mut self.history.operations[pending.op];
+        // Only the journal needs the request, which may be large.
+        operation.input = Value::Nothing;
+        answer::send_result(slot, self.slots.get(slot), operation, pending.reply, cx);
+    }
+
+    /// Appends the operation's current state to the journal: its invocation while it is pending,
+    /// and otherwise its completion. The line's value is `result`, or else the input.
+    fn journal(
+        &self,
+        now: Time,
+        slot: usize,
+        pending: &PendingOperation,
+        result: Option<&str>,
+        cx: &mut Context,
+    ) {
+        let operation = &self.history.operations[pending.op];
+        let value = match result {
+            Some(json) => Cow::Borrowed(json),
+            None => pending.invocation.json(&self.history.values),
+        };
+        // The reply of a successful operation is already its result.
+        let reply = match &pending.reply {
+            Some(reply) if operation.outcome != Outcome::Ok => Some(reply.payload.body.text()),
+            _ => None,
+        };
+        let cause = operation.cause.as_deref();
+
+        cx.journal.record_operation(&OpLine {
+            time: now,
+            process: operation.process,
+            kind: match operation.outcome {
+                Outcome::Pending => "invoke",
+                Outcome::Ok => "ok",
+                Outcome::Fail => "fail",
+                Outcome::Info => "info",
+            },
+            f: operation.f,
+            value: &value,
+            op: pending.op,
+            node: cx.directory.node_name(operation.node),
+            incarnation: operation.incarnation,
+            client: cx.directory.name(self.slots.get(slot).client),
+            error: cause.map(|cause| (cause.kind.as_str(), cause.text.as_str())),
+            reply,
+            recovery: operation.phase == Phase::Final,
+            progress: operation.phase == Phase::Progress,
+        });
+    }
+
+    /// Records that a node has finished its initialization, and so owes no replies.
+    pub(crate) fn on_node_up(&mut self, now: Time, node: usize) {
+        self.history.nodes[node].last_served = now.nanos();
+        self.peers.forget(node);
+    }
+
+    /// Excludes a node that will never be up again from the checks of the final state.
+    pub(crate) fn on_node_lost(&mut self, node: usize) {
+        self.history.nodes[node].checked = false;
+    }
+
+    /// Records that `endpoint`, if it is a node, replied to a request that was invoked at `invoked`.
+    fn mark_served(&mut self, endpoint: Endpoint, invoked: u64) {
+        if !self.is_liveness_fixed
+            && let Some(record) = self.history.nodes.get_mut(endpoint.index())
+        {
+            record.last_served = record.last_served.max(invoked);
+            self.peers.forget(endpoint.index());
+        }
+    }
+
+    /// Decides which of the nodes that ignore their clients still respond to their peers. Later
+    /// replies and calls change nothing.
+    ///
+    /// A node no longer responds if it has ignored its peers for half of `recovery_timeout`, or for
+    /// the timeout of a request if that is longer.
+    pub(crate) fn fix_liveness(&mut self, now: Time, recovery_timeout: Duration) {
+        if !self.is_liveness_fixed {
+            let timeout = (recovery_timeout / 2).max(self.timeout);
+            self.history.responsive_to_peers = self.peers.responsive_nodes(now, timeout);
+            self.is_liveness_fixed = true;
+        }
+    }
+}
+
+/// A request that a client program has written.
+pub(super) struct ProgramRequest {
+    /// The index of the recipient.
+    pub node: usize,
+    /// The request's type, which is the name of the operation.
+    pub f: &'static str,
+    pub msg_id: u64,
+    pub body: Body,
+}
+
+/// The way in which a request did not succeed.
+struct Failure {
+    /// [`Outcome::Fail`] if the request definitely had no effect, and otherwise [`Outcome::Info`].
+    outcome: Outcome,
+    kind: CauseKind,
+    text: String,
+}

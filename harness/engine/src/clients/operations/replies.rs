@@ -1,0 +1,280 @@
+//! The messages that clients receive.
+
+use serde::Deserialize;
+use swelkie_checkers::{CauseKind, Outcome, Value};
+use swelkie_protocol::text::excerpt;
+use swelkie_protocol::{Body, ErrorCode, Time};
+use swelkie_workloads::{Reply, ReplyFields};
+
+use super::{Failure, Operations};
+use crate::clients::slots::HeldResult;
+use crate::cluster::Cluster;
+use crate::context::Context;
+use crate::messaging::{DropReason, Packet};
+use crate::schema::check_reply_schema;
+use crate::violations::ViolationKind;
+
+/// The effect of a message on its client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ReplyOutcome {
+    /// The client was not waiting for the message.
+    Ignored,
+    /// The node answered the operation with this index with an error.
+    Rejected { op: usize },
+    /// The message was any other reply that the client was waiting for.
+    Accepted,
+}
+
+/// A reply that the client of `slot` was waiting for.
+struct AwaitedReply<'a> {
+    slot: usize,
+    packet: &'a Packet,
+    fields: &'a ReplyFields<'a>,
+}
+
+/// The body of an `error` message.
+#[derive(Deserialize)]
+struct ErrorBody {
+    code: u64,
+    #[serde(default)]
+    text: Option<serde_json::Value>,
+}
+
+impl Operations {
+    /// Handles a message from a node to a client other than the control client.
+    pub(crate) fn on_reply(
+        &mut self,
+        now: Time,
+        packet: &Packet,
+        cluster: &Cluster,
+        cx: &mut Context,
+    ) -> ReplyOutcome {
+        let fields = ReplyFields::parse(&packet.payload.body);
+        let slot = self.slots.find(packet.dest, &cx.directory);
+        let (Some(slot), Some(kind)) = (slot, fields.kind()) else {
+            return self.ignore(now, packet, cx);
+        };
+        let state = self.slots.get(slot);
+        let Some(pending) = state.awaiting(fields.in_reply_to()) else {
+            return self.ignore(now, packet, cx);
+        };
+
+        let op = pending.op;
+        let is_follow_up = pending.result.is_some();
+        let invoked = self.history.operations[op].invoked;
+        // The node that was asked may have forwarded the request to the one that replied.
+        self.mark_served(state.node_endpoint(), invoked);
+        self.mark_served(packet.src, invoked);
+        cx.record_client_delivery(now, packet);
+
+        let reply = AwaitedReply {
+            slot,
+            packet,
+            fields: &fields,
+        };
+        let result = if self.has_programs {
+            self.accept_for_program(now, &reply, &kind, cx)
+        } else if kind == "error" {
+            Err(parse_error(now, &reply, self.history.operations[op].f, cx))
+        } else if is_follow_up {
+            self.accept_follow_up(now, &reply, cx)
+        } else {
+            self.accept(now, &reply, cx)
+        };
+        if let Err(failure) = result {
+            self.fail(now, slot, failure, cluster, cx);
+        }
+
+        // An error in a follow-up request does not fail the operation.
+        if kind == "error" && !is_follow_up {
+            ReplyOutcome::Rejected { op }
+        } else {
+            ReplyOutcome::Accepted
+        }
+    }
+
+    /// Completes the operation of a client program, for which any reply but an `error` is a success.
+    fn accept_for_program(
+        &mut self,
+        now: Time,
+        reply: &AwaitedReply,
+        kind: &str,
+        cx: &mut Context,
+    ) -> Result<(), Failure> {
+        let mut packet = Box::new(reply.packet.clone());
+        packet.payload.body = packet.payload.body.on_one_line();
+        let body = packet.payload.body.clone();
+
+        let pending = self.slots.expect_pending(reply.slot);
+        pending.reply = Some(packet);
+        let f = pending.invocation.f;
+
+        match kind {
+            "error" => Err(parse_error(now, reply, f, cx)),
+            "" => Err(malformed(now, reply, f, "expected a `type`".to_owned(), cx)),
+            _ => {
+                self.succeed(now, reply.slot, Value::Nothing, Some(body.text()), cx);
+                Ok(())
+            }
+        }
+    }
+
+    /// Handles the reply to the main request of an operation, which is not an `error`.
+    fn accept(&mut self, now: Time, reply: &AwaitedReply, cx: &mut Context) -> Result<(), Failure> {
+        let node = self.slots.get(reply.slot).node;
+        let pending = self.slots.expect_pending(reply.slot);
+        let invocation = &pending.invocation;
+        let f = invocation.f;
+
+        let output = self
+            .workload
+            .interpret(Reply {
+                node,
+                invocation,
+                body: reply.fields,
+                values: &mut self.history.values,
+            })
+            .map_err(|error| malformed(now, reply, f, error.to_string(), cx))?;
+        if let Some(claim) = self.workload.inconsistency(invocation, reply.fields) {
+            cx.record_violation(now, node, ViolationKind::InconsistentReply, || claim);
+        }
+
+        if let Some(request) = self.workload.follow_up(invocation, &output) {
+            pending.result = Some(HeldResult {
+                value: output.value,
+                json: output.json.into_owned(),
+            });
+            self.send_request(reply.slot, &request, cx);
+            return Ok(());
+        }
+
+        // A plain acknowledgment has no result, so its history line repeats the input.
+        let json = (output.value != Value::Nothing).then_some(&*output.json);
+        self.succeed(now, reply.slot, output.value, json, cx);
+
+        let result_field = self.workload.result_field(f);
+        check_reply_schema(now, reply.packet, reply.fields, result_field, cx);
+        Ok(())
+    }
+
+    /// Handles the reply to a follow-up request, which is not an `error`.
+    fn accept_follow_up(
+        &mut self,
+        now: Time,
+        reply: &AwaitedReply,
+        cx: &mut Context,
+    ) -> Result<(), Failure> {
+        let pending = self.slots.expect_pending(reply.slot);
+        if let Err(error) = self.workload.validate_follow_up(reply.fields) {
+            let f = pending.invocation.f;
+            return Err(malformed(now, reply, f, error.to_string(), cx));
+        }
+
+        let result = pending.result.take().expect("a follow-up holds a result");
+        self.succeed(now, reply.slot, result.value, Some(&result.json), cx);
+        check_reply_schema(now, reply.packet, reply.fields, None, cx);
+        Ok(())
+    }
+
+    fn ignore(&mut self, now: Time, packet: &Packet, cx: &mut Context) -> ReplyOutcome {
+        if self.is_late(packet, cx) {
+            self.drop_late_reply(now, packet, cx);
+        } else {
+            Operations::drop_unexpected_message(now, packet, cx);
+        }
+        ReplyOutcome::Ignored
+    }
+
+    /// Returns `true` if the message replies to a request that has already completed or timed out.
+    fn is_late(&self, packet: &Packet, cx: &Context) -> bool {
+        let header = packet.payload.body.header();
+        let Some(in_reply_to) = header.ok().and_then(|header| header.in_reply_to()) else {
+            return false;
+        };
+        match self.slots.find(packet.dest, &cx.directory) {
+            Some(slot) => in_reply_to <= self.slots.get(slot).last_msg_id,
+            // The client has been replaced after a timeout.
+            None => true,
+        }
+    }
+
+    /// Drops a reply to a request that has already completed or timed out.
+    pub(crate) fn drop_late_reply(&mut self, now: Time, packet: &Packet, cx: &mut Context) {
+        cx.record_drop(now, packet.id, DropReason::ClientGone);
+        // A late reply cannot answer a request that is invoked at this same instant.
+        self.mark_served(packet.src, now.nanos().saturating_sub(1));
+
+        let client = cx.directory.name(packet.dest).clone();
+        cx.record_violation(now, packet.src.index(), ViolationKind::LateReply, || {
+            format!(
+                "replied to {client} after the request had timed out or was already answered: `{}`",
+                excerpt(packet.payload.body.as_bytes(), 120)
+            )
+        });
+    }
+
+    /// Drops a message that matches none of its client's requests.
+    pub(crate) fn drop_unexpected_message(now: Time, packet: &Packet, cx: &mut Context) {
+        cx.record_drop(now, packet.id, DropReason::ClientGone);
+
+        let client = cx.directory.name(packet.dest).clone();
+        let kind = ViolationKind::UnexpectedReply;
+        cx.record_violation(now, packet.src.index(), kind, || {
+            format!(
+                "sent {client} a message that matches none of its requests: `{}`; expected \
+                 `in_reply_to` to be the request's `msg_id`, as an integer",
+                excerpt(packet.payload.body.as_bytes(), 120)
+            )
+        });
+    }
+}
+
+/// Converts an `error` in reply to an operation named `f` into a failure.
+fn parse_error(now: Time, reply: &AwaitedReply, f: &str, cx: &mut Context) -> Failure {
+    match error_failure(&reply.packet.payload.body) {
+        Ok(failure) => failure,
+        Err(error) => {
+            let reason = format!("expected an `error` with a numeric `code`: {error}");
+            malformed(now, reply, f, reason, cx)
+        }
+    }
+}
+
+fn error_failure(body: &Body) -> serde_json::Result<Failure> {
+    let error: ErrorBody = body.parse()?;
+    let code = ErrorCode::from_code(error.code);
+
+    let outcome = if code.is_definite() {
+        Outcome::Fail
+    } else {
+        Outcome::Info
+    };
+    let kind = match code {
+        ErrorCode::Other(number) => CauseKind::from(format!("error-{number}")),
+        named => CauseKind::from(named.name()),
+    };
+    let text = match error.text {
+        Some(serde_json::Value::String(text)) => text,
+        Some(other) => other.to_string(),
+        None => String::new(),
+    };
+    Ok(Failure {
+        outcome,
+        kind,
+        text: excerpt(text, 200),
+    })
+}
+
+/// Records the violation of a malformed reply to an operation named `f`, and returns the failure.
+fn malformed(now: Time, reply: &AwaitedReply, f: &str, reason: String, cx: &mut Context) -> Failure {
+    let packet = reply.packet;
+    cx.record_violation(now, packet.src.index(), ViolationKind::MalformedReply, || {
+        let snippet = excerpt(packet.payload.body.as_bytes(), 160);
+        format!("replied to {f} with `{snippet}`: {reason}")
+    });
+    Failure {
+        outcome: Outcome::Info,
+        kind: CauseKind::MalformedReply,
+        text: reason,
+    }
+}

@@ -1,0 +1,80 @@
+//! The arrival process of operations: when the next one is due, and which client invokes it.
+
+use std::time::Duration;
+
+use rand::RngExt as _;
+use swelkie_protocol::{Rng, Time};
+
+use crate::config::Rate;
+
+/// The delay before an unthrottled generator tries again when it could not send a request.
+const IDLE_WAIT: Duration = Duration::from_millis(1);
+/// The longest delay of a live driver that later operations make up for. This limits their burst.
+const MAX_CATCH_UP: Duration = Duration::from_millis(200);
+
+/// The schedule of invocations.
+pub(crate) struct Pacer {
+    rate: Rate,
+    rng: Rng,
+    next_invocation: Time,
+    /// The last time at which no client was ready to invoke an operation.
+    last_busy: Time,
+}
+
+impl Pacer {
+    /// Creates a pacer that has not started.
+    pub(crate) fn new(rate: Rate, rng: Rng) -> Pacer {
+        Pacer {
+            rate,
+            rng,
+            next_invocation: Time::MAX,
+            last_busy: Time::ZERO,
+        }
+    }
+
+    /// Makes the first operation due at `now`, unless the rate is zero.
+    pub(crate) fn start(&mut self, now: Time) {
+        if self.rate != Rate::PerSecond(0.0) {
+            self.next_invocation = now;
+        }
+    }
+
+    /// Makes an operation due at `now`, and raises the rate to at least `min_rate` per second.
+    pub(crate) fn restart(&mut self, now: Time, min_rate: f64) {
+        self.next_invocation = now;
+        if let Rate::PerSecond(rate) = &mut self.rate {
+            *rate = rate.max(min_rate);
+        }
+    }
+
+    /// Returns the time at which the next operation is due, or [`Time::MAX`] if none is.
+    pub(crate) fn next_invocation(&self) -> Time {
+        self.next_invocation
+    }
+
+    /// Records that no client is ready to invoke an operation.
+    pub(crate) fn note_busy(&mut self, now: Time) {
+        self.last_busy = now;
+    }
+
+    /// Chooses one of `count` clients that are ready, and returns its position among them.
+    pub(crate) fn choose_client(&mut self, count: usize) -> usize {
+        self.rng.random_range(0..count)
+    }
+
+    /// Schedules the operation after the one that was due. `is_in_flight` is `false` if that one
+    /// sent no request, for example because its node was down.
+    pub(crate) fn schedule_next(&mut self, now: Time, is_in_flight: bool) {
+        self.next_invocation = match self.rate {
+            Rate::Max if is_in_flight => now,
+            // Trying again immediately would loop forever.
+            Rate::Max => now + IDLE_WAIT,
+            Rate::PerSecond(_) => {
+                // Make up for a late timer, but not for the time spent waiting for a free client.
+                let due = self.next_invocation.max(self.last_busy);
+                let start = now.min(due + (now - due).saturating_sub(MAX_CATCH_UP));
+                start + self.rate.interval(self.rng.random())
+            }
+        };
+    }
+}

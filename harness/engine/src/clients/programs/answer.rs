@@ -1,0 +1,66 @@
+//! The messages that the engine writes to client programs.
+
+use serde_json::json;
+use swelkie_checkers::{CauseKind, Operation, Outcome};
+use swelkie_protocol::{Body, ErrorCode};
+
+use crate::clients::slots::Slot;
+use crate::context::{Context, Effect};
+use crate::io::Output;
+use crate::messaging::{Packet, Payload};
+
+/// Passes the result of a completed operation to its client: the node's `reply` or, if there is no
+/// usable reply, an `error` that is definite exactly if the operation failed.
+pub(in crate::clients) fn send_result(
+    slot: usize,
+    state: &Slot,
+    operation: &Operation,
+    reply: Option<Box<Packet>>,
+    cx: &mut Context,
+) {
+    let cause = operation.cause.as_deref();
+    let kind = cause.map(|cause| &cause.kind);
+    if let Some(reply) = reply
+        && kind != Some(&CauseKind::MalformedReply)
+    {
+        deliver(slot, &reply, cx);
+        return;
+    }
+
+    let code = match (operation.outcome, kind) {
+        (Outcome::Fail, _) => ErrorCode::TemporarilyUnavailable,
+        (_, Some(CauseKind::Timeout)) => ErrorCode::Timeout,
+        _ => ErrorCode::Crash,
+    };
+    let error = json!({
+        "type": "error",
+        "in_reply_to": state.last_msg_id,
+        "code": code.code(),
+        "text": cause.map_or("", |cause| &cause.text),
+    });
+
+    // The control client bypasses faults, and speaks on behalf of the node.
+    let node = cx.directory.node_name(operation.node).clone();
+    cx.emit(Effect::Send {
+        src: cx.control,
+        dest: state.client,
+        payload: Payload {
+            body: Body::encode(&error),
+            claimed_src: Some(Box::new(node)),
+        },
+    });
+}
+
+/// Writes a message to the stdin of the client program in `slot`.
+pub(super) fn deliver(slot: usize, packet: &Packet, cx: &mut Context) {
+    let src = match &packet.payload.claimed_src {
+        Some(claimed_src) => claimed_src,
+        None => cx.directory.name(packet.src),
+    };
+    cx.output(Output::Deliver {
+        node: cx.directory.node_count() + slot,
+        id: packet.id,
+        src: src.clone(),
+        body: packet.payload.body.clone(),
+    });
+}

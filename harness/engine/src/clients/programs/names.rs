@@ -1,0 +1,56 @@
+//! The names of the operations of client programs, which are the types of their requests.
+
+use std::collections::BTreeSet;
+use std::sync::{Mutex, PoisonError};
+
+/// The maximum number of request types in a run. Each type has its own metrics.
+const MAX_TYPES: usize = 100;
+/// The maximum length of a request type, in bytes.
+const MAX_TYPE_LEN: usize = 64;
+
+/// The request types that a run has seen.
+#[derive(Default)]
+pub(super) struct OperationNames(BTreeSet<&'static str>);
+
+impl OperationNames {
+    /// Validates a request type and returns it as the name of an operation. An error states what
+    /// was expected.
+    pub(super) fn get_or_insert(&mut self, kind: &str) -> Result<&'static str, String> {
+        if let Some(name) = self.0.get(kind) {
+            return Ok(name);
+        }
+
+        let is_plain = kind
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || b"_-".contains(&byte));
+        if !is_plain || !(1..=MAX_TYPE_LEN).contains(&kind.len()) {
+            return Err(format!(
+                "expected a `type` of 1 to {MAX_TYPE_LEN} letters, digits, `_` or `-`"
+            ));
+        }
+        if self.0.len() == MAX_TYPES {
+            return Err(format!(
+                "expected at most {MAX_TYPES} request types in a run"
+            ));
+        }
+
+        let name = intern(kind);
+        self.0.insert(name);
+        Ok(name)
+    }
+}
+
+/// Returns a copy of `name` that lives as long as the process, as the names of operations must.
+/// All runs share one copy of each name.
+fn intern(name: &str) -> &'static str {
+    static NAMES: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
+
+    let mut names = NAMES.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some(interned) = names.get(name) {
+        return interned;
+    }
+
+    let interned = String::from(name).leak();
+    names.insert(interned);
+    interned
+}

@@ -1,0 +1,115 @@
+//! The only way in which a part of the engine affects the rest of the run.
+//!
+//! A part writes its records directly, and requests everything else as an [`Effect`]. The engine
+//! applies the effects in order as soon as the part returns.
+
+use swelkie_network::Endpoint;
+use swelkie_protocol::{Body, Time};
+
+use crate::io::Output;
+use crate::journal::Journal;
+use crate::messaging::{Directory, DropReason, Packet, Payload, Traffic};
+use crate::stage::EndReason;
+use crate::violations::{ViolationKind, ViolationLog};
+
+/// A request from one part of the engine to another, or to the driver.
+pub(crate) enum Effect {
+    /// Pass a command to the driver.
+    Output(Output),
+    /// Send a message.
+    Send {
+        src: Endpoint,
+        dest: Endpoint,
+        payload: Payload,
+    },
+    /// End the run.
+    Finish(EndReason),
+    /// Deliver the messages that were queued while the node was starting or paused.
+    DeliverQueued { node: usize },
+    /// Drop the messages that are queued for the node.
+    DropQueued { node: usize },
+    /// Complete the operations of a node that went down.
+    AbandonOperations {
+        node: usize,
+        /// `true` if an operation whose reply is in flight stays pending.
+        awaits_replies: bool,
+    },
+    /// The node has finished its initialization.
+    NodeUp { node: usize },
+    /// The node will never be up again.
+    NodeLost { node: usize },
+    /// The node started during a pause fault, and was paused at once.
+    StartedPaused { node: usize },
+}
+
+/// The records of a run, and the effects that have yet to be applied.
+pub(crate) struct Context {
+    pub directory: Directory,
+    pub journal: Journal,
+    pub traffic: Traffic,
+    pub violations: ViolationLog,
+    /// The client that sends `init`, `topology` and `final`. Its messages bypass the network.
+    pub control: Endpoint,
+    effects: Vec<Effect>,
+}
+
+impl Context {
+    pub(crate) fn new(mut directory: Directory, journal: Journal) -> Context {
+        Context {
+            control: directory.add_client(),
+            traffic: Traffic::new(directory.layout()),
+            directory,
+            journal,
+            violations: ViolationLog::default(),
+            effects: Vec::new(),
+        }
+    }
+
+    pub(crate) fn emit(&mut self, effect: Effect) {
+        self.effects.push(effect);
+    }
+
+    pub(crate) fn output(&mut self, output: Output) {
+        self.emit(Effect::Output(output));
+    }
+
+    pub(crate) fn send(&mut self, src: Endpoint, dest: Endpoint, body: Body) {
+        let payload = Payload::new(body);
+        self.emit(Effect::Send { src, dest, payload });
+    }
+
+    pub(crate) fn finish(&mut self, reason: EndReason) {
+        self.emit(Effect::Finish(reason));
+    }
+
+    /// Takes the effects that were requested since the last call, in order.
+    pub(crate) fn take_effects(&mut self) -> Vec<Effect> {
+        std::mem::take(&mut self.effects)
+    }
+
+    /// Records a protocol violation. `describe` returns the phrase that follows the node's name, and
+    /// is called only for the node's first violation of this kind.
+    pub(crate) fn record_violation(
+        &mut self,
+        now: Time,
+        node: usize,
+        kind: ViolationKind,
+        describe: impl FnOnce() -> String,
+    ) {
+        let name = self.directory.node_name(node);
+        self.violations
+            .record(kind, node, now, || format!("{name} {}", describe()));
+    }
+
+    /// Records that a client has received a message.
+    pub(crate) fn record_client_delivery(&mut self, now: Time, packet: &Packet) {
+        self.journal.record_delivery(now, packet.id);
+        self.traffic.record_delivery(packet.src, packet.dest, 0);
+    }
+
+    /// Records that the message with this `id` was dropped, although no fault applied to it.
+    pub(crate) fn record_drop(&mut self, now: Time, id: u64, reason: DropReason) {
+        self.traffic.record_drop(reason);
+        self.journal.record_drop(now, id, reason.as_str());
+    }
+}

@@ -1,0 +1,483 @@
+//! The [`Engine`]: its interface to the driver, and its event loop.
+//!
+//! The engine only connects its parts. [`routing`] carries messages between them, and [`stages`]
+//! decides which of them runs the clients.
+
+mod routing;
+mod stages;
+
+use std::collections::VecDeque;
+
+use swelkie_checkers::node_assertions::{NodeAssertions, Origin};
+use swelkie_faults::Participants;
+use swelkie_network::NetworkSettings;
+use swelkie_protocol::{NodeId, Time};
+
+use crate::clients::{ClientPrograms, Operations, Pacer, ProgramConfig};
+use crate::cluster::Cluster;
+use crate::config::Config;
+use crate::context::{Context, Effect};
+use crate::diagnostics;
+use crate::io::{Input, Output};
+use crate::journal::Journal;
+use crate::lifecycle::{Fleet, stdio};
+use crate::messaging::Directory;
+use crate::nemesis::{Nemesis, Network, Selections};
+use crate::outcome::{Progress, Suspension};
+use crate::stage::{EndReason, Stage};
+use routing::Router;
+use stages::Stages;
+
+/// The state machine of one run. See the [crate documentation](crate) for how to drive it.
+pub struct Engine {
+    cx: Context,
+    cluster: Cluster,
+    router: Router,
+    operations: Operations,
+    pacer: Pacer,
+    /// `None` if the workload generates the operations.
+    programs: Option<ClientPrograms>,
+    stages: Stages,
+    assertions: NodeAssertions,
+    suspensions: Vec<Suspension>,
+    outputs: VecDeque<Output>,
+}
+
+impl Engine {
+    /// Creates an engine at time zero. Pass it an [`Input::Deadline`] to start the run.
+    #[must_use]
+    pub fn new(mut config: Config) -> Engine {
+        let services: Vec<&str> = config.services.iter().map(|each| each.name()).collect();
+        let directory = Directory::new(&config.nodes, &services);
+        let cluster = new_cluster(&config, &directory, &services);
+        let mut cx = Context::new(directory, Journal::new(config.journal));
+
+        let router = Router::new(&mut config);
+        let pacer = Pacer::new(config.rate, config.seed.fork("arrivals"));
+        let stages = Stages::new(&config);
+        let program_config = ProgramConfig::new(&config);
+        let operations = Operations::new(config, &mut cx);
+        let programs =
+            program_config.map(|config| ClientPrograms::new(config, operations.slots(), &cx));
+
+        Engine {
+            cx,
+            cluster,
+            router,
+            operations,
+            pacer,
+            programs,
+            stages,
+            assertions: NodeAssertions::default(),
+            suspensions: Vec::new(),
+            outputs: VecDeque::new(),
+        }
+    }
+
+    /// Processes an event that occurred at `now`, and everything else that is due by then.
+    ///
+    /// `now` must not decrease until the run has ended. Later events are ignored, except that
+    /// assertions and [`Input::DataStored`] still count.
+    pub fn handle(&mut self, now: Time, input: Input) {
+        self.record_observation(now, &input);
+        if self.is_finished() {
+            return;
+        }
+        if self.invocation_deadline() == Time::MAX {
+            self.pacer.note_busy(now);
+        }
+
+        // Observations must not change the order of events, so they do not advance the run.
+        if self.is_only_observation(&input) {
+            return;
+        }
+        if input.is_start_or_exit()
+            && let Some(process) = input.process()
+        {
+            diagnostics::log_process_event(now, self.process_name(process), &input);
+        }
+
+        let node_count = self.cluster.fleet.len();
+        let slot = input.process().and_then(|id| id.checked_sub(node_count));
+        if let (Some(slot), Some(programs)) = (slot, &mut self.programs) {
+            programs.on_input(now, slot, input, self.operations.slots(), &mut self.cx);
+            self.settle(now);
+        } else {
+            self.on_input(now, input);
+        }
+        self.advance(now);
+    }
+
+    /// Records what a process reports about itself, whichever incarnation or stage it is from.
+    fn record_observation(&mut self, now: Time, input: &Input) {
+        match *input {
+            Input::Log {
+                node,
+                incarnation,
+                ref line,
+            }
+            | Input::AntithesisRecord {
+                node,
+                incarnation,
+                ref line,
+            } => {
+                let origin = self.origin(now, node, incarnation);
+                self.assertions.record(&origin, line);
+            }
+            Input::AssertionsLost {
+                node,
+                incarnation,
+                ref reason,
+            } => {
+                let origin = self.origin(now, node, incarnation);
+                self.assertions.record_loss(&origin, reason);
+            }
+            Input::DataStored { node } if node < self.cluster.fleet.len() => {
+                self.cluster.fleet.note_stored_data(node);
+            }
+            _ => {}
+        }
+    }
+
+    fn origin(&self, time: Time, process: usize, incarnation: u32) -> Origin {
+        Origin {
+            node: self.process_name(process).clone(),
+            incarnation,
+            time,
+        }
+    }
+
+    /// Returns the id of a node or a client program.
+    fn process_name(&self, process: usize) -> &NodeId {
+        let directory = &self.cx.directory;
+        match process.checked_sub(directory.node_count()) {
+            Some(slot) => directory.name(self.operations.slots().get(slot).client),
+            None => directory.node_name(process),
+        }
+    }
+
+    /// Returns `true` if `input` has no effect beyond [`Engine::record_observation`].
+    fn is_only_observation(&self, input: &Input) -> bool {
+        match *input {
+            // The logs of current nodes can trigger faults. Those of client programs cannot.
+            Input::Log {
+                node, incarnation, ..
+            } => {
+                let fleet = &self.cluster.fleet;
+                let is_current_node = node < fleet.len() && fleet.is_current(node, incarnation);
+                !(is_current_node && self.needs_all_logs())
+            }
+            Input::AntithesisRecord { .. }
+            | Input::AssertionsLost { .. }
+            | Input::DataStored { .. } => true,
+            _ => false,
+        }
+    }
+
+    /// Handles an event that is not about a client program.
+    fn on_input(&mut self, now: Time, input: Input) {
+        match input {
+            Input::Message { node, dest, body } => self.on_message(now, node, dest.as_str(), body),
+            Input::Line {
+                node,
+                incarnation,
+                line,
+            } => {
+                if self.cluster.fleet.is_current(node, incarnation) {
+                    self.on_line(now, node, &line);
+                }
+            }
+            Input::Log { node, line, .. } => self.cluster.observe_log(now, node, &line, &self.cx),
+            Input::CrashPoint { node, point, file } => {
+                self.cluster
+                    .observe_crash_point(now, node, point, &file, &self.cx);
+            }
+            Input::ChangesUndone { node, undone } => self.cluster.nemesis.note_undone(node, &undone),
+            Input::Suspended { duration } => {
+                diagnostics::log_suspension(now, duration);
+                self.cluster.last_suspension = Some(now);
+                self.suspensions.push(Suspension {
+                    time: now,
+                    duration,
+                });
+            }
+            Input::Started { .. }
+            | Input::SpawnFailed { .. }
+            | Input::DiscardedLine { .. }
+            | Input::PartialLine { .. }
+            | Input::StdoutClosed { .. }
+            | Input::StdinClosed { .. }
+            | Input::Exited { .. } => {
+                self.on_process_event(now, input);
+                self.settle(now);
+            }
+            Input::Overload { .. }
+            | Input::Runaway { .. }
+            | Input::SimulatorLimit { .. }
+            | Input::NeverIdle
+            | Input::ReaperExited { .. }
+            | Input::Interrupt { .. } => {
+                if let Some(reason) = self.end_reason_for(input) {
+                    self.finish(now, reason);
+                }
+            }
+            Input::Deadline
+            | Input::AntithesisRecord { .. }
+            | Input::AssertionsLost { .. }
+            | Input::DataStored { .. } => {}
+        }
+    }
+
+    /// Passes an event about a node's process to the fleet, unless the process has been replaced.
+    fn on_process_event(&mut self, now: Time, input: Input) {
+        let fleet = &mut self.cluster.fleet;
+        let cx = &mut self.cx;
+        let Some((node, incarnation)) = input.incarnation() else {
+            return;
+        };
+
+        match input {
+            // The exit of a crashed node still brings its stderr.
+            Input::Exited {
+                exit, stderr_tail, ..
+            } if incarnation == fleet.incarnation(node) => {
+                fleet.on_exit(now, node, exit, &stderr_tail, cx);
+            }
+            _ if !fleet.is_current(node, incarnation) => {}
+            Input::Started { .. } => fleet.on_started(now, node, cx),
+            Input::SpawnFailed { error, .. } => fleet.on_spawn_failed(now, node, &error, cx),
+            Input::PartialLine { prefix, len, .. } => fleet.on_partial_line(now, node, &prefix, len),
+            Input::DiscardedLine {
+                prefix,
+                len,
+                too_long: true,
+                ..
+            } => stdio::report_long_line(now, node, &prefix, len, cx),
+            Input::DiscardedLine { prefix, len, .. } => {
+                stdio::report_truncated_line(now, node, &prefix, len, cx);
+            }
+            Input::StdoutClosed { .. } => stdio::report_stdout_closed(now, node, cx),
+            Input::StdinClosed { .. } => fleet.on_stdin_closed(now, node, cx),
+            _ => {}
+        }
+    }
+
+    /// Returns the reason for which `input` ends the run, if it does.
+    fn end_reason_for(&self, input: Input) -> Option<EndReason> {
+        match input {
+            Input::Overload { description } => {
+                let links = self.cx.traffic.describe_busiest_links(&self.cx.directory);
+                let description = format!("{description}; {links}");
+                Some(EndReason::Overload { description })
+            }
+            Input::Runaway { description, .. } => Some(EndReason::Overload { description }),
+            Input::SimulatorLimit { node, reason } => {
+                Some(EndReason::SimulatorLimit { node, reason })
+            }
+            Input::NeverIdle => {
+                let storm = self.router.storm_detector()?.ongoing_storm()?;
+                Some(EndReason::Storm(storm.clone()))
+            }
+            Input::ReaperExited { exit } => Some(EndReason::ReaperExited { exit }),
+            Input::Interrupt { signal } => Some(EndReason::Interrupted { signal }),
+            _ => None,
+        }
+    }
+
+    /// Applies the effects that a part has just requested, and then moves to the next stage if the
+    /// current one is complete.
+    fn settle(&mut self, now: Time) {
+        self.apply_effects(now);
+        self.update_stage(now);
+    }
+
+    /// Applies the effects that a part has just requested. The effects of each one are applied
+    /// before the next one.
+    fn apply_effects(&mut self, now: Time) {
+        for effect in self.cx.take_effects() {
+            match effect {
+                Effect::Output(output) => self.outputs.push_back(output),
+                Effect::Send { src, dest, payload } => self.send(now, src, dest, payload),
+                Effect::Finish(reason) => self.finish(now, reason),
+                Effect::DeliverQueued { node } => self.deliver_queued(now, node),
+                Effect::DropQueued { node } => self.drop_queued(now, node),
+                Effect::AbandonOperations {
+                    node,
+                    awaits_replies,
+                } => {
+                    self.operations
+                        .abandon(now, node, awaits_replies, &self.cluster, &mut self.cx);
+                    self.apply_effects(now);
+                }
+                Effect::NodeUp { node } => self.operations.on_node_up(now, node),
+                Effect::NodeLost { node } => self.operations.on_node_lost(node),
+                Effect::StartedPaused { node } => self.cluster.nemesis.note_paused(node),
+            }
+        }
+    }
+
+    /// Processes everything that is due by `now`, in deadline order. Ties are broken in the order
+    /// faults, timeouts, operations, messages.
+    fn advance(&mut self, now: Time) {
+        while !self.is_finished() {
+            let cluster = &mut self.cluster;
+            cluster.nemesis.expire_counted(now, &mut cluster.network);
+
+            let timer = self.timer_deadline();
+            let delivery = self.cluster.network.next_deadline().unwrap_or(Time::MAX);
+            if delivery <= now && delivery < timer {
+                if let Some(arrival) = self.cluster.network.poll(now) {
+                    self.on_arrival(now, arrival);
+                }
+            } else if timer <= now {
+                self.fire_timer(now, timer);
+            } else {
+                break;
+            }
+        }
+    }
+
+    /// Returns the earliest deadline other than a message delivery, or [`Time::MAX`] if none.
+    fn timer_deadline(&mut self) -> Time {
+        let fault = self.cluster.nemesis.next_deadline();
+        let startup = self.cluster.fleet.next_deadline().unwrap_or(Time::MAX);
+        let timeout = self.operations.next_timeout().unwrap_or(Time::MAX);
+        fault.min(startup).min(timeout).min(self.stage_deadline())
+    }
+
+    /// Handles one timer that was due at `deadline`.
+    fn fire_timer(&mut self, now: Time, deadline: Time) {
+        let cluster = &mut self.cluster;
+        if cluster.nemesis.next_deadline() == deadline {
+            cluster.step_nemesis(now, &mut self.cx);
+        } else if cluster.fleet.next_deadline() == Some(deadline) {
+            cluster.fleet.on_deadline(now, &mut self.cx);
+        } else if self.operations.next_timeout() == Some(deadline) {
+            self.operations.on_timeout(now, cluster, &mut self.cx);
+        } else {
+            self.on_stage_deadline(now, deadline);
+        }
+        self.settle(now);
+    }
+
+    /// Returns the next command for the driver. Drain all commands before waiting.
+    pub fn poll_output(&mut self) -> Option<Output> {
+        self.outputs.pop_front()
+    }
+
+    /// Returns the time by which [`Engine::handle`] must be called again, or `None` if the engine
+    /// is finished or is only waiting for nodes.
+    #[must_use]
+    pub fn next_deadline(&mut self) -> Option<Time> {
+        if self.is_finished() {
+            return None;
+        }
+        let delivery = self.cluster.network.next_deadline().unwrap_or(Time::MAX);
+        let earliest = delivery.min(self.timer_deadline());
+        (earliest < Time::MAX).then_some(earliest)
+    }
+
+    /// Returns `true` if the run has ended.
+    #[must_use]
+    pub fn is_finished(&self) -> bool {
+        self.stages.current() == Stage::Finished
+    }
+
+    /// Returns the time at which the run ended, or zero if it is still running.
+    #[must_use]
+    pub fn end_time(&self) -> Time {
+        self.stages.milestones().end
+    }
+
+    /// Returns the total size of the message bodies that are in flight, or queued for a node that
+    /// is paused or starting.
+    #[must_use]
+    pub fn in_flight_bytes(&self) -> u64 {
+        self.cluster.bytes_in_flight()
+    }
+
+    /// Returns the journal, from which the driver takes the lines to write.
+    pub fn journal(&mut self) -> &mut Journal {
+        &mut self.cx.journal
+    }
+
+    /// Returns the names of the network endpoints.
+    #[must_use]
+    pub fn directory(&self) -> &Directory {
+        &self.cx.directory
+    }
+
+    /// Returns the ids of the client programs. The driver numbers their processes after the nodes,
+    /// in this order.
+    pub fn client_programs(&self) -> impl Iterator<Item = &NodeId> {
+        self.programs.iter().flat_map(ClientPrograms::names)
+    }
+
+    /// Returns `true` if the driver must report every line of stderr as an [`Input::Log`].
+    /// Otherwise it may skip the lines that do not contain
+    /// [`ASSERTION_MARKER`](crate::ASSERTION_MARKER).
+    #[must_use]
+    pub fn needs_all_logs(&self) -> bool {
+        self.cluster.nemesis.interests().logs
+    }
+
+    /// Returns `true` if something that a node writes can start or end a fault. A simulation must
+    /// then execute the engine's outputs after each write, before the node runs any further.
+    #[must_use]
+    pub fn reacts_to_output(&self) -> bool {
+        self.cluster.nemesis.interests().output
+    }
+
+    /// Returns `true` if a simulation must track which changes to data directories are unsynced.
+    #[must_use]
+    pub fn needs_unsynced_changes(&self) -> bool {
+        self.cluster.nemesis.interests().unsynced_changes
+    }
+
+    /// Returns `true` if a simulation must currently report the crash points of `node`.
+    #[must_use]
+    pub fn watches_disk(&self, node: usize) -> bool {
+        self.cluster.nemesis.watches_disk(node)
+    }
+
+    /// Returns a snapshot of the run at time `now`.
+    #[must_use]
+    pub fn progress(&self, now: Time) -> Progress {
+        let zero = self.stages.milestones().zero.unwrap_or(Time::ZERO);
+        let traffic = &self.cx.traffic;
+        let faults = self.cluster.nemesis.active();
+        Progress {
+            stage: self.stages.current(),
+            elapsed: Time(now.nanos().saturating_sub(zero.nanos())),
+            operations: self.operations.completed(),
+            messages: traffic.clients.messages + traffic.servers.messages,
+            up: self.cluster.fleet.up_nodes().count(),
+            faults: faults.map(|fault| fault.summary.clone()).collect(),
+        }
+    }
+}
+
+fn new_cluster(config: &Config, directory: &Directory, services: &[&str]) -> Cluster {
+    let settings = NetworkSettings {
+        layout: directory.layout(),
+        latency: config.network.latency,
+        client_latency: config.network.client_latency,
+    };
+    let seed = config.seed.child("network");
+    let mut network = Network::with_filter(settings, seed, Selections::default());
+
+    let participants = Participants {
+        nodes: config.nodes.clone(),
+        services: services.iter().map(|&name| name.into()).collect(),
+        time_limit: config.time_limit,
+    };
+    let mut nemesis = Nemesis::new(&config.schedule, participants, config.options.wipe);
+    nemesis.apply_permanent(&config.network.permanent_faults, &mut network);
+
+    Cluster {
+        fleet: Fleet::new(config),
+        network,
+        nemesis,
+        last_suspension: None,
+    }
+}

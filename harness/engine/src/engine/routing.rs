@@ -1,0 +1,419 @@
+//! Message routing, from a line that a node wrote to its recipient.
+//!
+//! ```text
+//!   line ─ parse ─► route ─ known dest? ─► send ─► network ─► arrive ─┬─► node: deliver, or queue
+//!            │                   │                   │                ├─► service: reply
+//!            └ violation         └ dropped           └ dropped        └─► client: complete
+//! ```
+//!
+//! A node that is initializing receives only `init` and replies from services. Other messages are
+//! queued, as they are for a paused node.
+
+use bytes::Bytes;
+use swelkie_network::{Arrival, Endpoint, FaultId, Role, SendOutcome};
+use swelkie_protocol::text::excerpt;
+use swelkie_protocol::{Body, NodeId, Rng, Time};
+
+use super::Engine;
+use crate::clients::{ClientPrograms, Operations, ReplyOutcome};
+use crate::config::Config;
+use crate::io::Output;
+use crate::lifecycle::{ControlReply, Reception};
+use crate::messaging::{DropReason, Packet, Payload, wire};
+use crate::services::Service;
+use crate::stage::EndReason;
+use crate::storm::StormDetector;
+use crate::violations::ViolationKind;
+
+/// The state that only routing needs.
+pub(super) struct Router {
+    next_message_id: u64,
+    /// The services, in endpoint order.
+    services: Vec<Box<dyn Service>>,
+    services_rng: Rng,
+    /// `None` unless the workload propagates values.
+    storm_detector: Option<StormDetector>,
+}
+
+impl Router {
+    /// Creates a router, which takes over the services of `config`.
+    pub(super) fn new(config: &mut Config) -> Router {
+        let storm_detector = config
+            .workload
+            .propagates()
+            .then(|| StormDetector::new(config.options.storm_limit, config.nodes.len() as u32));
+        Router {
+            next_message_id: 0,
+            services: std::mem::take(&mut config.services),
+            services_rng: config.seed.fork("services"),
+            storm_detector,
+        }
+    }
+
+    pub(super) fn storm_detector(&self) -> Option<&StormDetector> {
+        self.storm_detector.as_ref()
+    }
+
+    fn allocate_message_id(&mut self) -> u64 {
+        let id = self.next_message_id;
+        self.next_message_id += 1;
+        id
+    }
+}
+
+impl Engine {
+    /// Parses and routes a line that a node wrote to stdout.
+    pub(super) fn on_line(&mut self, now: Time, node: usize, line: &Bytes) {
+        if !self.cluster.fleet.on_line(node, line) {
+            return;
+        }
+        let message = match wire::parse(line) {
+            Ok(message) => message,
+            Err(invalid) => {
+                self.cx
+                    .record_violation(now, node, invalid.kind, || invalid.description);
+                return;
+            }
+        };
+
+        let mut payload = Payload::new(message.body);
+        if message.src != self.cx.directory.node_name(node).as_str() {
+            self.report_forged_src(now, node, &message.src);
+            payload.claimed_src = Some(Box::new(NodeId::from(&*message.src)));
+        }
+        if let Some(kind) = message.violation {
+            self.cx
+                .record_violation(now, node, kind, || wire::describe_violation(line));
+        }
+
+        self.route(now, node, &message.dest, payload);
+    }
+
+    /// Routes a message from an in-process node.
+    pub(super) fn on_message(&mut self, now: Time, node: usize, dest: &str, body: Body) {
+        self.route(now, node, dest, Payload::new(body));
+    }
+
+    fn report_forged_src(&mut self, now: Time, node: usize, src: &str) {
+        let (kind, detail) = match self.cx.directory.find(src) {
+            Some(_) => (ViolationKind::ForgedSource, ""),
+            None => (ViolationKind::UnknownSource, ", which does not exist"),
+        };
+        let name = self.cx.directory.node_name(node).clone();
+        self.cx.record_violation(now, node, kind, || {
+            format!(
+                "sent a message as `{}`{detail}; expected its own id as `src` (the message still \
+                 travels over {name}'s link)",
+                excerpt(src, 60)
+            )
+        });
+    }
+
+    /// Sends a message from a node, or drops it if `dest` does not exist.
+    fn route(&mut self, now: Time, node: usize, dest: &str, payload: Payload) {
+        if let Some(dest) = self.cx.directory.find(dest) {
+            self.send(now, Endpoint(node as u32), dest, payload);
+            return;
+        }
+
+        let id = self.router.allocate_message_id();
+        let cx = &mut self.cx;
+        let Payload { body, claimed_src } = payload;
+        let names = (cx.directory.node_name(node), dest);
+        cx.journal
+            .record_send(now, id, names, claimed_src.as_deref(), &body);
+        cx.traffic.record_unroutable(body.len());
+        cx.record_drop(now, id, DropReason::UnknownDestination);
+
+        cx.record_violation(now, node, ViolationKind::UnknownDestination, || {
+            format!(
+                "sent to `{}`, which does not exist: `{}`; expected an id from `node_ids` in init, \
+                 a client that sent it a request, or a service",
+                excerpt(dest, 60),
+                excerpt(body.as_bytes(), 120)
+            )
+        });
+    }
+
+    /// Puts a message into the network.
+    pub(super) fn send(&mut self, now: Time, src: Endpoint, dest: Endpoint, payload: Payload) {
+        let packet = Packet {
+            id: self.router.allocate_message_id(),
+            src,
+            dest,
+            size: u32::try_from(payload.body.len()).unwrap_or(u32::MAX),
+            payload,
+        };
+        self.observe_send(now, &packet);
+
+        // `init` and `topology` are not part of the test, so they bypass faults.
+        if src == self.cx.control || dest == self.cx.control {
+            self.arrive(now, packet, now);
+            return;
+        }
+
+        let id = packet.id;
+        match self.cluster.network.send(now, packet) {
+            SendOutcome::Queued => {}
+            SendOutcome::Duplicated(fault) => {
+                let fault = self.cluster.nemesis.name(fault);
+                self.cx.journal.record_duplicate(now, id, fault);
+                self.cx.traffic.duplicates += 1;
+            }
+            SendOutcome::Lost(fault) => {
+                self.record_fault_drop(now, id, [src, dest], DropReason::Loss, fault);
+                for endpoint in [src, dest] {
+                    if self.cx.directory.role(endpoint) == Role::Client {
+                        self.operations.on_message_lost(endpoint, &self.cx);
+                    }
+                }
+            }
+        }
+        self.scan_for_storm_if_due(now);
+    }
+
+    /// Records a message that is being sent, and shows it to the parts that watch the traffic.
+    fn observe_send(&mut self, now: Time, packet: &Packet) {
+        let directory = &self.cx.directory;
+        let Payload { body, claimed_src } = &packet.payload;
+        let names = (
+            directory.name(packet.src),
+            directory.name(packet.dest).as_str(),
+        );
+        self.cx
+            .journal
+            .record_send(now, packet.id, names, claimed_src.as_deref(), body);
+        self.cx
+            .traffic
+            .record_send(packet.src, packet.dest, body.len());
+
+        let src_role = directory.role(packet.src);
+        let dest_role = directory.role(packet.dest);
+        if let Some(detector) = &mut self.router.storm_detector {
+            match (src_role, dest_role) {
+                (Role::Node, Role::Node) => detector.on_peer_send(packet.src),
+                (Role::Node, Role::Client) => detector.on_client_reply(packet.src, packet.dest),
+                _ => {}
+            }
+        }
+        if let Some(recovery) = self.stages.active_recovery()
+            && src_role != Role::Client
+            && dest_role != Role::Client
+        {
+            recovery.convergence().on_server_send(now);
+        }
+
+        self.operations.peers().on_send(now, packet, directory);
+        self.cluster
+            .observe_send(now, packet, self.stages.current(), &self.cx);
+    }
+
+    fn record_fault_drop(
+        &mut self,
+        now: Time,
+        id: u64,
+        [src, dest]: [Endpoint; 2],
+        reason: DropReason,
+        fault: FaultId,
+    ) {
+        let cx = &mut self.cx;
+        let names = (cx.directory.name(src), cx.directory.name(dest));
+        let fault = self.cluster.nemesis.name(fault);
+        cx.journal
+            .record_fault_drop(now, id, names, reason.as_str(), fault);
+        cx.traffic.record_drop(reason);
+    }
+
+    /// Scans the messages in flight for a storm each time their number has doubled.
+    fn scan_for_storm_if_due(&mut self, now: Time) {
+        let count = self.cluster.network.in_flight().messages + self.outputs.len() as u64;
+        let detector = self.router.storm_detector();
+        if detector.is_some_and(|detector| detector.should_scan(count)) {
+            self.scan_for_storm(now, count);
+        }
+    }
+
+    #[cold]
+    fn scan_for_storm(&mut self, now: Time, count: u64) {
+        let Some(detector) = &mut self.router.storm_detector else {
+            return;
+        };
+        let directory = &self.cx.directory;
+
+        let in_network = self
+            .cluster
+            .network
+            .queued()
+            .map(|packet| (packet.src, packet.dest, &packet.payload.body));
+        // With zero latency, the messages are in the output queue instead of the network.
+        let in_outputs = self.outputs.iter().filter_map(|output| match output {
+            Output::Deliver {
+                node, src, body, ..
+            } => Some((directory.find(src.as_str())?, Endpoint(*node as u32), body)),
+            _ => None,
+        });
+        let between_nodes = in_network
+            .chain(in_outputs)
+            .filter(|&(src, dest, _)| directory.is_node(src) && directory.is_node(dest));
+
+        if let Some(evidence) = detector.scan(now, count, between_nodes) {
+            self.finish(now, EndReason::Storm(evidence));
+        }
+    }
+
+    /// Handles a message that the network delivered or dropped at a partition.
+    pub(super) fn on_arrival(&mut self, now: Time, arrival: Arrival<Payload>) {
+        match arrival {
+            Arrival::Delivered { packet, due } => self.arrive(now, packet, due),
+            Arrival::Dropped { packet, fault } => {
+                let ends = [packet.src, packet.dest];
+                self.record_fault_drop(now, packet.id, ends, DropReason::Partition, fault);
+            }
+        }
+    }
+
+    /// Hands a message that was `due` to its recipient.
+    fn arrive(&mut self, now: Time, packet: Packet, due: Time) {
+        match self.cx.directory.role(packet.dest) {
+            Role::Node => self.arrive_at_node(now, packet, due),
+            Role::Service => self.arrive_at_service(now, &packet),
+            Role::Client => self.arrive_at_client(now, &packet),
+        }
+    }
+
+    fn arrive_at_client(&mut self, now: Time, packet: &Packet) {
+        self.cluster.observe_delivery(now, packet, &self.cx);
+
+        if self.cx.directory.role(packet.src) == Role::Client {
+            let slots = self.operations.slots();
+            ClientPrograms::on_control_message(now, packet, slots, &mut self.cx);
+            self.apply_effects(now);
+        } else if packet.dest == self.cx.control {
+            self.arrive_at_control_client(now, packet);
+        } else {
+            let outcome = self
+                .operations
+                .on_reply(now, packet, &self.cluster, &mut self.cx);
+            if let ReplyOutcome::Rejected { op } = outcome
+                && let Some(recovery) = self.stages.active_recovery()
+            {
+                recovery.on_rejected(op, &self.operations);
+            }
+            if outcome != ReplyOutcome::Ignored {
+                self.settle(now);
+            }
+        }
+    }
+
+    fn arrive_at_control_client(&mut self, now: Time, packet: &Packet) {
+        let cx = &mut self.cx;
+        match self.cluster.fleet.on_control_reply(now, packet, cx) {
+            ControlReply::Awaited => self.settle(now),
+            ControlReply::Late => self.operations.drop_late_reply(now, packet, cx),
+            ControlReply::Unexpected => Operations::drop_unexpected_message(now, packet, cx),
+        }
+    }
+
+    fn arrive_at_service(&mut self, now: Time, packet: &Packet) {
+        // Replying to a reply could start an endless loop.
+        let body = &packet.payload.body;
+        let is_reply = body
+            .header()
+            .is_ok_and(|header| header.in_reply_to.is_some() || header.kind == "error");
+        if is_reply {
+            self.cx.record_drop(now, packet.id, DropReason::NotARequest);
+            return;
+        }
+        self.observe_delivery(now, packet, now);
+
+        let router = &mut self.router;
+        let service = &mut router.services[packet.dest.index() - self.cluster.fleet.len()];
+        let reply = service.handle(packet.src, body, &mut router.services_rng);
+        self.send(now, packet.dest, packet.src, Payload::new(reply));
+    }
+
+    fn arrive_at_node(&mut self, now: Time, packet: Packet, due: Time) {
+        match self.cluster.fleet.reception(&packet, &self.cx) {
+            Reception::Deliver => self.deliver(now, packet, due),
+            Reception::Queue => self.cluster.fleet.queue_message(packet),
+            Reception::Drop => self.cx.record_drop(now, packet.id, DropReason::NodeDown),
+        }
+    }
+
+    /// Delivers the queued messages that a node can now receive.
+    pub(super) fn deliver_queued(&mut self, now: Time, node: usize) {
+        for packet in self.cluster.fleet.take_queued(node) {
+            if self.cluster.fleet.reception(&packet, &self.cx) == Reception::Deliver {
+                // Time spent in the queue does not count as harness lateness.
+                self.deliver(now, packet, now);
+            } else {
+                self.cluster.fleet.queue_message(packet);
+            }
+        }
+    }
+
+    /// Drops the queued messages of a node that went down.
+    pub(super) fn drop_queued(&mut self, now: Time, node: usize) {
+        for packet in self.cluster.fleet.take_queued(node) {
+            self.cx.record_drop(now, packet.id, DropReason::NodeDown);
+        }
+    }
+
+    /// Passes a message for a node to the driver.
+    fn deliver(&mut self, now: Time, packet: Packet, due: Time) {
+        self.observe_delivery(now, &packet, due);
+
+        let directory = &self.cx.directory;
+        let mut storm = None;
+        if let Some(detector) = &mut self.router.storm_detector {
+            match directory.role(packet.src) {
+                Role::Node => {
+                    let link = (packet.src, packet.dest);
+                    storm = detector.on_peer_receive(now, link, &packet.payload.body);
+                }
+                Role::Client => detector.on_client_request(now, packet.dest, packet.src),
+                Role::Service => {}
+            }
+        }
+
+        let src = match packet.payload.claimed_src {
+            Some(claimed_src) => *claimed_src,
+            None => directory.name(packet.src).clone(),
+        };
+        self.outputs.push_back(Output::Deliver {
+            node: packet.dest.index(),
+            id: packet.id,
+            src,
+            body: packet.payload.body,
+        });
+
+        if let Some(evidence) = storm {
+            self.finish(now, EndReason::Storm(evidence));
+        }
+    }
+
+    /// Records a delivery to a node or a service, and shows it to the parts that watch the traffic.
+    fn observe_delivery(&mut self, now: Time, packet: &Packet, due: Time) {
+        self.cluster.observe_delivery(now, packet, &self.cx);
+        if let Some(recovery) = self.stages.active_recovery() {
+            recovery.convergence().on_delivery(now);
+        }
+
+        let cx = &mut self.cx;
+        let directory = &cx.directory;
+        self.operations.peers().on_receive(now, packet, directory);
+        cx.traffic
+            .record_delivery(packet.src, packet.dest, now.nanos() - due.nanos());
+
+        // `init` and `topology` carry no values.
+        if packet.src == cx.control {
+            cx.journal.record_delivery(now, packet.id);
+        } else {
+            let names = (directory.name(packet.src), directory.name(packet.dest));
+            let value_count = self.operations.history().values.len();
+            let body = &packet.payload.body;
+            cx.journal
+                .record_arrival(now, packet.id, names, packet.dest.0, body, value_count);
+        }
+    }
+}

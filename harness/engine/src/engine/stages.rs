@@ -1,0 +1,455 @@
+//! The course of a run, and its outcome.
+//!
+//! ```text
+//!   Starting ─ all up ─► Operating ─ time limit ─► Draining ─ idle ─► Recovering ─► Probing ─► Finished
+//! ```
+//!
+//! Any stage can also end the run directly, for example if every node has crashed.
+
+use std::time::Duration;
+
+use swelkie_checkers::Phase;
+use swelkie_protocol::Time;
+
+use super::Engine;
+use crate::clients::{ClientPrograms, FinalStep, LateConvergence, ProgressConfig, ProgressPhase, RecoveryPhase};
+use crate::config::{Config, Recovery};
+use crate::diagnostics;
+use crate::io::Output;
+use crate::messaging::Traffic;
+use crate::outcome::FinishedRun;
+use crate::stage::{EndReason, Milestones, Stage};
+use crate::storm::StormEvidence;
+
+/// The current stage, and the state of the stages that have one.
+pub(super) struct Stages {
+    current: Stage,
+    milestones: Milestones,
+    end_reason: Option<EndReason>,
+
+    time_limit: Duration,
+    max_operations: usize,
+    recovery_config: Recovery,
+    agreement: Duration,
+    progress_config: ProgressConfig,
+
+    /// `None` until recovery starts, and if it has nothing to do.
+    recovery: Option<RecoveryPhase>,
+    progress: Option<ProgressPhase>,
+    /// The network statistics at the start of the progress phase, which must not change them.
+    measured: Option<NetworkSnapshot>,
+}
+
+struct NetworkSnapshot {
+    traffic: Traffic,
+    in_flight: u64,
+}
+
+impl Stages {
+    pub(super) fn new(config: &Config) -> Stages {
+        Stages {
+            current: Stage::Starting,
+            milestones: Milestones::default(),
+            end_reason: None,
+            time_limit: config.time_limit,
+            max_operations: config.options.max_operations,
+            recovery_config: config.recovery,
+            agreement: config.agreement,
+            progress_config: ProgressConfig::new(config),
+            recovery: None,
+            progress: None,
+            measured: None,
+        }
+    }
+
+    pub(super) fn current(&self) -> Stage {
+        self.current
+    }
+
+    pub(super) fn milestones(&self) -> &Milestones {
+        &self.milestones
+    }
+
+    /// Returns the recovery phase while it is in progress.
+    pub(super) fn active_recovery(&mut self) -> Option<&mut RecoveryPhase> {
+        match self.current {
+            Stage::Recovering => self.recovery.as_mut(),
+            _ => None,
+        }
+    }
+
+    fn enter(&mut self, now: Time, stage: Stage) {
+        diagnostics::log_stage(now, stage);
+        self.current = stage;
+    }
+}
+
+impl Engine {
+    /// Returns the time at which the current stage next acts, or [`Time::MAX`] if it is waiting.
+    pub(super) fn stage_deadline(&mut self) -> Time {
+        let stages = &self.stages;
+        match stages.current {
+            Stage::Starting if !self.cluster.fleet.has_started() => Time::ZERO,
+            Stage::Starting => self
+                .programs
+                .as_mut()
+                .map_or(Time::MAX, ClientPrograms::init_deadline),
+            Stage::Operating => stages.milestones.limit.min(self.invocation_deadline()),
+            Stage::Recovering => match &stages.recovery {
+                Some(recovery) => recovery.next_deadline(),
+                None => self.final_phase_deadline(),
+            },
+            Stage::Probing => stages
+                .progress
+                .as_ref()
+                .map_or(Time::MAX, ProgressPhase::next_deadline),
+            Stage::Draining | Stage::Finished => Time::MAX,
+        }
+    }
+
+    /// Handles the expiry of [`Engine::stage_deadline`], which was `deadline`.
+    pub(super) fn on_stage_deadline(&mut self, now: Time, deadline: Time) {
+        match self.stages.current {
+            Stage::Starting if !self.cluster.fleet.has_started() => {
+                self.cluster.fleet.start(&mut self.cx);
+                if let Some(programs) = &mut self.programs {
+                    programs.start(&mut self.cx);
+                }
+            }
+            Stage::Starting => {
+                if let Some(programs) = &mut self.programs {
+                    programs.on_init_timeout(&mut self.cx);
+                }
+            }
+            Stage::Operating if self.stages.milestones.limit <= deadline => self.heal(now),
+            Stage::Operating => self.invoke_next(now),
+            Stage::Recovering => match &mut self.stages.recovery {
+                Some(recovery) => {
+                    recovery.on_deadline(now, &mut self.operations, &self.cluster, &mut self.cx);
+                }
+                None => self.step_final_phase(now, deadline),
+            },
+            Stage::Probing => {
+                if let Some(progress) = &mut self.stages.progress {
+                    progress.on_deadline(now, &mut self.operations, &self.cluster, &mut self.cx);
+                }
+            }
+            Stage::Draining | Stage::Finished => {}
+        }
+    }
+
+    /// Moves to the next stage if the current one is complete.
+    pub(super) fn update_stage(&mut self, now: Time) {
+        match self.stages.current {
+            Stage::Starting => self.advance_startup(now),
+            Stage::Draining => {
+                if self.operations.slots().is_idle() && self.cluster.fleet.is_settled() {
+                    self.start_recovery(now);
+                }
+            }
+            Stage::Recovering => self.advance_recovery(now),
+            Stage::Probing => self.advance_progress(now),
+            Stage::Operating | Stage::Finished => {}
+        }
+
+        if self.stages.current != Stage::Starting && self.cluster.fleet.all_crashed() {
+            self.finish(now, EndReason::AllCrashed);
+        }
+    }
+
+    /// Starts the main phase once all nodes and client programs are up, or ends a failed startup.
+    fn advance_startup(&mut self, now: Time) {
+        if let Some(node) = self.cluster.fleet.startup_failure() {
+            self.finish(now, EndReason::StartFailed { node });
+            return;
+        }
+        let programs = self.programs.as_ref();
+        if !self.cluster.fleet.is_all_up() || !programs.is_none_or(ClientPrograms::is_initialized) {
+            return;
+        }
+
+        self.stages.enter(now, Stage::Operating);
+        self.stages.milestones.zero = Some(now);
+        self.stages.milestones.limit = now + self.stages.time_limit;
+
+        self.cluster.fleet.end_first_startup();
+        self.cluster.nemesis.start_clock(now);
+        self.pacer.start(now);
+    }
+
+    /// Returns the time of the next invocation, or [`Time::MAX`] while no client is ready.
+    pub(super) fn invocation_deadline(&self) -> Time {
+        let ready_count = match &self.programs {
+            Some(programs) => programs.ready_count(),
+            None => self.operations.slots().free().len(),
+        };
+        if ready_count == 0 {
+            Time::MAX
+        } else {
+            self.pacer.next_invocation()
+        }
+    }
+
+    /// Lets a random client that is ready invoke its next operation.
+    fn invoke_next(&mut self, now: Time) {
+        let operations = &mut self.operations;
+        let slot = if let Some(programs) = &mut self.programs {
+            let position = self.pacer.choose_client(programs.ready_count());
+            programs.invoke_ready(now, position, operations, &self.cluster, &mut self.cx)
+        } else {
+            let free = operations.slots().free();
+            let slot = free[self.pacer.choose_client(free.len())];
+            if let Some(invocation) = operations.generate(slot) {
+                let cluster = &self.cluster;
+                operations.invoke(now, slot, invocation, Phase::Main, cluster, &mut self.cx);
+            }
+            slot
+        };
+        self.apply_effects(now);
+
+        let is_in_flight = self.operations.slots().get(slot).pending.is_some();
+        self.pacer.schedule_next(now, is_in_flight);
+
+        // All operations are kept in memory, so their limit ends the main phase early.
+        if self.operations.history().operations.len() >= self.stages.max_operations {
+            let limit = &mut self.stages.milestones.limit;
+            *limit = now.min(*limit);
+            self.cluster.nemesis.stop_triggers_at(*limit);
+        }
+    }
+
+    /// Ends the main phase and heals all faults, except for permanent kills.
+    fn heal(&mut self, now: Time) {
+        self.stages.enter(now, Stage::Draining);
+        self.stages.milestones.healed = Some(now);
+        self.cluster.heal(now, &mut self.cx);
+    }
+
+    fn start_recovery(&mut self, now: Time) {
+        self.stages.enter(now, Stage::Recovering);
+        self.stages.milestones.settled = Some(now);
+        self.cx.traffic.at_settled = self.cx.traffic.servers;
+
+        if let Some(programs) = &mut self.programs {
+            programs.schedule_final_phase(now);
+            return;
+        }
+
+        self.stages.recovery = RecoveryPhase::start(
+            now,
+            self.stages.recovery_config,
+            self.stages.agreement,
+            &mut self.operations,
+            &self.cluster,
+            &mut self.cx,
+        );
+        if self.stages.recovery.is_none() {
+            self.end_recovery(now);
+        }
+    }
+
+    fn advance_recovery(&mut self, now: Time) {
+        if let Some(programs) = &self.programs {
+            if programs.is_done() && self.operations.slots().is_idle() {
+                self.finish(now, EndReason::Complete);
+            }
+            return;
+        }
+
+        let Some(recovery) = &mut self.stages.recovery else {
+            return;
+        };
+        let is_over = recovery.advance(
+            now,
+            self.router.storm_detector(),
+            &mut self.operations,
+            &self.cluster,
+            &mut self.cx,
+        );
+        self.apply_effects(now);
+        if is_over {
+            self.end_recovery(now);
+        }
+    }
+
+    /// Returns the time of the next step or invocation in the final phase of client programs.
+    fn final_phase_deadline(&self) -> Time {
+        match self.programs.as_ref().and_then(ClientPrograms::next_final_step) {
+            Some((time, FinalStep::Start)) => time,
+            Some((time, FinalStep::End)) => time.min(self.invocation_deadline()),
+            None => self.invocation_deadline(),
+        }
+    }
+
+    /// Performs the step of the final phase of client programs that was due at `deadline`.
+    fn step_final_phase(&mut self, now: Time, deadline: Time) {
+        let Some(programs) = &mut self.programs else {
+            return;
+        };
+        match programs.next_final_step() {
+            Some((_, FinalStep::Start)) => {
+                programs.start_final_phase(now, &mut self.cx);
+                self.pacer.restart(now, ClientPrograms::FINAL_RATE);
+            }
+            Some((time, FinalStep::End)) if time == deadline => {
+                programs.end_final_phase(self.operations.slots(), &mut self.cx);
+            }
+            _ => self.invoke_next(now),
+        }
+    }
+
+    /// Starts the progress phase, or else ends the run.
+    fn end_recovery(&mut self, now: Time) {
+        if let Some(storm) = self.ongoing_storm() {
+            self.finish(now, EndReason::Storm(storm.clone()));
+            return;
+        }
+
+        self.stages.progress = ProgressPhase::start(
+            now,
+            self.stages.progress_config,
+            &mut self.operations,
+            &self.cluster,
+            &mut self.cx,
+        );
+        if self.stages.progress.is_none() {
+            self.finish(now, EndReason::Complete);
+            return;
+        }
+
+        self.stages.enter(now, Stage::Probing);
+        self.stages.milestones.probed = Some(now);
+        self.stages.milestones.probed_offset = Some(self.cx.journal.messages_size());
+        self.stages.measured = Some(NetworkSnapshot {
+            traffic: self.cx.traffic.clone(),
+            in_flight: self.cluster.messages_in_flight(),
+        });
+
+        // A later reply must not make up for the final reads.
+        if self.operations.workload().has_final_state() {
+            let timeout = self.stages.recovery_config.timeout;
+            self.operations.fix_liveness(now, timeout);
+        }
+    }
+
+    fn ongoing_storm(&self) -> Option<&StormEvidence> {
+        let detector = self.router.storm_detector();
+        match &self.stages.recovery {
+            Some(recovery) => recovery.ongoing_storm(detector, &self.operations),
+            None => detector?.ongoing_storm(),
+        }
+    }
+
+    fn advance_progress(&mut self, now: Time) {
+        let Some(progress) = &mut self.stages.progress else {
+            return;
+        };
+        let is_over = progress.advance(now, &mut self.operations, &self.cluster, &mut self.cx);
+        self.apply_effects(now);
+        if is_over {
+            self.finish(now, EndReason::Complete);
+        }
+    }
+
+    /// Ends the run, unless it has already ended.
+    pub(super) fn finish(&mut self, now: Time, reason: EndReason) {
+        if self.is_finished() {
+            return;
+        }
+        self.cluster.fleet.report_partial_lines(now, &mut self.cx);
+        let timeout = self.stages.recovery_config.timeout;
+        self.operations.fix_liveness(now, timeout);
+
+        self.stages.enter(now, Stage::Finished);
+        self.stages.milestones.end = now;
+        self.stages.end_reason = Some(reason);
+        self.outputs.push_back(Output::Finished);
+    }
+
+    /// Consumes the engine and returns its records. An unfinished run counts as interrupted.
+    #[must_use]
+    pub fn into_outcome(self) -> FinishedRun {
+        let Engine {
+            cx,
+            cluster,
+            mut stages,
+            ..
+        } = self;
+        let (workload, mut history) = self.operations.into_parts();
+
+        let recovery = stages.summarize_recovery(workload.final_invocation(0, 0).is_some());
+        let progress = stages
+            .progress
+            .map(|phase| phase.into_record(&*workload, &mut history, &cluster, &cx));
+        let measured = stages.measured.unwrap_or_else(|| NetworkSnapshot {
+            traffic: cx.traffic,
+            in_flight: cluster.messages_in_flight(),
+        });
+        let is_healed = stages.milestones.healed.is_some();
+        let nemesis = cluster.nemesis.into_outcome(&cluster.network, is_healed);
+
+        FinishedRun {
+            workload,
+            nodes: cx.directory.nodes().to_vec(),
+            client_programs: self.programs.is_some(),
+            history,
+            progress,
+            late_convergence: recovery.late_convergence,
+            traffic: measured.traffic,
+            violations: cx.violations,
+            assertions: self.assertions,
+            faults: nemesis.records,
+            unfired: nemesis.unfired,
+            message_types: nemesis.message_types,
+            restarts: cluster.fleet.restarts(),
+            end_reason: stages
+                .end_reason
+                .unwrap_or(EndReason::Interrupted { signal: 0 }),
+            milestones: Milestones {
+                recovered: recovery.recovered,
+                ..stages.milestones
+            },
+            suspensions: self.suspensions,
+            rounds: recovery.rounds,
+            recovery_expired: recovery.has_expired,
+            in_flight: measured.in_flight,
+            omitted: cx.journal.omitted(),
+            directory: cx.directory,
+        }
+    }
+}
+
+/// The results of the recovery phase. See the corresponding fields of [`FinishedRun`].
+#[derive(Default)]
+struct RecoverySummary {
+    rounds: u32,
+    recovered: Option<Time>,
+    has_expired: bool,
+    late_convergence: Option<LateConvergence>,
+}
+
+impl Stages {
+    fn summarize_recovery(&mut self, has_final_reads: bool) -> RecoverySummary {
+        let is_complete = self.progress.is_some() || self.end_reason == Some(EndReason::Complete);
+        let (Some(recovery), Some(healed)) = (&mut self.recovery, self.milestones.healed) else {
+            return RecoverySummary {
+                has_expired: is_complete,
+                ..RecoverySummary::default()
+            };
+        };
+
+        // A fixed recovery reads as Maelstrom does.
+        let late_convergence = if self.recovery_config.fixed {
+            None
+        } else {
+            recovery.convergence().conclusion(healed)
+        };
+        let end = self.milestones.end_of_recovery();
+        RecoverySummary {
+            rounds: recovery.rounds(),
+            recovered: recovery.recovered(),
+            has_expired: is_complete && (!has_final_reads || recovery.has_expired(end)),
+            late_convergence,
+        }
+    }
+}

@@ -1,0 +1,178 @@
+//! Kills, pauses and restarts of nodes.
+//!
+//! Each fault undoes only its own effect, so every `hold_down` must be matched by one `release`, and
+//! every `start_pause` by one `end_pause`.
+
+use swelkie_faults::Termination;
+use swelkie_protocol::Time;
+
+use super::Fleet;
+use super::state::NodeStatus;
+use crate::context::{Context, Effect};
+use crate::io::Output;
+
+/// The way in which a fault takes a node down.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Takedown {
+    pub termination: Termination,
+    /// `true` if replies that the node has already sent still complete their operations.
+    pub awaits_replies: bool,
+}
+
+/// The effect of [`Fleet::hold_down`] on a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum TakedownResult {
+    Affected,
+    AlreadyDown,
+    Crashed,
+}
+
+impl Fleet {
+    /// Returns `true` if the node has a process that is meant to keep running.
+    pub(crate) fn is_alive(&self, node: usize) -> bool {
+        self.nodes[node].status.is_alive()
+    }
+
+    pub(crate) fn is_paused(&self, node: usize) -> bool {
+        self.nodes[node].is_paused
+    }
+
+    /// Adds `change` to the number of process faults that are active on each of `nodes`.
+    pub(crate) fn count_faults(&mut self, now: Time, nodes: &[usize], change: i32) {
+        for &node in nodes {
+            let state = &mut self.nodes[node];
+            state.active_faults = state.active_faults.saturating_add_signed(change);
+            state.last_affected = Some(now);
+        }
+    }
+
+    /// Makes the node's next process start with an empty data directory.
+    pub(crate) fn wipe_at_restart(&mut self, node: usize) {
+        self.nodes[node].needs_wipe = true;
+    }
+
+    /// Prevents any further restart of the node.
+    pub(crate) fn keep_down(&mut self, node: usize, cx: &mut Context) {
+        self.nodes[node].stays_down = true;
+        cx.emit(Effect::NodeLost { node });
+    }
+
+    /// Takes a node down, whatever its status, until the matching call of [`Fleet::release`].
+    pub(crate) fn hold_down(
+        &mut self,
+        node: usize,
+        takedown: Takedown,
+        cx: &mut Context,
+    ) -> TakedownResult {
+        self.nodes[node].kills += 1;
+        if self.is_alive(node) {
+            self.take_down(node, takedown, cx);
+            return TakedownResult::Affected;
+        }
+
+        let state = &self.nodes[node];
+        let result = if state.status == NodeStatus::Waiting {
+            self.set_status(node, NodeStatus::Down);
+            cx.emit(Effect::DropQueued { node });
+            TakedownResult::Affected
+        } else if state.is_stopping && takedown.termination != Termination::Graceful {
+            self.kill_if_stopping(node, cx);
+            TakedownResult::Affected
+        } else if state.has_crashed() {
+            TakedownResult::Crashed
+        } else {
+            TakedownResult::AlreadyDown
+        };
+
+        // An earlier incarnation may have left unsynced changes.
+        if takedown.termination == Termination::PowerLoss {
+            cx.output(Output::Kill {
+                node,
+                power_loss: true,
+            });
+        }
+        result
+    }
+
+    /// Terminates a node that is alive. It restarts after its exit, unless it is being held down.
+    pub(crate) fn take_down(&mut self, node: usize, takedown: Takedown, cx: &mut Context) {
+        self.set_status(node, NodeStatus::Dying);
+
+        let is_graceful = takedown.termination == Termination::Graceful;
+        self.nodes[node].is_stopping = is_graceful;
+        if is_graceful {
+            cx.output(Output::Terminate { node });
+        } else {
+            let power_loss = takedown.termination == Termination::PowerLoss;
+            cx.output(Output::Kill { node, power_loss });
+        }
+
+        cx.emit(Effect::DropQueued { node });
+        cx.emit(Effect::AbandonOperations {
+            node,
+            awaits_replies: takedown.awaits_replies,
+        });
+        self.spawn_queued(cx);
+    }
+
+    /// Undoes one call of [`Fleet::hold_down`].
+    pub(crate) fn release(&mut self, node: usize, cx: &mut Context) {
+        self.nodes[node].kills -= 1;
+        self.restart_if_released(node, cx);
+    }
+
+    /// Restarts a node if no fault keeps it down any longer.
+    pub(super) fn restart_if_released(&mut self, node: usize, cx: &mut Context) {
+        let state = &self.nodes[node];
+        if state.kills > 0 || state.stays_down {
+            return;
+        }
+
+        if state.status == NodeStatus::Down {
+            self.enqueue(node);
+            self.spawn_queued(cx);
+        } else {
+            // The node restarts when its exit is reported.
+            self.kill_if_stopping(node, cx);
+        }
+    }
+
+    /// Kills a node that was sent `SIGTERM` and has not exited yet.
+    pub(crate) fn kill_if_stopping(&mut self, node: usize, cx: &mut Context) {
+        if std::mem::take(&mut self.nodes[node].is_stopping) {
+            cx.output(Output::Kill {
+                node,
+                power_loss: false,
+            });
+        }
+    }
+
+    /// Pauses a node until the matching call of [`Fleet::end_pause`]. A node that is down is paused
+    /// when it starts.
+    pub(crate) fn start_pause(&mut self, node: usize, cx: &mut Context) {
+        self.nodes[node].pauses += 1;
+        if self.is_alive(node) && !self.is_paused(node) {
+            self.pause(node, cx);
+        }
+    }
+
+    /// Pauses a node's process. Messages to it are queued until it resumes.
+    pub(super) fn pause(&mut self, node: usize, cx: &mut Context) {
+        self.nodes[node].is_paused = true;
+        cx.output(Output::Pause { node });
+    }
+
+    /// Undoes one call of [`Fleet::start_pause`].
+    pub(crate) fn end_pause(&mut self, now: Time, node: usize, cx: &mut Context) {
+        let state = &mut self.nodes[node];
+        state.pauses -= 1;
+        if state.pauses > 0 || !state.is_paused {
+            return;
+        }
+
+        state.is_paused = false;
+        cx.output(Output::Resume { node });
+        self.control.postpone(node, now + self.init_timeout);
+        cx.emit(Effect::DeliverQueued { node });
+    }
+}

@@ -1,0 +1,193 @@
+//! Arms faults, and starts and ends their activations.
+//!
+//! A step that was `due` at some time runs at `now`, which is later only in a live run. Durations
+//! count from `due`, so that lateness does not add up.
+
+use swelkie_faults::Action;
+use swelkie_network::{LinkFault, Links};
+use swelkie_protocol::Time;
+use tracing::info;
+
+use super::triggers::Watch;
+use super::{Nemesis, Network, Step, Target};
+use crate::context::Context;
+
+impl Nemesis {
+    /// Executes the step whose time is [`Nemesis::next_deadline`].
+    pub(crate) fn step(&mut self, now: Time, target: &mut Target, cx: &mut Context) {
+        let (due, step) = self.steps.pop_first().expect("a step should be due");
+        match step {
+            Step::Arm(fault) => {
+                if self.arm(now, due, fault) {
+                    let activation = self.activate(fault, None);
+                    self.start(now, due, activation, target, cx);
+                }
+            }
+            Step::Timeout(fault) => {
+                if self.states[fault].activations == 0 {
+                    self.watches.retain(|watch| watch.fault != fault);
+                    let activation = self.activate(fault, None);
+                    self.start(now, due, activation, target, cx);
+                }
+            }
+            Step::Start(activation) => self.start(now, due, activation, target, cx),
+            Step::End(activation) => self.end(now, due, activation, target, cx),
+        }
+    }
+
+    /// Queues the end of the link faults that have reached their `count`.
+    pub(crate) fn expire_counted(&mut self, now: Time, network: &mut Network) {
+        while let Some(id) = network.filter_mut().pop_exhausted() {
+            let index = self
+                .activation_of(id)
+                .expect("permanent faults have no count");
+            let fault = &self.schedule.faults[self.activations[index].record.index];
+
+            // Ending a hold would release its messages before `for` or `until` says so.
+            let is_hold =
+                matches!(&fault.action, Action::Link { fault, .. } if *fault == LinkFault::Hold);
+            let has_own_end = fault.duration.is_some() || fault.reactive.until.is_some();
+            if !(is_hold && has_own_end) {
+                self.steps.insert((now, Step::End(index)));
+            }
+        }
+    }
+
+    /// Ends all activations, except for permanent kills, and discards the rest of the schedule.
+    pub(crate) fn heal(&mut self, now: Time, target: &mut Target, cx: &mut Context) {
+        for activation in 0..self.activations.len() {
+            self.end(now, now, activation, target, cx);
+        }
+        self.steps.clear();
+        self.watches.clear();
+    }
+
+    /// Arms a fault. Returns `true` if it starts at once, and otherwise waits for its trigger.
+    fn arm(&mut self, now: Time, due: Time, fault: usize) -> bool {
+        self.states[fault].is_armed = true;
+        let Some(on) = &self.schedule.faults[fault].reactive.on else {
+            return true;
+        };
+
+        let watch = Watch::new(fault, None);
+        if let Some(within) = on.within {
+            // A node that has never used its disk would only delay the fault.
+            if !self.watches_disk_user(now, &watch) {
+                return true;
+            }
+            self.steps.insert((due + within, Step::Timeout(fault)));
+        }
+        self.watches.push(watch);
+        false
+    }
+
+    /// Starts the activation with this `index`, unless it finds no targets.
+    fn start(&mut self, now: Time, due: Time, index: usize, target: &mut Target, cx: &mut Context) {
+        if !self.bind(now, index) {
+            return;
+        }
+
+        let record = &mut self.activations[index].record;
+        record.start = Some(now);
+        cx.journal
+            .record_fault(now, "begin", &record.name, &record.summary);
+        info!(at = %now, fault = record.name, summary = record.summary, "fault started");
+
+        let fault = &self.schedule.faults[record.index];
+        if let Some(duration) = fault.duration {
+            self.steps.insert((due + duration, Step::End(index)));
+        }
+        if fault.reactive.until.is_some() {
+            self.watches.push(Watch::new(record.index, Some(index)));
+        }
+
+        match self.activations[index].action.clone() {
+            Action::Link { links, fault } => {
+                self.start_link_fault(now, index, links, fault, target.network);
+            }
+            Action::Process {
+                nodes,
+                fault,
+                forever,
+                wipe,
+            } => {
+                let wipes = fault.termination().is_some() && wipe.unwrap_or(self.wipes_by_default);
+                for &node in &nodes {
+                    if wipes {
+                        target.fleet.wipe_at_restart(node);
+                    }
+                    if forever {
+                        target.fleet.keep_down(node, cx);
+                    }
+                }
+
+                self.start_process_fault(now, index, &nodes, fault, target.fleet, cx);
+                if fault.is_instantaneous() {
+                    self.activations[index].record.end = Some(now);
+                    self.note_ended(due, index);
+                }
+            }
+        }
+    }
+
+    fn start_link_fault(
+        &self,
+        now: Time,
+        index: usize,
+        links: Links,
+        fault: LinkFault,
+        network: &mut Network,
+    ) {
+        let id = self.fault_id(index);
+        let activation = &self.activations[index];
+
+        let reactive = &self.schedule.faults[activation.record.index].reactive;
+        if let Some(filter) = &reactive.filter {
+            network.filter_mut().add(id, filter.clone());
+        }
+        if let Some(message) = activation.cause.and_then(|cause| cause.message) {
+            network.filter_mut().exempt(id, message);
+        }
+        network.start_fault(now, id, links, fault);
+    }
+
+    /// Ends the activation with this `index`, if it is active.
+    fn end(&mut self, now: Time, due: Time, index: usize, target: &mut Target, cx: &mut Context) {
+        let activation = &mut self.activations[index];
+        if !activation.is_active() {
+            return;
+        }
+
+        match activation.action.clone() {
+            // The final heal does not end a permanent kill, but it does not wait for SIGTERM either.
+            Action::Process {
+                nodes,
+                forever: true,
+                ..
+            } => {
+                target.fleet.count_faults(now, &nodes, -1);
+                for node in nodes {
+                    target.fleet.kill_if_stopping(node, cx);
+                }
+                return;
+            }
+            Action::Process { nodes, fault, .. } => {
+                activation.record.end = Some(now);
+                self.end_process_fault(now, index, &nodes, fault, target.fleet, cx);
+            }
+            Action::Link { .. } => {
+                activation.record.end = Some(now);
+                let fault = activation.record.index;
+                let id = self.fault_id(index);
+                target.network.end_fault(now, id);
+                self.states[fault].filter_fired |= target.network.filter_mut().remove(id);
+            }
+        }
+
+        let record = &self.activations[index].record;
+        cx.journal
+            .record_fault(now, "end", &record.name, &record.summary);
+        info!(at = %now, fault = record.name, "fault ended");
+        self.note_ended(due, index);
+    }
+}

@@ -1,0 +1,150 @@
+//! The stages of a run, the times at which they began, and the reasons for which a run ends.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use swelkie_protocol::Time;
+
+use crate::io::Exit;
+use crate::storm::StormEvidence;
+
+/// A stage of a run. A run goes through the stages in order, but may skip some.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Stage {
+    /// Nodes are being spawned and initialized.
+    Starting,
+    /// The main phase: clients invoke operations and faults are injected.
+    Operating,
+    /// The time limit has passed and faults are healed. Operations in flight are completing.
+    Draining,
+    /// Clients are performing rounds of final reads.
+    Recovering,
+    /// The progress phase: clients retry the basic operations until they succeed.
+    Probing,
+    /// The run has ended.
+    Finished,
+}
+
+/// Formats the stage as one word for a progress display, such as `running`.
+impl fmt::Display for Stage {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        f.write_str(match self {
+            Stage::Starting => "starting",
+            Stage::Operating => "running",
+            Stage::Draining => "draining",
+            Stage::Recovering => "recovering",
+            Stage::Probing => "probing",
+            Stage::Finished => "done",
+        })
+    }
+}
+
+/// The reason that a run ended.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum EndReason {
+    /// The run went through all its stages.
+    Complete,
+    /// A process could not be started.
+    SpawnFailed {
+        /// The node's index.
+        node: usize,
+    },
+    /// A node failed to initialize before the first operation.
+    StartFailed {
+        /// The node's index.
+        node: usize,
+    },
+    /// Every node had crashed.
+    AllCrashed,
+    /// The queue limit was exceeded, or a node produced work without bound.
+    Overload {
+        /// A description of the overload, naming the nodes involved.
+        description: String,
+    },
+    /// The simulator could not run a node any further.
+    SimulatorLimit {
+        /// The node's index.
+        node: usize,
+        /// The behavior that cannot be simulated.
+        reason: String,
+    },
+    /// A client program crashed, broke the protocol or missed a deadline.
+    ClientFailed {
+        /// A description of the failure, which starts with the client's id.
+        description: String,
+        /// The last few lines of the client's stderr.
+        stderr_tail: String,
+    },
+    /// The nodes caused a [message storm](crate::storm).
+    Storm(StormEvidence),
+    /// The reaper process was terminated externally, which also terminated the nodes.
+    ReaperExited {
+        /// The reaper's exit status.
+        exit: Exit,
+    },
+    /// The user interrupted the run.
+    Interrupted {
+        /// The signal number.
+        signal: i32,
+    },
+}
+
+impl EndReason {
+    /// Returns `true` if the run ended before the nodes had their full time to recover.
+    #[must_use]
+    pub fn is_early(&self) -> bool {
+        matches!(
+            self,
+            EndReason::Interrupted { .. }
+                | EndReason::ReaperExited { .. }
+                | EndReason::SimulatorLimit { .. }
+                | EndReason::ClientFailed { .. }
+                | EndReason::Storm(_)
+                | EndReason::Overload { .. }
+        )
+    }
+}
+
+/// The times at which a run moved between stages, relative to the start of the run.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Milestones {
+    /// The time at which all nodes were up and operations began. Time zero of the fault schedule.
+    #[serde(rename = "zero_ns")]
+    pub zero: Option<Time>,
+    /// The time after which no more operations are generated.
+    #[serde(skip)]
+    pub limit: Time,
+    /// The time of the final heal.
+    #[serde(rename = "healed_ns")]
+    pub healed: Option<Time>,
+    /// The time at which the last operation had completed and the last node was up again.
+    #[serde(rename = "settled_ns")]
+    pub settled: Option<Time>,
+    /// The time from which the final reads continuously satisfied the workload.
+    #[serde(rename = "recovered_ns")]
+    pub recovered: Option<Time>,
+    /// The start of the progress phase.
+    #[serde(rename = "probed_ns", default)]
+    pub probed: Option<Time>,
+    /// The byte offset in `messages.jsonl` at which the progress phase starts.
+    #[serde(default)]
+    pub probed_offset: Option<u64>,
+    /// The end of the run.
+    #[serde(rename = "end_ns")]
+    pub end: Time,
+}
+
+impl Milestones {
+    /// Returns the number of bytes of `messages.jsonl` that explain the final reads. Later messages
+    /// may have delivered a value that a final read lacks.
+    #[must_use]
+    pub fn journal_size_before_probes(&self) -> u64 {
+        self.probed_offset.unwrap_or(u64::MAX)
+    }
+
+    /// Returns the end of the period that the network statistics cover.
+    #[must_use]
+    pub fn end_of_recovery(&self) -> Time {
+        self.probed.unwrap_or(self.end)
+    }
+}
