@@ -85,13 +85,9 @@ impl Run {
 
 /// Returns a cluster of `nodes` nodes and all services.
 pub(crate) fn participants(nodes: usize) -> Participants {
-    let services = services::all();
     Participants {
-        nodes: node_names(nodes)
-            .iter()
-            .map(|name| name.as_str().into())
-            .collect(),
-        services: services
+        nodes: node_names(nodes).into_iter().map(NodeId::from).collect(),
+        services: services::all()
             .iter()
             .map(|service| service.name().into())
             .collect(),
@@ -101,8 +97,13 @@ pub(crate) fn participants(nodes: usize) -> Participants {
 
 fn config(workload: Box<dyn Workload>, nodes: usize, plan: &Plan) -> Config {
     let topology = r#"{"type":"topology","topology":{}}"#;
-    let permanent = plan.network.permanent.iter();
-    let permanent = permanent.map(|permanent| (permanent.links.clone(), permanent.fault.clone()));
+    let permanent_faults = plan
+        .network
+        .permanent
+        .iter()
+        .map(|permanent| (permanent.links.clone(), permanent.fault.clone()))
+        .collect();
+
     Config {
         nodes: participants(nodes).nodes,
         topology: workload.uses_topology().then(|| Body::concat(&[topology])),
@@ -125,7 +126,7 @@ fn config(workload: Box<dyn Workload>, nodes: usize, plan: &Plan) -> Config {
         network: NetworkConfig {
             latency: plan.network.latency.unwrap_or(Latency::ZERO),
             client_latency: plan.network.client_latency.unwrap_or(Latency::ZERO),
-            permanent_faults: permanent.collect(),
+            permanent_faults,
         },
         schedule: plan.schedule.clone(),
         options: EngineOptions::default(),
@@ -147,59 +148,99 @@ pub(crate) fn run(
     let mut engine = Engine::new(config(workload, nodes, plan));
     let mut names = participants(nodes).nodes;
     names.extend(engine.client_programs().cloned());
-    // The incarnation of each process that is running.
-    let mut running = vec![None; names.len()];
-    let mut inputs = VecDeque::from([Input::Deadline]);
+    let mut processes = Processes::new(names);
+
     let mut now = Time::ZERO;
     while !engine.is_finished() {
-        let input = inputs.pop_front().unwrap_or_else(|| {
+        if let Some(input) = processes.inputs.pop_front() {
+            engine.handle(now, input);
+        } else {
             let deadline = engine.next_deadline();
             now = now.max(deadline.expect("an unfinished run should have a deadline"));
-            Input::Deadline
-        });
-        engine.handle(now, input);
+            engine.handle(now, Input::Deadline);
+        }
+
         while let Some(output) = engine.poll_output() {
-            match output {
-                Output::Start {
-                    node, incarnation, ..
-                } => {
-                    running[node] = Some(incarnation);
-                    inputs.push_back(Input::Started { node, incarnation });
-                }
-                Output::Kill { node, .. }
-                | Output::Terminate { node }
-                | Output::CloseStdin { node } => {
-                    inputs.extend(running[node].take().map(|incarnation| Input::Exited {
-                        node,
-                        incarnation,
-                        exit: Exit::Signal(9),
-                        stderr_tail: String::new(),
-                    }));
-                }
-                Output::Deliver {
-                    node, src, body, ..
-                } => {
-                    let Some(incarnation) = running[node] else {
-                        continue;
-                    };
-                    let dest = &names[node];
-                    for write in respond(&Delivery { src, dest, body }) {
-                        let exits = matches!(write, NodeAction::Exit);
-                        inputs.push_back(write.into_input(node, incarnation));
-                        if exits {
-                            running[node] = None;
-                            break;
-                        }
-                    }
-                }
-                _ => {}
-            }
+            processes.execute(output, &mut respond);
         }
     }
+
     Run {
         history: engine.journal().take_history(),
         messages: engine.journal().take_messages(),
         outcome: engine.into_outcome(),
+    }
+}
+
+/// The processes of the nodes and the client programs.
+struct Processes {
+    names: Vec<NodeId>,
+    /// The incarnation of each process that is running.
+    running: Vec<Option<u32>>,
+    /// The inputs that the engine has yet to handle.
+    inputs: VecDeque<Input>,
+}
+
+impl Processes {
+    fn new(names: Vec<NodeId>) -> Processes {
+        Processes {
+            running: vec![None; names.len()],
+            names,
+            // The first deadline makes the engine start the nodes.
+            inputs: VecDeque::from([Input::Deadline]),
+        }
+    }
+
+    fn execute(&mut self, output: Output, respond: impl FnOnce(&Delivery) -> Vec<NodeAction>) {
+        match output {
+            Output::Start {
+                node, incarnation, ..
+            } => {
+                self.running[node] = Some(incarnation);
+                self.inputs.push_back(Input::Started { node, incarnation });
+            }
+            Output::Kill { node, .. }
+            | Output::Terminate { node }
+            | Output::CloseStdin { node } => {
+                self.kill(node);
+            }
+            Output::Deliver {
+                node, src, body, ..
+            } => {
+                if let Some(incarnation) = self.running[node] {
+                    let dest = &self.names[node];
+                    let actions = respond(&Delivery { src, dest, body });
+                    self.perform(node, incarnation, actions);
+                }
+            }
+            // These processes have neither clocks nor work of their own to pause.
+            _ => {}
+        }
+    }
+
+    fn kill(&mut self, node: usize) {
+        const SIGKILL: i32 = 9;
+
+        if let Some(incarnation) = self.running[node].take() {
+            self.inputs.push_back(Input::Exited {
+                node,
+                incarnation,
+                exit: Exit::Signal(SIGKILL),
+                stderr_tail: String::new(),
+            });
+        }
+    }
+
+    /// Queues the actions of a process, up to and including its exit.
+    fn perform(&mut self, node: usize, incarnation: u32, actions: Vec<NodeAction>) {
+        for action in actions {
+            let exits = matches!(action, NodeAction::Exit);
+            self.inputs.push_back(action.into_input(node, incarnation));
+            if exits {
+                self.running[node] = None;
+                break;
+            }
+        }
     }
 }
 

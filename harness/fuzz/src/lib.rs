@@ -12,11 +12,12 @@ mod words;
 use bytes::Bytes;
 use swelkie_analysis::{check, histories};
 use swelkie_checkers::{Validity, Verdict};
-use swelkie_faults::{self as faults, Plan};
-use swelkie_protocol::Seed;
+use swelkie_faults::{self as faults, Origin, Participants, Plan};
+use swelkie_protocol::diagnostic::Diagnostic;
+use swelkie_protocol::{NodeId, Seed};
 use swelkie_workloads::{Workload, registry};
 
-use cluster::{NodeAction, Run};
+use cluster::{Delivery, NodeAction, Run};
 pub use words::replace_word;
 
 /// Defines the libFuzzer entry points for the target with the given name.
@@ -33,6 +34,7 @@ macro_rules! entry_points {
 
         libfuzzer_sys::fuzz_mutator!(|data: &mut [u8], size: usize, limit: usize, seed: u32| {
             let words = include_bytes!(concat!("../dictionaries/", stringify!($target), ".dict"));
+            // Half of the mutations replace a word. libFuzzer makes the others.
             let mutated = match seed % 2 {
                 0 => $crate::replace_word(&data[..size], words, seed),
                 _ => None,
@@ -72,28 +74,36 @@ pub fn node_output(input: &[u8]) -> Option<Validity> {
     let mut lines = script.split(|&byte| byte == b'\n');
     let run = cluster::run(workload(name)?, 2, &Plan::default(), |delivery| {
         let line = lines.next().unwrap_or_default();
-        let writes = line.split(|&byte| byte == b'\t');
-        let parse = |write: &[u8]| match write {
-            [] => None,
-            b"." => Some(NodeAction::Exit),
-            [b'=', fields @ ..] => Some(delivery.reply(fields)),
-            [b'!', text @ ..] => Some(NodeAction::Stderr(Bytes::copy_from_slice(text))),
-            [b'@', text @ ..] => Some(NodeAction::Antithesis(Bytes::copy_from_slice(text))),
-            text => Some(NodeAction::Stdout(Bytes::copy_from_slice(text))),
-        };
-        writes.filter_map(parse).collect()
+        line.split(|&byte| byte == b'\t')
+            .filter_map(|write| parse_write(write, delivery))
+            .collect()
     });
     let validity = check_run(&run);
+
     let workload = workload(name)?;
     if workload.schema().is_checked() {
-        let verdict = histories::check(&mut &*run.history, &*workload);
-        let verdict = verdict.expect("a run's own history should be readable");
+        let verdict = histories::check(&mut &*run.history, &*workload)
+            .expect("a run's own history should be readable");
         assert!(
             validity != Validity::Valid || verdict.validity != Validity::Invalid,
             "the run is valid, but its history is not: {verdict:?}"
         );
     }
-    run.outcome.milestones.zero.map(|_| validity)
+
+    let has_started = run.outcome.milestones.zero.is_some();
+    has_started.then_some(validity)
+}
+
+/// Parses one of the writes with which a node responds to `delivery`. See [`node_output`].
+fn parse_write(write: &[u8], delivery: &Delivery) -> Option<NodeAction> {
+    match write {
+        [] => None,
+        b"." => Some(NodeAction::Exit),
+        [b'=', fields @ ..] => Some(delivery.reply(fields)),
+        [b'!', text @ ..] => Some(NodeAction::Stderr(Bytes::copy_from_slice(text))),
+        [b'@', text @ ..] => Some(NodeAction::Antithesis(Bytes::copy_from_slice(text))),
+        text => Some(NodeAction::Stdout(Bytes::copy_from_slice(text))),
+    }
 }
 
 /// Resolves a fault schedule, and executes it on five nodes that run the `echo` workload.
@@ -106,43 +116,60 @@ pub fn node_output(input: &[u8]) -> Option<Validity> {
 #[must_use]
 pub fn schedule(input: &[u8]) -> Option<Validity> {
     const NODES: usize = 5;
+
     let participants = cluster::participants(NODES);
-    let resolve = |text: &str, seed| {
-        let file = faults::parse("faults.toml", text)?;
-        faults::resolve(&file, &participants, Seed(seed))
-    };
-    let plan = resolve(str::from_utf8(input).ok()?, 1)
+    let plan = resolve(str::from_utf8(input).ok()?, &participants, Seed(1))
         .inspect_err(|error| assert_printable(&error.to_string()))
         .ok()?;
     for warning in &plan.warnings {
         assert_printable(&warning.to_line());
     }
+    assert_round_trip(&plan, &participants);
 
-    let stored = faults::to_toml(&plan.schedule, &plan.network, &participants, "", |_| None);
-    let restored = resolve(&stored, 2).unwrap_or_else(|error| panic!("{error}\n{stored}"));
+    let run = cluster::run(workload("echo")?, NODES, &plan, |delivery| {
+        echo(delivery, &participants.nodes)
+    });
+    Some(check_run(&run))
+}
+
+fn resolve(text: &str, participants: &Participants, seed: Seed) -> Result<Plan, Diagnostic> {
+    let spec = faults::parse("faults.toml", text)?;
+    faults::resolve(&spec, participants, seed)
+}
+
+/// Asserts that the schedule that a run would store resolves to `plan` with another seed.
+fn assert_round_trip(plan: &Plan, participants: &Participants) {
+    let stored = faults::to_toml(&plan.schedule, &plan.network, participants, "", |_| None);
+    let restored =
+        resolve(&stored, participants, Seed(2)).unwrap_or_else(|error| panic!("{error}\n{stored}"));
+
     let mut expected = plan.schedule.clone();
     for fault in &mut expected.faults {
         // A stored schedule names every fault.
-        fault.origin = faults::Origin::Named;
+        fault.origin = Origin::Named;
     }
     assert_eq!(expected, restored.schedule, "\n{stored}");
     assert_eq!(plan.network, restored.network, "\n{stored}");
+}
 
-    let run = cluster::run(workload("echo")?, NODES, &plan, |delivery| {
-        let mut body: serde_json::Value = delivery.body.parse().expect("a body is JSON");
-        let kind = body["type"].as_str().unwrap_or_default().to_owned();
-        if kind == "gossip" {
-            return Vec::new();
-        }
-        // Log and gossip as well, so that triggers and link faults have something to act on.
-        let gossip = |node| delivery.send(node, br#""type":"gossip","term":1"#);
-        let mut writes: Vec<NodeAction> = participants.nodes.iter().map(gossip).collect();
-        writes.push(NodeAction::Stderr("became leader".into()));
-        let fields = format!(r#""type":"{kind}_ok","echo":{}"#, body["echo"].take());
-        writes.push(delivery.reply(fields.as_bytes()));
-        writes
-    });
-    Some(check_run(&run))
+/// Responds like an echo node. It also logs and gossips to all `nodes`, so that triggers and link
+/// faults have something to act on.
+fn echo(delivery: &Delivery, nodes: &[NodeId]) -> Vec<NodeAction> {
+    let body: serde_json::Value = delivery.body.parse().expect("a body is JSON");
+    let kind = body["type"].as_str().unwrap_or_default();
+    if kind == "gossip" {
+        return Vec::new();
+    }
+
+    let mut actions: Vec<NodeAction> = nodes
+        .iter()
+        .map(|node| delivery.send(node, br#""type":"gossip","term":1"#))
+        .collect();
+    actions.push(NodeAction::Stderr("became leader".into()));
+
+    let fields = format!(r#""type":"{kind}_ok","echo":{}"#, body["echo"]);
+    actions.push(delivery.reply(fields.as_bytes()));
+    actions
 }
 
 /// Checks a recorded history. The first line of `input` names the workload.
@@ -163,6 +190,7 @@ pub fn history(input: &[u8]) -> Option<Validity> {
     Some(verdict.validity)
 }
 
+/// Splits the first line of `input` from the rest.
 fn split_header(input: &[u8]) -> Option<(&str, &[u8])> {
     let end = input.iter().position(|&byte| byte == b'\n')?;
     Some((str::from_utf8(&input[..end]).ok()?, &input[end + 1..]))
@@ -174,20 +202,15 @@ fn workload(name: &str) -> Option<Box<dyn Workload>> {
 
 /// Checks a run, and asserts that its files and descriptions are well formed.
 fn check_run(run: &Run) -> Validity {
-    for file in [&run.history, &run.messages] {
-        for line in str::from_utf8(file)
-            .expect("a file should be UTF-8")
-            .lines()
-        {
-            let parsed = serde_json::from_str::<serde::de::IgnoredAny>(line);
-            assert!(parsed.is_ok(), "a record is not JSON: {line}");
-        }
-    }
+    assert_json_lines(&run.history);
+    assert_json_lines(&run.messages);
+
     let requirements = check::Requirements::default();
     let result = check::check_run(&run.outcome, &requirements, None, |verdict| {
         run.analyze(verdict)
     });
     assert_explained(&result.verdict);
+
     let causes = result.causes.iter().map(|cause| &cause.text);
     let violations = result.violations.iter().map(|found| &found.description);
     let texts = causes.chain(violations).chain(&result.warnings);
@@ -195,6 +218,14 @@ fn check_run(run: &Run) -> Validity {
         assert_printable(text);
     }
     result.verdict.validity
+}
+
+fn assert_json_lines(file: &[u8]) {
+    let text = str::from_utf8(file).expect("a file should be UTF-8");
+    for line in text.lines() {
+        let parsed = serde_json::from_str::<serde::de::IgnoredAny>(line);
+        assert!(parsed.is_ok(), "a record is not JSON: {line}");
+    }
 }
 
 /// Asserts that a verdict that is not valid has a reason, and that it is safe to print.
@@ -207,8 +238,8 @@ fn assert_explained(verdict: &Verdict) {
 
 /// Asserts that `text` cannot control a terminal.
 fn assert_printable(text: &str) {
-    let is_control = |c: char| c.is_control() && !matches!(c, '\n' | '\t');
-    assert!(!text.contains(is_control), "not escaped: {text:?}");
+    let has_control = text.contains(|c: char| c.is_control() && !matches!(c, '\n' | '\t'));
+    assert!(!has_control, "not escaped: {text:?}");
 }
 
 #[cfg(test)]
@@ -224,6 +255,7 @@ mod tests {
         let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("seeds");
         let seeds: Vec<_> = fs::read_dir(directory.join(name)).unwrap().collect();
         assert!(!seeds.is_empty());
+
         let mut mismatches = Vec::new();
         for seed in seeds {
             let seed = seed.unwrap();

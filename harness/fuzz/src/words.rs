@@ -16,26 +16,38 @@ use swelkie_protocol::Seed;
 pub fn replace_word(input: &[u8], dictionary: &[u8], seed: u32) -> Option<Vec<u8>> {
     let mut rng = Seed(seed.into()).rng();
     let old = words(input).choose(&mut rng)?.clone();
+    let replaces_name = is_name(&input[old.clone()]);
+
     let source = *[input, dictionary].choose(&mut rng)?;
-    let is_name = |word: &[u8]| word[0].is_ascii_alphabetic();
-    let candidates = words(source).into_iter().map(|word| &source[word]);
-    let candidates: Vec<&[u8]> = candidates
-        .filter(|word| is_name(word) == is_name(&input[old.clone()]))
+    let candidates: Vec<&[u8]> = words(source)
+        .into_iter()
+        .map(|range| &source[range])
+        .filter(|word| is_name(word) == replaces_name)
         .collect();
     let new = candidates.choose(&mut rng)?;
+
     Some([&input[..old.start], new, &input[old.end..]].concat())
 }
 
+/// Returns the locations of the words of `text`, none of which is empty.
 fn words(text: &[u8]) -> Vec<Range<usize>> {
-    let is_word = |byte: &u8| byte.is_ascii_alphanumeric() || b"-_.%/".contains(byte);
-    let (mut words, mut start) = (Vec::new(), 0);
-    for word in text.split(|byte| !is_word(byte)) {
+    let mut words = Vec::new();
+    let mut start = 0;
+    for word in text.split(|&byte| !is_word_byte(byte)) {
         if !word.is_empty() {
             words.push(start..start + word.len());
         }
         start += word.len() + 1;
     }
     words
+}
+
+fn is_word_byte(byte: u8) -> bool {
+    byte.is_ascii_alphanumeric() || b"-_.%/".contains(&byte)
+}
+
+fn is_name(word: &[u8]) -> bool {
+    word[0].is_ascii_alphabetic()
 }
 
 #[cfg(test)]

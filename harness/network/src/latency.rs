@@ -361,15 +361,17 @@ mod tests {
 
     const DRAWS: usize = 400_000;
 
-    /// Returns sorted samples of the latency `text`, in milliseconds.
+    /// Returns samples of the latency `text`, in milliseconds.
     fn draws(text: &str) -> Vec<f64> {
         let sampler = Latency::parse(text, None).unwrap().sampler();
         let mut rng = Seed(7).fork(text);
-        let mut draws: Vec<f64> = (0..DRAWS)
+        (0..DRAWS)
             .map(|_| sampler.sample(&mut rng) as f64 / 1e6)
-            .collect();
-        draws.sort_by(f64::total_cmp);
-        draws
+            .collect()
+    }
+
+    fn fraction_up_to(draws: &[f64], limit: f64) -> f64 {
+        draws.iter().filter(|&&draw| draw <= limit).count() as f64 / draws.len() as f64
     }
 
     fn mean_and_sd(draws: &[f64]) -> (f64, f64) {
@@ -384,7 +386,7 @@ mod tests {
         let draws = draws(text);
         for tenth in 1..10 {
             let p = f64::from(tenth) / 10.0;
-            let below = draws.partition_point(|&x| x <= quantile(p)) as f64 / DRAWS as f64;
+            let below = fraction_up_to(&draws, quantile(p));
             let sigma = (p * (1.0 - p) / DRAWS as f64).sqrt();
             assert!(
                 (below - p).abs() < 5.0 * sigma,
@@ -473,7 +475,7 @@ mod tests {
     #[test]
     fn normal_latency_is_clamped_at_zero() {
         let draws = draws("1ms normal sd=1ms");
-        let zeros = draws.partition_point(|&x| x == 0.0) as f64 / DRAWS as f64;
+        let zeros = fraction_up_to(&draws, 0.0);
         assert!(
             (zeros - 0.158_655).abs() < 0.003,
             "{zeros} of the draws are 0"

@@ -85,13 +85,11 @@ impl HierarchyShape {
 
     /// Returns the number of members in a full unit of `level`.
     fn unit_size(self, level: u8) -> u64 {
-        match level.checked_sub(1) {
-            None => 1,
-            Some(above) => {
-                let teams = u64::from(self.branching).saturating_pow(u32::from(above));
-                teams.saturating_mul(u64::from(self.team))
-            }
+        if level == 0 {
+            return 1;
         }
+        let teams = u64::from(self.branching).saturating_pow(u32::from(level - 1));
+        teams.saturating_mul(u64::from(self.team))
     }
 }
 
@@ -105,8 +103,9 @@ impl Hierarchy {
     /// Returns the lowest level at which one unit contains all members. At least 1.
     #[must_use]
     pub fn depth(&self) -> u8 {
-        let contains_all = |&level: &u8| self.shape.unit_size(level) >= u64::from(self.members);
-        (1..u8::MAX).find(contains_all).unwrap_or(u8::MAX)
+        (1..u8::MAX)
+            .find(|&level| self.shape.unit_size(level) >= u64::from(self.members))
+            .unwrap_or(u8::MAX)
     }
 
     /// Returns the unit of `level` that contains `member`. Above the top level, it contains all members.
@@ -124,12 +123,16 @@ impl Hierarchy {
 
     /// Returns the units one level below `unit` that it consists of, in order.
     pub fn children(&self, unit: Unit) -> impl Iterator<Item = Unit> + use<> {
-        let (hierarchy, level) = (*self, unit.level.saturating_sub(1));
+        let hierarchy = *self;
+        let level = unit.level.saturating_sub(1);
         let mut next = unit.first;
         std::iter::from_fn(move || {
-            let part = (next < unit.end).then(|| hierarchy.unit(Peer(next), level))?;
-            next = part.end;
-            Some(part)
+            if next >= unit.end {
+                return None;
+            }
+            let child = hierarchy.unit(Peer(next), level);
+            next = child.end;
+            Some(child)
         })
     }
 

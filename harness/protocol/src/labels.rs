@@ -62,12 +62,15 @@ impl Sensitivity {
     /// Parses `team`, `department`, `everyone` or a positive level number.
     #[must_use]
     pub fn parse(name: &str) -> Option<Sensitivity> {
-        Some(match name {
-            "team" => Sensitivity::Team,
-            "department" => Sensitivity::Department,
-            "everyone" => Sensitivity::Everyone,
-            number => Sensitivity::Level(number.parse().ok().filter(|&level| level > 0)?),
-        })
+        match name {
+            "team" => Some(Sensitivity::Team),
+            "department" => Some(Sensitivity::Department),
+            "everyone" => Some(Sensitivity::Everyone),
+            number => match number.parse() {
+                Ok(0) | Err(_) => None,
+                Ok(level) => Some(Sensitivity::Level(level)),
+            },
+        }
     }
 }
 

@@ -28,14 +28,16 @@ impl NodeId {
     pub fn file_name(&self) -> String {
         let mut file = String::new();
         for (index, character) in self.0.char_indices() {
-            if character.is_alphanumeric()
-                || "-_".contains(character)
-                || (character == '.' && index > 0)
-            {
+            // A leading dot would make the file hidden, or refer to a parent directory.
+            let is_safe = character.is_alphanumeric()
+                || matches!(character, '-' | '_')
+                || (character == '.' && index > 0);
+            if is_safe {
                 file.push(character);
             } else {
-                let bytes = character.to_string().into_bytes();
-                file.extend(bytes.iter().map(|byte| format!("%{byte:02X}")));
+                for byte in character.to_string().bytes() {
+                    file += &format!("%{byte:02X}");
+                }
             }
         }
         file
@@ -105,7 +107,8 @@ impl Body {
     /// Returns a copy with one more field. `json` is the field's value as JSON text.
     #[must_use]
     pub fn with_field(&self, field: &str, json: &str) -> Body {
-        let mut text = Vec::with_capacity(self.0.len() + field.len() + json.len() + 4);
+        let added_length = field.len() + json.len() + r#","":"#.len();
+        let mut text = Vec::with_capacity(self.0.len() + added_length);
         text.extend_from_slice(&self.0);
         splice(&mut text, field, json);
         Body(text.into())
@@ -119,14 +122,12 @@ impl Body {
         if memchr::memchr2(b'\n', b'\r', &self.0).is_none() {
             return self;
         }
-        let space = |&byte: &u8| {
-            if matches!(byte, b'\n' | b'\r') {
-                b' '
-            } else {
-                byte
-            }
-        };
-        Body(self.0.iter().map(space).collect())
+
+        let bytes = self.0.iter().map(|&byte| match byte {
+            b'\n' | b'\r' => b' ',
+            other => other,
+        });
+        Body(bytes.collect())
     }
 
     /// Returns the JSON text.
@@ -188,6 +189,7 @@ fn encode_object(value: &(impl Serialize + ?Sized)) -> Vec<u8> {
 
 /// Adds `"field":json` before the closing brace.
 fn splice(text: &mut Vec<u8>, field: &str, json: &str) {
+    // Reopen the object: remove the closing brace and the whitespace around it.
     while text.last() != Some(&b'}') {
         text.pop();
     }
@@ -195,6 +197,7 @@ fn splice(text: &mut Vec<u8>, field: &str, json: &str) {
     while text.last().is_some_and(u8::is_ascii_whitespace) {
         text.pop();
     }
+
     if text.last() != Some(&b'{') {
         text.push(b',');
     }
@@ -270,51 +273,61 @@ pub enum ErrorCode {
 }
 
 impl ErrorCode {
-    const NAMED: [(ErrorCode, u64, &'static str); 11] = [
-        (ErrorCode::Timeout, 0, "timeout"),
-        (ErrorCode::NodeNotFound, 1, "node-not-found"),
-        (ErrorCode::NotSupported, 10, "not-supported"),
-        (
-            ErrorCode::TemporarilyUnavailable,
-            11,
-            "temporarily-unavailable",
-        ),
-        (ErrorCode::MalformedRequest, 12, "malformed-request"),
-        (ErrorCode::Crash, 13, "crash"),
-        (ErrorCode::Abort, 14, "abort"),
-        (ErrorCode::KeyDoesNotExist, 20, "key-does-not-exist"),
-        (ErrorCode::KeyAlreadyExists, 21, "key-already-exists"),
-        (ErrorCode::PreconditionFailed, 22, "precondition-failed"),
-        (ErrorCode::TxnConflict, 30, "txn-conflict"),
-    ];
-
     /// Returns the numeric code.
     #[must_use]
     pub fn code(self) -> u64 {
         match self {
+            ErrorCode::Timeout => 0,
+            ErrorCode::NodeNotFound => 1,
+            ErrorCode::NotSupported => 10,
+            ErrorCode::TemporarilyUnavailable => 11,
+            ErrorCode::MalformedRequest => 12,
+            ErrorCode::Crash => 13,
+            ErrorCode::Abort => 14,
+            ErrorCode::KeyDoesNotExist => 20,
+            ErrorCode::KeyAlreadyExists => 21,
+            ErrorCode::PreconditionFailed => 22,
+            ErrorCode::TxnConflict => 30,
             ErrorCode::Other(code) => code,
-            named => {
-                Self::NAMED
-                    .iter()
-                    .find(|row| row.0 == named)
-                    .expect("named")
-                    .1
-            }
         }
     }
 
     /// Converts a numeric code.
     #[must_use]
     pub fn from_code(code: u64) -> ErrorCode {
-        let named = Self::NAMED.iter().find(|row| row.1 == code);
-        named.map_or(ErrorCode::Other(code), |row| row.0)
+        match code {
+            0 => ErrorCode::Timeout,
+            1 => ErrorCode::NodeNotFound,
+            10 => ErrorCode::NotSupported,
+            11 => ErrorCode::TemporarilyUnavailable,
+            12 => ErrorCode::MalformedRequest,
+            13 => ErrorCode::Crash,
+            14 => ErrorCode::Abort,
+            20 => ErrorCode::KeyDoesNotExist,
+            21 => ErrorCode::KeyAlreadyExists,
+            22 => ErrorCode::PreconditionFailed,
+            30 => ErrorCode::TxnConflict,
+            other => ErrorCode::Other(other),
+        }
     }
 
     /// Returns Maelstrom's name for the code, or `other` if it has none.
     #[must_use]
     pub fn name(self) -> &'static str {
-        let named = Self::NAMED.iter().find(|row| row.0 == self);
-        named.map_or("other", |row| row.2)
+        match self {
+            ErrorCode::Timeout => "timeout",
+            ErrorCode::NodeNotFound => "node-not-found",
+            ErrorCode::NotSupported => "not-supported",
+            ErrorCode::TemporarilyUnavailable => "temporarily-unavailable",
+            ErrorCode::MalformedRequest => "malformed-request",
+            ErrorCode::Crash => "crash",
+            ErrorCode::Abort => "abort",
+            ErrorCode::KeyDoesNotExist => "key-does-not-exist",
+            ErrorCode::KeyAlreadyExists => "key-already-exists",
+            ErrorCode::PreconditionFailed => "precondition-failed",
+            ErrorCode::TxnConflict => "txn-conflict",
+            ErrorCode::Other(_) => "other",
+        }
     }
 
     /// Returns `true` if the operation did not and will not take effect.

@@ -16,16 +16,8 @@ impl Seed {
     /// Derives the seed of the component `name`. Different names give unrelated seeds.
     #[must_use]
     pub fn child(self, name: &str) -> Seed {
-        // FNV-1a over the name, then the SplitMix64 finalizer (Steele, Lea and Flood, 2014), so
-        // that similar names and seeds give unrelated results.
-        let mut hash = self.0 ^ 0xcbf2_9ce4_8422_2325;
-        for byte in name.bytes() {
-            hash = (hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3);
-        }
-        let mut mixed = hash.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        Seed(mixed ^ (mixed >> 31))
+        // FNV-1a alone would give related results for similar names and seeds.
+        Seed(split_mix(fnv1a(self.0, name)))
     }
 
     /// Creates a generator from this seed.
@@ -39,6 +31,26 @@ impl Seed {
     pub fn fork(self, name: &str) -> Rng {
         self.child(name).rng()
     }
+}
+
+/// Returns the 64-bit FNV-1a hash of `text`, with `key` mixed into the initial state.
+fn fnv1a(key: u64, text: &str) -> u64 {
+    const OFFSET_BASIS: u64 = 0xcbf2_9ce4_8422_2325;
+    const PRIME: u64 = 0x0000_0100_0000_01b3;
+
+    let mut hash = key ^ OFFSET_BASIS;
+    for byte in text.bytes() {
+        hash = (hash ^ u64::from(byte)).wrapping_mul(PRIME);
+    }
+    hash
+}
+
+/// Returns the first output of SplitMix64 (Steele, Lea and Flood, 2014) for `state`.
+fn split_mix(state: u64) -> u64 {
+    let mut mixed = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
+    mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+    mixed ^ (mixed >> 31)
 }
 
 #[cfg(test)]

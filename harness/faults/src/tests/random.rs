@@ -93,7 +93,7 @@ fn last_fault_may_last_until_final_heal() {
 
 #[test]
 fn adding_kinds_preserves_other_faults() {
-    for seed in 0..5 {
+    for seed in 0..test_size(1, 5) {
         let alone = nemesis("kill", DEFAULT_INTERVAL, LONG_RUN, seed);
         let together = nemesis("partition,kill,loss", DEFAULT_INTERVAL, LONG_RUN, seed);
         assert_eq!(

@@ -257,7 +257,7 @@ fn assert_value_is_equivalent(file: &ScheduleSpec, cluster: &Participants, seed:
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(300))]
+    #![proptest_config(ProptestConfig::with_cases(test_size(50, 300)))]
 
     #[test]
     fn arbitrary_plan_round_trips(

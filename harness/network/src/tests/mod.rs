@@ -14,6 +14,15 @@ pub(crate) const LAYOUT: Layout = Layout {
     nodes: 5,
     services: 1,
 };
+/// Returns the number of cases for a property test, which is small unless CI asks for more.
+pub(crate) fn proptest_cases() -> u32 {
+    if std::env::var_os("SWELKIE_FULL_TESTS").is_some() {
+        512
+    } else {
+        64
+    }
+}
+
 const SERVICE: u32 = 5;
 const CLIENT: u32 = 6;
 pub(crate) const MS: u64 = 1_000_000;

@@ -126,7 +126,7 @@ fn settings() -> NetworkSettings {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(512))]
+    #![proptest_config(ProptestConfig::with_cases(proptest_cases()))]
 
     #[test]
     fn arrivals_match_naive_model(steps in prop::collection::vec(step(), 1..120)) {

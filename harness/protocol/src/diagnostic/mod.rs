@@ -100,17 +100,19 @@ impl Source {
     /// An unknown key or variant gets the closest known name as a suggestion. A custom message of
     /// the form `problem; expected …; did you mean …?` is split into message, label and help.
     pub(crate) fn toml_error(&self, error: &toml::de::Error) -> Diagnostic {
-        let (message, suggestion) = split_clause(error.message(), "did you mean ");
-        let (message, expected) = split_clause(message, "expected ");
+        let (statement, suggestion) = split_clause(error.message(), "did you mean ");
+        let (problem, expected) = split_clause(statement, "expected ");
+
         let help = suggestion
             .map(str::to_owned)
-            .or_else(|| suggest_name(message, expected?))
+            .or_else(|| suggest_name(problem, expected?))
             .or_else(|| suggest_syntax(error.message(), self.text.get(error.span()?)?));
+
         Diagnostic {
             span: error.span(),
             label: expected.map(|expected| use_toml_terms(expected).into()),
             help: help.map(Into::into),
-            ..Diagnostic::error(use_toml_terms(message)).with_source(self)
+            ..Diagnostic::error(use_toml_terms(problem)).with_source(self)
         }
     }
 }
@@ -125,10 +127,13 @@ fn use_toml_terms(message: &str) -> String {
         ("expected a map", "expected a table"),
         ("expected a sequence", "expected an array"),
     ];
-    TERMS
-        .iter()
-        .find_map(|(serde, toml)| Some(format!("{toml}{}", message.strip_prefix(serde)?)))
-        .unwrap_or_else(|| message.to_owned())
+
+    for (serde_term, toml_term) in TERMS {
+        if let Some(rest) = message.strip_prefix(serde_term) {
+            return format!("{toml_term}{rest}");
+        }
+    }
+    message.to_owned()
 }
 
 /// Suggests a fix for an unquoted string (`at = 5s`), or for `[name]` in place of `[[name]]`.
@@ -144,13 +149,15 @@ fn suggest_syntax(message: &str, text: &str) -> Option<String> {
 
 /// Splits off the last clause of `message` that starts with `prefix`, if there is one.
 fn split_clause<'a>(message: &'a str, prefix: &str) -> (&'a str, Option<&'a str>) {
-    let mut starts = message.rmatch_indices(prefix).map(|(start, _)| start);
-    let split = starts.find_map(|start| {
+    for (start, _) in message.rmatch_indices(prefix) {
         let (before, clause) = message.split_at(start);
-        let before = before.strip_suffix(' ')?.strip_suffix([',', ';', ':'])?;
-        Some((before, Some(clause)))
-    });
-    split.unwrap_or((message, None))
+        for separator in [", ", "; ", ": "] {
+            if let Some(rest) = before.strip_suffix(separator) {
+                return (rest, Some(clause));
+            }
+        }
+    }
+    (message, None)
 }
 
 /// Suggests the expected name that is closest to an unknown key or variant.
@@ -289,12 +296,35 @@ impl Diagnostic {
         }
     }
 
+    /// Formats the start of the span as `file:line:column`. Both numbers count from 1.
     fn location(&self) -> Option<String> {
         let file = self.file.as_ref()?;
         let before = file.text.get(..self.span()?.start)?;
         let line = before.split('\n').count();
         let column = before.chars().rev().take_while(|&c| c != '\n').count() + 1;
         Some(format!("{}:{line}:{column}", file.name))
+    }
+
+    /// Adds the location and the label to `group`.
+    fn with_context<'a>(&'a self, mut group: Group<'a>) -> Group<'a> {
+        let label = self.label().map(escape);
+
+        if let (Some(file), Some(span)) = (&self.file, self.span())
+            && file.text.get(span.clone()).is_some()
+        {
+            let annotation = AnnotationKind::Primary.span(span).label(label);
+            let snippet = Snippet::source(file.text()).path(escape(file.name()));
+            return group.element(snippet.annotation(annotation));
+        }
+
+        // There is nothing to underline, so the label becomes a note.
+        if let Some(file) = &self.file {
+            group = group.element(Origin::path(escape(file.name())));
+        }
+        if let Some(label) = label {
+            group = group.element(Level::NOTE.message(label));
+        }
+        group
     }
 }
 
@@ -304,24 +334,15 @@ impl fmt::Display for Diagnostic {
             Severity::Error => Level::ERROR,
             Severity::Warning => Level::WARNING,
         };
-        let label = self.label().map(escape);
-        let mut group = Group::with_title(level.primary_title(escape(&self.message)));
-        match (&self.file, self.span()) {
-            (Some(file), Some(span)) if file.text.get(span.clone()).is_some() => {
-                let annotation = AnnotationKind::Primary.span(span).label(label);
-                let snippet = Snippet::source(file.text()).path(escape(file.name()));
-                group = group.element(snippet.annotation(annotation));
-            }
-            (file, _) => {
-                group = group
-                    .elements(file.iter().map(|file| Origin::path(escape(file.name()))))
-                    .elements(label.map(|label| Level::NOTE.message(label)));
-            }
+        let title = Group::with_title(level.primary_title(escape(&self.message)));
+        let mut group = self.with_context(title);
+        if let Some(help) = self.help() {
+            group = group.element(Level::HELP.message(escape(help)));
         }
-        let help = self.help().map(|help| Level::HELP.message(escape(help)));
-        let rendered = Renderer::plain().render(&[group.elements(help)]);
+
         // The renderer replaces ASCII control characters in source lines, but neither C1 control
         // characters nor the markers that CI systems interpret as commands.
+        let rendered = Renderer::plain().render(&[group]);
         f.write_str(&printable(&rendered))
     }
 }

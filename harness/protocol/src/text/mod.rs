@@ -21,15 +21,21 @@ pub fn excerpt(text: impl AsRef<[u8]>, max: usize) -> String {
 /// Returns the [`excerpt`] of a text of `len` bytes, of which only the first `bytes` were kept.
 #[must_use]
 pub fn excerpt_of_prefix(bytes: &[u8], len: u64, max: usize) -> String {
-    let window = &bytes[..bytes.len().min(max * 4)];
+    const MAX_BYTES_PER_CHAR: usize = 4;
+
+    // Decode only as much as can be shown, because the text may be very long.
+    let window = &bytes[..bytes.len().min(max * MAX_BYTES_PER_CHAR)];
     let text = String::from_utf8_lossy(window);
-    let shown = text
+    let shown_len = text
         .char_indices()
         .nth(max)
         .map_or(text.len(), |(end, _)| end);
+
     let mut out = String::new();
-    push_line(&mut out, &text[..shown]);
-    if shown < text.len() || (window.len() as u64) < len {
+    push_line(&mut out, &text[..shown_len]);
+
+    let is_truncated = shown_len < text.len() || (window.len() as u64) < len;
+    if is_truncated {
         let _ = write!(out, "… ({len} bytes)");
     }
     out
@@ -79,7 +85,8 @@ fn after_control_sequence(text: &str) -> Option<&str> {
 
 /// Appends `line` with all control characters escaped, including newlines.
 fn push_line(out: &mut String, line: &str) {
-    // GitHub: `::error::` at the beginning of a line is a command.
+    // In GitHub Actions, `::error::` at the beginning of a line is a command. Escaping the first
+    // colon disarms it.
     let mut at_command_prefix = line.trim_start().starts_with("::");
     for (index, character) in line.char_indices() {
         if at_command_prefix && character == ':' {
@@ -87,8 +94,10 @@ fn push_line(out: &mut String, line: &str) {
             out.extend(character.escape_unicode());
         } else if character == '#' && is_marker(&line[index..]) {
             out.extend(character.escape_unicode());
+        } else if needs_escape(character) {
+            out.extend(character.escape_default());
         } else {
-            push_escaped(out, character);
+            out.push(character);
         }
     }
 }
@@ -102,15 +111,16 @@ fn is_marker(text: &str) -> bool {
     rest.starts_with('[')
 }
 
-fn push_escaped(out: &mut String, character: char) {
-    let needs_escape = character.is_control()
-        || matches!(character, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
-        // XML does not allow U+FFFE and U+FFFF.
-        || matches!(character, '\u{feff}' | '\u{fffe}' | '\u{ffff}');
-    if needs_escape {
-        out.extend(character.escape_default());
-    } else {
-        out.push(character);
+/// Returns `true` if `character` can affect how a terminal or an XML parser treats other text.
+fn needs_escape(character: char) -> bool {
+    match character {
+        // Bidirectional marks, overrides and isolates, and the line and paragraph separators.
+        '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => {
+            true
+        }
+        // The byte order mark, and two characters that XML does not allow.
+        '\u{feff}' | '\u{fffe}' | '\u{ffff}' => true,
+        _ => character.is_control(),
     }
 }
 
@@ -139,40 +149,50 @@ pub fn grouped(count: u64) -> String {
 #[must_use]
 pub fn three_digits(number: f64) -> String {
     let magnitude = number.abs();
-    if !number.is_finite() || magnitude < 1e15 && number.fract() == 0.0 && magnitude < 1000.0 {
-        format!("{number}")
+    let is_small_integer = number.fract() == 0.0 && magnitude < 1000.0;
+    if !number.is_finite() || is_small_integer {
+        number.to_string()
     } else if magnitude >= 999.5 {
         let sign = if number < 0.0 { "-" } else { "" };
         format!("{sign}{}", grouped(magnitude.round() as u64))
     } else {
-        let digits = match magnitude {
-            ..9.995 => 2,
-            ..99.95 => 1,
-            _ => 0,
-        };
-        format!("{number:.digits$}")
+        let decimals = decimals_for_three_digits(magnitude);
+        format!("{number:.decimals$}")
+    }
+}
+
+/// Returns the number of decimals with which a non-negative `value` shows three digits.
+pub(crate) fn decimals_for_three_digits(value: f64) -> usize {
+    // The bounds are where rounding adds a digit: 9.995 would otherwise be shown as `10.00`.
+    match value {
+        ..9.995 => 2,
+        ..99.95 => 1,
+        _ => 0,
     }
 }
 
 /// Formats at most `limit` names as a list: `n1`, `n1 and n2`, `n1, n2 and 3 more`.
 #[must_use]
 pub fn list<S: Borrow<str> + Display>(names: &[S], limit: usize) -> String {
-    let (shown, rest) = names.split_at(names.len().min(limit));
-    match (shown, rest.len()) {
-        (_, more @ 1..) => format!("{} and {more} more", shown.join(", ")),
-        ([], 0) => String::new(),
-        ([first @ .., last], 0) if !first.is_empty() => format!("{} and {last}", first.join(", ")),
-        ([.., only], 0) => only.borrow().to_owned(),
+    if names.len() > limit {
+        let omitted = names.len() - limit;
+        return format!("{} and {omitted} more", names[..limit].join(", "));
+    }
+
+    match names {
+        [] => String::new(),
+        [only] => only.borrow().to_owned(),
+        [others @ .., last] => format!("{} and {last}", others.join(", ")),
     }
 }
 
 /// Formats alternatives, each enclosed in `quote`: `"a"`, `"a" or "b"`, `"a", "b" or "c"`.
 #[must_use]
 pub fn alternatives<'a>(words: impl IntoIterator<Item = &'a str>, quote: &str) -> String {
-    let words = words
+    let mut words: Vec<String> = words
         .into_iter()
-        .map(|word| format!("{quote}{word}{quote}"));
-    let mut words: Vec<String> = words.collect();
+        .map(|word| format!("{quote}{word}{quote}"))
+        .collect();
     match words.pop() {
         None => "nothing".to_owned(),
         Some(last) if words.is_empty() => last,
@@ -185,19 +205,30 @@ pub fn alternatives<'a>(words: impl IntoIterator<Item = &'a str>, quote: &str) -
 pub fn closest<'a>(word: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let word = word.to_lowercase();
     let max_distance = word.chars().count().div_ceil(3);
-    // `n7` is not a mistyped `n3`.
-    let letters = |text: &str| text.replace(|c: char| c.is_ascii_digit(), "");
-    let differs_only_in_digits =
-        |candidate: &&str| letters(candidate) == letters(&word) && *candidate != letters(&word);
-    let candidates = candidates
+
+    candidates
         .into_iter()
-        .filter(|candidate| !differs_only_in_digits(candidate));
-    let distance = |candidate: &str| strsim::damerau_levenshtein(&word, &candidate.to_lowercase());
-    let close = candidates.map(|candidate| (distance(candidate), candidate));
-    let close = close.filter(|&(distance, _)| distance <= max_distance);
-    close
+        .filter(|candidate| !is_numbered_sibling(candidate, &word))
+        .map(|candidate| {
+            (
+                strsim::damerau_levenshtein(&word, &candidate.to_lowercase()),
+                candidate,
+            )
+        })
+        .filter(|&(distance, _)| distance <= max_distance)
         .min_by_key(|&(distance, _)| distance)
         .map(|(_, candidate)| candidate)
+}
+
+/// Returns `true` if `candidate` has digits, and differs from `word` only in them. `n7` is a node
+/// that does not exist, not a mistyped `n3`.
+fn is_numbered_sibling(candidate: &str, word: &str) -> bool {
+    let stem = without_digits(word);
+    without_digits(candidate) == stem && candidate != stem
+}
+
+fn without_digits(text: &str) -> String {
+    text.replace(|character: char| character.is_ascii_digit(), "")
 }
 
 /// Formats an error for an unknown name: ``unknown metric `hop`; did you mean `hops`? (expected one of: …)``.
@@ -207,27 +238,31 @@ pub fn unknown<'a>(
     name: &str,
     known: impl IntoIterator<Item = &'a str> + Clone,
 ) -> String {
-    let (hint, name) = (hint(name, known.clone()), name.escape_debug());
-    let known: Vec<&str> = known.into_iter().collect();
-    let known = known.join(", ");
-    format!("unknown {kind} `{name}`{hint} (expected one of: {known})")
+    let suggestion = hint(name, known.clone());
+    let expected = known.into_iter().collect::<Vec<_>>().join(", ");
+    let escaped = name.escape_debug();
+    format!("unknown {kind} `{escaped}`{suggestion} (expected one of: {expected})")
 }
 
 /// Returns ``; did you mean `n1`?`` if a candidate is close to `word`, and an empty string otherwise.
 #[must_use]
 pub fn hint<'a>(word: &str, candidates: impl IntoIterator<Item = &'a str>) -> String {
-    let closest = closest(word, candidates);
-    closest.map_or_else(String::new, |candidate| {
-        format!("; did you mean `{candidate}`?")
-    })
+    match closest(word, candidates) {
+        Some(candidate) => format!("; did you mean `{candidate}`?"),
+        None => String::new(),
+    }
 }
 
 /// Returns the message of a panic payload.
 #[must_use]
 pub fn panic_message(panic: &(dyn std::any::Any + Send)) -> &str {
-    let text = panic.downcast_ref::<String>().map(String::as_str);
-    text.or_else(|| panic.downcast_ref::<&str>().copied())
-        .unwrap_or("panic without a message")
+    if let Some(formatted) = panic.downcast_ref::<String>() {
+        formatted
+    } else if let Some(literal) = panic.downcast_ref::<&str>() {
+        literal
+    } else {
+        "panic without a message"
+    }
 }
 
 #[cfg(test)]

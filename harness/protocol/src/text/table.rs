@@ -33,6 +33,7 @@ fn build(rows: &[Vec<String>], left: &dyn Fn(usize) -> bool) -> Table {
     if let Some((header, body)) = rows.split_first() {
         table.set_header(header).add_rows(body);
     }
+
     for (index, column) in table.column_iter_mut().enumerate() {
         let gap = if index == 0 { 0 } else { GAP as u16 };
         column.set_padding((gap, 0));
@@ -43,10 +44,15 @@ fn build(rows: &[Vec<String>], left: &dyn Fn(usize) -> bool) -> Table {
     table
 }
 
-#[test]
-fn aligns_double_width_characters() {
-    let rows = [["node", "ok"], ["日本語", "7"], ["n1", "100"]];
-    let rows = rows.map(|row| row.map(str::to_owned).to_vec());
-    let table = ruled(&rows, &|column| column == 0);
-    assert_eq!(table, "node     ok\n───────────\n日本語    7\nn1      100");
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn aligns_double_width_characters() {
+        let rows = [["node", "ok"], ["日本語", "7"], ["n1", "100"]];
+        let rows = rows.map(|row| row.map(str::to_owned).to_vec());
+        let table = ruled(&rows, &|column| column == 0);
+        assert_eq!(table, "node     ok\n───────────\n日本語    7\nn1      100");
+    }
 }

@@ -10,10 +10,9 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::{self, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::{
-    DURATION, FRACTION, RATE, exact_duration, exact_fraction, exact_rate, parse_duration,
-    parse_fraction, parse_rate,
-};
+use super::bytes::{RATE, exact_rate, parse_rate};
+use super::duration::{DURATION, exact_duration, parse_duration};
+use super::fraction::{FRACTION, exact_fraction, parse_fraction};
 
 /// A regular expression for the number in a quantity, for use in JSON Schemas.
 pub const NUMBER_PATTERN: &str = r"(\d+(\.\d+)?|\.\d+)";
