@@ -14,6 +14,10 @@ pub(crate) const LAYOUT: Layout = Layout {
     nodes: 5,
     services: 1,
 };
+const SERVICE: u32 = 5;
+const CLIENT: u32 = 6;
+pub(crate) const MS: u64 = 1_000_000;
+
 /// Returns the number of cases for a property test, which is small unless CI asks for more.
 pub(crate) fn proptest_cases() -> u32 {
     if std::env::var_os("SWELKIE_FULL_TESTS").is_some() {
@@ -22,10 +26,6 @@ pub(crate) fn proptest_cases() -> u32 {
         64
     }
 }
-
-const SERVICE: u32 = 5;
-const CLIENT: u32 = 6;
-pub(crate) const MS: u64 = 1_000_000;
 
 fn ms(millis: u64) -> Duration {
     Duration::from_millis(millis)
@@ -37,9 +37,9 @@ fn at(millis: u64) -> Time {
 
 fn set(endpoints: &[u32]) -> EndpointSet {
     let mut set = EndpointSet::empty(LAYOUT);
-    endpoints
-        .iter()
-        .for_each(|&endpoint| set.insert(Endpoint(endpoint)));
+    for &endpoint in endpoints {
+        set.insert(Endpoint(endpoint));
+    }
     set
 }
 
