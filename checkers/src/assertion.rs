@@ -174,6 +174,12 @@ impl Assertion {
         &self.name
     }
 
+    /// Returns `true` if the operator is `>` or `>=`.
+    #[must_use]
+    pub fn is_lower_bound(&self) -> bool {
+        matches!(self.comparison, Comparison::Greater | Comparison::AtLeast)
+    }
+
     /// Checks that the metric exists and that the value's unit fits it. Call this before the run.
     ///
     /// # Errors

@@ -2,7 +2,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, Read};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
 use clap::Args;
@@ -60,10 +60,10 @@ pub(crate) struct CheckArguments {
 impl CheckArguments {
     /// Returns the report of the run whose history is being checked, if there is such a run.
     fn stored_run(&self) -> Option<Report> {
-        let directory = self
-            .file
-            .ends_with("history.jsonl")
-            .then(|| self.file.with_file_name("."))?;
+        if !self.file.ends_with("history.jsonl") {
+            return None;
+        }
+        let directory = self.file.with_file_name(".");
         let report = Archive::open(&directory).ok()?.report;
         (report.plan.workload == self.workload).then_some(report)
     }
@@ -72,83 +72,97 @@ impl CheckArguments {
     fn options(&self, run: Option<&Report>) -> Result<Options> {
         let stored = run.map(|run| run.plan.checker.clone()).unwrap_or_default();
         let mut options = Options::default();
+
         let mut models = values::isolation_levels(&self.consistency_models, &self.workload)?;
         if models.is_empty() {
-            models.extend(
-                stored
-                    .consistency_models
-                    .iter()
-                    .flat_map(|name| Model::from_name(name)),
-            );
+            models = stored
+                .consistency_models
+                .iter()
+                .filter_map(|name| Model::from_name(name).ok())
+                .collect();
         }
         if !models.is_empty() {
             options.transactions.models = models;
         }
-        if self
-            .duplicates
-            .map_or(stored.allow_duplicates, |rule| rule == DuplicateRule::Allow)
-        {
+
+        let allow_duplicates = match self.duplicates {
+            Some(rule) => rule == DuplicateRule::Allow,
+            None => stored.allow_duplicates,
+        };
+        if allow_duplicates {
             options.duplicates = Duplicates::Allow;
         }
         Ok(options)
+    }
+
+    fn reads_stdin(&self) -> bool {
+        self.file.as_os_str() == "-"
+    }
+
+    /// Returns the name of the history for messages and reports.
+    fn history_name(&self) -> String {
+        if self.reads_stdin() {
+            "<stdin>".to_owned()
+        } else {
+            terminal::display_name(&self.file.to_string_lossy())
+        }
+    }
+
+    fn open_history(&self) -> Result<Box<dyn Read>> {
+        if self.reads_stdin() {
+            return Ok(Box::new(io::stdin().lock()));
+        }
+        let file = File::open(&self.file)
+            .with_context(|| format!("cannot read {}", self.history_name()))
+            .map_err(usage_error)?;
+        Ok(Box::new(file))
     }
 }
 
 /// Checks the history and returns the exit status: 0 valid, 1 invalid, 2 unknown.
 pub(crate) fn run(arguments: &CheckArguments) -> Result<ExitStatus> {
-    let run = arguments.stored_run();
-    let options = arguments.options(run.as_ref()).map_err(usage_error)?;
+    let stored_run = arguments.stored_run();
+    let options = arguments
+        .options(stored_run.as_ref())
+        .map_err(usage_error)?;
     let workload = registry::build(&arguments.workload, &options).map_err(usage_error)?;
     if !workload.schema().is_checked() {
         bail_usage!("the workload {} has no history checker", workload.name());
     }
-    let initial = arguments.initial_value.as_ref();
-    if initial.is_some() && !workload.schema().has_registers() {
+    let initial_value = arguments.initial_value.as_ref();
+    if initial_value.is_some() && !workload.schema().has_registers() {
         bail_usage!(
             "--initial-value applies to lin-kv and txn-rw-register, not to {}",
             workload.name()
         );
     }
-    let name = match &*arguments.file.to_string_lossy() {
-        "-" => "<stdin>".to_owned(),
-        path => terminal::display_name(path),
-    };
-    let mut input: Box<dyn Read> = match arguments.file.to_str() {
-        Some("-") => Box::new(io::stdin().lock()),
-        _ => Box::new(
-            File::open(&arguments.file)
-                .with_context(|| format!("cannot read {name}"))
-                .map_err(usage_error)?,
-        ),
-    };
-    let verdict = swelkie::run::timed("check", || {
-        histories::check_from(&mut *input, &*workload, initial)
-    })
-    .with_context(|| name.clone())
-    .map_err(usage_error)?;
-    let text = match arguments.json {
-        true => serde_json::to_string_pretty(&verdict)? + "\n",
-        false => {
-            let width = terminal::stdout_width().unwrap_or(100);
-            summary::history_summary(
-                workload.name(),
-                &verdict,
-                terminal::color_on_stdout(),
-                width,
-            )
-        }
+
+    let name = arguments.history_name();
+    let mut history = arguments.open_history()?;
+    let checked = swelkie::run::timed("check", || {
+        histories::check_from(&mut *history, &*workload, initial_value)
+    });
+    let verdict = checked.with_context(|| name.clone()).map_err(usage_error)?;
+
+    let text = if arguments.json {
+        serde_json::to_string_pretty(&verdict)? + "\n"
+    } else {
+        let width = terminal::stdout_width().unwrap_or(terminal::DEFAULT_WIDTH);
+        let color = terminal::color_on_stdout();
+        summary::history_summary(workload.name(), &verdict, color, width)
     };
     print(&text)?;
-    if let Some(file) = &arguments.report {
-        let report = html::render_history(workload.name(), &name, &verdict, run.as_ref());
-        fs::write(file, report)
-            .with_context(|| {
-                format!(
-                    "cannot write {}",
-                    terminal::display_name(&file.to_string_lossy())
-                )
-            })
-            .map_err(usage_error)?;
+
+    if let Some(path) = &arguments.report {
+        let report = html::render_history(workload.name(), &name, &verdict, stored_run.as_ref());
+        write_report(path, &report)?;
     }
     Ok(verdict.validity.into())
+}
+
+fn write_report(path: &Path, report: &str) -> Result<()> {
+    let name = terminal::display_name(&path.to_string_lossy());
+    fs::write(path, report)
+        .with_context(|| format!("cannot write {name}"))
+        .map_err(usage_error)
 }

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, Result};
 use clap::Args;
+use clap::builder::{PossibleValuesParser, TypedValueParser};
 use swelkie::ExitStatus;
 use swelkie_nodes::registry;
 
@@ -16,7 +17,7 @@ use super::progress::SuiteProgress;
 use super::runner::{Runner, Suite};
 use super::suite::{SuiteFile, hide_overridden_defaults};
 use super::test_options::{OUTPUT, Setting, TARGET, TestOptions, value};
-use swelkie::suite::{self, Ranking, Seeds};
+use swelkie::suite::{self, Ranking, RankingKind, RankingMetric, Seeds};
 
 /// Returns the text at the end of `swelkie compare --help`.
 pub(crate) fn examples() -> String {
@@ -55,11 +56,16 @@ pub(crate) struct CompareArguments {
     #[command(flatten)]
     test: TestArguments,
     /// Sort the table by msgs, median, max, bytes or lost
-    #[arg(long, help_heading = OUTPUT, value_name = "METRIC", default_value = "msgs", value_parser = suite::sort_keys(), hide_possible_values = true)]
-    sort: String,
+    #[arg(long, help_heading = OUTPUT, value_name = "METRIC", default_value = "msgs", value_parser = metric_parser(), hide_possible_values = true)]
+    sort: RankingMetric,
     /// Also write the table to this file as CSV
     #[arg(long, help_heading = OUTPUT, value_name = "FILE")]
     csv: Option<PathBuf>,
+}
+
+fn metric_parser() -> impl TypedValueParser<Value = RankingMetric> {
+    PossibleValuesParser::new(RankingMetric::ALL.map(RankingMetric::key))
+        .map(|key| RankingMetric::from_key(&key).expect("clap accepts only the listed keys"))
 }
 
 /// Runs every node and prints the ranking. Returns the exit status.
@@ -80,7 +86,12 @@ pub(crate) fn run(arguments: &CompareArguments, command: &[OsString]) -> Result<
     let mut runner = Runner::new(&suite, flags)?;
     runner.keep_reports = true;
     let runs = runner.run(SuiteProgress::suite(&suite.name, &suite.tests, flags.quiet));
-    let ranking = Ranking::new(runner.results(&runs), &arguments.sort, arguments.all);
+    let kind = if arguments.all {
+        RankingKind::Survey
+    } else {
+        RankingKind::Comparison
+    };
+    let ranking = Ranking::new(runner.results(&runs), arguments.sort, kind);
     let written = csv.map_or(Ok(()), |file| ranking.csv(file));
     runner.print(|| ranking.json(), |out| ranking.write(out))?;
     let status = runner.finish(&ranking.results)?;

@@ -1,14 +1,13 @@
 //! `swelkie generate`: JSON Schemas, shell completions and man pages.
 
-use std::io;
-
-use anyhow::{Result, anyhow};
+use anyhow::Result;
 use clap::{CommandFactory as _, Subcommand, ValueEnum};
 use clap_complete::Shell;
 use swelkie::ExitStatus;
 use swelkie_faults as faults;
+use swelkie_protocol::text::excerpt;
 
-use super::error::usage_error;
+use super::error::bail_usage;
 use super::{Cli, print_bytes, suite};
 
 /// The subcommands of `swelkie generate`.
@@ -70,31 +69,29 @@ fn man_page(name: Option<&str>) -> Result<Vec<u8>> {
     program.build();
     let command = match name {
         None => program,
-        Some(name) => find(&program, name)?,
+        Some(name) => find_subcommand(&program, name)?,
     };
-    Ok(render(command)?)
+
+    let mut roff = Vec::new();
+    clap_mangen::Man::new(command).render(&mut roff)?;
+    Ok(roff)
 }
 
-fn find(program: &clap::Command, name: &str) -> Result<clap::Command> {
-    let found = program
+fn find_subcommand(program: &clap::Command, name: &str) -> Result<clap::Command> {
+    if let Some(command) = program
         .get_subcommands()
-        .find(|command| command.get_name() == name);
-    let found = found.ok_or_else(|| {
-        let names: Vec<&str> = program
-            .get_subcommands()
-            .map(clap::Command::get_name)
-            .collect();
-        let name = swelkie_protocol::text::excerpt(name.as_bytes(), 40);
-        usage_error(anyhow!(
-            "unknown command `{name}` (expected one of: {})",
-            names.join(", ")
-        ))
-    })?;
-    Ok(found.clone())
-}
+        .find(|command| command.get_name() == name)
+    {
+        return Ok(command.clone());
+    }
 
-fn render(command: clap::Command) -> io::Result<Vec<u8>> {
-    let mut out = Vec::new();
-    clap_mangen::Man::new(command).render(&mut out)?;
-    Ok(out)
+    let names: Vec<&str> = program
+        .get_subcommands()
+        .map(clap::Command::get_name)
+        .collect();
+    bail_usage!(
+        "unknown command `{}` (expected one of: {})",
+        excerpt(name, 40),
+        names.join(", ")
+    )
 }

@@ -38,13 +38,14 @@ pub(crate) enum Topic {
 
 /// Prints the list to stdout.
 pub(crate) fn run(topic: &Topic) -> Result<ExitStatus> {
-    match topic {
-        Topic::Nodes => print(&nodes()),
-        Topic::Strategies => print(&strategies()),
-        Topic::Workloads { name } => print(workloads(name.as_deref())),
-        Topic::Services { name } => print(services(name.as_deref())),
-        Topic::Faults => print(&faults()),
-    }?;
+    let text = match topic {
+        Topic::Nodes => nodes(),
+        Topic::Strategies => strategies(),
+        Topic::Workloads { name } => workloads(name.as_deref()).to_owned(),
+        Topic::Services { name } => services(name.as_deref()).to_owned(),
+        Topic::Faults => faults(),
+    };
+    print(&text)?;
     Ok(ExitStatus::Success)
 }
 
@@ -112,9 +113,10 @@ pub(crate) fn check_fault(name: &str) -> Result<()> {
 
 /// Returns the built-in nodes for `workload`, except buggy nodes, separated by commas.
 pub(crate) fn nodes_for(workload: &str) -> String {
-    let entries = nodes::entries();
-    let matching = entries.filter(|entry| !entry.hidden && entry.workloads.contains(&workload));
-    let names: Vec<&str> = matching.map(|entry| entry.name).collect();
+    let names: Vec<&str> = nodes::entries()
+        .filter(|entry| !entry.hidden && entry.workloads.contains(&workload))
+        .map(|entry| entry.name)
+        .collect();
     names.join(", ")
 }
 
@@ -160,16 +162,19 @@ pub(crate) fn example_nodes_for(workload: &str) -> String {
 /// Returns the output of `swelkie list nodes`.
 fn nodes() -> String {
     let mut out = String::new();
-    for buggy in [false, true] {
-        out.push_str(match buggy {
-            false => "",
-            true => "\nNodes with seeded bugs, which demonstrate what the checkers report:\n",
-        });
-        let others = nodes::entries().filter(|entry| entry.family.is_none());
-        for entry in others.filter(|entry| entry.hidden == buggy) {
-            describe(entry, &mut out);
-        }
+    // Nodes with a family are gossip strategies, which have their own list.
+    let (buggy, correct): (Vec<_>, Vec<_>) = nodes::entries()
+        .filter(|entry| entry.family.is_none())
+        .partition(|entry| entry.hidden);
+
+    for entry in correct {
+        describe(entry, &mut out);
     }
+    out.push_str("\nNodes with seeded bugs, which demonstrate what the checkers report:\n");
+    for entry in buggy {
+        describe(entry, &mut out);
+    }
+
     out.push_str("\nList the gossip strategies: swelkie list strategies\n");
     out.push_str(
         "\nSet parameters after a colon: swelkie test -w broadcast --builtin flood-retry:retry=50ms,batch=16\n\
@@ -181,21 +186,21 @@ fn nodes() -> String {
 /// Returns the output of `swelkie list strategies`.
 fn strategies() -> String {
     let mut out = String::new();
-    let mut family = "";
+    let mut current_family = None;
     for entry in nodes::entries() {
-        let Some(entry_family) = entry.family else {
+        let Some(family) = entry.family else {
             continue;
         };
-        if entry_family != family {
-            family = entry_family;
-            let _ = writeln!(
-                out,
-                "{}# {entry_family}",
-                if out.is_empty() { "" } else { "\n" }
-            );
+        if current_family != Some(family) {
+            if current_family.is_some() {
+                out.push('\n');
+            }
+            let _ = writeln!(out, "# {family}");
+            current_family = Some(family);
         }
         describe(entry, &mut out);
     }
+
     out.push_str(
         "\nRun live:         swelkie test -w broadcast --builtin sample:fanout=7\n\
          Simulate:         swelkie test -w broadcast --builtin sample:fanout=7 --sim\n\
@@ -244,20 +249,17 @@ fn describe(entry: &nodes::NodeEntry, out: &mut String) {
     if entry.process_only {
         let _ = writeln!(out, "    runs as real processes only, not with --sim");
     }
+
     for parameter in entry.parameters {
-        let nodes::Parameter {
-            name,
-            default,
-            summary,
-            kind,
-        } = parameter;
-        let _ = write!(out, "    {name}={default}  {summary}");
-        match kind {
-            nodes::Kind::Choice(choices) => {
-                let _ = writeln!(out, " ({})", choices.join(" | "));
-            }
-            _ => out.push('\n'),
+        let _ = write!(
+            out,
+            "    {}={}  {}",
+            parameter.name, parameter.default, parameter.summary
+        );
+        if let nodes::Kind::Choice(choices) = &parameter.kind {
+            let _ = write!(out, " ({})", choices.join(" | "));
         }
+        out.push('\n');
     }
 }
 

@@ -4,17 +4,51 @@
 use std::ffi::OsStr;
 use std::path::Path;
 
+use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, Error, FromArgMatches};
 
-/// The ignored flags, as `(flag, takes a value, reason why it is ignored)`.
-const IGNORED_FLAGS: [(&str, bool, &str); 7] = [
-    ("--username", true, LOCAL),
-    ("--password", true, LOCAL),
-    ("--ssh-private-key", true, LOCAL),
-    ("--strict-host-key-checking", false, LOCAL),
-    ("--no-ssh", false, LOCAL),
-    ("--leave-db-running", false, "nodes never outlive a run"),
-    ("--logging-json", false, "results are always stored as JSON"),
+/// A flag of Maelstrom that has no effect.
+struct IgnoredFlag {
+    /// The name, including the leading dashes.
+    name: &'static str,
+    action: ArgAction,
+    /// The reason why the flag has no effect.
+    reason: &'static str,
+}
+
+impl IgnoredFlag {
+    const fn with_value(name: &'static str, reason: &'static str) -> IgnoredFlag {
+        IgnoredFlag {
+            name,
+            action: ArgAction::Append,
+            reason,
+        }
+    }
+
+    const fn switch(name: &'static str, reason: &'static str) -> IgnoredFlag {
+        IgnoredFlag {
+            name,
+            action: ArgAction::SetTrue,
+            reason,
+        }
+    }
+
+    fn to_arg(&self) -> Arg {
+        Arg::new(self.name)
+            .long(self.name.trim_start_matches('-'))
+            .action(self.action.clone())
+            .hide(true)
+    }
+}
+
+const IGNORED_FLAGS: &[IgnoredFlag] = &[
+    IgnoredFlag::with_value("--username", LOCAL),
+    IgnoredFlag::with_value("--password", LOCAL),
+    IgnoredFlag::with_value("--ssh-private-key", LOCAL),
+    IgnoredFlag::switch("--strict-host-key-checking", LOCAL),
+    IgnoredFlag::switch("--no-ssh", LOCAL),
+    IgnoredFlag::switch("--leave-db-running", "nodes never outlive a run"),
+    IgnoredFlag::switch("--logging-json", "results are always stored as JSON"),
 ];
 
 const LOCAL: &str = "nodes run as local processes";
@@ -33,15 +67,7 @@ pub(crate) struct MaelstromFlags {
 
 impl Args for MaelstromFlags {
     fn augment_args(command: Command) -> Command {
-        let hidden = |name: &'static str| {
-            let long = name.trim_start_matches('-');
-            Arg::new(name).long(long).hide(true)
-        };
-        let flags = IGNORED_FLAGS.map(|(name, takes_value, _)| match takes_value {
-            true => hidden(name).action(ArgAction::Append),
-            false => hidden(name).action(ArgAction::SetTrue),
-        });
-        command.args(flags)
+        command.args(IGNORED_FLAGS.iter().map(IgnoredFlag::to_arg))
     }
 
     fn augment_args_for_update(command: Command) -> Command {
@@ -51,14 +77,12 @@ impl Args for MaelstromFlags {
 
 impl FromArgMatches for MaelstromFlags {
     fn from_arg_matches(matches: &ArgMatches) -> Result<MaelstromFlags, Error> {
-        let is_given =
-            |name| matches.value_source(name) == Some(clap::parser::ValueSource::CommandLine);
-        let ignored = IGNORED_FLAGS.iter().filter(|(name, ..)| is_given(name));
-        Ok(MaelstromFlags {
-            warnings: ignored
-                .map(|(name, _, reason)| format!("{name} is ignored: {reason}"))
-                .collect(),
-        })
+        let warnings = IGNORED_FLAGS
+            .iter()
+            .filter(|flag| matches.value_source(flag.name) == Some(ValueSource::CommandLine))
+            .map(|flag| format!("{} is ignored: {}", flag.name, flag.reason))
+            .collect();
+        Ok(MaelstromFlags { warnings })
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), Error> {

@@ -3,6 +3,7 @@
 //! Reporting never changes a verdict or an exit status. Write errors become warnings.
 
 use std::env;
+use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
@@ -92,19 +93,24 @@ impl Reporter {
     /// Replaces the collected cases with `cases`, and writes the final reports.
     pub(crate) fn finish_with(mut self, cases: Vec<Case>) {
         self.results.cases.clear();
-        cases.into_iter().for_each(|case| self.add(case));
+        for case in cases {
+            self.add(case);
+        }
         self.finish();
     }
 
     /// Writes the final reports.
     pub(crate) fn finish(self) {
         warn_on_error(self.write_junit());
+
         let annotations = ci::annotations(self.provider, &self.results);
-        let written = match self.to_stderr {
-            true => io::stderr().write_all(annotations.as_bytes()),
-            false => print(&annotations),
+        let written = if self.to_stderr {
+            io::stderr().write_all(annotations.as_bytes())
+        } else {
+            print(&annotations)
         };
         warn_on_error(written.context("cannot write annotations"));
+
         if self.provider == Provider::GitHub {
             warn_on_error(self.write_summary());
         }
@@ -118,20 +124,22 @@ impl Reporter {
         write_atomically(path, &xml).with_context(|| format!("cannot write {}", path.display()))
     }
 
-    /// Appends to GitHub's step summary, to which other commands may already have written.
+    /// Writes GitHub's step summary, if the job has one.
     fn write_summary(&self) -> Result<()> {
-        let path = env::var_os("GITHUB_STEP_SUMMARY").filter(|path| !path.is_empty());
-        let Some(path) = path.map(PathBuf::from) else {
-            return Ok(());
+        let path = match env::var_os("GITHUB_STEP_SUMMARY") {
+            Some(path) if !path.is_empty() => PathBuf::from(path),
+            _ => return Ok(()),
         };
-        let append = || -> io::Result<()> {
-            let mut file = File::options().append(true).create(true).open(&path)?;
-            let used = file.metadata()?.len();
-            let remaining = (SUMMARY_LIMIT as u64).saturating_sub(used);
-            let text = ci::job_summary(&self.results, usize::try_from(remaining).unwrap_or(0));
-            file.write_all(text.as_bytes())
-        };
-        append().with_context(|| format!("cannot write {}", path.display()))
+        self.append_summary(&path)
+            .with_context(|| format!("cannot write {}", path.display()))
+    }
+
+    /// Appends to the step summary. Other commands may already have used part of its size limit.
+    fn append_summary(&self, path: &Path) -> io::Result<()> {
+        let mut file = File::options().append(true).create(true).open(path)?;
+        let used = usize::try_from(file.metadata()?.len()).unwrap_or(usize::MAX);
+        let text = ci::job_summary(&self.results, SUMMARY_LIMIT.saturating_sub(used));
+        file.write_all(text.as_bytes())
     }
 }
 
@@ -150,8 +158,9 @@ fn provider(rule: CiRule) -> Provider {
     reason = "GitLab's log shows how long sections took"
 )]
 fn time_span(duration: Duration) -> (u64, u64) {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH);
-    let now = now.unwrap_or_default();
+    let now = SystemTime::now()
+        .duration_since(UNIX_EPOCH)
+        .unwrap_or_default();
     (now.saturating_sub(duration).as_secs(), now.as_secs())
 }
 
@@ -163,12 +172,13 @@ fn write_atomically(path: &Path, text: &str) -> io::Result<()> {
     if fs::metadata(path).is_ok_and(|metadata| !metadata.is_file()) {
         return fs::write(path, text);
     }
-    let name = path
-        .file_name()
-        .ok_or_else(|| io::Error::from(io::ErrorKind::IsADirectory))?;
-    let mut temporary = std::ffi::OsString::from(".");
-    temporary.push(name);
-    let temporary = path.with_file_name(temporary);
+
+    // The temporary file is in the same directory, because a rename cannot cross file systems.
+    let name = path.file_name().ok_or(io::ErrorKind::IsADirectory)?;
+    let mut hidden_name = OsString::from(".");
+    hidden_name.push(name);
+    let temporary = path.with_file_name(hidden_name);
+
     fs::write(&temporary, text)?;
     fs::rename(&temporary, path)
 }

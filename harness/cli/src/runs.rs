@@ -38,38 +38,45 @@ impl RunSelector {
     /// # Errors
     /// Returns an error if no run matches or several runs match.
     pub(crate) fn directory(&self) -> Result<PathBuf> {
-        find_run(self.run.as_deref(), &self.store)
+        match &self.run {
+            Some(run) => find_run(run, &self.store),
+            None => latest_run(&self.store),
+        }
     }
 }
 
-/// Resolves `run`, which is a directory, a name in the store, or a unique prefix of a name with or
-/// without its workload. `None` selects the latest run.
-fn find_run(run: Option<&str>, store: &Path) -> Result<PathBuf> {
-    let Some(run) = run else {
-        let latest = store.join("latest");
-        if fs::symlink_metadata(&latest).is_err() {
-            bail_usage!(
-                "no runs found in {}\nhelp: create one with `swelkie test`, or select another store with --store",
-                store.display()
-            );
-        }
-        return Ok(latest);
-    };
-    let (path, in_store) = (PathBuf::from(run), store.join(run));
-    for directory in [&path, &in_store] {
-        if directory.join("results.json").exists() {
-            return Ok(directory.clone());
-        }
+fn latest_run(store: &Path) -> Result<PathBuf> {
+    let latest = store.join("latest");
+    if fs::symlink_metadata(&latest).is_err() {
+        bail_usage!(
+            "no runs found in {}\nhelp: create one with `swelkie test`, or select another store with --store",
+            store.display()
+        );
     }
+    Ok(latest)
+}
+
+/// Resolves `run`, which is a directory, a name in the store, or a unique prefix of a name with or
+/// without its workload.
+fn find_run(run: &str, store: &Path) -> Result<PathBuf> {
+    let path = PathBuf::from(run);
+    if is_run(&path) {
+        return Ok(path);
+    }
+    let in_store = store.join(run);
+    if is_run(&in_store) {
+        return Ok(in_store);
+    }
+
     // An unreadable store has no matching runs.
     let names = archive::names(store).unwrap_or_default();
-    let has_prefix = |name: &&String| {
-        let short = name.split_once('/').map_or("", |(_, short)| short);
-        name.starts_with(run) || short.starts_with(run)
-    };
-    let matches: Vec<&String> = names.iter().filter(has_prefix).collect();
+    let matches: Vec<&String> = names
+        .iter()
+        .filter(|name| name.starts_with(run) || without_workload(name).starts_with(run))
+        .collect();
     match matches.as_slice() {
         [name] => Ok(store.join(name)),
+        // Opening the directory will explain why it is not a run.
         [] if path.is_dir() => Ok(path),
         [] => Err(not_found(run, store, &names)),
         several => bail_usage!(
@@ -82,23 +89,40 @@ fn find_run(run: Option<&str>, store: &Path) -> Result<PathBuf> {
     }
 }
 
+/// Returns `true` if `directory` holds a stored run.
+pub(crate) fn is_run(directory: &Path) -> bool {
+    directory.join("results.json").exists()
+}
+
+/// Returns the part of a run's name after `workload/`.
+fn without_workload(name: &str) -> &str {
+    name.split_once('/').map_or("", |(_, rest)| rest)
+}
+
 fn not_found(run: &str, store: &Path, names: &[String]) -> anyhow::Error {
-    let nearest = names.iter().map(|name| {
-        let short = name.split_once('/').map_or("", |(_, short)| short);
-        let distance = |name| strsim::damerau_levenshtein(run, name);
-        (distance(name).min(distance(short)), name)
-    });
-    let nearest = nearest
-        .min()
-        .filter(|(distance, name)| *distance <= name.len() / 3);
-    let hint = nearest.map(|(_, name)| format!("; did you mean {}?", terminal::display_name(name)));
+    let hint = match similar_name(run, names) {
+        Some(name) => format!("; did you mean {}?", terminal::display_name(name)),
+        None => String::new(),
+    };
     usage_error(anyhow!(
-        "no run `{}` in {}{}\n\
+        "no run `{}` in {}{hint}\n\
          help: pass a directory, a name from `swelkie show --list`, or a prefix of a name",
         terminal::display_name(run),
-        store.display(),
-        hint.unwrap_or_default()
+        store.display()
     ))
+}
+
+/// Returns the name that is nearest to `run`, if at most a third of that name differs.
+fn similar_name<'a>(run: &str, names: &'a [String]) -> Option<&'a String> {
+    let (distance, nearest) = names
+        .iter()
+        .map(|name| {
+            let to_full = strsim::damerau_levenshtein(run, name);
+            let to_short = strsim::damerau_levenshtein(run, without_workload(name));
+            (to_full.min(to_short), name)
+        })
+        .min()?;
+    (distance <= nearest.len() / 3).then_some(nearest)
 }
 
 /// Opens the run in `directory`.

@@ -13,7 +13,7 @@ use swelkie_report::serve::{Listen, Listening, Server};
 use tempfile::TempPath;
 
 use super::error::{bail_usage, usage_error};
-use super::terminal;
+use super::{print, terminal};
 
 /// The text at the end of `swelkie serve --help`.
 pub(crate) const EXAMPLES: &str = "\
@@ -45,7 +45,10 @@ pub(crate) struct ServeArguments {
 impl ServeArguments {
     /// Returns the address that `--listen` or `--port` selects.
     pub(super) fn address(&self) -> Listen {
-        (self.listen.clone()).unwrap_or_else(|| Listen::loopback(self.port))
+        match &self.listen {
+            Some(address) => address.clone(),
+            None => Listen::loopback(self.port),
+        }
     }
 }
 
@@ -58,17 +61,17 @@ pub(crate) fn run(arguments: &ServeArguments) -> Result<ExitStatus> {
             store.display()
         );
     }
+
     let server = Server::bind(store.clone(), &arguments.address()).map_err(usage_error)?;
     let url = server.url();
     announce(arguments, server.listening(), &url)?;
-    let redirect_file = match arguments.open {
-        true => open(&url),
-        false => None,
-    };
+
+    let redirect_file = if arguments.open { open(&url) } else { None };
     server.run(redirect_file)?;
     Ok(ExitStatus::Success)
 }
 
+/// Prints the URL to stdout, and notes about it to stderr.
 fn announce(arguments: &ServeArguments, listening: &Listening, url: &str) -> io::Result<()> {
     let store = arguments.store.display().to_string();
     let empty_note = if arguments.store.exists() {
@@ -80,6 +83,7 @@ fn announce(arguments: &ServeArguments, listening: &Listening, url: &str) -> io:
         "Serving {}{empty_note} at the URL below. Press Ctrl-C to stop.",
         terminal::display_name(&store)
     );
+
     if !listening.is_loopback() {
         anstream::eprintln!(
             "warning: anyone who can reach {} and has the token can read the entire store: \
@@ -88,11 +92,8 @@ fn announce(arguments: &ServeArguments, listening: &Listening, url: &str) -> io:
             listening.address
         );
     }
-    let mut out = io::stdout().lock();
-    match writeln!(out, "{url}").and_then(|()| out.flush()) {
-        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
-        result => result,
-    }
+
+    print(&format!("{url}\n"))
 }
 
 /// Opens `url` in a browser, or prints a hint if that fails. Returns the redirect file.
@@ -100,15 +101,19 @@ fn announce(arguments: &ServeArguments, listening: &Listening, url: &str) -> io:
 /// Command lines are visible to all users, so the browser is passed a private file that redirects
 /// to the URL, rather than the URL with its token.
 fn open(url: &str) -> Option<TempPath> {
-    let opened = redirect_in_browser(url);
-    match &opened {
-        // A browser installed as a snap has a private `/tmp`.
-        Ok(_) => anstream::eprintln!(
-            "If the browser reports a missing file, open the URL above manually."
-        ),
-        Err(error) => anstream::eprintln!("{error:#}; open the URL above manually"),
+    match redirect_in_browser(url) {
+        Ok(redirect_file) => {
+            // A browser installed as a snap has a private `/tmp`.
+            anstream::eprintln!(
+                "If the browser reports a missing file, open the URL above manually."
+            );
+            Some(redirect_file)
+        }
+        Err(error) => {
+            anstream::eprintln!("{error:#}; open the URL above manually");
+            None
+        }
     }
-    opened.ok()
 }
 
 /// Opens a private temporary file that redirects to `url`. Returns the file.

@@ -26,6 +26,7 @@ pub fn restore_default_sigint() {
 /// A record of the SIGINT or SIGTERM that this process has received, if any.
 pub(crate) struct Signals {
     is_received: Arc<AtomicBool>,
+    /// The number of the latest signal, or 0 if none has arrived.
     number: Arc<AtomicUsize>,
 }
 
@@ -34,28 +35,23 @@ impl Signals {
     ///
     /// # Errors
     /// Returns an error if a handler cannot be registered.
-    #[expect(clippy::disallowed_methods, reason = "signals arrive in real time")]
     pub(crate) fn install() -> io::Result<Signals> {
-        let (number, is_received) = (Arc::default(), Arc::default());
-        let (start, first_millis) = (Instant::now(), Arc::new(AtomicU64::new(u64::MAX)));
+        let signals = Signals {
+            is_received: Arc::default(),
+            number: Arc::default(),
+        };
+        let first_signal = Arc::new(FirstSignal::new());
+
         for signal in [SIGINT, SIGTERM] {
-            let first_millis = Arc::clone(&first_millis);
-            let terminate_if_repeated = move || {
-                let now = start.elapsed().as_millis() as u64;
-                let first = first_millis.fetch_min(now, Ordering::Relaxed);
-                if now.saturating_sub(first) > DUPLICATE_MILLIS {
-                    let _ = low_level::emulate_default_handler(signal);
-                }
-            };
+            let first_signal = Arc::clone(&first_signal);
             // SAFETY: reading the clock, atomics and `emulate_default_handler` are async-signal-safe.
-            unsafe { low_level::register(signal, terminate_if_repeated) }?;
-            flag::register(signal, Arc::clone(&is_received))?;
-            flag::register_usize(signal, Arc::clone(&number), signal as usize)?;
+            unsafe {
+                low_level::register(signal, move || first_signal.terminate_if_repeated(signal))
+            }?;
+            flag::register(signal, Arc::clone(&signals.is_received))?;
+            flag::register_usize(signal, Arc::clone(&signals.number), signal as usize)?;
         }
-        Ok(Signals {
-            is_received,
-            number,
-        })
+        Ok(signals)
     }
 
     /// Returns a flag that the first signal sets.
@@ -72,5 +68,34 @@ impl Signals {
     pub(crate) fn received(&self) -> Option<i32> {
         let signal = i32::try_from(self.number.load(Ordering::Relaxed)).ok()?;
         (signal != 0).then_some(signal)
+    }
+}
+
+/// The arrival time of the first signal.
+struct FirstSignal {
+    start: Instant,
+    /// The milliseconds since `start`, or `u64::MAX` until a signal arrives. A signal handler must
+    /// not lock, so this cannot be a mutex around an `Option`.
+    millis: AtomicU64,
+}
+
+impl FirstSignal {
+    #[expect(clippy::disallowed_methods, reason = "signals arrive in real time")]
+    fn new() -> FirstSignal {
+        FirstSignal {
+            start: Instant::now(),
+            millis: AtomicU64::new(u64::MAX),
+        }
+    }
+
+    /// Records the arrival of `signal`, and terminates the process unless it counts as the first.
+    ///
+    /// This runs in a signal handler, so it must be async-signal-safe.
+    fn terminate_if_repeated(&self, signal: i32) {
+        let now = self.start.elapsed().as_millis() as u64;
+        let first = self.millis.fetch_min(now, Ordering::Relaxed);
+        if now.saturating_sub(first) > DUPLICATE_MILLIS {
+            let _ = low_level::emulate_default_handler(signal);
+        }
     }
 }

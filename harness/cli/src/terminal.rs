@@ -1,10 +1,10 @@
 //! Terminal output: colors, errors, warnings and spinners.
 
 use std::fmt::Display;
-use std::io::Write as _;
+use std::io::{IsTerminal as _, Write as _};
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::sync::mpsc::{self, RecvTimeoutError};
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::thread;
 use std::time::Duration;
 
@@ -15,6 +15,9 @@ use indicatif::{ProgressBar, ProgressStyle};
 use swelkie_report::summary::SummaryWriter;
 
 use super::Color;
+
+/// The width of a layout that needs one although [`stdout_width`] is unknown.
+pub(crate) const DEFAULT_WIDTH: usize = 100;
 
 /// Sets the color mode for all later output.
 pub(crate) fn set_color(color: Color) {
@@ -33,7 +36,6 @@ pub(crate) fn color_on_stdout() -> bool {
 
 /// Returns `true` if stderr is a terminal that shows no log, and the process is not in CI.
 pub(crate) fn is_stderr_interactive() -> bool {
-    use std::io::IsTerminal as _;
     let in_ci = std::env::var_os("CI").is_some_and(|value| !value.is_empty() && value != "false");
     std::io::stderr().is_terminal() && !in_ci && !super::logging::is_enabled()
 }
@@ -76,25 +78,30 @@ pub(crate) fn open_in_browser(file: &Path) -> Result<()> {
     } else {
         "xdg-open"
     };
-    let mut browser = Command::new(opener);
-    browser.arg(file).stdin(Stdio::null());
-    browser.stdout(Stdio::null()).stderr(Stdio::null());
-    let mut child = browser
+    let mut child = Command::new(opener)
+        .arg(file)
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
         .spawn()
         .with_context(|| format!("cannot open a browser with {opener}"))?;
+
+    // Reap the child, which would otherwise remain a zombie for as long as `serve` runs.
     thread::spawn(move || child.wait());
     Ok(())
 }
 
 /// Returns the width of stdout: `COLUMNS` if set, else the terminal's, or `None` for a pipe.
 pub(crate) fn stdout_width() -> Option<usize> {
-    let configured = std::env::var("COLUMNS")
-        .ok()
-        .and_then(|columns| columns.parse().ok());
-    configured.filter(|&columns| columns > 0).or_else(|| {
-        let (width, _) = terminal_size::terminal_size_of(std::io::stdout())?;
-        Some(usize::from(width.0)).filter(|&columns| columns > 0)
-    })
+    if let Ok(text) = std::env::var("COLUMNS")
+        && let Ok(columns) = text.parse::<usize>()
+        && columns > 0
+    {
+        return Some(columns);
+    }
+
+    let (terminal_size::Width(columns), _) = terminal_size::terminal_size_of(std::io::stdout())?;
+    (columns > 0).then_some(usize::from(columns))
 }
 
 /// Creates a summary writer that wraps at the width of stdout.
@@ -122,31 +129,40 @@ fn is_unicode<'a>(mut locales: impl Iterator<Item = &'a str>) -> bool {
 /// The time after which a slow task shows a spinner.
 const SPINNER_DELAY: Duration = Duration::from_secs(1);
 
+/// The time between the frames of a spinner.
+const SPINNER_TICK: Duration = Duration::from_millis(120);
+
 /// Runs `work`. If it takes over a second, shows `label` with a spinner, or once in a log.
 pub(crate) fn with_spinner<T>(label: &str, work: impl FnOnce() -> T) -> T {
-    let (done, waiting) = mpsc::channel::<()>();
+    // Nothing is ever sent. Dropping the sender ends the spinner, even if `work` panics.
+    let (sender, receiver) = mpsc::channel();
     thread::scope(|scope| {
-        scope.spawn(move || {
-            if waiting.recv_timeout(SPINNER_DELAY) != Err(RecvTimeoutError::Timeout) {
-                return;
-            }
-            if !is_stderr_interactive() {
-                let _ = writeln!(std::io::stderr(), "{label} …");
-                return;
-            }
-            let style = ProgressStyle::with_template("{spinner} {msg} {elapsed}");
-            let bar = ProgressBar::new_spinner()
-                .with_style(style.expect("the template is valid"))
-                .with_elapsed(SPINNER_DELAY);
-            bar.set_message(label.to_owned());
-            bar.enable_steady_tick(Duration::from_millis(120));
-            let _ = waiting.recv();
-            bar.finish_and_clear();
-        });
+        scope.spawn(move || spin_until_disconnected(label, &receiver));
         let result = work();
-        drop(done);
+        drop(sender);
         result
     })
+}
+
+fn spin_until_disconnected(label: &str, receiver: &Receiver<()>) {
+    if receiver.recv_timeout(SPINNER_DELAY) != Err(RecvTimeoutError::Timeout) {
+        return;
+    }
+    if !is_stderr_interactive() {
+        let _ = writeln!(std::io::stderr(), "{label} …");
+        return;
+    }
+
+    let style =
+        ProgressStyle::with_template("{spinner} {msg} {elapsed}").expect("the template is valid");
+    let bar = ProgressBar::new_spinner()
+        .with_style(style)
+        .with_elapsed(SPINNER_DELAY);
+    bar.set_message(label.to_owned());
+    bar.enable_steady_tick(SPINNER_TICK);
+
+    let _ = receiver.recv();
+    bar.finish_and_clear();
 }
 
 #[cfg(test)]

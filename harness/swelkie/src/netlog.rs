@@ -4,7 +4,7 @@
 
 use swelkie_protocol::Time;
 use swelkie_protocol::text::excerpt;
-use swelkie_store::journal::{Event, InFlight, Lines, SentMessage};
+use swelkie_store::journal::{Event, InFlight, Lines, Record, SentMessage};
 
 /// The length at which bodies and destinations are truncated.
 const MAX_LENGTH: usize = 1000;
@@ -41,32 +41,35 @@ impl NetLog {
             let record = line
                 .record()
                 .expect("the journal contains only valid records");
-            let mut emit = |text: &str| emit(Time(record.time), text);
-            match &record.event {
-                Event::Send(message) => {
-                    let text = format_message(record.id, message);
-                    if self.send {
-                        emit(&format!("send {text}"));
-                    }
-                    if self.recv {
-                        self.in_flight.send(record.id, text);
-                    }
+            if let Some(text) = self.observe(&record) {
+                emit(Time(record.time), &text);
+            }
+        }
+    }
+
+    /// Updates the messages in flight. Returns the log line for `record`, if it has one.
+    fn observe(&mut self, record: &Record) -> Option<String> {
+        match &record.event {
+            Event::Send(message) => {
+                let text = format_message(record.id, message);
+                let line = self.send.then(|| format!("send {text}"));
+                if self.recv {
+                    self.in_flight.send(record.id, text);
                 }
-                Event::Deliver(message) if self.recv => {
-                    let sent = self.in_flight.update(&record).cloned();
-                    let from_record = || {
-                        message
-                            .as_ref()
-                            .map(|message| format_message(record.id, message))
-                    };
-                    if let Some(text) = sent.or_else(from_record) {
-                        emit(&format!("recv {text}"));
-                    }
-                }
-                Event::Omit(omission) => emit(&format!("from now on, {omission}")),
-                _ => {
-                    self.in_flight.update(&record);
-                }
+                line
+            }
+            Event::Deliver(message) if self.recv => match self.in_flight.update(record) {
+                Some(text) => Some(format!("recv {text}")),
+                // Without a record of the send, only the delivery itself can describe the message.
+                None => Some(format!(
+                    "recv {}",
+                    format_message(record.id, message.as_ref()?)
+                )),
+            },
+            Event::Omit(omission) => Some(format!("from now on, {omission}")),
+            Event::Deliver(_) | Event::Duplicate | Event::Drop { .. } => {
+                self.in_flight.update(record);
+                None
             }
         }
     }
@@ -97,7 +100,7 @@ mod tests {
         let mut lines = Vec::new();
         let mut log = NetLog::new(true, true);
         log.read(journal.as_bytes(), &mut |time, line| {
-            lines.push((time.nanos(), line.to_owned()))
+            lines.push((time.nanos(), line.to_owned()));
         });
         let body = r#"n0 -> n1 #7 {"a":"\u001b"}"#;
         assert_eq!(

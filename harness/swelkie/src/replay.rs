@@ -60,6 +60,7 @@ pub fn read(messages: impl BufRead, node: &str, incarnation: u32) -> io::Result<
         in_flight: InFlight::default(),
         recording: RecordedInput::default(),
     };
+
     let mut lines = Lines::new(messages);
     let mut number = 0;
     while let Some(line) = lines.read()? {
@@ -110,7 +111,11 @@ impl InputReader<'_> {
         let Some(incoming) = self.in_flight.update(record) else {
             return;
         };
-        self.recording.incarnations += u32::from(incoming.init);
+        if incoming.init {
+            self.recording.incarnations += 1;
+        }
+
+        // Incarnations are numbered from 0, so the requested one runs while the count is one more.
         if self.recording.incarnations != self.incarnation + 1 {
             return;
         }
@@ -126,21 +131,31 @@ impl InputReader<'_> {
 
 /// Returns `true` for an `init` from a client, whose name is `c` followed by a number.
 fn starts_incarnation(message: &SentMessage) -> bool {
-    let number = message.src.strip_prefix('c').unwrap_or_default();
-    let is_client = !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit());
-    let is_init = |body| serde_json::from_slice(body).is_ok_and(|body: Header| body.kind == "init");
-    is_client && message.body.is_some_and(is_init)
+    is_client(&message.src) && message.body.is_some_and(is_init)
+}
+
+fn is_client(name: &str) -> bool {
+    name.strip_prefix('c').is_some_and(|number| {
+        !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit())
+    })
+}
+
+fn is_init(body: &[u8]) -> bool {
+    serde_json::from_slice(body).is_ok_and(|header: Header| header.kind == "init")
 }
 
 /// Reconstructs the line that the node read from stdin.
 fn wire_line(id: u64, message: &SentMessage, body: &[u8]) -> Vec<u8> {
-    let quote = |name: &str| serde_json::to_string(name).expect("strings are serializable");
-    let src = quote(message.claimed_src.as_ref().unwrap_or(&message.src));
-    let head = format!(
-        "{{\"id\":{id},\"src\":{src},\"dest\":{},\"body\":",
-        quote(&message.dest)
-    );
+    let src = json_string(message.claimed_src.as_ref().unwrap_or(&message.src));
+    let dest = json_string(&message.dest);
+
+    // The body is copied rather than serialized again, which could change its numbers and spacing.
+    let head = format!("{{\"id\":{id},\"src\":{src},\"dest\":{dest},\"body\":");
     [head.as_bytes(), body, b"}\n"].concat()
+}
+
+fn json_string(text: &str) -> String {
+    serde_json::to_string(text).expect("strings are serializable")
 }
 
 #[cfg(test)]

@@ -30,10 +30,15 @@ fn can_hold_nodes(directory: &str) -> bool {
     use rustix::fs::{Mode, OFlags, StatVfsMountFlags, open, statvfs};
 
     const MIN_FREE_BYTES: u64 = 2 << 30;
+
     let flags = OFlags::TMPFILE | OFlags::WRONLY | OFlags::DIRECT | OFlags::CLOEXEC;
-    open(directory, flags, Mode::WUSR).is_ok()
-        && statvfs(directory).is_ok_and(|stats| {
-            stats.f_bavail.saturating_mul(stats.f_frsize) >= MIN_FREE_BYTES
-                && !stats.f_flag.contains(StatVfsMountFlags::NOEXEC)
-        })
+    if open(directory, flags, Mode::WUSR).is_err() {
+        return false;
+    }
+    let Ok(stats) = statvfs(directory) else {
+        return false;
+    };
+
+    let free_bytes = stats.f_bavail.saturating_mul(stats.f_frsize);
+    free_bytes >= MIN_FREE_BYTES && !stats.f_flag.contains(StatVfsMountFlags::NOEXEC)
 }

@@ -92,6 +92,7 @@ fn check_machine() -> Result<ExitStatus> {
         time_limit: Duration::from_millis(100),
         ..Options::new("echo", Target::Binary(binary))
     };
+
     let report = match options.run() {
         Ok(report) => report,
         Err(RunError::Usage(error)) => return Err(error.into()),
@@ -100,21 +101,22 @@ fn check_machine() -> Result<ExitStatus> {
             return Err(error.into());
         }
     };
+    for warning in &report.warnings {
+        terminal::warn(warning);
+    }
+
     let level = report
         .run
         .virtual_time
         .map_or(Determinism::BestEffort, |time| time.determinism);
-    report.warnings.iter().for_each(|text| terminal::warn(text));
-    let is_deterministic = level != Determinism::BestEffort;
-    let text = if is_deterministic {
-        DETERMINISTIC
+    let (explanation, status) = if level == Determinism::BestEffort {
+        (PARTLY_DETERMINISTIC, ExitStatus::Failure)
     } else {
-        PARTLY_DETERMINISTIC
+        (DETERMINISTIC, ExitStatus::Success)
     };
-    print(&format!("{text}\ndeterminism: {}\n", level.description()))?;
-    Ok(if is_deterministic {
-        ExitStatus::Success
-    } else {
-        ExitStatus::Failure
-    })
+    print(&format!(
+        "{explanation}\ndeterminism: {}\n",
+        level.description()
+    ))?;
+    Ok(status)
 }

@@ -8,6 +8,10 @@ use std::time::Instant;
 use anyhow::Result;
 use swelkie::ExitStatus;
 use swelkie_lab::cell::CellError;
+use swelkie_lab::experiment::Experiment;
+use swelkie_lab::experiment::shard::Shard;
+use swelkie_lab::experiment::store::{Record, ResultStore};
+use swelkie_lab::experiment::table::Table;
 use swelkie_lab::result::{self, CellResult};
 use swelkie_lab::runner::{self, Control};
 use swelkie_protocol::Seed;
@@ -17,10 +21,7 @@ use super::progress::ExperimentProgress;
 use super::results::{ExperimentResults, report_results};
 use super::{ExperimentFlags, RunFlags};
 use crate::error::{bail_usage, usage_error};
-use crate::{Signals, print};
-use swelkie_lab::experiment::Experiment;
-use swelkie_lab::experiment::store::{Record, ResultStore};
-use swelkie_lab::experiment::table::Table;
+use crate::{Signals, cores, print};
 
 /// The status of an interrupted experiment, whichever signal arrived.
 const INTERRUPTED: ExitStatus = ExitStatus::Interrupted {
@@ -34,6 +35,7 @@ pub(crate) fn run_all(experiments: Vec<Experiment>, flags: &RunFlags) -> Result<
         bail_usage!("--jobs 0: expected at least 1 thread");
     }
     let signals = Signals::install()?;
+
     let has_several = experiments.len() > 1;
     let headers = ["experiment", "agree", "disagree", "inconclusive", "time"];
     let mut summary = Table {
@@ -41,19 +43,25 @@ pub(crate) fn run_all(experiments: Vec<Experiment>, flags: &RunFlags) -> Result<
         rows: Vec::new(),
         text_columns: 1,
     };
+
     let mut worst = ExitStatus::Success;
-    for experiment in experiments {
-        let (start, name) = (Instant::now(), experiment.name.clone());
-        let (status, results) = run_experiment(experiment, flags, signals.flag())?;
-        let mut row = vec![name];
-        row.extend(results.counts().map(|count| count.to_string()));
-        row.push(short_duration(start.elapsed()));
-        summary.rows.push(row);
+    for mut experiment in experiments {
+        let start = Instant::now();
+        let (status, results) = run_experiment(&mut experiment, flags, signals.flag())?;
+        let counts = results.counts();
+        summary.rows.push(vec![
+            experiment.name,
+            counts.agree.to_string(),
+            counts.disagree.to_string(),
+            counts.inconclusive.to_string(),
+            short_duration(start.elapsed()),
+        ]);
         worst = worst.max(status);
         if status == INTERRUPTED {
             break;
         }
     }
+
     if has_several && !flags.common.quiet {
         print(&format!("\n{summary}\n"))?;
     }
@@ -68,53 +76,87 @@ pub(crate) fn prepare(experiment: &mut Experiment, flags: &ExperimentFlags) {
     experiment.prepare(flags.full);
 }
 
+/// Runs one experiment, or its selected shard, and reports the results.
 fn run_experiment(
-    mut experiment: Experiment,
+    experiment: &mut Experiment,
     flags: &RunFlags,
     stop: &AtomicBool,
 ) -> Result<(ExitStatus, ExperimentResults)> {
-    prepare(&mut experiment, &flags.common);
+    prepare(experiment, &flags.common);
     let mut directory = flags.common.out.join(&experiment.name);
     if let Some(shard) = flags.shard {
-        directory = directory.join(shard.directory());
-        if !experiment.searches.is_empty() {
-            let name = &experiment.name;
-            eprintln!("{name}: threshold searches are not sharded; run them without --shard");
-        }
-        experiment.searches.clear();
-        experiment.cells = shard.select(std::mem::take(&mut experiment.cells));
-        // Expected values are checked only after merging, so that a batch system does not mistake
-        // a mismatch for a failed shard.
-        let expected = experiment.cells.iter_mut().map(|cell| &mut cell.expect);
-        expected.for_each(Vec::clear);
-        experiment.title += &format!(": shard {shard}");
+        directory.push(shard.directory());
+        restrict_to_shard(experiment, shard);
     }
-    let task_count = experiment.cells.len() + experiment.searches.len();
-    let progress = ExperimentProgress::new(task_count, flags.common.quiet);
-    let cores = || std::thread::available_parallelism().map_or(1, usize::from);
+
+    let results = run_tasks(experiment, flags, &directory, stop)?;
+    let status = report_results(experiment, &results, &flags.common, &directory)?;
+
+    let done = results.cells.len() + results.thresholds.len();
+    let total = task_count(experiment);
+    if done < total {
+        eprintln!(
+            "interrupted: {done} of {total} results are stored; rerun the same command to resume"
+        );
+        return Ok((INTERRUPTED, results));
+    }
+    if let Some(shard) = flags.shard
+        && !flags.common.quiet
+    {
+        eprintln!("shard {shard} is done; combine all shards with `swelkie lab merge`");
+    }
+    Ok((status, results))
+}
+
+fn restrict_to_shard(experiment: &mut Experiment, shard: Shard) {
+    if !experiment.searches.is_empty() {
+        let name = &experiment.name;
+        eprintln!("{name}: threshold searches are not sharded; run them without --shard");
+        experiment.searches.clear();
+    }
+    experiment.cells = shard.select(std::mem::take(&mut experiment.cells));
+    experiment.title += &format!(": shard {shard}");
+
+    // Expected values are checked only after merging, so that a batch system does not mistake a
+    // mismatch for a failed shard.
+    for cell in &mut experiment.cells {
+        cell.expect.clear();
+    }
+}
+
+/// Returns the number of tasks. A task is a cell or a threshold search.
+fn task_count(experiment: &Experiment) -> usize {
+    experiment.cells.len() + experiment.searches.len()
+}
+
+/// Runs the cells and then the threshold searches. The results are incomplete if `stop` is set.
+fn run_tasks(
+    experiment: &Experiment,
+    flags: &RunFlags,
+    directory: &Path,
+    stop: &AtomicBool,
+) -> Result<ExperimentResults> {
+    let progress = ExperimentProgress::new(task_count(experiment), flags.common.quiet);
     let control = Control {
         jobs: flags.jobs.unwrap_or_else(cores),
         stop,
         progress: &|trials| progress.add_trials(trials),
     };
-    let cells = run_or_load(
+
+    let stored_cells = run_or_load(
         &experiment.cells,
-        &directory,
-        flags.from_scratch,
+        directory,
+        flags,
         |cell| result::key(cell, experiment.seed, experiment.trials),
         |index, cell| {
             progress.start_task(index);
             runner::run_cell(cell, experiment.seed, experiment.trials, control)
         },
     )?;
-    // Take labels and expected values from the current file, not from the stored results.
-    let pairs = cells.into_iter().zip(&experiment.cells);
-    let cells =
-        pairs.map(|(stored, cell)| CellResult::new(cell, experiment.seed, stored.measurements));
     let thresholds = run_or_load(
         &experiment.searches,
-        &directory,
-        flags.from_scratch,
+        directory,
+        flags,
         |search| search.key(experiment.seed),
         |index, search| {
             progress.start_task(experiment.cells.len() + index);
@@ -122,43 +164,36 @@ fn run_experiment(
         },
     )?;
     progress.clear();
-    let results = ExperimentResults {
-        cells: cells.collect(),
-        thresholds,
-    };
-    let done = results.cells.len() + results.thresholds.len();
-    let status = report_results(&experiment, &results, &flags.common, &directory)?;
-    if done < task_count {
-        eprintln!(
-            "interrupted: {done} of {task_count} results are stored; rerun the same command to resume"
-        );
-        return Ok((INTERRUPTED, results));
-    }
-    if let Some(shard) = flags.shard.filter(|_| !flags.common.quiet) {
-        eprintln!("shard {shard} is done; combine all shards with `swelkie lab merge`");
-    }
-    Ok((status, results))
+
+    // Take labels and expected values from the current file, not from the stored results.
+    let cells = stored_cells
+        .into_iter()
+        .zip(&experiment.cells)
+        .map(|(stored, cell)| CellResult::new(cell, experiment.seed, stored.measurements))
+        .collect();
+    Ok(ExperimentResults { cells, thresholds })
 }
 
 /// Returns the result of each task, from the store if present, and otherwise by executing the task
 /// and storing its result. Stops at the first task that is interrupted.
-fn run_or_load<P, R: Record + Clone>(
-    tasks: &[P],
+fn run_or_load<T, R: Record + Clone>(
+    tasks: &[T],
     directory: &Path,
-    from_scratch: bool,
-    key: impl Fn(&P) -> String,
-    execute: impl Fn(usize, &P) -> Result<Option<R>, CellError>,
+    flags: &RunFlags,
+    key: impl Fn(&T) -> String,
+    execute: impl Fn(usize, &T) -> Result<Option<R>, CellError>,
 ) -> Result<Vec<R>> {
-    let mut results = Vec::new();
     if tasks.is_empty() {
-        return Ok(results);
+        return Ok(Vec::new());
     }
+
     let file = directory.join(R::FILE);
-    if from_scratch && file.exists() {
+    if flags.from_scratch && file.exists() {
         std::fs::remove_file(file)?;
     }
-    let store = ResultStore::<R>::open(directory);
-    let mut store = store.map_err(usage_error)?;
+    let mut store = ResultStore::<R>::open(directory).map_err(usage_error)?;
+
+    let mut results = Vec::new();
     for (index, task) in tasks.iter().enumerate() {
         if let Some(stored) = store.get(&key(task)) {
             results.push(stored.clone());

@@ -14,13 +14,12 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result};
 use clap::{Args, Subcommand};
 use swelkie::ExitStatus;
+use swelkie_lab::experiment::shard::Shard;
+use swelkie_lab::experiment::{Experiment, shipped};
 use swelkie_lab::measure::Metric;
 
 use super::error::usage_error;
 use super::print;
-use swelkie_lab::experiment::Experiment;
-use swelkie_lab::experiment::shard::Shard;
-use swelkie_lab::experiment::shipped;
 
 /// The text at the end of `swelkie lab --help`.
 pub(crate) const EXAMPLES: &str = "\
@@ -115,11 +114,7 @@ pub(crate) fn run(arguments: &LabArguments) -> Result<ExitStatus> {
         Some(LabCommand::Run { names, flags }) => execute::run_all(load_all(names)?, flags),
         Some(LabCommand::Merge { names, common }) => merge::merge_all(load_all(names)?, common),
         Some(LabCommand::Threshold(arguments)) => threshold::run(arguments),
-        Some(LabCommand::List) => {
-            let line = |(name, title)| format!("{name:<14} {title}\n");
-            print(&shipped::list().map(line).collect::<String>())?;
-            Ok(ExitStatus::Success)
-        }
+        Some(LabCommand::List) => list(),
         None => match &arguments.file {
             Some(file) => execute::run_all(vec![read(file)?], &arguments.flags),
             None => unreachable!("clap requires a file or a subcommand"),
@@ -127,18 +122,29 @@ pub(crate) fn run(arguments: &LabArguments) -> Result<ExitStatus> {
     }
 }
 
-/// Loads experiments by built-in name or by path.
+fn list() -> Result<ExitStatus> {
+    for (name, title) in shipped::list() {
+        print(&format!("{name:<14} {title}\n"))?;
+    }
+    Ok(ExitStatus::Success)
+}
+
+/// Loads the named experiments. The single name `all` selects every built-in experiment.
 fn load_all(names: &[String]) -> Result<Vec<Experiment>> {
-    let known = shipped::list().map(|(name, _)| name.to_owned());
-    let names = match names {
-        [all] if all == "all" => known.collect(),
-        names => names.to_vec(),
-    };
-    let load = |name: &String| match (shipped::find(name), Path::new(name)) {
-        (Err(_), file) if file.exists() => read(file),
-        (found, _) => found.map_err(usage_error),
-    };
-    names.iter().map(load).collect()
+    if names == ["all"] {
+        return shipped::list().map(|(name, _)| load(name)).collect();
+    }
+    names.iter().map(|name| load(name)).collect()
+}
+
+/// Loads the built-in experiment called `name`, or else the file at that path.
+fn load(name: &str) -> Result<Experiment> {
+    let path = Path::new(name);
+    match shipped::find(name) {
+        Ok(experiment) => Ok(experiment),
+        Err(_) if path.exists() => read(path),
+        Err(error) => Err(usage_error(error)),
+    }
 }
 
 fn read(path: &Path) -> Result<Experiment> {

@@ -10,8 +10,9 @@ use crate::terminal;
 pub(crate) struct ExperimentProgress {
     bar: ProgressBar,
     /// `true` to print a line per minute, because stderr is not a terminal.
-    log: bool,
+    is_logged: bool,
     tasks: usize,
+    /// The elapsed minutes at the last update in a log.
     minutes: AtomicU64,
 }
 
@@ -19,16 +20,17 @@ impl ExperimentProgress {
     /// Creates a display for an experiment with `tasks` cells and threshold searches in total.
     pub(crate) fn new(tasks: usize, quiet: bool) -> ExperimentProgress {
         let is_interactive = terminal::is_stderr_interactive() && !quiet;
-        let bar = ProgressBar::no_length();
-        bar.set_draw_target(match is_interactive {
-            true => ProgressDrawTarget::stderr_with_hz(10),
-            false => ProgressDrawTarget::hidden(),
-        });
-        let style = ProgressStyle::with_template("{msg}, {human_pos} trials, {elapsed} elapsed");
-        bar.set_style(style.expect("the template is valid"));
+        let target = if is_interactive {
+            ProgressDrawTarget::stderr_with_hz(10)
+        } else {
+            ProgressDrawTarget::hidden()
+        };
+        let style = ProgressStyle::with_template("{msg}, {human_pos} trials, {elapsed} elapsed")
+            .expect("the template is valid");
+
         ExperimentProgress {
-            bar,
-            log: !is_interactive && !quiet,
+            bar: ProgressBar::with_draw_target(None, target).with_style(style),
+            is_logged: !is_interactive && !quiet,
             tasks,
             minutes: AtomicU64::new(0),
         }
@@ -45,7 +47,7 @@ impl ExperimentProgress {
     pub(crate) fn add_trials(&self, trials: u64) {
         self.bar.inc(trials);
         let minutes = self.bar.elapsed().as_secs() / 60;
-        if self.log && self.minutes.swap(minutes, Ordering::Relaxed) < minutes {
+        if self.is_logged && self.minutes.swap(minutes, Ordering::Relaxed) < minutes {
             eprintln!("{}, {minutes} min elapsed", self.bar.message());
         }
     }

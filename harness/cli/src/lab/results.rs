@@ -1,20 +1,21 @@
 //! Writes the results of an experiment: CSV files, the HTML report, tables and a verdict.
 
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::BufWriter;
 use std::path::Path;
 
 use anyhow::Result;
 use swelkie::ExitStatus;
 use swelkie_lab::estimate::Agreement;
+use swelkie_lab::experiment::{Experiment, html, table};
 use swelkie_lab::result::CellResult;
 use swelkie_lab::threshold::Threshold;
 
 use super::ExperimentFlags;
 use crate::print;
-use swelkie_lab::experiment::Experiment;
-use swelkie_lab::experiment::html::render;
-use swelkie_lab::experiment::table;
+
+/// The name of the HTML report in an experiment's directory.
+const REPORT: &str = "report.html";
 
 /// The results of an experiment.
 pub(crate) struct ExperimentResults {
@@ -23,19 +24,60 @@ pub(crate) struct ExperimentResults {
 }
 
 impl ExperimentResults {
-    /// Returns the number of results that agree, disagree and are inconclusive, in that order.
-    pub(crate) fn counts(&self) -> [usize; 3] {
-        let comparisons = self.cells.iter().flat_map(CellResult::comparisons);
-        let agreements = comparisons.map(|comparison| comparison.agreement);
-        let mut counts = [0; 3];
-        for agreement in agreements.chain(self.thresholds.iter().filter_map(Threshold::check)) {
-            counts[match agreement {
-                Agreement::Agrees(_) => 0,
-                Agreement::Disagrees(_) => 1,
-                Agreement::Inconclusive(_) => 2,
-            }] += 1;
+    /// Counts the results that have an expected value, by their agreement with that value.
+    pub(crate) fn counts(&self) -> AgreementCounts {
+        let of_cells = self
+            .cells
+            .iter()
+            .flat_map(CellResult::comparisons)
+            .map(|comparison| comparison.agreement);
+        let of_thresholds = self.thresholds.iter().filter_map(Threshold::check);
+
+        let mut counts = AgreementCounts::default();
+        for agreement in of_cells.chain(of_thresholds) {
+            match agreement {
+                Agreement::Agrees(_) => counts.agree += 1,
+                Agreement::Disagrees(_) => counts.disagree += 1,
+                Agreement::Inconclusive(_) => counts.inconclusive += 1,
+            }
         }
         counts
+    }
+}
+
+/// The number of results with each kind of [`Agreement`].
+#[derive(Clone, Copy, Default)]
+pub(crate) struct AgreementCounts {
+    pub agree: usize,
+    pub disagree: usize,
+    pub inconclusive: usize,
+}
+
+impl AgreementCounts {
+    fn total(self) -> usize {
+        self.agree + self.disagree + self.inconclusive
+    }
+
+    /// Returns the exit status, and a sentence that explains it.
+    fn verdict(self) -> (ExitStatus, String) {
+        let AgreementCounts {
+            agree,
+            disagree,
+            inconclusive,
+        } = self;
+        let total = self.total();
+
+        if disagree > 0 {
+            let text = format!("{disagree} of {total} results disagree with their expected values");
+            (ExitStatus::Failure, text)
+        } else if inconclusive > 0 {
+            let text =
+                format!("{inconclusive} of {total} results are inconclusive: too few trials");
+            (ExitStatus::Inconclusive, text)
+        } else {
+            let text = format!("{agree} of {total} results agree with their expected values");
+            (ExitStatus::Success, text)
+        }
     }
 }
 
@@ -46,67 +88,75 @@ pub(crate) fn report_results(
     flags: &ExperimentFlags,
     directory: &Path,
 ) -> Result<ExitStatus> {
-    let ExperimentResults { cells, thresholds } = results;
-    let file = |name: &str| File::create(directory.join(name)).map(BufWriter::new);
-    if !cells.is_empty() {
-        table::metrics_csv(cells, file("metrics.csv")?)?;
-    }
-    if !thresholds.is_empty() {
-        table::thresholds_csv(thresholds, file("thresholds.csv")?)?;
-    }
-    let report = directory.join("report.html");
-    if !cells.is_empty() || !thresholds.is_empty() {
-        std::fs::write(&report, render(experiment, cells, thresholds))?;
-    }
-    let [agree, disagree, inconclusive] = results.counts();
-    let total = agree + disagree + inconclusive;
-    let (status, verdict) = match (disagree, inconclusive) {
-        (0, 0) => (
-            ExitStatus::Success,
-            format!("{agree} of {total} results agree with their expected values"),
-        ),
-        (0, _) => (
-            ExitStatus::Inconclusive,
-            format!("{inconclusive} of {total} results are inconclusive: too few trials"),
-        ),
-        _ => (
-            ExitStatus::Failure,
-            format!("{disagree} of {total} results disagree with their expected values"),
-        ),
-    };
+    write_files(experiment, results, directory)?;
+
+    let counts = results.counts();
+    let (status, verdict) = counts.verdict();
+    let is_problem = status != ExitStatus::Success;
+
     let mut out = String::new();
     if !flags.quiet {
         out += &format!("{}\n{}", experiment.title, format_tables(results, flags));
     }
-    if total > 0 && (!flags.quiet || status != ExitStatus::Success) {
+    if counts.total() > 0 && (is_problem || !flags.quiet) {
         out += &format!("\n{}: {verdict}\n", experiment.name);
     }
     if !flags.quiet {
         out += &format!("results in {}\n", directory.display());
-        out += &format!("charts in {}\n", report.display());
+        out += &format!("charts in {}\n", directory.join(REPORT).display());
     }
     print(&out)?;
     Ok(status)
 }
 
+/// Writes the CSV files and the HTML report. A file that would have no results is not written.
+fn write_files(
+    experiment: &Experiment,
+    results: &ExperimentResults,
+    directory: &Path,
+) -> Result<()> {
+    let ExperimentResults { cells, thresholds } = results;
+    if !cells.is_empty() {
+        let file = File::create(directory.join("metrics.csv"))?;
+        table::metrics_csv(cells, BufWriter::new(file))?;
+    }
+    if !thresholds.is_empty() {
+        let file = File::create(directory.join("thresholds.csv"))?;
+        table::thresholds_csv(thresholds, BufWriter::new(file))?;
+    }
+    if !cells.is_empty() || !thresholds.is_empty() {
+        let report = html::render(experiment, cells, thresholds);
+        fs::write(directory.join(REPORT), report)?;
+    }
+    Ok(())
+}
+
+/// Formats the tables that have rows, followed by a note for each cell with message storms.
 fn format_tables(results: &ExperimentResults, flags: &ExperimentFlags) -> String {
     let ExperimentResults { cells, thresholds } = results;
-    let mut metrics = flags.metrics.clone();
-    if metrics.is_empty() {
-        metrics = table::default_metrics(cells);
-    }
+    let metrics = if flags.metrics.is_empty() {
+        table::default_metrics(cells)
+    } else {
+        flags.metrics.clone()
+    };
+
     let tables = [
         table::metrics(cells, &metrics),
         table::comparisons(cells),
         table::thresholds(thresholds),
     ];
-    let non_empty = tables.iter().filter(|table| !table.rows.is_empty());
-    let mut out: String = non_empty.map(|table| format!("\n{table}\n")).collect();
+    let mut out: String = tables
+        .iter()
+        .filter(|table| !table.rows.is_empty())
+        .map(|table| format!("\n{table}\n"))
+        .collect();
+
     for cell in cells.iter().filter(|cell| cell.measurements.storms > 0) {
-        let (storms, trials) = (cell.measurements.storms, cell.trials());
         out += &format!(
-            "{}: {storms} of {trials} trials ended early as message storms\n",
-            cell.strategy
+            "{}: {} of {} trials ended early as message storms\n",
+            cell.strategy,
+            cell.measurements.storms,
+            cell.trials()
         );
     }
     out

@@ -4,13 +4,12 @@ use std::path::PathBuf;
 
 use anyhow::Result;
 use clap::Args;
-use swelkie::ExitStatus;
+use swelkie::{ExitStatus, InputFile};
+use swelkie_lab::experiment::{Block, Experiment, SearchBlock, Values};
 use swelkie_nodes::registry;
 
 use super::{ExperimentFlags, RunFlags, execute};
 use crate::error::{bail_usage, usage_error};
-use swelkie::InputFile;
-use swelkie_lab::experiment::{Block, Experiment, SearchBlock, Values};
 
 /// The text at the end of `swelkie lab threshold --help`.
 pub(crate) const EXAMPLES: &str = "\
@@ -101,27 +100,33 @@ pub(crate) fn run(arguments: &ThresholdArguments) -> Result<ExitStatus> {
 }
 
 impl ThresholdArguments {
+    /// Returns an experiment that consists of the requested search.
     fn experiment(&self) -> Result<Experiment> {
         let spec = self.builtin.trim();
         registry::resolve(spec).map_err(usage_error)?;
+
+        let vary = &self.vary;
         let (name, assignments) = spec.split_once(':').unwrap_or((spec, ""));
-        let sets_varied =
-            |assignment: &str| assignment.split('=').next().map(str::trim) == Some(&self.vary);
-        if assignments.split(',').any(sets_varied) {
+        if assigns_parameter(assignments, vary) {
             bail_usage!(
-                "--builtin {spec} sets `{}`, which --vary searches for\n\
-                 help: remove the parameter from --builtin, or vary another",
-                self.vary
+                "--builtin {spec} sets `{vary}`, which --vary searches for\n\
+                 help: remove the parameter from --builtin, or vary another"
             );
         }
+
+        // The search replaces the placeholder in braces with each candidate value.
         let separator = if assignments.is_empty() { "" } else { "," };
-        let strategy = format!(
-            "{name}:{assignments}{separator}{vary}={{{vary}}}",
-            vary = self.vary
-        );
+        let strategy = format!("{name}:{assignments}{separator}{vary}={{{vary}}}");
+
+        let title = format!("The smallest {vary} of {spec} that reaches all nodes");
+        let directory = format!("threshold-{name}-{vary}");
+        Experiment::from_search(&directory, title, self.search_block(strategy)).map_err(usage_error)
+    }
+
+    fn search_block(&self, strategy: String) -> SearchBlock {
         // `InputFile` resolves `-` to standard input.
         let faults = self.faults.as_ref().map(InputFile::new);
-        let block = SearchBlock {
+        SearchBlock {
             parameter: self.vary.clone(),
             conditions: Block {
                 strategy: Some(Values::single(strategy)),
@@ -136,12 +141,14 @@ impl ThresholdArguments {
             resolution: self.resolution,
             trials: self.trials,
             expect: None,
-        };
-        let title = format!(
-            "The smallest {} of {spec} that reaches all nodes",
-            self.vary
-        );
-        let directory = format!("threshold-{name}-{}", self.vary);
-        Experiment::from_search(&directory, title, block).map_err(usage_error)
+        }
     }
+}
+
+/// Returns `true` if `assignments`, such as `fanout=3,share=0.5`, sets `parameter`.
+fn assigns_parameter(assignments: &str, parameter: &str) -> bool {
+    assignments
+        .split(',')
+        .filter_map(|assignment| assignment.split('=').next())
+        .any(|name| name.trim() == parameter)
 }

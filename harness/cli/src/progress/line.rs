@@ -9,6 +9,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 
 use crate::terminal::is_stderr_interactive;
 
+/// A status line, above which permanent lines can be printed.
 pub(crate) struct ProgressLine {
     bar: ProgressBar,
     /// `true` if the line is shown on a terminal.
@@ -21,13 +22,15 @@ pub(crate) struct ProgressLine {
 impl ProgressLine {
     pub(crate) fn new(quiet: bool) -> ProgressLine {
         let is_interactive = is_stderr_interactive() && !quiet;
-        let bar = match is_interactive {
-            true => ProgressBar::new_spinner(),
-            false => ProgressBar::hidden(),
+        let bar = if is_interactive {
+            ProgressBar::new_spinner()
+        } else {
+            ProgressBar::hidden()
         };
-        let style = ProgressStyle::with_template("{wide_msg}");
+        let style = ProgressStyle::with_template("{wide_msg}").expect("the template is valid");
+
         ProgressLine {
-            bar: bar.with_style(style.expect("the template is valid")),
+            bar: bar.with_style(style),
             is_interactive,
             quiet,
             minutes: AtomicU64::new(0),

@@ -5,17 +5,21 @@ mod suite;
 
 use std::time::Duration;
 
+use swelkie::plan::Plan;
+use swelkie::run::Watcher;
 use swelkie_engine::Progress;
 use swelkie_protocol::Time;
+use swelkie_protocol::text::excerpt;
 use swelkie_protocol::units::{exact_duration, short_duration};
 use swelkie_store::report::PlanSummary;
 
 use super::signals::Signals;
-use swelkie::plan::Plan;
-use swelkie::run::Watcher;
 
 pub(crate) use line::ProgressLine;
 pub(crate) use suite::SuiteProgress;
+
+/// The length at which names are truncated in an opening line.
+const MAX_NAME_LENGTH: usize = 80;
 
 /// The progress display of a single run.
 pub(crate) struct RunProgress {
@@ -60,6 +64,7 @@ impl Watcher for RunProgress {
     }
 }
 
+/// Formats an opening line, such as `broadcast on 5 nodes of flood, 20s simulated, seed 7`.
 fn opening_line(plan: &PlanSummary) -> String {
     let nodes = match plan.nodes.len() {
         1 => "1 node".to_owned(),
@@ -67,9 +72,12 @@ fn opening_line(plan: &PlanSummary) -> String {
     };
     let limit = exact_duration(Duration::from_secs_f64(plan.time_limit_s));
     let mode = if plan.mode == "sim" { " simulated" } else { "" };
-    let target = swelkie_protocol::text::excerpt(plan.target.as_bytes(), 80);
-    let load = plan.client.as_ref().unwrap_or(&plan.workload);
-    let load = swelkie_protocol::text::excerpt(load.as_bytes(), 80);
+    let target = excerpt(&plan.target, MAX_NAME_LENGTH);
+    let load = excerpt(
+        plan.client.as_ref().unwrap_or(&plan.workload),
+        MAX_NAME_LENGTH,
+    );
+
     format!(
         "{load} on {nodes} of {target}, {limit}{mode}, seed {}",
         plan.seed
@@ -85,6 +93,7 @@ fn status_line(progress: &Progress, nodes: usize, limit: Duration) -> String {
         _ => short_duration(elapsed),
     };
     let [ok, fail, info] = progress.operations;
+
     let mut parts = vec![
         format!("{} {clock}", progress.stage),
         format!("{ok} ok, {fail} fail, {info} info"),

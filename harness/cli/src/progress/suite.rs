@@ -3,17 +3,27 @@
 
 use std::time::Duration;
 
+use swelkie::suite::{RunResult, SuiteState, TestCase, Watcher, format_run_line};
+use swelkie_protocol::text::excerpt;
 use swelkie_protocol::units::{exact_duration, short_duration};
 use swelkie_store::report::PlanSummary;
 
-use super::{ProgressLine, opening_line, status_line};
-use swelkie::suite::{RunResult, SuiteState, TestCase, Watcher, format_run_line};
+use super::{MAX_NAME_LENGTH, ProgressLine, opening_line, status_line};
+
+/// The length at which the status line is truncated.
+const MAX_STATUS_LENGTH: usize = 1000;
+
+/// The runs that get a permanent line when they finish.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ListedRuns {
+    All,
+    Failed,
+}
 
 /// The progress display of a suite or a sweep.
 pub(crate) struct SuiteProgress {
     line: ProgressLine,
-    /// `true` if a log gets a line for every run, not only for failed runs.
-    log_every_run: bool,
+    listed: ListedRuns,
     /// The total number of runs, or `None` if it is limited only by time.
     total: Option<u64>,
 }
@@ -22,7 +32,20 @@ impl SuiteProgress {
     /// Creates the display of a suite, and prints its opening line.
     pub(crate) fn suite(name: &str, tests: &[TestCase], quiet: bool) -> SuiteProgress {
         let total: Option<u64> = tests.iter().map(TestCase::len).sum();
-        SuiteProgress::new(&suite_opening_line(name, tests, total), total, quiet, true)
+        let line = ProgressLine::new(quiet);
+        line.info(&suite_opening_line(name, tests, total));
+
+        // On a terminal, the status line already counts the runs that passed.
+        let listed = if line.is_interactive {
+            ListedRuns::Failed
+        } else {
+            ListedRuns::All
+        };
+        SuiteProgress {
+            line,
+            listed,
+            total,
+        }
     }
 
     /// Creates the display of a sweep, and prints its opening line.
@@ -33,17 +56,13 @@ impl SuiteProgress {
             (None, Some(duration)) => format!("consecutive seeds for {}", exact_duration(duration)),
             (None, None) => "consecutive seeds until interrupted".to_owned(),
         };
-        let opening = format!("{}, {runs}", opening_line(plan));
-        SuiteProgress::new(&opening, test.len(), quiet, false)
-    }
-
-    fn new(opening: &str, total: Option<u64>, quiet: bool, log_every_run: bool) -> SuiteProgress {
         let line = ProgressLine::new(quiet);
-        line.info(opening);
+        line.info(&format!("{}, {runs}", opening_line(plan)));
+
         SuiteProgress {
             line,
-            log_every_run,
-            total,
+            listed: ListedRuns::Failed,
+            total: test.len(),
         }
     }
 
@@ -53,28 +72,29 @@ impl SuiteProgress {
     }
 
     fn format_status(&self, state: &SuiteState) -> String {
-        let of_total = self
-            .total
-            .map_or_else(String::new, |total| format!(" of {total}"));
-        let mut parts = vec![format!("{}{of_total} runs", state.done)];
+        let runs = match self.total {
+            Some(total) => format!("{} of {total} runs", state.done),
+            None => format!("{} runs", state.done),
+        };
+        let mut parts = vec![runs];
         if state.failed > 0 {
             parts.push(format!("{} failed", state.failed));
         }
-        match state.live {
-            Some((test, seed, progress)) => {
-                let options = &test.options;
-                let status = status_line(progress, options.nodes.len(), options.time_limit);
-                parts.push(format!("{}, seed {seed}: {status}", test.name));
-            }
-            None => parts.push(short_duration(self.line.elapsed())),
+
+        if let Some(live) = state.live {
+            let options = &live.test.options;
+            let status = status_line(live.progress, options.nodes.len(), options.time_limit);
+            parts.push(format!("{}, seed {}: {status}", live.test.name, live.seed));
+        } else {
+            parts.push(short_duration(self.line.elapsed()));
         }
-        swelkie_protocol::text::excerpt(parts.join(" · ").as_bytes(), 1000)
+        excerpt(parts.join(" · "), MAX_STATUS_LENGTH)
     }
 }
 
 impl Watcher for SuiteProgress {
     fn on_run_finished(&mut self, test: &TestCase, run: &RunResult) {
-        if run.failed() || self.log_every_run && !self.line.is_interactive {
+        if run.failed() || self.listed == ListedRuns::All {
             self.line.info(&format_run_line(test, run));
         }
     }
@@ -91,20 +111,7 @@ impl Watcher for SuiteProgress {
 /// Formats an opening line, such as
 /// `my node: 3 tests, 63 runs (60 simulated; 3 live, at least 30s)`.
 fn suite_opening_line(name: &str, tests: &[TestCase], total: Option<u64>) -> String {
-    let name = swelkie_protocol::text::excerpt(name.as_bytes(), 80);
-    let (simulated, live): (Vec<&TestCase>, Vec<&TestCase>) =
-        tests.iter().partition(|test| test.options.sim);
-    let count = |tests: &[&TestCase]| tests.iter().map(|test| test.len()).sum::<Option<u64>>();
-    let min_time: Duration = live.iter().map(|test| min_wall_time(test)).sum();
-    let live = (!live.is_empty()).then(|| {
-        let count = count(&live).map_or("some".to_owned(), |count| count.to_string());
-        format!("{count} live, at least {}", exact_duration(min_time))
-    });
-    let simulated = (!simulated.is_empty()).then(|| match count(&simulated) {
-        Some(count) => format!("{count} simulated"),
-        None => "simulated until time runs out".to_owned(),
-    });
-    let parts: Vec<String> = simulated.into_iter().chain(live).collect();
+    let name = excerpt(name, MAX_NAME_LENGTH);
     let test_count = match tests.len() {
         1 => String::new(),
         count => format!("{count} tests, "),
@@ -114,12 +121,43 @@ fn suite_opening_line(name: &str, tests: &[TestCase], total: Option<u64>) -> Str
         Some(total) => format!("{total} runs"),
         None => "runs".to_owned(),
     };
-    format!("{name}: {test_count}{runs} ({})", parts.join("; "))
+    format!(
+        "{name}: {test_count}{runs} ({})",
+        format_runs_by_mode(tests)
+    )
+}
+
+/// Formats the numbers of simulated and live runs, such as `60 simulated; 3 live, at least 30s`.
+fn format_runs_by_mode(tests: &[TestCase]) -> String {
+    let (simulated, live): (Vec<&TestCase>, Vec<&TestCase>) =
+        tests.iter().partition(|test| test.options.sim);
+
+    let mut parts = Vec::new();
+    if !simulated.is_empty() {
+        parts.push(match run_count(&simulated) {
+            Some(count) => format!("{count} simulated"),
+            None => "simulated until time runs out".to_owned(),
+        });
+    }
+    if !live.is_empty() {
+        let min_time = exact_duration(live.iter().copied().map(min_wall_time).sum());
+        parts.push(match run_count(&live) {
+            Some(count) => format!("{count} live, at least {min_time}"),
+            None => format!("some live, at least {min_time}"),
+        });
+    }
+    parts.join("; ")
+}
+
+/// Returns the total number of runs, or `None` if a test is limited only by time.
+fn run_count(tests: &[&TestCase]) -> Option<u64> {
+    tests.iter().map(|test| test.len()).sum()
 }
 
 /// Returns a lower bound on the wall time of a live test.
 fn min_wall_time(test: &TestCase) -> Duration {
-    let runs = test.len().and_then(|runs| u32::try_from(runs).ok());
-    let runs = runs.map(|runs| test.options.time_limit.saturating_mul(runs));
-    runs.or(test.seeds.duration()).unwrap_or(Duration::MAX)
+    match test.len().and_then(|runs| u32::try_from(runs).ok()) {
+        Some(runs) => test.options.time_limit.saturating_mul(runs),
+        None => test.seeds.duration().unwrap_or(Duration::MAX),
+    }
 }

@@ -11,7 +11,7 @@ use swelkie_report::show::{self, Terminal};
 use swelkie_store::archive::{self, RunState, StoredRun};
 
 use crate::error::{bail_usage, usage_error};
-use crate::{lists, print, terminal};
+use crate::{lists, print, runs, terminal};
 
 /// `--list` and its filters.
 #[derive(Args, Clone, Debug)]
@@ -32,61 +32,91 @@ pub(crate) struct ListArguments {
     limit: Option<usize>,
 }
 
+impl ListArguments {
+    /// Rejects an unknown workload, unless `store` has runs of it.
+    fn check_workload(&self, store: &Path) -> Result<()> {
+        if let Some(workload) = &self.workload
+            && !store.join(workload).is_dir()
+        {
+            lists::check_workload(workload)
+                .with_context(|| format!("--workload {}", terminal::display_name(workload)))
+                .map_err(usage_error)?;
+        }
+        Ok(())
+    }
+
+    /// Reads the runs that match the filters. Each of the `names` starts with `workload/`.
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "shows the age of runs and the elapsed time of runs in progress"
+    )]
+    fn read_rows(&self, store: &Path, names: &[String]) -> Vec<RunRow> {
+        let now = SystemTime::now();
+        names
+            .iter()
+            .filter(|name| self.matches_workload(name))
+            .map(|name| RunRow::new(&StoredRun::open(store, name), now))
+            .filter(|row| self.matches_verdict(row))
+            .take(self.limit.unwrap_or(usize::MAX))
+            .collect()
+    }
+
+    fn matches_workload(&self, run_name: &str) -> bool {
+        self.workload
+            .as_deref()
+            .is_none_or(|workload| run_name.split('/').next() == Some(workload))
+    }
+
+    fn matches_verdict(&self, row: &RunRow) -> bool {
+        self.verdict.is_empty() || self.verdict.iter().any(|name| name == row.verdict.name())
+    }
+}
+
 /// Prints the runs of `store` that match the filters, as a table or as JSON.
-#[expect(
-    clippy::disallowed_methods,
-    reason = "shows the age of runs and the elapsed time of runs in progress"
-)]
 pub(crate) fn run(
     arguments: &ListArguments,
     store: &Path,
     json: bool,
     display: &Terminal,
 ) -> Result<ExitStatus> {
-    if let Some(workload) = &arguments.workload
-        && !store.join(workload).is_dir()
-    {
-        lists::check_workload(workload)
-            .with_context(|| format!("--workload {}", terminal::display_name(workload)))
-            .map_err(usage_error)?;
-    }
-    if store.join("results.json").exists() {
+    arguments.check_workload(store)?;
+    if runs::is_run(store) {
         bail_usage!(
-            "{} is a run, not a store\nhelp: show it with `swelkie show {0}`",
+            "{0} is a run, not a store\nhelp: show it with `swelkie show {0}`",
             store.display()
         );
     }
+
     let names = archive::names(store)
         .with_context(|| format!("cannot read {}", store.display()))
         .map_err(usage_error)?;
-    let now = SystemTime::now();
-    let matches_workload = |name: &&String| {
-        let workload = arguments.workload.as_deref();
-        workload.is_none_or(|workload| name.split('/').next() == Some(workload))
-    };
-    let matches_verdict = |run: &RunRow| {
-        let verdicts = &arguments.verdict;
-        verdicts.is_empty() || verdicts.iter().any(|name| name == run.verdict.name())
-    };
-    let runs = (names.iter().filter(matches_workload))
-        .map(|name| RunRow::new(&StoredRun::open(store, name), now))
-        .filter(matches_verdict)
-        .take(arguments.limit.unwrap_or(usize::MAX));
-    let rows: Vec<RunRow> = terminal::with_spinner("reading results", || runs.collect());
-    if json {
-        print(&super::json(&rows)?)?;
+    let rows = terminal::with_spinner("reading results", || arguments.read_rows(store, &names));
+
+    let output = if json {
+        super::json(&rows)?
     } else if rows.is_empty() {
-        let store = store.display();
-        print(&match names.len() {
-            0 => format!("No runs in {store}. Create one with `swelkie test`.\n"),
-            found => format!("None of the {found} runs in {store} matches the filters.\n"),
-        })?;
+        explain_empty_list(store, names.len())
     } else {
-        let text = table(&rows, terminal::stdout_width(), display.color);
-        print(&match display.ascii {
-            true => show::ascii(&text),
-            false => text,
-        })?;
-    }
+        format_table(&rows, display)
+    };
+    print(&output)?;
     Ok(ExitStatus::Success)
+}
+
+fn explain_empty_list(store: &Path, stored_runs: usize) -> String {
+    let store = store.display();
+    if stored_runs == 0 {
+        format!("No runs in {store}. Create one with `swelkie test`.\n")
+    } else {
+        format!("None of the {stored_runs} runs in {store} matches the filters.\n")
+    }
+}
+
+fn format_table(rows: &[RunRow], display: &Terminal) -> String {
+    let text = table(rows, terminal::stdout_width(), display.color);
+    if display.ascii {
+        show::ascii(&text)
+    } else {
+        text
+    }
 }

@@ -61,7 +61,7 @@ pub(crate) struct ShowArguments {
 /// Prints the requested view. Returns the exit status.
 pub(crate) fn run(arguments: &ShowArguments) -> Result<ExitStatus> {
     let display = Terminal {
-        width: terminal::stdout_width().unwrap_or(100),
+        width: terminal::stdout_width().unwrap_or(terminal::DEFAULT_WIDTH),
         color: terminal::color_on_stdout(),
         ascii: arguments.ascii || !terminal::supports_unicode(),
     };
@@ -73,6 +73,7 @@ pub(crate) fn run(arguments: &ShowArguments) -> Result<ExitStatus> {
             &display,
         );
     }
+
     let archive = arguments.selection.open()?;
     let output = if let Some(pattern) = &arguments.metrics {
         format_metrics(arguments, &archive, pattern, &display)?
@@ -89,12 +90,12 @@ pub(crate) fn run(arguments: &ShowArguments) -> Result<ExitStatus> {
         terminal::with_spinner("reading messages", || show::run(&archive, &display, detail))
     };
     print(&output)?;
-    let status = archive.report.exit_status;
-    Ok(if arguments.exit_status {
-        status
+
+    if arguments.exit_status {
+        Ok(archive.report.exit_status)
     } else {
-        ExitStatus::Success
-    })
+        Ok(ExitStatus::Success)
+    }
 }
 
 fn format_metrics(
@@ -116,9 +117,11 @@ fn format_metrics(
             swelkie_report::shell::for_run("show", &archive.directory)
         );
     }
-    match arguments.json {
-        true => json(&matching),
-        false => Ok(metrics::render(&matching, display)),
+
+    if arguments.json {
+        json(&matching)
+    } else {
+        Ok(metrics::render(&matching, display))
     }
 }
 
@@ -138,9 +141,11 @@ fn format_value_path(
         }
         error => usage_error(error),
     })?;
-    match arguments.json {
-        true => json(&path),
-        false => Ok(follow::render(&path, display, arguments.all)),
+
+    if arguments.json {
+        json(&path)
+    } else {
+        Ok(follow::render(&path, display, arguments.all))
     }
 }
 

@@ -1,5 +1,6 @@
 //! Aggregates the anomalies and warnings of many runs.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -20,6 +21,20 @@ pub struct AnomalyGroup {
     pub seeds: Vec<u64>,
 }
 
+impl AnomalyGroup {
+    /// Creates a group from the seed of each of its runs.
+    fn new(kind: &str, mut seeds: Vec<u64>) -> AnomalyGroup {
+        let runs = seeds.len() as u64;
+        seeds.sort_unstable();
+        seeds.dedup();
+        AnomalyGroup {
+            kind: kind.to_owned(),
+            runs,
+            seeds,
+        }
+    }
+}
+
 impl fmt::Display for AnomalyGroup {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         let seeds = if self.seeds.len() == 1 {
@@ -34,38 +49,31 @@ impl fmt::Display for AnomalyGroup {
 
 /// Groups the failed runs by kind of anomaly, most frequent first.
 pub fn group_anomalies<'c>(runs: impl IntoIterator<Item = &'c RunResult>) -> Vec<AnomalyGroup> {
-    let mut seeds: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
+    let mut seeds_by_kind: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
     for run in runs.into_iter().filter(|run| run.failed()) {
-        match &run.outcome {
-            RunOutcome::Completed(summary) if summary.anomalies.is_empty() => {
-                seeds
-                    .entry("unexpected-verdict")
-                    .or_default()
-                    .push(run.seed);
-            }
-            RunOutcome::Completed(summary) => {
-                for kind in summary.anomalies.keys() {
-                    seeds.entry(kind).or_default().push(run.seed);
-                }
-            }
-            RunOutcome::Error { .. } => seeds.entry("not-run").or_default().push(run.seed),
-            RunOutcome::Skipped(_) => {}
+        for kind in failure_kinds(run) {
+            seeds_by_kind.entry(kind).or_default().push(run.seed);
         }
     }
-    let groups = seeds.into_iter().map(|(kind, mut seeds)| {
-        let count = seeds.len() as u64;
-        seeds.sort_unstable();
-        seeds.dedup();
-        let kind = kind.to_owned();
-        AnomalyGroup {
-            kind,
-            runs: count,
-            seeds,
-        }
-    });
-    let mut groups: Vec<AnomalyGroup> = groups.collect();
-    groups.sort_by_key(|group| std::cmp::Reverse(group.runs));
+
+    let mut groups: Vec<AnomalyGroup> = seeds_by_kind
+        .into_iter()
+        .map(|(kind, seeds)| AnomalyGroup::new(kind, seeds))
+        .collect();
+    groups.sort_by_key(|group| Reverse(group.runs));
     groups
+}
+
+/// Returns the kinds under which a failed run is grouped.
+fn failure_kinds(run: &RunResult) -> Vec<&str> {
+    match &run.outcome {
+        RunOutcome::Completed(summary) if summary.anomalies.is_empty() => {
+            vec!["unexpected-verdict"]
+        }
+        RunOutcome::Completed(summary) => summary.anomalies.keys().map(String::as_str).collect(),
+        RunOutcome::Error { .. } => vec!["not-run"],
+        RunOutcome::Skipped(_) => Vec::new(),
+    }
 }
 
 /// Merges the warnings of `runs`.
@@ -88,7 +96,9 @@ pub fn named_warnings<'c>(
     test: &TestCase,
     runs: impl IntoIterator<Item = &'c RunResult>,
 ) -> Vec<String> {
-    let named = |warning| format!("{}: {warning}", test.name);
-    let lines = merge_warnings(runs).group_lines();
-    lines.into_iter().map(named).collect()
+    merge_warnings(runs)
+        .group_lines()
+        .into_iter()
+        .map(|warning| format!("{}: {warning}", test.name))
+        .collect()
 }

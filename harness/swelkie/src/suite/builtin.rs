@@ -11,7 +11,9 @@ pub const BUILTIN_SUITES: [(&str, &str); 2] = [
 /// `glomers` selects all tests, and `glomers/3d` selects those whose names start with `3d`.
 #[must_use]
 pub fn find_builtin(name: &str) -> Option<(&'static str, &str)> {
-    let (name, prefix) = name.split_once('/').unwrap_or((name, ""));
-    let suite = BUILTIN_SUITES.iter().find(|suite| suite.0 == name)?;
-    Some((suite.1, prefix))
+    let (suite, prefix) = name.split_once('/').unwrap_or((name, ""));
+    let (_, source) = BUILTIN_SUITES
+        .into_iter()
+        .find(|(known, _)| *known == suite)?;
+    Some((source, prefix))
 }

@@ -1,6 +1,5 @@
 //! Cancellation of a suite or a run by a signal or an exhausted budget.
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use swelkie_protocol::units::exact_duration;
@@ -11,8 +10,6 @@ use super::{SuiteLimits, TestCase};
 pub(crate) struct Cancellation<'a> {
     pub limits: &'a SuiteLimits<'a>,
     start: Instant,
-    /// `true` once the suite's budget is exhausted.
-    expired: AtomicBool,
 }
 
 impl<'a> Cancellation<'a> {
@@ -21,16 +18,14 @@ impl<'a> Cancellation<'a> {
         Cancellation {
             limits,
             start: Instant::now(),
-            expired: AtomicBool::new(false),
         }
     }
 
-    fn is_expired(&self) -> bool {
-        let is_exceeded = |budget| self.start.elapsed() >= budget;
-        if self.limits.budget.is_some_and(is_exceeded) {
-            self.expired.store(true, Ordering::Relaxed);
-        }
-        self.expired.load(Ordering::Relaxed)
+    /// Returns the suite's budget if it is exhausted.
+    fn exhausted_budget(&self) -> Option<Duration> {
+        self.limits
+            .budget
+            .filter(|&budget| self.start.elapsed() >= budget)
     }
 
     /// Returns the reason why the suite must stop, if any.
@@ -38,22 +33,21 @@ impl<'a> Cancellation<'a> {
         if let Some(signal) = (self.limits.stop)() {
             return Some(format!("the suite was interrupted (signal {signal})"));
         }
-        let budget = self.limits.budget.filter(|_| self.is_expired())?;
-        let budget = exact_duration(budget);
+        let budget = exact_duration(self.exhausted_budget()?);
         Some(format!("the suite's budget of {budget} was exhausted"))
     }
 
-    /// Returns the signal with which a run must be interrupted, if any.
-    ///
-    /// `is_expired` is `true` if the run must end for a reason of its own, such as its test's
-    /// budget.
-    pub(crate) fn signal(&self, is_expired: bool) -> Option<i32> {
-        (self.limits.stop)().or_else(|| (is_expired || self.is_expired()).then_some(SIGTERM))
+    /// Returns the signal with which every run must be interrupted, if the suite must stop.
+    pub(crate) fn signal(&self) -> Option<i32> {
+        if let Some(signal) = (self.limits.stop)() {
+            return Some(signal);
+        }
+        self.exhausted_budget().is_some().then_some(SIGTERM)
     }
 }
 
-/// The signal reported to a run whose budget is exhausted.
-const SIGTERM: i32 = 15;
+/// The signal reported to a run that the suite cancels, for example because a budget is exhausted.
+pub(crate) const SIGTERM: i32 = 15;
 
 /// Returns the skip reason for a test that exhausted its budget.
 pub(crate) fn budget_exhausted(test: &TestCase, budget: Duration) -> String {

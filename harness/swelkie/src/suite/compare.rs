@@ -8,119 +8,209 @@ use std::io;
 
 use serde_json::{Map, Value, json};
 use swelkie_checkers::Validity;
-use swelkie_nodes::registry::{self, Guarantees};
+use swelkie_nodes::registry;
 use swelkie_protocol::text::three_digits;
 use swelkie_report::summary::{self, SummaryWriter};
 use swelkie_store::ExitStatus;
 
 use super::table::write_failures;
-use super::{Column, Counts, Results, RunResult, TestCase, TestResults, write_table};
+use super::{Column, Counts, Results, TestCase, TestResults, write_table};
 use crate::options::Target;
 
-/// The metrics by which nodes are compared, as `(sort key, column title, metric name)`. Lower is
-/// better. A name that starts with a dot is prefixed with the name of the workload.
-const METRICS: [(&str, &str, &str); 5] = [
-    ("msgs", "msgs/op", "net.servers.msgs-per-op"),
-    ("median", "median ms", ".stable-latency.p50"),
-    ("max", "max ms", ".stable-latency.max"),
-    ("bytes", "bytes/op", "net.servers.bytes-per-op"),
-    ("lost", "lost", ".anomalies.lost"),
-];
+/// A metric by which nodes are compared. Lower is better.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RankingMetric {
+    /// The messages between nodes, per operation.
+    Messages,
+    /// The median stable latency.
+    MedianLatency,
+    /// The maximum stable latency.
+    MaxLatency,
+    /// The bytes between nodes, per operation.
+    Bytes,
+    /// The number of lost values.
+    Lost,
+}
 
-/// Returns the keys by which a ranking can be sorted.
-#[must_use]
-pub fn sort_keys() -> [&'static str; 5] {
-    METRICS.map(|metric| metric.0)
+impl RankingMetric {
+    /// All metrics, in the order of their columns.
+    pub const ALL: [RankingMetric; 5] = [
+        RankingMetric::Messages,
+        RankingMetric::MedianLatency,
+        RankingMetric::MaxLatency,
+        RankingMetric::Bytes,
+        RankingMetric::Lost,
+    ];
+
+    /// Returns the name of the metric on the command line, and in JSON and CSV.
+    #[must_use]
+    pub fn key(self) -> &'static str {
+        match self {
+            RankingMetric::Messages => "msgs",
+            RankingMetric::MedianLatency => "median",
+            RankingMetric::MaxLatency => "max",
+            RankingMetric::Bytes => "bytes",
+            RankingMetric::Lost => "lost",
+        }
+    }
+
+    /// Returns the metric with the given [`key`](Self::key), if there is one.
+    #[must_use]
+    pub fn from_key(key: &str) -> Option<RankingMetric> {
+        RankingMetric::ALL
+            .into_iter()
+            .find(|metric| metric.key() == key)
+    }
+
+    fn column_title(self) -> &'static str {
+        match self {
+            RankingMetric::Messages => "msgs/op",
+            RankingMetric::MedianLatency => "median ms",
+            RankingMetric::MaxLatency => "max ms",
+            RankingMetric::Bytes => "bytes/op",
+            RankingMetric::Lost => "lost",
+        }
+    }
+
+    /// Returns the name of the metric in the report of a run of `workload`.
+    fn name_in_report(self, workload: &str) -> String {
+        match self {
+            RankingMetric::Messages => "net.servers.msgs-per-op".to_owned(),
+            RankingMetric::MedianLatency => format!("{workload}.stable-latency.p50"),
+            RankingMetric::MaxLatency => format!("{workload}.stable-latency.max"),
+            RankingMetric::Bytes => "net.servers.bytes-per-op".to_owned(),
+            RankingMetric::Lost => format!("{workload}.anomalies.lost"),
+        }
+    }
+
+    fn is_latency(self) -> bool {
+        matches!(
+            self,
+            RankingMetric::MedianLatency | RankingMetric::MaxLatency
+        )
+    }
+}
+
+/// The purpose of a ranking.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RankingKind {
+    /// A comparison of chosen nodes, all of which must be valid.
+    Comparison,
+    /// A survey of all strategies. It is sorted by fault tolerance first, and its exit status
+    /// ignores invalid runs of probabilistic strategies, which do not guarantee delivery.
+    Survey,
 }
 
 /// The results of a comparison, with valid nodes first and the best node at the top.
 pub struct Ranking<'a> {
     /// The results in ranking order.
     pub results: Results<'a>,
-    /// `true` if all strategies are compared.
-    survey: bool,
+    kind: RankingKind,
 }
 
 impl<'a> Ranking<'a> {
-    /// Sorts `results` by one of the [`sort_keys`]. The runs must have kept their
+    /// Sorts `results` by `metric`. The runs must have kept their
     /// [`reports`](super::SuiteLimits::reports).
-    ///
-    /// A `survey` sorts by fault tolerance first, and its exit status ignores invalid runs of
-    /// probabilistic strategies, which do not guarantee delivery.
     #[must_use]
-    pub fn new(mut results: Results<'a>, sort: &str, survey: bool) -> Ranking<'a> {
-        let metric = sort_keys().iter().position(|key| *key == sort).unwrap_or(0);
+    pub fn new(mut results: Results<'a>, metric: RankingMetric, kind: RankingKind) -> Ranking<'a> {
         results.tests.sort_by(|a, b| rank(a, b, metric));
-        if survey {
+        if kind == RankingKind::Survey {
+            // The sort is stable, so nodes with the same tolerance stay ranked by the metric.
             results
                 .tests
                 .sort_by_key(|node| Tolerance::from_test(node.test));
         }
-        let mut ranking = Ranking { results, survey };
-        let all_passed = ranking.guaranteed().all(|node| node.counts().failed == 0);
-        if ranking.results.exit_status == ExitStatus::Failure && all_passed {
-            let is_complete = Counts::from_runs(ranking.results.runs()).skipped == 0;
-            ranking.results.exit_status = if is_complete {
-                ExitStatus::Success
-            } else {
-                ExitStatus::Inconclusive
-            };
-        }
+
+        let mut ranking = Ranking { results, kind };
+        ranking.results.exit_status = ranking.exit_status();
         ranking
+    }
+
+    /// Returns the exit status of the results, ignoring the failures that do not count.
+    fn exit_status(&self) -> ExitStatus {
+        let has_failures = self.guaranteed().any(|node| node.counts().failed > 0);
+        if self.results.exit_status != ExitStatus::Failure || has_failures {
+            return self.results.exit_status;
+        }
+
+        if Counts::from_runs(self.results.runs()).skipped == 0 {
+            ExitStatus::Success
+        } else {
+            ExitStatus::Inconclusive
+        }
     }
 
     /// Returns the nodes whose failures count.
     fn guaranteed(&self) -> impl Iterator<Item = &TestResults<'a>> {
-        let nodes = self.results.tests.iter();
-        nodes.filter(|node| {
-            !self.survey || Tolerance::from_test(node.test) != Tolerance::Probabilistic
+        self.results.tests.iter().filter(|node| match self.kind {
+            RankingKind::Comparison => true,
+            RankingKind::Survey => Tolerance::from_test(node.test) != Tolerance::Probabilistic,
         })
     }
 
     /// Writes the results table, the failures and the warnings.
     pub fn write(&self, out: &mut SummaryWriter) {
-        let results = &self.results;
-        let labels = if self.survey {
-            vec![
-                Column::new("good for", results, |node| {
-                    registry::use_case(&node.test.name)
-                        .unwrap_or_default()
-                        .to_owned()
-                }),
-                Column::new("tolerates", results, |node| {
-                    tolerance_label(node).to_owned()
-                }),
-            ]
-        } else {
-            vec![Column::new("mode", results, |node| {
-                mode(node.test).to_owned()
-            })]
-        };
-        let metrics = METRICS.iter().enumerate().map(|(metric, (_, title, _))| {
-            Column::new(title, results, |node| format_spread(measure(node, metric)))
-        });
-        write_table(out, results, labels, metrics.collect());
-        if !results.tests.is_empty() {
+        write_table(
+            out,
+            &self.results,
+            self.label_columns(),
+            self.metric_columns(),
+        );
+        if !self.results.tests.is_empty() {
             out.line("(msgs, bytes: between nodes, recovery included; ms: until the last read that missed a value)");
         }
+
         for node in self.guaranteed() {
             write_failures(out, node);
         }
-        summary::warnings(out, &results.warnings());
+        summary::warnings(out, &self.results.warnings());
+    }
+
+    fn label_columns(&self) -> Vec<Column> {
+        let results = &self.results;
+        match self.kind {
+            RankingKind::Comparison => {
+                vec![Column::new("mode", results, |node| {
+                    mode(node.test).to_owned()
+                })]
+            }
+            RankingKind::Survey => vec![
+                Column::new("good for", results, |node| use_case(node).to_owned()),
+                Column::new("tolerates", results, |node| {
+                    tolerance_label(node).to_owned()
+                }),
+            ],
+        }
+    }
+
+    fn metric_columns(&self) -> Vec<Column> {
+        RankingMetric::ALL
+            .into_iter()
+            .map(|metric| {
+                Column::new(metric.column_title(), &self.results, |node| {
+                    format_spread(measure(node, metric))
+                })
+            })
+            .collect()
     }
 
     /// Returns the JSON of a suite, with the first seed and the ranking added.
     #[must_use]
     pub fn json(&self) -> Value {
+        let first_seed = self
+            .results
+            .suite
+            .first()
+            .and_then(|test| test.seeds.get(0));
+        let nodes = self
+            .results
+            .tests
+            .iter()
+            .map(|node| Map::from_iter(fields(node)));
+
         let mut json = super::json(&self.results);
-        json["seed"] = json!(
-            self.results
-                .suite
-                .first()
-                .and_then(|test| test.seeds.get(0))
-        );
-        let nodes = self.results.tests.iter();
-        json["nodes"] = nodes.map(|node| Map::from_iter(fields(node))).collect();
+        json["seed"] = json!(first_seed);
+        json["nodes"] = nodes.collect();
         json
     }
 
@@ -131,18 +221,23 @@ impl<'a> Ranking<'a> {
     pub fn csv(&self, out: impl io::Write) -> io::Result<()> {
         let mut csv = csv::Writer::from_writer(out);
         for (index, node) in self.results.tests.iter().enumerate() {
-            let (names, values): (Vec<String>, Vec<Value>) = fields(node).into_iter().unzip();
+            let mut row = fields(node);
+            row.push(("warnings".to_owned(), super::warnings(node.runs).into()));
+
             if index == 0 {
-                csv.write_record(names.iter().map(String::as_str).chain(["warnings"]))?;
+                csv.write_record(row.iter().map(|(name, _)| name))?;
             }
-            let warnings = Value::from(super::warnings(node.runs));
-            csv.write_record(values.iter().chain([&warnings]).map(|value| match value {
-                Value::Null => String::new(),
-                Value::String(text) => text.clone(),
-                other => other.to_string(),
-            }))?;
+            csv.write_record(row.iter().map(|(_, value)| csv_cell(value)))?;
         }
         csv.flush()
+    }
+}
+
+fn csv_cell(value: &Value) -> String {
+    match value {
+        Value::Null => String::new(),
+        Value::String(text) => text.clone(),
+        other => other.to_string(),
     }
 }
 
@@ -164,23 +259,25 @@ impl Tolerance {
         let Target::Builtin(spec) = &test.options.target else {
             return Tolerance::Unknown;
         };
-        match registry::resolve(spec).map(|entry| entry.guarantees) {
-            Err(_) => Tolerance::Unknown,
-            Ok(Guarantees {
-                reaches_all: false, ..
-            }) => Tolerance::Probabilistic,
-            Ok(Guarantees {
-                survives_kill: kill,
-                tolerates_loss: loss,
-                ..
-            }) => match (kill, loss) {
-                (true, true) => Tolerance::LossAndKills,
-                (true, false) => Tolerance::Kills,
-                (false, true) => Tolerance::Loss,
-                (false, false) => Tolerance::FaultFree,
-            },
+        let Ok(entry) = registry::resolve(spec) else {
+            return Tolerance::Unknown;
+        };
+
+        let guarantees = entry.guarantees;
+        if !guarantees.reaches_all {
+            return Tolerance::Probabilistic;
+        }
+        match (guarantees.survives_kill, guarantees.tolerates_loss) {
+            (true, true) => Tolerance::LossAndKills,
+            (true, false) => Tolerance::Kills,
+            (false, true) => Tolerance::Loss,
+            (false, false) => Tolerance::FaultFree,
         }
     }
+}
+
+fn use_case(node: &TestResults) -> &'static str {
+    registry::use_case(&node.test.name).unwrap_or_default()
 }
 
 fn tolerance_label(node: &TestResults) -> &'static str {
@@ -197,8 +294,8 @@ fn tolerance_label(node: &TestResults) -> &'static str {
 
 /// Returns the worst verdict among a node's runs.
 fn validity(node: &TestResults) -> Validity {
-    let runs = node.runs.iter().filter_map(RunResult::summary);
-    runs.map(|run| run.validity)
+    node.summaries()
+        .map(|summary| summary.validity)
         .min()
         .unwrap_or(Validity::Unknown)
 }
@@ -207,90 +304,139 @@ fn mode(test: &TestCase) -> &'static str {
     if test.options.sim { "sim" } else { "live" }
 }
 
-/// Returns the median, minimum and maximum of the metric at index `metric` in [`METRICS`].
-fn measure(node: &TestResults, metric: usize) -> Option<[f64; 3]> {
-    let qualify = |name: &str| match name.starts_with('.') {
-        true => format!("{}{name}", node.test.options.workload),
-        false => name.to_owned(),
-    };
-    let (name, lost) = (qualify(METRICS[metric].2), qualify(".anomalies.lost"));
-    let values = node.runs.iter().filter_map(|run| {
-        let metrics = &run.summary()?.report.as_ref()?.metrics;
-        // Lost values have no latency, so a run that loses values would look faster than it is.
-        let has_losses = metrics.get(&lost).is_some_and(|lost| lost.as_f64() > 0.0);
-        let is_misleading = has_losses && name.contains("latency");
-        metrics.get(&name).filter(|_| !is_misleading)
-    });
-    median_min_max(values.map(|value| value.as_f64()).collect())
+/// The distribution of a metric over the runs of a node.
+#[derive(Clone, Copy, Debug, PartialEq)]
+struct Spread {
+    median: f64,
+    min: f64,
+    max: f64,
 }
 
-/// Orders valid nodes first, then by the median of `metric`, by messages, and by name.
-fn rank(a: &TestResults, b: &TestResults, metric: usize) -> Ordering {
-    let median = |node, metric| measure(node, metric).map_or(f64::INFINITY, |[median, ..]| median);
-    let by_metric = |metric| median(a, metric).total_cmp(&median(b, metric));
-    let is_valid = |node| validity(node) == Validity::Valid;
-    is_valid(b)
-        .cmp(&is_valid(a))
-        .then_with(|| by_metric(metric))
-        .then_with(|| by_metric(0))
-        .then_with(|| a.test.name.cmp(&b.test.name))
-}
+impl Spread {
+    /// Returns the spread of `values`, or `None` if there are none.
+    fn of(mut values: Vec<f64>) -> Option<Spread> {
+        values.sort_by(f64::total_cmp);
+        let min = *values.first()?;
+        let max = *values.last()?;
 
-fn format_spread(spread: Option<[f64; 3]>) -> String {
-    match spread {
-        None => "–".to_owned(),
-        Some([median, low, high]) if low < high => {
-            let [median, low, high] = [median, low, high].map(three_digits);
-            format!("{median} ({low}–{high})")
-        }
-        Some([median, ..]) => three_digits(median),
+        let half = values.len() / 2;
+        let median = if values.len().is_multiple_of(2) {
+            f64::midpoint(values[half - 1], values[half])
+        } else {
+            values[half]
+        };
+        Some(Spread { median, min, max })
     }
 }
 
-/// Returns the fields that describe a node in JSON and CSV.
+/// Returns the spread of `metric`, or `None` if no run of the node has a usable value.
+fn measure(node: &TestResults, metric: RankingMetric) -> Option<Spread> {
+    let workload = &node.test.options.workload;
+    let name = metric.name_in_report(workload);
+    let lost_name = RankingMetric::Lost.name_in_report(workload);
+
+    let mut values = Vec::new();
+    for report in node
+        .summaries()
+        .filter_map(|summary| summary.report.as_ref())
+    {
+        // Lost values have no latency, so a run that loses values would look faster than it is.
+        let has_losses = report
+            .metrics
+            .get(&lost_name)
+            .is_some_and(|lost| lost.as_f64() > 0.0);
+        if has_losses && metric.is_latency() {
+            continue;
+        }
+        if let Some(value) = report.metrics.get(&name) {
+            values.push(value.as_f64());
+        }
+    }
+    Spread::of(values)
+}
+
+/// Orders valid nodes first, then by the median of `metric`, by messages, and by name.
+fn rank(a: &TestResults, b: &TestResults, metric: RankingMetric) -> Ordering {
+    let a_is_valid = validity(a) == Validity::Valid;
+    let b_is_valid = validity(b) == Validity::Valid;
+    b_is_valid
+        .cmp(&a_is_valid)
+        .then_with(|| compare_medians(a, b, metric))
+        .then_with(|| compare_medians(a, b, RankingMetric::Messages))
+        .then_with(|| a.test.name.cmp(&b.test.name))
+}
+
+/// Orders nodes by the median of `metric`. A node without a value comes last.
+fn compare_medians(a: &TestResults, b: &TestResults, metric: RankingMetric) -> Ordering {
+    let median_a = measure(a, metric).map_or(f64::INFINITY, |spread| spread.median);
+    let median_b = measure(b, metric).map_or(f64::INFINITY, |spread| spread.median);
+    median_a.total_cmp(&median_b)
+}
+
+fn format_spread(spread: Option<Spread>) -> String {
+    let Some(spread) = spread else {
+        return "–".to_owned();
+    };
+    let median = three_digits(spread.median);
+    if spread.min < spread.max {
+        format!(
+            "{median} ({}–{})",
+            three_digits(spread.min),
+            three_digits(spread.max)
+        )
+    } else {
+        median
+    }
+}
+
+/// Returns the names and values of the fields that describe a node in JSON and CSV.
 fn fields(node: &TestResults) -> Vec<(String, Value)> {
     let counts = node.counts();
-    let plain = [
-        ("node", json!(node.test.name)),
-        ("mode", json!(mode(node.test))),
-        ("validity", json!(validity(node))),
-        ("runs", json!(counts.completed())),
-        ("failed", json!(counts.failed)),
+    let mut fields = vec![
+        ("node".to_owned(), json!(node.test.name)),
+        ("mode".to_owned(), json!(mode(node.test))),
+        ("validity".to_owned(), json!(validity(node))),
+        ("runs".to_owned(), json!(counts.completed())),
+        ("failed".to_owned(), json!(counts.failed)),
     ];
-    let mut fields = plain.map(|(name, value)| (name.to_owned(), value)).to_vec();
-    for (metric, key) in sort_keys().iter().enumerate() {
+
+    for metric in RankingMetric::ALL {
+        let key = metric.key();
         let spread = measure(node, metric);
-        for (index, suffix) in ["", "_low", "_high"].into_iter().enumerate() {
-            let value = spread.map(|spread| spread[index]);
-            fields.push((format!("{key}{suffix}"), json!(value)));
-        }
+        fields.extend([
+            (key.to_owned(), json!(spread.map(|spread| spread.median))),
+            (format!("{key}_low"), json!(spread.map(|spread| spread.min))),
+            (
+                format!("{key}_high"),
+                json!(spread.map(|spread| spread.max)),
+            ),
+        ]);
     }
     fields
 }
 
-/// Returns the median, minimum and maximum, or `None` if `values` is empty.
-fn median_min_max(mut values: Vec<f64>) -> Option<[f64; 3]> {
-    values.sort_by(f64::total_cmp);
-    let (&low, &high) = (values.first()?, values.last()?);
-    let half = values.len() / 2;
-    let median = match values.len().is_multiple_of(2) {
-        true => f64::midpoint(values[half - 1], values[half]),
-        false => values[half],
-    };
-    Some([median, low, high])
-}
-
 #[cfg(test)]
 mod tests {
-    use super::median_min_max;
+    use super::Spread;
 
     #[test]
     fn median_min_max_of_samples() {
         assert_eq!(
-            median_min_max(vec![4.0, 1.0, 2.0, 3.0]),
-            Some([2.5, 1.0, 4.0])
+            Spread::of(vec![4.0, 1.0, 2.0, 3.0]),
+            Some(Spread {
+                median: 2.5,
+                min: 1.0,
+                max: 4.0
+            })
         );
-        assert_eq!(median_min_max(vec![7.0, 1.0, 2.0]), Some([2.0, 1.0, 7.0]));
-        assert_eq!(median_min_max(Vec::new()), None);
+        assert_eq!(
+            Spread::of(vec![7.0, 1.0, 2.0]),
+            Some(Spread {
+                median: 2.0,
+                min: 1.0,
+                max: 7.0
+            })
+        );
+        assert_eq!(Spread::of(Vec::new()), None);
     }
 }

@@ -33,6 +33,7 @@ impl Expectation {
         if matches!(report.exit_status, ExitStatus::Usage | ExitStatus::Internal) {
             return Some(format!("expected {self}; {}", report.headline));
         }
+
         if report.validity != self.validity {
             let found = validity_name(report.validity);
             return Some(match self.validity {
@@ -40,15 +41,24 @@ impl Expectation {
                 _ => format!("expected {self}, found {found}: {}", report.headline),
             });
         }
-        let mut kinds = report.anomalies.iter().map(|anomaly| &*anomaly.kind);
-        let expected = |kind: &str| self.kinds.iter().any(|expected| expected == kind);
-        if self.kinds.is_empty() || kinds.any(expected) {
+
+        if self.accepts_anomalies(report) {
             return None;
         }
         Some(format!(
             "expected {self}, found other anomalies: {}",
             report.headline
         ))
+    }
+
+    fn accepts_anomalies(&self, report: &Report) -> bool {
+        if self.kinds.is_empty() {
+            return true;
+        }
+        report
+            .anomalies
+            .iter()
+            .any(|anomaly| self.kinds.iter().any(|kind| *kind == *anomaly.kind))
     }
 }
 
@@ -63,7 +73,7 @@ impl fmt::Display for Expectation {
 }
 
 /// Returns the name of a verdict as used in suite files.
-pub(crate) fn validity_name(validity: Validity) -> &'static str {
+fn validity_name(validity: Validity) -> &'static str {
     match validity {
         Validity::Valid => "valid",
         Validity::Invalid => "invalid",

@@ -37,12 +37,16 @@ pub fn summary_json(results: &Results) -> Value {
 
 fn test_summary(results: &TestResults, all: &Results) -> Value {
     let TestResults { test, runs } = *results;
-    let worst = worst(&test.options, runs).into_iter().map(|(name, worst)| {
-        let value = json!({ "value": metric_json(worst.value), "seed": worst.seed });
-        (name, value)
-    });
+    let worst_metrics: Map<String, Value> = worst(&test.options, runs)
+        .into_iter()
+        .map(|(name, worst)| {
+            let value = json!({ "value": metric_json(worst.value), "seed": worst.seed });
+            (name, value)
+        })
+        .collect();
     let failure_rate = results.failure_rate();
     let interval = failure_rate.interval(Confidence::P95);
+
     json!({
         "name": test.name,
         "workload": test.options.workload,
@@ -58,7 +62,7 @@ fn test_summary(results: &TestResults, all: &Results) -> Value {
             "confidence": 0.95,
         },
         "anomalies": group_anomalies(runs),
-        "worst": worst.collect::<Map<String, Value>>(),
+        "worst": worst_metrics,
     })
 }
 
@@ -74,17 +78,20 @@ fn run_json(run: &RunResult) -> Value {
     let mut entry = json!({
         "seed": run.seed,
         "repetition": run.repetition,
-        "outcome": run.status(),
+        "outcome": run.status().name(),
         "description": run.description(),
         "command": run.command,
     });
+
     if let Some(summary) = run.summary() {
         entry["validity"] = json!(summary.validity);
         entry["exit_status"] = json!(summary.exit_status);
         entry["anomalies"] = json!(summary.anomalies);
-        let metrics = summary.metrics.iter();
-        let metrics = metrics.map(|(name, &metric)| (name.clone(), metric_json(metric)));
-        entry["metrics"] = metrics.collect::<Map<String, Value>>().into();
+        entry["metrics"] = summary
+            .metrics
+            .iter()
+            .map(|(name, &metric)| (name.clone(), metric_json(metric)))
+            .collect();
         entry["run"] = json!({ "wall_s": summary.wall_s, "directory": summary.directory });
     }
     entry

@@ -17,8 +17,22 @@ pub(crate) struct Job {
     pub repetition: u32,
     /// The position of the run in the wave's start order.
     pub order: u64,
-    /// The start time and the budget of the test, if it has a budget.
-    pub deadline: Option<(Instant, Duration)>,
+    /// The deadline of the test, if it has a budget.
+    pub deadline: Option<Deadline>,
+}
+
+/// The wall-time limit for all runs of a test.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Deadline {
+    /// The time at which the test's first run started.
+    start: Instant,
+    pub budget: Duration,
+}
+
+impl Deadline {
+    pub(crate) fn has_passed(self) -> bool {
+        self.start.elapsed() >= self.budget
+    }
 }
 
 /// The runs of a wave that have not started yet.
@@ -27,33 +41,72 @@ pub(crate) struct RunQueue<'a> {
     wave: Vec<QueuedTest>,
     /// The indices in `wave` of the tests that may have runs left. The first one is next.
     pending: VecDeque<usize>,
-    order: u64,
+    /// The number of runs started so far, over all tests.
+    started: u64,
     closed: bool,
 }
 
 /// The state of one test in a wave.
 struct QueuedTest {
+    /// The index of the test in the suite.
     test: usize,
     /// The number of runs started so far.
     started: u64,
+    /// The time at which the test reached the front of the queue.
     start: Option<Instant>,
-    /// `true` if the test's budget is exhausted.
+    /// `true` if runs were left when the test's budget was exhausted.
     is_expired: bool,
 }
 
-impl<'a> RunQueue<'a> {
-    pub(crate) fn new(tests: &'a [TestCase], wave: &[usize]) -> RunQueue<'a> {
-        let queued = |&test: &usize| QueuedTest {
+impl QueuedTest {
+    fn new(test: usize) -> QueuedTest {
+        QueuedTest {
             test,
             started: 0,
             start: None,
             is_expired: false,
-        };
+        }
+    }
+
+    /// Takes the next run of `test`, or returns `None` if the test is out of runs or out of time.
+    #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
+    fn next_job(&mut self, test: &TestCase, order: u64) -> Option<Job> {
+        let start = *self.start.get_or_insert_with(Instant::now);
+        let (seed, repetition) = test.nth_run(self.started)?;
+
+        let elapsed = start.elapsed();
+        if test.budget.is_some_and(|budget| elapsed >= budget) {
+            self.is_expired = true;
+            return None;
+        }
+        // At least one run starts, however short the duration is.
+        let is_duration_over = test
+            .seeds
+            .duration()
+            .is_some_and(|duration| elapsed >= duration);
+        if is_duration_over && self.started > 0 {
+            return None;
+        }
+
+        self.started += 1;
+        Some(Job {
+            test: self.test,
+            seed,
+            repetition,
+            order,
+            deadline: test.budget.map(|budget| Deadline { start, budget }),
+        })
+    }
+}
+
+impl<'a> RunQueue<'a> {
+    /// Creates a queue of the runs of `wave`, which holds indices into `tests`.
+    pub(crate) fn new(tests: &'a [TestCase], wave: &[usize]) -> RunQueue<'a> {
         RunQueue {
             tests,
-            wave: wave.iter().map(queued).collect(),
+            wave: wave.iter().copied().map(QueuedTest::new).collect(),
             pending: (0..wave.len()).collect(),
-            order: 0,
+            started: 0,
             closed: false,
         }
     }
@@ -64,46 +117,28 @@ impl<'a> RunQueue<'a> {
     }
 
     /// Takes the next run, or returns `None` if the wave is exhausted or the queue is closed.
-    #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
     pub(crate) fn next(&mut self) -> Option<Job> {
-        while !self.closed
-            && let Some(&index) = self.pending.front()
-        {
+        if self.closed {
+            return None;
+        }
+        while let Some(&index) = self.pending.front() {
             let queued = &mut self.wave[index];
-            let test = &self.tests[queued.test];
-            let start = *queued.start.get_or_insert_with(Instant::now);
-            let elapsed = start.elapsed();
-            let next = test.nth_run(queued.started);
-            queued.is_expired |=
-                next.is_some() && test.budget.is_some_and(|budget| elapsed >= budget);
-            let is_duration_over = test
-                .seeds
-                .duration()
-                .is_some_and(|duration| elapsed >= duration);
-            // At least one run starts, however short the duration is.
-            let is_done = queued.is_expired || is_duration_over && queued.started > 0;
-            let Some((seed, repetition)) = next.filter(|_| !is_done) else {
-                self.pending.pop_front();
-                continue;
-            };
-            queued.started += 1;
-            self.order += 1;
-            return Some(Job {
-                test: queued.test,
-                seed,
-                repetition,
-                order: self.order,
-                deadline: test.budget.map(|budget| (start, budget)),
-            });
+            if let Some(job) = queued.next_job(&self.tests[queued.test], self.started) {
+                self.started += 1;
+                return Some(job);
+            }
+            self.pending.pop_front();
         }
         None
     }
 
-    /// Returns the skip reason if the test was cut short by its own budget.
-    pub(crate) fn skip_reason(&self, test: usize) -> Option<String> {
-        let queued = self.wave.iter().find(|queued| queued.test == test)?;
-        let test = &self.tests[queued.test];
-        let budget = test.budget.filter(|_| queued.is_expired)?;
-        Some(budget_exhausted(test, budget))
+    /// Returns the skip reason if the test at `index` was cut short by its own budget.
+    pub(crate) fn skip_reason(&self, index: usize) -> Option<String> {
+        let queued = self.wave.iter().find(|queued| queued.test == index)?;
+        if !queued.is_expired {
+            return None;
+        }
+        let test = &self.tests[index];
+        Some(budget_exhausted(test, test.budget?))
     }
 }

@@ -6,7 +6,7 @@ use swelkie_lab::interval::Proportion;
 use swelkie_store::ExitStatus;
 
 use super::aggregate::merge_warnings;
-use super::{Counts, RunResult, TestCase, exit_status, named_warnings};
+use super::{Counts, RunResult, RunSummary, TestCase, exit_status, named_warnings};
 
 /// The results of a suite, a sweep, a comparison or a hunt.
 pub struct Results<'a> {
@@ -79,6 +79,11 @@ impl<'a> TestResults<'a> {
     #[must_use]
     pub fn counts(&self) -> Counts {
         Counts::from_runs(self.runs)
+    }
+
+    /// Returns the summaries of the runs that completed.
+    pub(super) fn summaries(&self) -> impl Iterator<Item = &'a RunSummary> {
+        self.runs.iter().filter_map(RunResult::summary)
     }
 
     /// Returns the first run that failed.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use swelkie_checkers::{Metric, Validity};
 use swelkie_report::warnings::Warnings;
@@ -42,6 +43,38 @@ pub enum RunOutcome {
     Skipped(String),
 }
 
+/// The outcome of a run, relative to the expectation of its test.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RunStatus {
+    /// The run completed as expected.
+    Passed,
+    /// The run did not meet its expectation or could not be executed.
+    Failed,
+    /// The run was skipped or canceled.
+    Skipped,
+}
+
+impl RunStatus {
+    /// Returns `passed`, `failed` or `skipped`.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            RunStatus::Passed => "passed",
+            RunStatus::Failed => "failed",
+            RunStatus::Skipped => "skipped",
+        }
+    }
+}
+
+/// The number of client operations in a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct OperationCounts {
+    /// The operations that succeeded.
+    pub ok: u64,
+    /// All operations.
+    pub total: u64,
+}
+
 /// A summary of a completed run, small enough to keep for a million runs.
 #[derive(Clone, Debug)]
 pub struct RunSummary {
@@ -61,8 +94,8 @@ pub struct RunSummary {
     pub maelstrom_rejections: Vec<String>,
     /// The metrics shown in the results table, by name.
     pub metrics: BTreeMap<String, Metric>,
-    /// The number of successful operations, and the total number of operations.
-    pub operations: (u64, u64),
+    /// The number of client operations.
+    pub operations: OperationCounts,
     /// The wall time in seconds.
     pub wall_s: f64,
     /// The run's directory, or `None` if the run was not stored.
@@ -75,26 +108,22 @@ impl RunResult {
     /// Returns `true` if the run completed as expected.
     #[must_use]
     pub fn passed(&self) -> bool {
-        matches!(&self.outcome, RunOutcome::Completed(summary) if summary.mismatch.is_none())
+        self.status() == RunStatus::Passed
     }
 
     /// Returns `true` if the run did not meet its expectation or could not be executed.
     #[must_use]
     pub fn failed(&self) -> bool {
-        match &self.outcome {
-            RunOutcome::Completed(summary) => summary.mismatch.is_some(),
-            RunOutcome::Error { .. } => true,
-            RunOutcome::Skipped(_) => false,
-        }
+        self.status() == RunStatus::Failed
     }
 
-    /// Returns `passed`, `failed` or `skipped`.
+    /// Returns whether the run passed, failed or was skipped.
     #[must_use]
-    pub fn status(&self) -> &'static str {
-        match (self.passed(), self.failed()) {
-            (true, _) => "passed",
-            (_, true) => "failed",
-            _ => "skipped",
+    pub fn status(&self) -> RunStatus {
+        match &self.outcome {
+            RunOutcome::Completed(summary) if summary.mismatch.is_none() => RunStatus::Passed,
+            RunOutcome::Completed(_) | RunOutcome::Error { .. } => RunStatus::Failed,
+            RunOutcome::Skipped(_) => RunStatus::Skipped,
         }
     }
 
@@ -136,40 +165,65 @@ impl RunSummary {
         if mismatch.is_none() {
             // Drop per-link details of passed runs to save memory, because there may be many.
             report.links = Vec::new();
-            report
-                .faults
-                .iter_mut()
-                .for_each(|fault| fault.affected_nodes.clear());
+            for fault in &mut report.faults {
+                fault.affected_nodes.clear();
+            }
         }
-        let mut anomalies = BTreeMap::new();
-        for anomaly in &report.anomalies {
-            *anomalies.entry(anomaly.kind.to_string()).or_insert(0) += anomaly.count();
-        }
-        let metric = |name: String| {
-            let metric = report.metrics.get(&name)?;
-            Some((name, metric))
+
+        let maelstrom_rejections = ViolationReport::rejected_by_maelstrom(&report.violations)
+            .into_iter()
+            .map(str::to_owned)
+            .collect();
+        let operations = OperationCounts {
+            ok: counter(&report, "ops.ok"),
+            total: counter(&report, "ops.count"),
         };
-        let tracked = tracked_metrics(&test.options);
-        let count = |name| report.metrics.get(name).map_or(0.0, |value| value.as_f64()) as u64;
+
         RunSummary {
             validity: report.validity,
             exit_status: report.exit_status,
             headline: report.headline.clone(),
-            anomalies,
+            anomalies: count_anomalies(&report),
             warnings: Warnings::from_report(&report),
-            maelstrom_rejections: ViolationReport::rejected_by_maelstrom(&report.violations)
-                .into_iter()
-                .map(str::to_owned)
-                .collect(),
-            metrics: tracked
-                .into_iter()
-                .filter_map(|(name, _)| metric(name))
-                .collect(),
-            operations: (count("ops.ok"), count("ops.count")),
+            maelstrom_rejections,
+            metrics: tracked_values(&report, test),
+            operations,
             wall_s: report.run.wall_s,
             directory: report.run.directory.clone(),
             report: (keep_report || mismatch.is_some()).then_some(report),
             mismatch,
         }
     }
+
+    pub(super) fn wall_time(&self) -> Duration {
+        Duration::try_from_secs_f64(self.wall_s).unwrap_or_default()
+    }
+}
+
+/// Returns the number of anomalies of each kind.
+fn count_anomalies(report: &Report) -> BTreeMap<String, u64> {
+    let mut counts = BTreeMap::new();
+    for anomaly in &report.anomalies {
+        *counts.entry(anomaly.kind.to_string()).or_insert(0) += anomaly.count();
+    }
+    counts
+}
+
+/// Returns the values in `report` of the metrics that `test` tracks.
+fn tracked_values(report: &Report, test: &TestCase) -> BTreeMap<String, Metric> {
+    tracked_metrics(&test.options)
+        .into_iter()
+        .filter_map(|tracked| {
+            let value = report.metrics.get(&tracked.name)?;
+            Some((tracked.name, value))
+        })
+        .collect()
+}
+
+/// Returns the value of the counter metric `name`, or 0 if the report lacks it.
+fn counter(report: &Report, name: &str) -> u64 {
+    report
+        .metrics
+        .get(name)
+        .map_or(0, |value| value.as_f64() as u64)
 }

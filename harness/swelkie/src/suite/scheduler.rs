@@ -14,7 +14,7 @@
 //! verdict is reported as skipped with that reason.
 
 use std::sync::atomic::AtomicU64;
-use std::sync::mpsc::{self, RecvTimeoutError};
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
@@ -24,8 +24,11 @@ use swelkie_engine::Progress;
 use super::cancellation::Cancellation;
 use super::executor::{DefaultExecutor, Executor};
 use super::queue::{Job, RunQueue};
-use super::worker::{Worker, WorkerEvent};
+use super::worker::{FinishedRun, Worker, WorkerEvent};
 use super::{RunOutcome, RunResult, TestCase};
+
+/// The longest time between two calls of [`Watcher::on_progress`].
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Resource limits and stop conditions of a suite.
 pub struct SuiteLimits<'a> {
@@ -48,8 +51,19 @@ pub struct SuiteState<'a> {
     pub done: u64,
     /// The number of failed runs.
     pub failed: u64,
-    /// The test, seed and progress of the current live run, if there is one.
-    pub live: Option<(&'a TestCase, u64, &'a Progress)>,
+    /// The current live run, if there is one.
+    pub live: Option<LiveRun<'a>>,
+}
+
+/// A live run that is in progress.
+#[derive(Clone, Copy, Debug)]
+pub struct LiveRun<'a> {
+    /// The test that the run belongs to.
+    pub test: &'a TestCase,
+    /// The seed of the run.
+    pub seed: u64,
+    /// The latest progress of the run.
+    pub progress: &'a Progress,
 }
 
 /// An observer of a suite.
@@ -89,7 +103,8 @@ pub fn run_suite_with(
     executor: &dyn Executor,
     watcher: &mut dyn Watcher,
 ) -> Vec<RunResult> {
-    let (cancellation, kept_reports) = (Cancellation::start(limits), AtomicU64::new(0));
+    let cancellation = Cancellation::start(limits);
+    let kept_reports = AtomicU64::new(0);
     let mut scheduler = Scheduler {
         tests,
         limits,
@@ -102,6 +117,7 @@ pub fn run_suite_with(
         failed: 0,
         stop_reason: None,
     };
+
     while let Some(wave) = scheduler.next_wave() {
         scheduler.run_wave(&wave);
     }
@@ -128,37 +144,54 @@ impl Scheduler<'_> {
     /// Returns the tests to run next: all simulated tests that are ready, or else one live test.
     /// Marks tests that can no longer run as skipped.
     fn next_wave(&mut self) -> Option<Vec<usize>> {
-        loop {
-            let pending = (0..self.tests.len()).filter(|&test| self.runs[test].is_none());
-            let pending: Vec<usize> = pending.collect();
-            if pending.is_empty() {
-                return None;
-            }
-            self.stop_reason = self
-                .stop_reason
-                .take()
-                .or_else(|| self.cancellation.stop_reason());
-            let blocked: Vec<(usize, String)> = pending
-                .iter()
-                .filter_map(|&test| Some((test, self.skip_reason(test)?)))
-                .collect();
-            if !blocked.is_empty() {
-                blocked
-                    .iter()
-                    .for_each(|(test, reason)| self.skip(*test, reason));
-                continue;
-            }
-            let ready = |test: &usize| {
-                let needed = self.tests[*test].needs;
-                needed.is_none_or(|needed| self.runs[needed].is_some())
-            };
-            let mut ready: Vec<usize> = pending.into_iter().filter(ready).collect();
-            match ready.iter().any(|&test| self.is_parallel(test)) {
-                true => ready.retain(|&test| self.is_parallel(test)),
-                false => ready.truncate(1),
-            }
-            return Some(ready);
+        // Skipping a test can block the tests that depend on it.
+        while self.skip_blocked_tests() {}
+
+        let pending = self.pending_tests();
+        if pending.is_empty() {
+            return None;
         }
+
+        let mut ready: Vec<usize> = pending
+            .into_iter()
+            .filter(|&test| self.is_ready(test))
+            .collect();
+        if ready.iter().any(|&test| self.is_parallel(test)) {
+            ready.retain(|&test| self.is_parallel(test));
+        } else {
+            ready.truncate(1);
+        }
+        Some(ready)
+    }
+
+    /// Skips the pending tests that can no longer run. Returns `true` if there were any.
+    fn skip_blocked_tests(&mut self) -> bool {
+        if self.stop_reason.is_none() {
+            self.stop_reason = self.cancellation.stop_reason();
+        }
+
+        let blocked: Vec<(usize, String)> = self
+            .pending_tests()
+            .into_iter()
+            .filter_map(|test| self.skip_reason(test).map(|reason| (test, reason)))
+            .collect();
+        for (test, reason) in &blocked {
+            self.skip(*test, reason);
+        }
+        !blocked.is_empty()
+    }
+
+    fn pending_tests(&self) -> Vec<usize> {
+        (0..self.tests.len())
+            .filter(|&test| self.runs[test].is_none())
+            .collect()
+    }
+
+    /// Returns `true` unless the test has a dependency that is still pending.
+    fn is_ready(&self, test: usize) -> bool {
+        self.tests[test]
+            .needs
+            .is_none_or(|needed| self.runs[needed].is_some())
     }
 
     fn is_parallel(&self, test: usize) -> bool {
@@ -184,9 +217,8 @@ impl Scheduler<'_> {
 
     fn skip(&mut self, index: usize, reason: &str) {
         let runs = skipped_runs(index, &self.tests[index], 0, reason);
-        self.done += runs.len() as u64;
         for run in &runs {
-            self.watcher.on_run_finished(&self.tests[index], run);
+            self.report_finished(run);
         }
         self.runs[index] = Some(runs);
     }
@@ -199,7 +231,6 @@ impl Scheduler<'_> {
             1
         };
         let queue = Mutex::new(RunQueue::new(self.tests, wave));
-        let (sender, receiver) = mpsc::channel();
         let worker = Worker {
             tests: self.tests,
             executor: self.executor,
@@ -207,73 +238,86 @@ impl Scheduler<'_> {
             cancellation: self.cancellation,
             kept_reports: self.kept_reports,
         };
-        let mut finished: Vec<(u64, RunResult)> = Vec::new();
-        thread::scope(|scope| {
+
+        let (sender, receiver) = mpsc::channel();
+        let mut finished = thread::scope(|scope| {
             for _ in 0..jobs {
-                let (worker, sender) = (&worker, sender.clone());
+                let worker = &worker;
+                let sender = sender.clone();
                 scope.spawn(move || worker.work(&sender));
             }
+            // The channel must disconnect when the last worker exits.
             drop(sender);
-            let mut live: Option<(Job, Progress)> = None;
-            loop {
-                match receiver.recv_timeout(Duration::from_millis(100)) {
-                    Ok(WorkerEvent::Finished(order, run)) => {
-                        live = None;
-                        self.done += 1;
-                        self.failed += u64::from(run.failed());
-                        self.watcher.on_run_finished(&self.tests[run.test], &run);
-                        finished.push((order, *run));
-                    }
-                    Ok(WorkerEvent::Progress(job, progress)) => live = Some((job, progress)),
-                    Ok(WorkerEvent::Line(line)) => self.watcher.on_line(&line),
-                    Err(RecvTimeoutError::Timeout) => {}
-                    Err(RecvTimeoutError::Disconnected) => break,
-                }
-                let live = live.as_ref();
-                self.watcher.on_progress(&SuiteState {
-                    done: self.done,
-                    failed: self.failed,
-                    live: live.map(|(job, progress)| (&self.tests[job.test], job.seed, progress)),
-                });
-            }
+            self.receive_runs(&receiver)
         });
-        finished.sort_by_key(|(order, _)| *order);
+
+        finished.sort_by_key(|run| run.order);
+        let runs = finished.into_iter().map(|run| run.result).collect();
         let queue = queue.into_inner().unwrap_or_else(PoisonError::into_inner);
-        self.finish_wave(wave, finished, &queue);
+        self.finish_wave(wave, runs, &queue);
+    }
+
+    /// Forwards events to the watcher until all workers have exited. Returns the finished runs.
+    fn receive_runs(&mut self, events: &Receiver<WorkerEvent>) -> Vec<FinishedRun> {
+        let mut finished = Vec::new();
+        let mut live: Option<(Job, Progress)> = None;
+        loop {
+            match events.recv_timeout(PROGRESS_INTERVAL) {
+                Ok(WorkerEvent::Finished(run)) => {
+                    live = None;
+                    self.report_finished(&run.result);
+                    finished.push(*run);
+                }
+                Ok(WorkerEvent::Progress(job, progress)) => live = Some((job, progress)),
+                Ok(WorkerEvent::Line(line)) => self.watcher.on_line(&line),
+                Err(RecvTimeoutError::Timeout) => {}
+                Err(RecvTimeoutError::Disconnected) => return finished,
+            }
+
+            let live_run = live.as_ref().map(|(job, progress)| LiveRun {
+                test: &self.tests[job.test],
+                seed: job.seed,
+                progress,
+            });
+            self.watcher.on_progress(&SuiteState {
+                done: self.done,
+                failed: self.failed,
+                live: live_run,
+            });
+        }
+    }
+
+    /// Counts a run that finished or was skipped, and passes it to the watcher.
+    fn report_finished(&mut self, run: &RunResult) {
+        self.done += 1;
+        if run.failed() {
+            self.failed += 1;
+        }
+        self.watcher.on_run_finished(&self.tests[run.test], run);
     }
 
     /// Stores the results of a wave by test, and marks the runs that never started as skipped.
-    fn finish_wave(
-        &mut self,
-        wave: &[usize],
-        mut finished: Vec<(u64, RunResult)>,
-        queue: &RunQueue,
-    ) {
-        let first_failed = finished.iter().position(|(_, run)| run.failed());
-        if let Some(first) = first_failed.filter(|_| self.limits.fail_fast) {
-            let run = &finished[first].1;
+    ///
+    /// `finished` must be in start order.
+    fn finish_wave(&mut self, wave: &[usize], mut finished: Vec<RunResult>, queue: &RunQueue) {
+        if self.limits.fail_fast
+            && let Some(first_failed) = finished.iter().position(RunResult::failed)
+        {
+            let run = &finished[first_failed];
             let test = &self.tests[run.test].name;
             self.stop_reason = Some(format!("an earlier run failed (`{test}`, {})", run.name()));
             // Discard later runs, because which of them had started depends on the number of jobs.
-            finished.truncate(first + 1);
+            finished.truncate(first_failed + 1);
         } else {
             self.stop_reason = self.cancellation.stop_reason();
         }
+
         for &test in wave {
-            let of_test = finished.extract_if(.., |(_, run)| run.test == test);
-            let mut runs: Vec<RunResult> = of_test.map(|(_, run)| run).collect();
-            let reason = match (&self.stop_reason, queue.skip_reason(test)) {
-                (_, Some(reason)) => Some(reason),
-                (Some(stop_reason), None) => Some(stop_reason.clone()),
-                (None, None) => None,
-            };
-            if let Some(reason) = reason {
-                runs.extend(skipped_runs(
-                    test,
-                    &self.tests[test],
-                    runs.len() as u64,
-                    &reason,
-                ));
+            let mut runs: Vec<RunResult> =
+                finished.extract_if(.., |run| run.test == test).collect();
+            if let Some(reason) = queue.skip_reason(test).or_else(|| self.stop_reason.clone()) {
+                let done = runs.len() as u64;
+                runs.extend(skipped_runs(test, &self.tests[test], done, &reason));
             }
             self.runs[test] = Some(runs);
         }
@@ -285,16 +329,21 @@ fn skipped_runs(index: usize, test: &TestCase, done: u64, reason: &str) -> Vec<R
     // A test that is limited only by time has no missing runs once it has started.
     let total = test.len().unwrap_or(1);
     let listed = total.min(done.saturating_add(MAX_LISTED_SKIPS));
-    let remaining = (done..listed).map_while(|position| test.nth_run(position));
-    let run = |(seed, repetition)| RunResult {
-        test: index,
-        seed,
-        repetition,
-        command: (test.reproduce)(seed),
-        outcome: RunOutcome::Skipped(reason.to_owned()),
-    };
-    let mut runs: Vec<RunResult> = remaining.map(run).collect();
-    if let Some(last) = runs.last_mut().filter(|_| listed < total) {
+
+    let mut runs: Vec<RunResult> = (done..listed)
+        .map_while(|position| test.nth_run(position))
+        .map(|(seed, repetition)| RunResult {
+            test: index,
+            seed,
+            repetition,
+            command: (test.reproduce)(seed),
+            outcome: RunOutcome::Skipped(reason.to_owned()),
+        })
+        .collect();
+
+    if listed < total
+        && let Some(last) = runs.last_mut()
+    {
         let rest = total - listed;
         last.outcome = RunOutcome::Skipped(format!("{reason} (and {rest} more runs, not listed)"));
     }

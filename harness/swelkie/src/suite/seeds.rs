@@ -1,5 +1,6 @@
 //! The seeds of a test.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// The seeds with which a test runs.
@@ -55,29 +56,63 @@ impl Seeds {
 pub fn format_seeds(seeds: impl IntoIterator<Item = u64>) -> String {
     /// The maximum number of ranges listed.
     const MAX_RANGES: usize = 8;
-    let mut seeds: Vec<u64> = seeds.into_iter().collect();
-    seeds.sort_unstable();
-    seeds.dedup();
-    let mut ranges: Vec<(u64, u64)> = Vec::new();
-    for seed in seeds {
-        match ranges.last_mut() {
-            Some((_, last)) if last.checked_add(1) == Some(seed) => *last = seed,
-            _ => ranges.push((seed, seed)),
-        }
+
+    let ranges = SeedRange::group(seeds);
+    let (listed, unlisted) = ranges.split_at(ranges.len().min(MAX_RANGES));
+    let items: Vec<String> = listed.iter().flat_map(SeedRange::items).collect();
+
+    match unlisted.iter().map(SeedRange::count).sum::<u64>() {
+        0 => items.join(", "),
+        rest => format!("{} and {rest} more", items.join(", ")),
     }
-    let format_range = |&(first, last): &(u64, u64)| match last - first {
-        0 => first.to_string(),
-        1 => format!("{first}, {last}"),
-        _ => format!("{first}…{last}"),
-    };
-    let listed: Vec<String> = ranges.iter().take(MAX_RANGES).map(format_range).collect();
-    let rest: u64 = ranges
-        .iter()
-        .skip(MAX_RANGES)
-        .map(|(first, last)| (last - first).saturating_add(1))
-        .sum();
-    match rest {
-        0 => listed.join(", "),
-        rest => format!("{} and {rest} more", listed.join(", ")),
+}
+
+/// Formats seeds for a table cell, which is shorter than [`format_seeds`]: `1…20, 31, 40, 52, …`.
+pub(super) fn format_seeds_briefly(seeds: impl IntoIterator<Item = u64>) -> String {
+    /// The maximum number of seeds, or ranges of seeds, listed.
+    const MAX_ITEMS: usize = 4;
+
+    let ranges = SeedRange::group(seeds);
+    let mut items = ranges.iter().flat_map(SeedRange::items);
+    let mut listed: Vec<String> = items.by_ref().take(MAX_ITEMS).collect();
+    if items.next().is_some() {
+        listed.push("…".to_owned());
+    }
+    listed.join(", ")
+}
+
+/// An inclusive range of consecutive seeds.
+struct SeedRange {
+    first: u64,
+    last: u64,
+}
+
+impl SeedRange {
+    /// Groups the distinct `seeds` into maximal ranges, in ascending order.
+    fn group(seeds: impl IntoIterator<Item = u64>) -> Vec<SeedRange> {
+        let mut ranges: Vec<SeedRange> = Vec::new();
+        for seed in BTreeSet::from_iter(seeds) {
+            match ranges.last_mut() {
+                Some(range) if range.last + 1 == seed => range.last = seed,
+                _ => ranges.push(SeedRange {
+                    first: seed,
+                    last: seed,
+                }),
+            }
+        }
+        ranges
+    }
+
+    fn count(&self) -> u64 {
+        (self.last - self.first).saturating_add(1)
+    }
+
+    /// Returns the range as items of a list. Only three or more seeds are abbreviated.
+    fn items(&self) -> Vec<String> {
+        match self.count() {
+            1 => vec![self.first.to_string()],
+            2 => vec![self.first.to_string(), self.last.to_string()],
+            _ => vec![format!("{}…{}", self.first, self.last)],
+        }
     }
 }

@@ -38,6 +38,8 @@ pub fn select_shard(tests: &mut [TestCase], shard: Shard) {
         // A test that is limited only by time counts as a single run.
         let shift = test.len().unwrap_or(1) % step;
         test.stride = Stride { first, step };
+
+        // Subtract the test's runs modulo the number of shards.
         first = match first.checked_sub(shift) {
             Some(first) => first,
             None => step - (shift - first),

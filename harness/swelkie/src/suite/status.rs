@@ -3,7 +3,7 @@
 use serde::Serialize;
 use swelkie_store::ExitStatus;
 
-use super::{RunOutcome, RunResult};
+use super::{RunOutcome, RunResult, RunStatus};
 
 /// The number of runs with each outcome.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -21,10 +21,10 @@ impl Counts {
     pub fn from_runs<'c>(runs: impl IntoIterator<Item = &'c RunResult>) -> Counts {
         let mut counts = Counts::default();
         for run in runs {
-            match (run.passed(), run.failed()) {
-                (true, _) => counts.passed += 1,
-                (_, true) => counts.failed += 1,
-                _ => counts.skipped += 1,
+            match run.status() {
+                RunStatus::Passed => counts.passed += 1,
+                RunStatus::Failed => counts.failed += 1,
+                RunStatus::Skipped => counts.skipped += 1,
             }
         }
         counts

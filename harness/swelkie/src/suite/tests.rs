@@ -36,7 +36,7 @@ fn limits(jobs: usize) -> SuiteLimits<'static> {
 fn outcomes(tests: &[TestCase], runs: &[RunResult]) -> Vec<String> {
     let line = |run: &RunResult| {
         let name = &tests[run.test].name;
-        format!("{name} {} {}", run.seed, run.status())
+        format!("{name} {} {}", run.seed, run.status().name())
     };
     runs.iter().map(line).collect()
 }
@@ -282,7 +282,11 @@ fn comparison_excludes_skipped_runs() {
     let tests = [test_case("hard", "broken-never-gossip", &[5, 6, 7])];
     let mut runs = run_suite(&tests, &limits(1), &mut ());
     runs[2].outcome = RunOutcome::Skipped("the suite was interrupted".to_owned());
-    let comparison = Ranking::new(results(&tests, &runs), "msgs", false);
+    let comparison = Ranking::new(
+        results(&tests, &runs),
+        RankingMetric::Messages,
+        RankingKind::Comparison,
+    );
     let node = &comparison.json()["nodes"][0];
     assert_eq!((&node["runs"], &node["failed"]), (&2.into(), &2.into()));
     assert_eq!(comparison.json()["counts"]["skipped"], 1);
@@ -439,7 +443,7 @@ fn worst_tracks_asserted_or_default_metrics() {
     assert_eq!(
         worst::tracked_metrics(&test.options)
             .into_iter()
-            .map(|(name, _)| name)
+            .map(|metric| metric.name)
             .collect::<Vec<_>>(),
         [
             "net.until-recovery.msgs-per-op",

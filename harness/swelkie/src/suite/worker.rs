@@ -14,8 +14,8 @@ use swelkie_protocol::{Seed, Time};
 use swelkie_store::ExitStatus;
 use swelkie_store::report::Report;
 
-use super::cancellation::{Cancellation, budget_exhausted};
-use super::queue::{Job, RunQueue};
+use super::cancellation::{Cancellation, SIGTERM, budget_exhausted};
+use super::queue::{Deadline, Job, RunQueue};
 use super::{Executor, RunOutcome, RunResult, RunSummary, TestCase};
 use crate::options::Options;
 use crate::run::{self, RunError};
@@ -28,10 +28,17 @@ pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
+/// A run that a worker has executed.
+pub(crate) struct FinishedRun {
+    /// The position of the run in the wave's start order.
+    pub order: u64,
+    pub result: RunResult,
+}
+
 /// An event sent from a worker to the scheduler.
 pub(crate) enum WorkerEvent {
-    /// A run finished. The number is its position in the wave's start order.
-    Finished(u64, Box<RunResult>),
+    /// A run finished.
+    Finished(Box<FinishedRun>),
     /// A live run made progress.
     Progress(Job, Progress),
     /// A run produced a log line.
@@ -44,20 +51,21 @@ pub(crate) struct Worker<'a, 'r> {
     pub executor: &'a dyn Executor,
     pub queue: &'a Mutex<RunQueue<'r>>,
     pub cancellation: &'a Cancellation<'a>,
-    /// The number of full reports kept so far.
+    /// The number of full reports kept so far. It keeps counting beyond [`MAX_KEPT_REPORTS`].
     pub kept_reports: &'a AtomicU64,
 }
 
 impl Worker<'_, '_> {
     /// Executes runs until the queue is empty or the suite is canceled.
     pub(crate) fn work(&self, sender: &Sender<WorkerEvent>) {
-        while self.cancellation.signal(false).is_none() && !self.executor.is_finished() {
+        while self.cancellation.signal().is_none() && !self.executor.is_finished() {
             let Some(job) = lock(self.queue).next() else {
                 return;
             };
             if self.executor.omits(job.test, job.seed) {
                 continue;
             }
+
             let run = RunResult {
                 test: job.test,
                 seed: job.seed,
@@ -65,16 +73,19 @@ impl Worker<'_, '_> {
                 command: (self.tests[job.test].reproduce)(job.seed),
                 outcome: self.execute(&job, sender),
             };
+            // A run that was canceled because its result is not needed does not count as skipped.
             if matches!(run.outcome, RunOutcome::Skipped(_)) && self.executor.is_finished() {
                 return;
             }
             if run.failed() && self.cancellation.limits.fail_fast {
                 lock(self.queue).close();
             }
-            if sender
-                .send(WorkerEvent::Finished(job.order, Box::new(run)))
-                .is_err()
-            {
+
+            let finished = Box::new(FinishedRun {
+                order: job.order,
+                result: run,
+            });
+            if sender.send(WorkerEvent::Finished(finished)).is_err() {
                 return;
             }
         }
@@ -95,46 +106,63 @@ impl Worker<'_, '_> {
             live: !options.sim,
             sender,
         };
-        let execute = || self.executor.execute(job.test, options, &mut watcher);
-        let (reason, exit_status) = match catch_unwind(AssertUnwindSafe(execute)) {
-            Ok(Ok(report)) => return self.summarize(report, job),
-            Ok(Err(RunError::Usage(error))) => (error.to_string(), ExitStatus::Usage),
-            Ok(Err(failed @ RunError::Failed(_))) => (failed.to_string(), ExitStatus::Internal),
-            Err(panic) => (
-                format!("swelkie failed: {}", panic_message(&*panic)),
-                ExitStatus::Internal,
-            ),
-        };
-        RunOutcome::Error {
-            reason,
-            exit_status,
+
+        let result = catch_unwind(AssertUnwindSafe(|| {
+            self.executor.execute(job.test, options, &mut watcher)
+        }));
+        match result {
+            Ok(Ok(report)) if self.is_canceled(&report) => self.canceled(report, job),
+            Ok(Ok(report)) => RunOutcome::Completed(Box::new(self.summarize(report, test))),
+            Ok(Err(error)) => error_outcome(&error),
+            Err(panic) => RunOutcome::Error {
+                reason: format!("swelkie failed: {}", panic_message(&*panic)),
+                exit_status: ExitStatus::Internal,
+            },
         }
     }
 
-    fn summarize(&self, report: Report, job: &Job) -> RunOutcome {
-        let test = &self.tests[job.test];
-        let interrupted = report.exit_status.is_interrupted();
+    /// Returns `true` if the run was interrupted and its verdict does not count.
+    fn is_canceled(&self, report: &Report) -> bool {
         // An anomaly found in an interrupted run still counts, unless the result is not needed.
-        if interrupted && (report.validity != Validity::Invalid || self.executor.is_finished()) {
-            let elapsed = Duration::from_secs_f64(report.run.wall_s.max(0.0));
-            let elapsed = short_duration(elapsed);
-            let reason = match (self.cancellation.stop_reason(), job.deadline) {
-                (Some(reason), _) => reason,
-                (None, Some((_, budget))) => budget_exhausted(test, budget),
-                (None, None) => report.headline,
-            };
-            return RunOutcome::Skipped(format!("{reason}; the run was canceled after {elapsed}"));
-        }
-        let kept = self.kept_reports.fetch_add(1, Ordering::Relaxed);
+        let counts_anyway = report.validity == Validity::Invalid && !self.executor.is_finished();
+        report.exit_status.is_interrupted() && !counts_anyway
+    }
+
+    /// Returns the outcome of a canceled run.
+    fn canceled(&self, report: Report, job: &Job) -> RunOutcome {
+        let elapsed = short_duration(Duration::from_secs_f64(report.run.wall_s.max(0.0)));
+        let reason = match (self.cancellation.stop_reason(), job.deadline) {
+            (Some(reason), _) => reason,
+            (None, Some(deadline)) => budget_exhausted(&self.tests[job.test], deadline.budget),
+            (None, None) => report.headline,
+        };
+        RunOutcome::Skipped(format!("{reason}; the run was canceled after {elapsed}"))
+    }
+
+    /// Summarizes a completed run, and enforces [`MAX_KEPT_REPORTS`].
+    fn summarize(&self, report: Report, test: &TestCase) -> RunSummary {
         let keep_all = self.cancellation.limits.reports;
         let mut summary = RunSummary::new(report, test, keep_all);
-        if !keep_all && kept >= MAX_KEPT_REPORTS {
-            summary.report = None;
+        if !keep_all && summary.report.is_some() {
+            let earlier_reports = self.kept_reports.fetch_add(1, Ordering::Relaxed);
+            if earlier_reports >= MAX_KEPT_REPORTS {
+                summary.report = None;
+            }
         }
-        if summary.report.is_none() {
-            self.kept_reports.fetch_sub(1, Ordering::Relaxed);
-        }
-        RunOutcome::Completed(Box::new(summary))
+        summary
+    }
+}
+
+fn error_outcome(error: &RunError) -> RunOutcome {
+    match error {
+        RunError::Usage(usage) => RunOutcome::Error {
+            reason: usage.to_string(),
+            exit_status: ExitStatus::Usage,
+        },
+        RunError::Failed(_) => RunOutcome::Error {
+            reason: error.to_string(),
+            exit_status: ExitStatus::Internal,
+        },
     }
 }
 
@@ -147,28 +175,29 @@ struct RunWatcher<'a> {
     sender: &'a Sender<WorkerEvent>,
 }
 
+impl RunWatcher<'_> {
+    fn send(&self, event: WorkerEvent) {
+        // A send fails only if the scheduler has stopped listening, which is harmless.
+        let _ = self.sender.send(event);
+    }
+}
+
 impl run::Watcher for RunWatcher<'_> {
     fn progress(&mut self, progress: &Progress) {
-        // A send fails only if the scheduler has stopped listening, which is harmless.
         if self.live {
-            let _ = self
-                .sender
-                .send(WorkerEvent::Progress(*self.job, progress.clone()));
+            self.send(WorkerEvent::Progress(*self.job, progress.clone()));
         }
     }
 
     fn line(&mut self, now: Time, line: &str) {
-        let _ = self
-            .sender
-            .send(WorkerEvent::Line(format!("{now}  {line}")));
+        self.send(WorkerEvent::Line(format!("{now}  {line}")));
     }
 
     fn stop(&mut self) -> Option<i32> {
-        let is_expired = self
-            .job
-            .deadline
-            .is_some_and(|(start, budget)| start.elapsed() >= budget);
-        self.cancellation
-            .signal(is_expired || self.executor.is_finished())
+        if let Some(signal) = self.cancellation.signal() {
+            return Some(signal);
+        }
+        let is_overdue = self.job.deadline.is_some_and(Deadline::has_passed);
+        (is_overdue || self.executor.is_finished()).then_some(SIGTERM)
     }
 }

@@ -4,7 +4,9 @@
 
 use std::collections::BTreeMap;
 
+use itertools::Itertools as _;
 use swelkie_checkers::Metric;
+use swelkie_checkers::assertion::Assertion;
 use swelkie_workloads::registry::propagates;
 
 use super::RunResult;
@@ -21,45 +23,74 @@ pub struct Worst {
 
 /// The direction in which a metric gets worse.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Worse {
+enum Worse {
     /// Higher is worse, as for latency.
     Higher,
     /// Lower is worse, as for availability.
     Lower,
 }
 
-/// Returns the metrics that are tracked for runs with these options.
-pub(crate) fn tracked_metrics(options: &Options) -> Vec<(String, Worse)> {
-    let mut tracked: Vec<(String, Worse)> = Vec::new();
-    let mut track = |name: &str, direction| {
-        if !tracked.iter().any(|(known, _)| known == name) {
-            tracked.push((name.to_owned(), direction));
+/// A metric whose worst value is reported.
+pub(crate) struct TrackedMetric {
+    pub name: String,
+    worse: Worse,
+}
+
+impl TrackedMetric {
+    fn new(name: impl Into<String>, worse: Worse) -> TrackedMetric {
+        TrackedMetric {
+            name: name.into(),
+            worse,
         }
-    };
+    }
+
+    fn from_assertion(assertion: &Assertion) -> TrackedMetric {
+        let worse = if assertion.is_lower_bound() {
+            Worse::Lower
+        } else {
+            Worse::Higher
+        };
+        TrackedMetric::new(assertion.name(), worse)
+    }
+
+    fn is_worse(&self, value: Metric, other: Metric) -> bool {
+        match self.worse {
+            Worse::Higher => value.as_f64() > other.as_f64(),
+            Worse::Lower => value.as_f64() < other.as_f64(),
+        }
+    }
+}
+
+/// Returns the metrics that are tracked for runs with these options.
+pub(crate) fn tracked_metrics(options: &Options) -> Vec<TrackedMetric> {
+    let mut tracked = Vec::new();
     if options.availability.is_some() {
-        track("availability", Worse::Lower);
+        tracked.push(TrackedMetric::new("availability", Worse::Lower));
     }
-    for assertion in &options.effective_assertions() {
-        let comparison = assertion.find(['<', '>', '=', '!']);
-        let name = assertion[..comparison.unwrap_or(assertion.len())].trim();
-        let is_lower_bound = comparison.is_some_and(|index| assertion[index..].starts_with('>'));
-        track(
-            name,
-            if is_lower_bound {
-                Worse::Lower
-            } else {
-                Worse::Higher
-            },
-        );
+
+    for text in options.effective_assertions() {
+        // A run with a malformed assertion does not start, so it has no metrics to track.
+        if let Ok(assertion) = text.parse::<Assertion>() {
+            tracked.push(TrackedMetric::from_assertion(&assertion));
+        }
     }
+
     if options.assertions.is_empty() {
-        track("net.until-recovery.msgs-per-op", Worse::Higher);
+        tracked.push(TrackedMetric::new(
+            "net.until-recovery.msgs-per-op",
+            Worse::Higher,
+        ));
         if propagates(&options.workload) {
             let latency = format!("{}.stable-latency.max", options.workload);
-            track(&latency, Worse::Higher);
+            tracked.push(TrackedMetric::new(latency, Worse::Higher));
         }
     }
+
+    // If a metric has several assertions, the first one decides which direction is worse.
     tracked
+        .into_iter()
+        .unique_by(|metric| metric.name.clone())
+        .collect()
 }
 
 /// Returns the worst value of each tracked metric in `runs`.
@@ -76,17 +107,19 @@ pub fn worst<'c>(
         let Some(summary) = run.summary() else {
             continue;
         };
-        for (name, direction) in &tracked {
-            let Some(&value) = summary.metrics.get(name) else {
+        for metric in &tracked {
+            let Some(&value) = summary.metrics.get(&metric.name) else {
                 continue;
             };
-            let is_worse = |known: &Worst| match direction {
-                Worse::Higher => value.as_f64() > known.value.as_f64(),
-                Worse::Lower => value.as_f64() < known.value.as_f64(),
-            };
-            if found.get(name).is_none_or(is_worse) {
-                let seed = run.seed;
-                found.insert(name.clone(), Worst { value, seed });
+            let known = found.get(&metric.name);
+            if known.is_none_or(|known| metric.is_worse(value, known.value)) {
+                found.insert(
+                    metric.name.clone(),
+                    Worst {
+                        value,
+                        seed: run.seed,
+                    },
+                );
             }
         }
     }
