@@ -124,8 +124,12 @@ impl Fixture {
             .args(["--foreground", "--signal=KILL", TIMEOUT_SECONDS])
             .arg(binary())
             .args(arguments.split(' '))
-            .args(["-w", self.bug.workload])
-            .args((self.bug.argument == Some("race")).then_some("--node-count=1"))
+            .args(["-w", self.bug.workload]);
+        // The race is between the threads of one node.
+        if self.bug.argument == Some("race") {
+            command.arg("--node-count=1");
+        }
+        command
             .args(&self.target)
             .current_dir(self.directory.path())
             .env("TMPDIR", self.directory.path());
@@ -158,8 +162,10 @@ fn setting(name: &str, default: usize) -> usize {
     let Ok(text) = env::var(name) else {
         return default;
     };
-    let value = text.parse().ok().filter(|&value| value > 0);
-    value.unwrap_or_else(|| panic!("invalid {name}: expected a positive integer, found `{text}`"))
+    match text.parse() {
+        Ok(value) if value > 0 => value,
+        _ => panic!("invalid {name}: expected a positive integer, found `{text}`"),
+    }
 }
 
 fn main() {
@@ -248,6 +254,14 @@ struct RaftHunt {
     other_causes: Vec<String>,
 }
 
+impl RaftHunt {
+    /// Formats the CPU seconds. The time of a miss is a lower bound.
+    fn format_time(&self) -> String {
+        let bound = if self.found { "" } else { ">" };
+        format!("{bound}{:.1}", self.cpu_seconds)
+    }
+}
+
 impl RaftCase {
     fn all() -> impl Iterator<Item = RaftCase> {
         let variants = buggy_raft::CORRECT
@@ -278,17 +292,22 @@ impl RaftCase {
             .stderr(File::create(&log).expect("the directory is writable"))
             .spawn()
             .expect("swelkie starts");
+
         loop {
             thread::sleep(Duration::from_millis(50));
-            // The hunt reports each new cause as `TIME: CAUSE`.
             let stderr = fs::read_to_string(&log).expect("the log is text");
             let status = hunt.try_wait().expect("the process exists");
             assert!(status.is_none(), "swelkie exited: {stderr}");
-            let causes = stderr.lines().filter_map(|line| line.split_once(": "));
-            let (violations, other_causes): (Vec<_>, _) = causes
+
+            // The hunt reports each new cause as `TIME: CAUSE`.
+            let (violations, other_causes): (Vec<_>, _) = stderr
+                .lines()
+                .filter_map(|line| line.split_once(": "))
                 .map(|(_, cause)| cause.to_owned())
                 .partition(|cause| buggy_raft::SAFETY_VIOLATIONS.contains(&cause.as_str()));
-            let (found, cpu_seconds) = (!violations.is_empty(), cpu_seconds(hunt.id()));
+            let found = !violations.is_empty();
+            let cpu_seconds = cpu_seconds(hunt.id());
+
             if found || cpu_seconds >= budget {
                 kill_process(Pid::from_child(&hunt), Signal::TERM).expect("the process exists");
                 hunt.wait().expect("the process exits");
@@ -325,36 +344,35 @@ fn cpu_seconds(pid: u32) -> f64 {
 /// variants must have no finds and no other findings.
 #[divan::bench(args = RaftCase::all(), sample_count = 1, sample_size = 1)]
 fn durable_raft(bencher: Bencher, case: RaftCase) {
-    let (count, budget) = (setting("SWELKIE_SEEDS", 5), setting("SWELKIE_BUDGET", 60));
+    let count = setting("SWELKIE_SEEDS", 5);
+    let budget = setting("SWELKIE_BUDGET", 60) as f64;
+    // Build the program before the measurement starts.
     LazyLock::force(&buggy_raft::PROGRAM);
+
     bencher.bench_local(|| {
-        let seed = seeds();
-        let mut hunts: Vec<RaftHunt> = (0..count)
-            .map(|_| case.hunt(seed(), budget as f64))
-            .collect();
-        hunts.sort_by(|a, b| {
-            b.found
-                .cmp(&a.found)
-                .then(a.cpu_seconds.total_cmp(&b.cpu_seconds))
-        });
-        let time = |hunt: &RaftHunt| {
-            format!(
-                "{}{:.1}",
-                if hunt.found { "" } else { ">" },
-                hunt.cpu_seconds
-            )
-        };
-        let mut note = format!(
-            "{:<22}found {}/{count}  median {:>6} CPU s  ({})",
-            case.to_string(),
-            hunts.iter().filter(|hunt| hunt.found).count(),
-            time(&hunts[count / 2]),
-            hunts.iter().map(time).join(" "),
-        );
-        let others: BTreeSet<_> = hunts.iter().flat_map(|hunt| &hunt.other_causes).collect();
-        if !others.is_empty() {
-            note += &format!("  other findings: {}", others.iter().join(", "));
-        }
-        notes::add(note);
+        let next_seed = seeds();
+        let hunts = (0..count).map(|_| case.hunt(next_seed(), budget)).collect();
+        notes::add(format_hunts(case, hunts));
     });
+}
+
+fn format_hunts(case: RaftCase, mut hunts: Vec<RaftHunt>) -> String {
+    hunts.sort_by(|a, b| {
+        let finds_first = b.found.cmp(&a.found);
+        finds_first.then(a.cpu_seconds.total_cmp(&b.cpu_seconds))
+    });
+
+    let mut note = format!(
+        "{:<22}found {}/{}  median {:>6} CPU s  ({})",
+        case.to_string(),
+        hunts.iter().filter(|hunt| hunt.found).count(),
+        hunts.len(),
+        hunts[hunts.len() / 2].format_time(),
+        hunts.iter().map(RaftHunt::format_time).join(" "),
+    );
+    let others: BTreeSet<_> = hunts.iter().flat_map(|hunt| &hunt.other_causes).collect();
+    if !others.is_empty() {
+        note += &format!("  other findings: {}", others.iter().join(", "));
+    }
+    note
 }

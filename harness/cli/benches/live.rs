@@ -19,6 +19,7 @@ use std::os::fd::AsFd;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::time::{Duration, Instant};
 
+use itertools::Itertools as _;
 use rustix::event::{PollFd, PollFlags, poll};
 use rustix::time::{ClockId, clock_gettime};
 use swelkie::options::{Concurrency, Options, Target};
@@ -42,6 +43,17 @@ struct Sample {
     cpu_us: f64,
 }
 
+impl Sample {
+    /// Returns the median of each field.
+    fn median(samples: &[Sample]) -> Sample {
+        Sample {
+            per_second: median(samples, |sample| sample.per_second),
+            cpu_us: median(samples, |sample| sample.cpu_us),
+        }
+    }
+}
+
+/// Creates a sample from `count` events in the given seconds of wall time and CPU time.
 fn new_sample(count: f64, wall: f64, cpu: f64) -> Sample {
     Sample {
         per_second: count / wall,
@@ -91,6 +103,17 @@ impl RelayNode {
         }
     }
 
+    /// Reads once from the node, using `buffer`. Returns the lines that are now complete.
+    fn read_lines(&mut self, buffer: &mut [u8]) -> io::Result<Vec<u8>> {
+        let length = self.stdout.read(buffer)?;
+        let mut lines = std::mem::take(&mut self.partial_line);
+        lines.extend_from_slice(&buffer[..length]);
+
+        let end = memchr::memrchr(b'\n', &lines).map_or(0, |newline| newline + 1);
+        self.partial_line = lines.split_off(end);
+        Ok(lines)
+    }
+
     /// Discards the `init_ok` reply, so that only the circulating messages remain.
     fn skip_init_ok(&mut self) {
         let mut byte = [0];
@@ -103,42 +126,42 @@ impl RelayNode {
 /// Forwards chunks around the ring of nodes, and counts the lines.
 fn measure_relay() -> io::Result<Sample> {
     let mut nodes: Vec<RelayNode> = (0..NODES).map(RelayNode::start).collect();
-    nodes.iter_mut().for_each(RelayNode::skip_init_ok);
-    let (start, before) = (Instant::now(), cpu_seconds());
-    let mut lines = 0;
-    let mut chunk = vec![0; 1 << 18];
+    for node in &mut nodes {
+        node.skip_init_ok();
+    }
+
+    let start = Instant::now();
+    let cpu_before = cpu_seconds();
+    let mut line_count = 0;
+    let mut buffer = vec![0; 1 << 18];
     while start.elapsed() < RUN_DURATION {
-        let mut fds: Vec<PollFd> = nodes
-            .iter()
-            .map(|node| PollFd::from_borrowed_fd(node.stdout.as_fd(), PollFlags::IN))
-            .collect();
-        poll(&mut fds, None)?;
-        let ready: Vec<bool> = fds
-            .iter()
-            .map(|fd| fd.revents().contains(PollFlags::IN))
-            .collect();
-        drop(fds);
-        for index in (0..NODES).filter(|&index| ready[index]) {
-            let node = &mut nodes[index];
-            let length = node.stdout.read(&mut chunk)?;
-            let mut complete = std::mem::take(&mut node.partial_line);
-            complete.extend_from_slice(&chunk[..length]);
-            let end = memchr::memrchr(b'\n', &complete).map_or(0, |end| end + 1);
-            node.partial_line = complete.split_off(end);
-            lines += memchr::memchr_iter(b'\n', &complete).count();
-            nodes[(index + 1) % NODES].stdin.write_all(&complete)?;
+        for index in wait_for_output(&nodes)? {
+            let lines = nodes[index].read_lines(&mut buffer)?;
+            line_count += memchr::memchr_iter(b'\n', &lines).count();
+            nodes[(index + 1) % NODES].stdin.write_all(&lines)?;
         }
     }
-    let result = new_sample(
-        lines as f64,
-        start.elapsed().as_secs_f64(),
-        cpu_seconds() - before,
-    );
+    let wall = start.elapsed().as_secs_f64();
+    let cpu = cpu_seconds() - cpu_before;
+
     for node in &mut nodes {
         node.child.kill()?;
         node.child.wait()?;
     }
-    Ok(result)
+    Ok(new_sample(line_count as f64, wall, cpu))
+}
+
+/// Blocks until a node has output. Returns the indices of all nodes that do.
+fn wait_for_output(nodes: &[RelayNode]) -> io::Result<Vec<usize>> {
+    let mut fds: Vec<PollFd> = nodes
+        .iter()
+        .map(|node| PollFd::from_borrowed_fd(node.stdout.as_fd(), PollFlags::IN))
+        .collect();
+    poll(&mut fds, None)?;
+    Ok(fds
+        .iter()
+        .positions(|fd| fd.revents().contains(PollFlags::IN))
+        .collect())
 }
 
 /// Performs a live run, and measures the rate of the given counter metric.
@@ -178,23 +201,20 @@ fn throughput(store: &std::path::Path) {
         relays.push(measure_relay().expect("the relay runs"));
         harnesses.push(measure_harness(&options, "net.all.msgs"));
     }
-    let rate = |samples: &[Sample]| median(samples, |sample| sample.per_second);
-    let cpu_per_message = |samples: &[Sample]| median(samples, |sample| sample.cpu_us);
+
+    let relay = Sample::median(&relays);
+    let harness = Sample::median(&harnesses);
     println!("messages circulating between {NODES} nodes, journal on ({SAMPLES} samples, medians)");
-    println!(
-        "  bare relay   {:>9.0} msgs/s   {:.2} us CPU per message",
-        rate(&relays),
-        cpu_per_message(&relays)
-    );
-    println!(
-        "  swelkie      {:>9.0} msgs/s   {:.2} us CPU per message",
-        rate(&harnesses),
-        cpu_per_message(&harnesses)
-    );
+    for (name, sample) in [("bare relay", relay), ("swelkie", harness)] {
+        println!(
+            "  {name:<12} {:>9.0} msgs/s   {:.2} us CPU per message",
+            sample.per_second, sample.cpu_us
+        );
+    }
     println!(
         "  ratio        {:>9.2}            {:.2}",
-        rate(&harnesses) / rate(&relays),
-        cpu_per_message(&harnesses) / cpu_per_message(&relays)
+        harness.per_second / relay.per_second,
+        harness.cpu_us / relay.cpu_us
     );
 }
 

@@ -39,18 +39,20 @@ fn run(command: &mut Command) {
 
 /// Returns the CPU time of a command and its descendants, in clock ticks.
 fn cpu_ticks(command: &mut Command) -> f64 {
-    // The fields `cutime` and `cstime` of proc_pid_stat(5).
-    let children = || -> f64 {
-        let stat = std::fs::read_to_string("/proc/self/stat").expect("procfs");
-        let (_, fields) = stat.rsplit_once(") ").expect("a command name");
-        let times = fields.split(' ').skip(13).take(2);
-        times
-            .map(|ticks| ticks.parse::<f64>().expect("a number"))
-            .sum()
-    };
-    let before = children();
+    let before = reaped_children_ticks();
     run(command);
-    children() - before
+    reaped_children_ticks() - before
+}
+
+/// Returns the CPU time of the children that this process has reaped, in clock ticks.
+fn reaped_children_ticks() -> f64 {
+    let stat = std::fs::read_to_string("/proc/self/stat").expect("procfs");
+    let (_, fields) = stat.rsplit_once(") ").expect("a command name");
+    // The fields `cutime` and `cstime` of proc_pid_stat(5).
+    let times = fields.split(' ').skip(13).take(2);
+    times
+        .map(|ticks| ticks.parse::<f64>().expect("a number"))
+        .sum()
 }
 
 /// Builds a program under `tests/nodes`. Returns its directory and command line, or `None` if its

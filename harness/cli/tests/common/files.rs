@@ -47,6 +47,10 @@ pub(crate) struct HistoryEntry {
 }
 
 impl HistoryEntry {
+    pub(crate) fn is_invocation(&self) -> bool {
+        self.kind == "invoke"
+    }
+
     pub(crate) fn is_nemesis(&self) -> bool {
         self.process == "nemesis"
     }
@@ -82,20 +86,18 @@ impl Message {
 
     /// Returns the delivery times; a duplicated message can have two.
     pub(crate) fn deliveries(&self) -> impl Iterator<Item = u64> {
-        let delivered = self
-            .outcomes
+        self.outcomes
             .iter()
-            .filter(|outcome| outcome.reason.is_none());
-        delivered.map(|outcome| outcome.time)
+            .filter(|outcome| outcome.reason.is_none())
+            .map(|outcome| outcome.time)
     }
 
     /// Returns the number of copies that were dropped for `reason`.
     pub(crate) fn drops(&self, reason: &str) -> usize {
-        let drops = self
-            .outcomes
+        self.outcomes
             .iter()
-            .filter(|outcome| outcome.reason.as_deref() == Some(reason));
-        drops.count()
+            .filter(|outcome| outcome.reason.as_deref() == Some(reason))
+            .count()
     }
 }
 
@@ -167,23 +169,24 @@ impl RunFiles {
 
     /// Returns the function and argument of each operation invoked before recovery.
     pub(crate) fn generated(&self) -> Vec<(String, String)> {
-        let invoked = self
-            .history
+        self.history
             .iter()
-            .filter(|line| line.kind == "invoke" && !line.recovery);
-        invoked
+            .filter(|line| line.is_invocation() && !line.recovery)
             .map(|line| (line.f.clone(), line.value.to_string()))
             .collect()
     }
 
+    /// Returns the events of client operations, without those of the nemesis.
+    pub(crate) fn client_history(&self) -> impl Iterator<Item = &HistoryEntry> {
+        self.history.iter().filter(|line| !line.is_nemesis())
+    }
+
     /// Returns the deliveries to `node` with their times, in journal order.
     pub(crate) fn delivered_to(&self, node: &str) -> Vec<(u64, &Message)> {
-        let deliveries = self
-            .records
+        self.records
             .iter()
-            .filter(|record| record.event == "deliver");
-        let deliveries = deliveries.map(|record| (record.time, &self.messages[&record.id]));
-        deliveries
+            .filter(|record| record.event == "deliver")
+            .map(|record| (record.time, &self.messages[&record.id]))
             .filter(|(_, message)| message.dest == node)
             .collect()
     }
@@ -218,47 +221,23 @@ fn parse_lines<T: DeserializeOwned>(text: &str) -> Vec<T> {
         text.is_empty() || text.ends_with('\n'),
         "the last line is incomplete"
     );
-    let parse =
-        |line: &str| serde_json::from_str(line).unwrap_or_else(|err| panic!("{err}: {line}"));
-    text.lines().map(parse).collect()
+    text.lines()
+        .map(|line| serde_json::from_str(line).unwrap_or_else(|err| panic!("{err}: {line}")))
+        .collect()
 }
 
 fn collect_messages(records: &[MessageRecord]) -> BTreeMap<u64, Message> {
-    #[derive(Deserialize)]
-    struct Head {
-        #[serde(rename = "type", default)]
-        kind: String,
-        msg_id: Option<serde_json::Value>,
-        in_reply_to: Option<serde_json::Value>,
-    }
-    let number = |value: Option<serde_json::Value>| value.and_then(|value| value.as_u64());
     let mut messages = BTreeMap::new();
     for record in records {
         if record.event == "send" {
-            let body = record.body.as_ref().expect("send record has no body").get();
-            let head: Head = serde_json::from_str(body).expect("invalid message body");
-            let message = Message {
-                id: record.id,
-                sent_at: record.time,
-                src: record.src.clone().expect("send record has no src"),
-                dest: record.dest.clone().expect("send record has no dest"),
-                kind: head.kind,
-                msg_id: number(head.msg_id),
-                in_reply_to: number(head.in_reply_to),
-                size: body.len(),
-                duplicated: None,
-                outcomes: Vec::new(),
-            };
-            assert!(
-                messages.insert(record.id, message).is_none(),
-                "id {} was sent twice",
-                record.id
-            );
+            let previous = messages.insert(record.id, sent_message(record));
+            assert!(previous.is_none(), "id {} was sent twice", record.id);
             continue;
         }
-        let message: Option<&mut Message> = messages.get_mut(&record.id);
-        let message = message
-            .unwrap_or_else(|| panic!("{} of id {} before it was sent", record.event, record.id));
+
+        let Some(message) = messages.get_mut(&record.id) else {
+            panic!("{} of id {} before it was sent", record.event, record.id);
+        };
         if record.event == "duplicate" {
             message.duplicated = Some(record.fault.clone().expect("duplicate record has no fault"));
         } else {
@@ -270,6 +249,33 @@ fn collect_messages(records: &[MessageRecord]) -> BTreeMap<u64, Message> {
         }
     }
     messages
+}
+
+/// Returns the message of a `send` record, without outcomes.
+fn sent_message(record: &MessageRecord) -> Message {
+    /// The IDs are arbitrary JSON, because a buggy node may send anything.
+    #[derive(Deserialize)]
+    struct Head {
+        #[serde(rename = "type", default)]
+        kind: String,
+        msg_id: Option<serde_json::Value>,
+        in_reply_to: Option<serde_json::Value>,
+    }
+
+    let body = record.body.as_ref().expect("send record has no body").get();
+    let head: Head = serde_json::from_str(body).expect("invalid message body");
+    Message {
+        id: record.id,
+        sent_at: record.time,
+        src: record.src.clone().expect("send record has no src"),
+        dest: record.dest.clone().expect("send record has no dest"),
+        kind: head.kind,
+        msg_id: head.msg_id.and_then(|id| id.as_u64()),
+        in_reply_to: head.in_reply_to.and_then(|id| id.as_u64()),
+        size: body.len(),
+        duplicated: None,
+        outcomes: Vec::new(),
+    }
 }
 
 fn parse_schedule(text: &str, nodes: &[String], limit: Option<f64>) -> Schedule {

@@ -58,27 +58,36 @@ const SIMULATION_INVARIANTS: [(&str, Invariant); 1] = [(
 /// Checks every invariant and describes the first violation.
 pub(crate) fn check(files: &RunFiles) -> Result<(), String> {
     let simulated = files.results["plan"]["mode"] == "sim";
-    let extra = SIMULATION_INVARIANTS.iter().filter(|_| simulated);
-    for (description, invariant) in INVARIANTS.iter().chain(extra) {
+    let mut invariants = INVARIANTS.to_vec();
+    if simulated {
+        invariants.extend(SIMULATION_INVARIANTS);
+    }
+
+    for (description, invariant) in invariants {
         invariant(files)
             .map_err(|detail| format!("invariant violated ({description}): {detail}"))?;
     }
     Ok(())
 }
 
-/// Returns the formatted error unless `condition` holds.
-fn ensure(condition: bool, detail: impl FnOnce() -> String) -> Result<(), String> {
-    if condition { Ok(()) } else { Err(detail()) }
+/// Returns the formatted error from the enclosing function unless the condition holds.
+macro_rules! ensure {
+    ($condition:expr, $($detail:tt)+) => {
+        let holds: bool = $condition;
+        if !holds {
+            return Err(format!($($detail)+));
+        }
+    };
 }
 
 fn timestamps_are_monotonic(files: &RunFiles) -> Result<(), String> {
     let messages: Vec<u64> = files.records.iter().map(|record| record.time).collect();
     let history: Vec<u64> = files.history.iter().map(|line| line.time).collect();
     for (name, times) in [("messages.jsonl", messages), ("history.jsonl", history)] {
-        let regression = times.windows(2).position(|pair| pair[0] > pair[1]);
-        ensure(regression.is_none(), || {
-            format!("{name}, line {}", regression.unwrap_or(0) + 2)
-        })?;
+        if let Some(index) = times.windows(2).position(|pair| pair[0] > pair[1]) {
+            // Name the second line of the pair, counting from 1.
+            return Err(format!("{name}, line {}", index + 2));
+        }
     }
     Ok(())
 }
@@ -86,9 +95,7 @@ fn timestamps_are_monotonic(files: &RunFiles) -> Result<(), String> {
 fn ids_are_sequential(files: &RunFiles) -> Result<(), String> {
     let sent = files.records.iter().filter(|record| record.event == "send");
     for (expected, record) in (0..).zip(sent) {
-        ensure(record.id == expected, || {
-            format!("{} instead of {expected}", record.id)
-        })?;
+        ensure!(record.id == expected, "{} instead of {expected}", record.id);
     }
     Ok(())
 }
@@ -96,102 +103,126 @@ fn ids_are_sequential(files: &RunFiles) -> Result<(), String> {
 fn every_message_is_accounted_for(files: &RunFiles) -> Result<(), String> {
     let mut in_flight = 0;
     for message in files.messages.values() {
-        let copies = 1 + usize::from(message.duplicated.is_some());
-        let outcomes = message.outcomes.len();
-        ensure(outcomes <= copies, || {
-            format!(
-                "id {} has {copies} copies, but the outcomes {:?}",
-                message.id, message.outcomes
-            )
-        })?;
-        in_flight += copies - outcomes;
+        let copies = if message.duplicated.is_some() { 2 } else { 1 };
+        let outcomes = &message.outcomes;
+        ensure!(
+            outcomes.len() <= copies,
+            "id {} has {copies} copies, but the outcomes {outcomes:?}",
+            message.id
+        );
+        in_flight += copies - outcomes.len();
     }
+
     let metric = files.metric("net.in-flight-at-end");
-    ensure(in_flight as f64 == metric, || {
-        format!("{in_flight} copies have no outcome, net.in-flight-at-end is {metric}")
-    })
+    ensure!(
+        in_flight as f64 == metric,
+        "{in_flight} copies have no outcome, net.in-flight-at-end is {metric}"
+    );
+    Ok(())
 }
 
 fn network_metrics_match(files: &RunFiles) -> Result<(), String> {
-    let mut counted: BTreeMap<String, u64> = BTreeMap::new();
-    let mut count =
-        |name: &str, amount: usize| *counted.entry(name.to_owned()).or_default() += amount as u64;
+    let mut counters = count_messages(files);
+
+    // A drop reason that only the metrics mention must have a count of zero.
+    let metrics = files.results["metrics"]
+        .as_object()
+        .expect("missing metrics");
+    for name in metrics
+        .keys()
+        .filter(|name| name.starts_with("net.dropped."))
+    {
+        counters.add(name, 0);
+    }
+
+    for (name, counted) in counters.0 {
+        let reported = files.metric(&name);
+        ensure!(
+            counted as f64 == reported,
+            "{name} is {reported}, the journal has {counted}"
+        );
+    }
+    messages_per_operation(files)
+}
+
+/// Counts by metric name.
+#[derive(Default)]
+struct Counters(BTreeMap<String, usize>);
+
+impl Counters {
+    fn add(&mut self, name: &str, amount: usize) {
+        *self.0.entry(name.to_owned()).or_default() += amount;
+    }
+}
+
+/// Computes the network metrics from the journal.
+fn count_messages(files: &RunFiles) -> Counters {
+    let mut counters = Counters::default();
     for message in files.messages.values() {
         let side = if message.between_servers() {
             "servers"
         } else {
             "clients"
         };
-        count("net.all.msgs", 1);
-        count(&format!("net.{side}.msgs"), 1);
-        count(&format!("net.{side}.bytes"), message.size);
-        count("net.duplicates", usize::from(message.duplicated.is_some()));
-        count(
+        counters.add("net.all.msgs", 1);
+        counters.add(&format!("net.{side}.msgs"), 1);
+        counters.add(&format!("net.{side}.bytes"), message.size);
+        counters.add(
             &format!("net.{side}.delivered"),
             message.deliveries().count(),
         );
-        for reason in message
-            .outcomes
-            .iter()
-            .filter_map(|outcome| outcome.reason.as_ref())
-        {
-            count("net.dropped", 1);
-            count(&format!("net.dropped.{reason}"), 1);
+        counters.add("net.duplicates", usize::from(message.duplicated.is_some()));
+
+        for outcome in &message.outcomes {
+            if let Some(reason) = &outcome.reason {
+                counters.add("net.dropped", 1);
+                counters.add(&format!("net.dropped.{reason}"), 1);
+            }
         }
     }
-    let metrics = files.results["metrics"]
-        .as_object()
-        .expect("missing metrics");
-    let named = metrics
-        .keys()
-        .filter(|name| name.starts_with("net.dropped."));
-    let names: BTreeSet<&str> = named.chain(counted.keys()).map(String::as_str).collect();
-    for name in names {
-        let (counted, reported) = (
-            counted.get(name).copied().unwrap_or(0) as f64,
-            files.metric(name),
-        );
-        ensure(counted == reported, || {
-            format!("{name} is {reported}, the journal has {counted}")
-        })?;
-    }
-    messages_per_operation(files)
+    counters
 }
 
 /// Checks messages per operation, both until recovery and, if reported, for the whole run.
 fn messages_per_operation(files: &RunFiles) -> Result<(), String> {
-    let recovered = files.results["milestones"]["recovered_ns"].as_u64();
-    let until = recovered.unwrap_or(u64::MAX);
-    let sent = |before: &dyn Fn(u64) -> bool| {
-        let servers = files
-            .messages
-            .values()
-            .filter(|message| message.between_servers());
-        servers.filter(|message| before(message.sent_at)).count() as f64
-    };
     let operations = files.metric("ops.count").max(1.0);
-    let reported = files.metric("net.until-recovery.msgs-per-op") * operations;
+    let recovered = files.results["milestones"]["recovered_ns"]
+        .as_u64()
+        .unwrap_or(u64::MAX);
+    let send_times: Vec<u64> = files
+        .messages
+        .values()
+        .filter(|message| message.between_servers())
+        .map(|message| message.sent_at)
+        .collect();
+
     // Messages sent in the same nanosecond as the recovery may count on either side.
-    let (min, max) = (sent(&|time| time < until), sent(&|time| time <= until));
-    ensure((min - 1e-6..=max + 1e-6).contains(&reported), || {
-        format!("{reported} messages until recovery, expected {min} to {max}")
-    })?;
-    let overall = files.results["metrics"]["net.servers.msgs-per-op"].as_f64();
-    let per_op = files.metric("net.servers.msgs") / operations;
-    ensure(
-        overall.is_none_or(|reported| (per_op - reported).abs() < 1e-9),
-        || format!("net.servers.msgs-per-op is {overall:?}, expected {per_op}"),
-    )
+    let min = send_times.iter().filter(|&&time| time < recovered).count() as f64;
+    let max = send_times.iter().filter(|&&time| time <= recovered).count() as f64;
+    let reported = files.metric("net.until-recovery.msgs-per-op") * operations;
+    ensure!(
+        (min - 1e-6..=max + 1e-6).contains(&reported),
+        "{reported} messages until recovery, expected {min} to {max}"
+    );
+
+    if let Some(overall) = files.results["metrics"]["net.servers.msgs-per-op"].as_f64() {
+        let expected = files.metric("net.servers.msgs") / operations;
+        ensure!(
+            (expected - overall).abs() < 1e-9,
+            "net.servers.msgs-per-op is {overall}, expected {expected}"
+        );
+    }
+    Ok(())
 }
 
 /// Returns the checked operations: those of the generator and of the last round of final reads.
 fn checked_operations(files: &RunFiles) -> BTreeSet<usize> {
-    let invoked = || files.history.iter().filter(|line| line.kind == "invoke");
-    let last_round = rounds(files).last().copied();
-    let checked_operations =
-        invoked().filter(|line| !line.recovery || Some(line.time) >= last_round);
+    let last_round = rounds(files).last().copied().unwrap_or(0);
     let retried: BTreeSet<usize> = retries(files).into_values().collect();
-    checked_operations
+    files
+        .history
+        .iter()
+        .filter(|line| line.is_invocation() && (!line.recovery || line.time >= last_round))
         .map(|line| line.op.expect("missing operation index"))
         .filter(|op| !retried.contains(op))
         .collect()
@@ -199,130 +230,156 @@ fn checked_operations(files: &RunFiles) -> BTreeSet<usize> {
 
 /// Maps each retry of a final read to the operation that returned an error.
 fn retries(files: &RunFiles) -> BTreeMap<usize, usize> {
-    let (mut previous, mut retries) = (BTreeMap::new(), BTreeMap::new());
+    let mut previous_by_node = BTreeMap::new();
+    let mut retries = BTreeMap::new();
     for line in files.history.iter().filter(|line| line.recovery) {
-        if let Some(failed) = previous.insert(&line.node, line)
-            && let Some((error, _)) = &failed.error
-            && !["timeout", "node-down", "malformed-reply"].contains(&error.as_str())
-            && (&failed.f, &failed.value) == (&line.f, &line.value)
+        if let Some(previous) = previous_by_node.insert(&line.node, line)
+            && is_retry(line, previous)
+            && let (Some(retry), Some(failed)) = (line.op, previous.op)
         {
-            retries.extend(line.op.zip(failed.op));
+            retries.insert(retry, failed);
         }
     }
     retries
+}
+
+/// Returns `true` if `line` repeats a request to which the node replied with an error.
+fn is_retry(line: &HistoryEntry, previous: &HistoryEntry) -> bool {
+    let Some((error, _)) = &previous.error else {
+        return false;
+    };
+    let is_error_reply = !["timeout", "node-down", "malformed-reply"].contains(&error.as_str());
+    is_error_reply && previous.f == line.f && previous.value == line.value
 }
 
 /// Returns the start times of the rounds of final reads.
 ///
 /// Polls only continue a round, as do transactions that read other keys than the first ones did.
 fn rounds(files: &RunFiles) -> BTreeSet<u64> {
-    let invocations =
-        || (files.history.iter()).filter(|line| line.recovery && line.kind == "invoke");
-    let first = invocations().next().map(|line| line.time);
-    let first: Vec<_> = (invocations().filter(|line| Some(line.time) == first))
+    let invocations: Vec<&HistoryEntry> = files
+        .history
+        .iter()
+        .filter(|line| line.recovery && line.is_invocation())
+        .collect();
+    let first_values: Vec<_> = invocations
+        .iter()
+        .filter(|line| line.time == invocations[0].time)
         .map(|line| &line.value)
         .collect();
     let retries = retries(files);
-    let starts_round = |line: &&HistoryEntry| match &*line.f {
-        _ if line.op.is_some_and(|op| retries.contains_key(&op)) => false,
-        "poll" => false,
-        "txn" => first.contains(&&line.value),
-        _ => true,
-    };
-    invocations()
-        .filter(starts_round)
-        .map(|line| line.time)
-        .collect()
+
+    let mut starts = BTreeSet::new();
+    for line in &invocations {
+        let is_retry = line.op.is_some_and(|op| retries.contains_key(&op));
+        let continues_round = match line.f.as_str() {
+            "poll" => true,
+            "txn" => !first_values.contains(&&line.value),
+            _ => false,
+        };
+        if !is_retry && !continues_round {
+            starts.insert(line.time);
+        }
+    }
+    starts
 }
 
 fn operation_metrics_match(files: &RunFiles) -> Result<(), String> {
-    let checked_operations = checked_operations(files);
-    let mut counted: BTreeMap<&str, usize> = BTreeMap::new();
-    for line in files
-        .history
-        .iter()
-        .filter(|line| line.op.is_some_and(|op| checked_operations.contains(&op)))
-    {
-        *counted.entry(line.kind.as_str()).or_default() += 1;
-    }
-    for (kind, name) in [
-        ("invoke", "count"),
-        ("ok", "ok"),
-        ("fail", "fail"),
-        ("info", "info"),
+    let checked = checked_operations(files);
+    for (kind, metric) in [
+        ("invoke", "ops.count"),
+        ("ok", "ops.ok"),
+        ("fail", "ops.fail"),
+        ("info", "ops.info"),
     ] {
-        let counted = counted.get(kind).copied().unwrap_or(0) as f64;
-        let reported = files.metric(&format!("ops.{name}"));
-        ensure(counted == reported, || {
-            format!("ops.{name} is {reported}, the history has {counted}")
-        })?;
+        let counted = files
+            .history
+            .iter()
+            .filter(|line| line.kind == kind && line.op.is_some_and(|op| checked.contains(&op)))
+            .count();
+        let reported = files.metric(metric);
+        ensure!(
+            counted as f64 == reported,
+            "{metric} is {reported}, the history has {counted}"
+        );
     }
-    let rounds = rounds(files);
+
+    let rounds = rounds(files).len();
     let reported = files.metric("recovery.rounds");
-    ensure(rounds.len() as f64 <= reported, || {
-        format!(
-            "recovery.rounds is {reported}, the history has {}",
-            rounds.len()
-        )
-    })
+    ensure!(
+        rounds as f64 <= reported,
+        "recovery.rounds is {reported}, the history has {rounds}"
+    );
+    Ok(())
 }
 
 fn operations_complete(files: &RunFiles) -> Result<(), String> {
     let mut open: BTreeMap<usize, &HistoryEntry> = BTreeMap::new();
     let mut next = 0;
-    for line in files.history.iter().filter(|line| !line.is_nemesis()) {
+    for line in files.client_history() {
         let op = line.op.expect("missing operation index");
-        if line.kind == "invoke" {
-            ensure(op == next, || {
-                format!("expected operation {next}, found {op}")
-            })?;
+        if line.is_invocation() {
+            ensure!(op == next, "expected operation {next}, found {op}");
             open.insert(op, line);
             next += 1;
-            continue;
+        } else if let Some(invocation) = open.remove(&op) {
+            completion_matches(invocation, line)?;
+        } else {
+            return Err(format!("{line:?} was not invoked, or already completed"));
         }
-        let invoked = open
-            .remove(&op)
-            .ok_or_else(|| format!("{line:?} was not invoked, or already completed"))?;
-        let identity = |line: &HistoryEntry| {
-            (
-                line.process.clone(),
-                line.f.clone(),
-                line.node.clone(),
-                line.client.clone(),
-            )
-        };
-        ensure(identity(invoked) == identity(line), || {
-            format!("{invoked:?}does not match {line:?}")
-        })?;
-        // A poll is ok even if its commit fails.
-        let has_error = line.error.is_some();
-        ensure((line.kind == "ok") != has_error || line.f == "poll", || {
-            format!("{line:?}")
-        })?;
-        let acknowledged = ["broadcast", "add", "write", "cas"].contains(&&*line.f);
-        let value_matches = (line.kind == "ok" && !acknowledged) || line.value == invoked.value;
-        ensure(value_matches, || {
-            format!("{invoked:?}does not match {line:?}")
-        })?;
     }
+
+    let pending = open.len();
     let reported = files.metric("ops.pending");
-    ensure(open.len() as f64 == reported, || {
-        format!("{} never completed, ops.pending is {reported}", open.len())
-    })
+    ensure!(
+        pending as f64 == reported,
+        "{pending} never completed, ops.pending is {reported}"
+    );
+    Ok(())
+}
+
+fn completion_matches(invocation: &HistoryEntry, completion: &HistoryEntry) -> Result<(), String> {
+    let is_same_operation = invocation.process == completion.process
+        && invocation.f == completion.f
+        && invocation.node == completion.node
+        && invocation.client == completion.client;
+    ensure!(
+        is_same_operation,
+        "{invocation:?} does not match {completion:?}"
+    );
+
+    // Exactly the unsuccessful operations have an error, but a poll is ok even if its commit fails.
+    let is_ok = completion.kind == "ok";
+    ensure!(
+        is_ok == completion.error.is_none() || completion.f == "poll",
+        "{completion:?}"
+    );
+
+    // Only an operation that returns a result may complete with another value.
+    let is_only_acknowledged =
+        ["broadcast", "add", "write", "cas"].contains(&completion.f.as_str());
+    let has_result = is_ok && !is_only_acknowledged;
+    ensure!(
+        has_result || completion.value == invocation.value,
+        "{invocation:?} does not match {completion:?}"
+    );
+    Ok(())
 }
 
 fn processes_are_sequential(files: &RunFiles) -> Result<(), String> {
     let mut busy = BTreeSet::new();
     let mut ended = BTreeSet::new();
-    for line in files.history.iter().filter(|line| !line.is_nemesis()) {
+    for line in files.client_history() {
         let process = line.process.as_u64().ok_or_else(|| format!("{line:?}"))?;
-        if line.kind == "invoke" {
-            ensure(!ended.contains(&process), || {
-                format!("process {process} had ended with info: {line:?}")
-            })?;
-            ensure(busy.insert(process), || {
-                format!("process {process} already had an operation in flight: {line:?}")
-            })?;
+        if line.is_invocation() {
+            ensure!(
+                !ended.contains(&process),
+                "process {process} had ended with info: {line:?}"
+            );
+            let was_idle = busy.insert(process);
+            ensure!(
+                was_idle,
+                "process {process} already had an operation in flight: {line:?}"
+            );
         } else {
             busy.remove(&process);
         }
@@ -334,90 +391,123 @@ fn processes_are_sequential(files: &RunFiles) -> Result<(), String> {
 }
 
 fn clients_map_to_processes(files: &RunFiles) -> Result<(), String> {
-    let mut process_of: BTreeMap<&str, (u64, &str)> = BTreeMap::new();
+    let mut process_and_node_of: BTreeMap<&str, (u64, &str)> = BTreeMap::new();
     let mut client_of: BTreeMap<u64, &str> = BTreeMap::new();
-    for line in files.history.iter().filter(|line| !line.is_nemesis()) {
+    for line in files.client_history() {
         let process = line.process.as_u64().unwrap_or_default();
-        let (client, node) = (
-            line.client.as_deref().unwrap_or("?"),
-            line.node.as_deref().unwrap_or("?"),
+        let client = line.client.as_deref().unwrap_or("?");
+        let node = line.node.as_deref().unwrap_or("?");
+        ensure!(is_client(client) && client != CONTROL, "{line:?}");
+
+        let owner = *process_and_node_of.entry(client).or_insert((process, node));
+        ensure!(
+            owner == (process, node),
+            "{client} belonged to process {owner:?}: {line:?}"
         );
-        ensure(is_client(client) && client != CONTROL, || {
-            format!("{line:?}")
-        })?;
-        let client_owner = *process_of.entry(client).or_insert((process, node));
-        ensure(client_owner == (process, node), || {
-            format!("{client} belonged to process {client_owner:?}: {line:?}")
-        })?;
-        let process_client = *client_of.entry(process).or_insert(client);
-        ensure(process_client == client, || {
-            format!("process {process} used client {process_client}: {line:?}")
-        })?;
+
+        let first_client = *client_of.entry(process).or_insert(client);
+        ensure!(
+            first_client == client,
+            "process {process} used client {first_client}: {line:?}"
+        );
     }
-    let mut last: BTreeMap<(&str, &str), u64> = BTreeMap::new();
+    requests_are_numbered(files)
+}
+
+/// Checks that a client numbers its requests to a node from 1. Only the control client may send to
+/// several nodes.
+fn requests_are_numbered(files: &RunFiles) -> Result<(), String> {
+    let mut requests_by_link: BTreeMap<(&str, &str), u64> = BTreeMap::new();
     let mut destinations: BTreeMap<&str, &str> = BTreeMap::new();
-    for message in files
-        .messages
-        .values()
-        .filter(|message| is_client(&message.src))
-    {
-        let count = last.entry((&message.src, &message.dest)).or_default();
+    for message in files.messages.values() {
+        let client = message.src.as_str();
+        if !is_client(client) {
+            continue;
+        }
+
+        let count = requests_by_link.entry((client, &message.dest)).or_default();
         *count += 1;
-        let count = *count;
-        let dest = destinations.entry(&message.src).or_insert(&message.dest);
-        ensure(message.msg_id == Some(count), || {
-            format!("expected msg_id {count} from {}: {message:?}", message.src)
-        })?;
-        let same_destination = message.src == CONTROL || *dest == message.dest;
-        ensure(same_destination, || {
-            format!("{} previously sent to {dest}: {message:?}", message.src)
-        })?;
+        ensure!(
+            message.msg_id == Some(*count),
+            "expected msg_id {count} from {client}: {message:?}"
+        );
+
+        let first_dest = *destinations.entry(client).or_insert(&message.dest);
+        ensure!(
+            client == CONTROL || first_dest == message.dest,
+            "{client} previously sent to {first_dest}: {message:?}"
+        );
     }
     Ok(())
 }
 
-fn completions_match_replies(files: &RunFiles) -> Result<(), String> {
-    let mut requests: BTreeMap<(&str, u64), u64> = BTreeMap::new();
-    let mut delivered: BTreeSet<(&str, u64, u64)> = BTreeSet::new();
-    for message in files.messages.values() {
-        if let (true, Some(msg_id)) = (is_client(&message.src), message.msg_id) {
-            requests.insert((&message.src, message.sent_at), msg_id);
-        }
-        if let (true, Some(in_reply_to)) = (is_client(&message.dest), message.in_reply_to) {
-            delivered.extend(
-                message
-                    .deliveries()
-                    .map(|time| (message.dest.as_str(), time, in_reply_to)),
-            );
-        }
-    }
-    let mut invoked: BTreeMap<usize, u64> = BTreeMap::new();
-    for line in files.history.iter().filter(|line| !line.is_nemesis()) {
-        let (op, client) = (
-            line.op.unwrap_or_default(),
-            line.client.as_deref().unwrap_or("?"),
-        );
-        if line.kind == "invoke" {
-            invoked.insert(op, line.time);
-        } else if line.kind == "ok" {
-            // Client-local operations take no time and send nothing.
-            let is_local = ["assign", "crash"].contains(&&*line.f) && line.time == invoked[&op];
-            if is_local || line.error.is_some() {
-                continue;
+/// The messages of clients, by client and time.
+#[derive(Default)]
+struct ClientMessages<'a> {
+    /// The `msg_id` of the last request that was sent.
+    requests: BTreeMap<(&'a str, u64), u64>,
+    /// The `in_reply_to` of each reply that was delivered.
+    replies: BTreeMap<(&'a str, u64), Vec<u64>>,
+}
+
+impl<'a> ClientMessages<'a> {
+    fn new(files: &'a RunFiles) -> ClientMessages<'a> {
+        let mut index = ClientMessages::default();
+        for message in files.messages.values() {
+            if is_client(&message.src)
+                && let Some(msg_id) = message.msg_id
+            {
+                index
+                    .requests
+                    .insert((&message.src, message.sent_at), msg_id);
             }
-            let request = requests.get(&(client, invoked[&op]));
-            let msg_id = *request.ok_or_else(|| format!("nothing was sent for {line:?}"))?;
-            // A poll completes on the reply to its commit, and the next poll may start then.
-            let ids = if line.f == "poll" {
-                0..=u64::MAX
-            } else {
-                msg_id..=msg_id
-            };
-            let range = (client, line.time, *ids.start())..=(client, line.time, *ids.end());
-            ensure(delivered.range(range).next().is_some(), || {
-                format!("no reply to {msg_id} was delivered at that time: {line:?}")
-            })?;
+            if is_client(&message.dest)
+                && let Some(in_reply_to) = message.in_reply_to
+            {
+                for time in message.deliveries() {
+                    index
+                        .replies
+                        .entry((&message.dest, time))
+                        .or_default()
+                        .push(in_reply_to);
+                }
+            }
         }
+        index
+    }
+}
+
+fn completions_match_replies(files: &RunFiles) -> Result<(), String> {
+    let messages = ClientMessages::new(files);
+    let mut invoked_at: BTreeMap<usize, u64> = BTreeMap::new();
+    for line in files.client_history() {
+        let op = line.op.unwrap_or_default();
+        if line.is_invocation() {
+            invoked_at.insert(op, line.time);
+        }
+        if line.kind != "ok" || line.error.is_some() {
+            continue;
+        }
+
+        // Client-local operations take no time and send nothing.
+        let start = invoked_at[&op];
+        if ["assign", "crash"].contains(&line.f.as_str()) && line.time == start {
+            continue;
+        }
+
+        let client = line.client.as_deref().unwrap_or("?");
+        let Some(msg_id) = messages.requests.get(&(client, start)) else {
+            return Err(format!("nothing was sent for {line:?}"));
+        };
+        // A poll completes on the reply to its commit, and the next poll may start then.
+        let has_reply = messages
+            .replies
+            .get(&(client, line.time))
+            .is_some_and(|replies| line.f == "poll" || replies.contains(msg_id));
+        ensure!(
+            has_reply,
+            "no reply to {msg_id} was delivered at that time: {line:?}"
+        );
     }
     Ok(())
 }
@@ -436,143 +526,187 @@ fn nothing_before_init_ok(files: &RunFiles) -> Result<(), String> {
         .iter()
         .map(|node| (node.as_str(), InitState::Uninitialized))
         .collect();
-    let mut ready: BTreeMap<&str, u64> = BTreeMap::new();
-    let topology = files
+
+    for record in &files.records {
+        let message = &files.messages[&record.id];
+        if record.event == "send" && message.dest == CONTROL && message.kind == "init_ok" {
+            states.insert(&message.src, InitState::Initialized);
+        }
+        if record.event != "deliver" {
+            continue;
+        }
+        let Some(state) = states.get_mut(message.dest.as_str()) else {
+            continue;
+        };
+        if is_init(message) {
+            *state = InitState::Initializing;
+            continue;
+        }
+
+        let is_allowed = match state {
+            InitState::Uninitialized => false,
+            InitState::Initializing => is_service(&message.src),
+            InitState::Initialized => true,
+        };
+        ensure!(is_allowed, "at {}: {message:?}", record.time);
+    }
+    operations_wait_for_setup(files)
+}
+
+/// Checks that every node has answered the last setup request before the first operation starts.
+fn operations_wait_for_setup(files: &RunFiles) -> Result<(), String> {
+    let Some(first) = files.history.iter().find(|line| line.is_invocation()) else {
+        return Ok(());
+    };
+    let has_topology = files
         .messages
         .values()
         .any(|message| message.kind == "topology" && message.src == CONTROL);
-    let last = if topology { "topology_ok" } else { "init_ok" };
-    for record in &files.records {
-        let message = &files.messages[&record.id];
-        if record.event == "send" && message.dest == CONTROL {
-            if message.kind == "init_ok" {
-                states.insert(&message.src, InitState::Initialized);
-            }
-            if message.kind == last {
-                ready.entry(&message.src).or_insert(record.time);
-            }
-        }
-        let Some(state) = states
-            .get_mut(message.dest.as_str())
-            .filter(|_| record.event == "deliver")
-        else {
-            continue;
-        };
-        let service = !is_client(&message.src) && !message.src.starts_with('n');
-        if is_init(message) {
-            *state = InitState::Initializing;
-        } else if *state == InitState::Uninitialized
-            || (*state == InitState::Initializing && !service)
-        {
-            return Err(format!("at {}: {message:?}", record.time));
-        }
-    }
-    let Some(first) = files.history.iter().find(|line| line.kind == "invoke") else {
-        return Ok(());
+    let last_reply = if has_topology {
+        "topology_ok"
+    } else {
+        "init_ok"
     };
+
     for node in &files.nodes {
-        let since = ready.get(node.as_str());
-        let ready = since.is_some_and(|&since| since <= first.time);
-        ensure(ready, || {
-            format!(
-                "operations started at {}, {node} was ready at {since:?}",
-                first.time
-            )
-        })?;
+        let ready_at = files
+            .messages
+            .values()
+            .find(|message| {
+                message.src == *node && message.dest == CONTROL && message.kind == last_reply
+            })
+            .map(|message| message.sent_at);
+        ensure!(
+            ready_at.is_some_and(|time| time <= first.time),
+            "operations started at {}, {node} was ready at {ready_at:?}",
+            first.time
+        );
     }
     Ok(())
+}
+
+fn is_service(name: &str) -> bool {
+    !is_client(name) && !name.starts_with('n')
 }
 
 fn is_init(message: &Message) -> bool {
     message.src == CONTROL && message.kind == "init"
 }
 
-/// Returns the activations of faults, with their targeted nodes and their start and end times.
-fn faults(files: &RunFiles) -> impl Iterator<Item = (Fault, u64, u64)> {
-    let records = files.results["faults"].as_array().expect("missing faults");
-    records.iter().filter_map(|record| {
-        let name = record["name"].as_str().expect("missing name");
-        let named = |name| {
-            files
-                .schedule
-                .faults
-                .iter()
-                .find(|fault| fault.name == name)
-        };
-        let fault = named(name).or_else(|| named(name.rsplit_once('.')?.0));
-        let mut fault = fault.expect("fault is missing from faults.toml").clone();
-        if let (Action::Process { nodes, .. }, Some(_)) =
-            (&mut fault.action, &fault.reactive.targets)
-        {
-            let names = record["nodes"].as_array()?;
-            let is_target = |&node: &usize| names.iter().any(|name| *name == files.nodes[node]);
-            *nodes = (0..files.nodes.len()).filter(is_target).collect();
-        }
-        let end = record["end_ns"].as_u64().unwrap_or(u64::MAX);
-        Some((fault, record["start_ns"].as_u64()?, end))
-    })
+/// One activation of a process fault.
+struct Activation<'a> {
+    name: &'a str,
+    kind: &'a ProcessFault,
+    /// The names of the targeted nodes.
+    nodes: Vec<&'a str>,
+    start: u64,
+    /// The end time, or `u64::MAX` if the fault never ended.
+    end: u64,
 }
 
-fn nothing_after_a_kill(files: &RunFiles) -> Result<(), String> {
-    for (fault, start, _) in faults(files) {
+impl<'a> Activation<'a> {
+    /// Reads a fault record of `results.json`. Returns `None` unless a process fault started.
+    fn from_record(record: &'a serde_json::Value, files: &'a RunFiles) -> Option<Activation<'a>> {
+        let name = record["name"].as_str().expect("missing name");
+        let fault = scheduled_fault(files, name).expect("fault is missing from faults.toml");
         let Action::Process {
             nodes, fault: kind, ..
         } = &fault.action
         else {
-            continue;
+            return None;
         };
-        if matches!(kind, ProcessFault::Pause | ProcessFault::Clock { .. }) {
+
+        // Dynamic targets are chosen during the run, so only the record has them.
+        let nodes = if fault.reactive.targets.is_some() {
+            let names = record["nodes"].as_array()?;
+            names.iter().filter_map(serde_json::Value::as_str).collect()
+        } else {
+            nodes
+                .iter()
+                .map(|&node| files.nodes[node].as_str())
+                .collect()
+        };
+
+        Some(Activation {
+            name: &fault.name,
+            kind,
+            nodes,
+            start: record["start_ns"].as_u64()?,
+            end: record["end_ns"].as_u64().unwrap_or(u64::MAX),
+        })
+    }
+}
+
+/// Finds the fault of an activation, whose name may have a suffix such as `.2`.
+fn scheduled_fault<'a>(files: &'a RunFiles, name: &str) -> Option<&'a Fault> {
+    let faults = &files.schedule.faults;
+    if let Some(fault) = faults.iter().find(|fault| fault.name == name) {
+        return Some(fault);
+    }
+    let (base_name, _) = name.rsplit_once('.')?;
+    faults.iter().find(|fault| fault.name == base_name)
+}
+
+fn process_faults(files: &RunFiles) -> impl Iterator<Item = Activation<'_>> {
+    let records = files.results["faults"].as_array().expect("missing faults");
+    records
+        .iter()
+        .filter_map(|record| Activation::from_record(record, files))
+}
+
+fn nothing_after_a_kill(files: &RunFiles) -> Result<(), String> {
+    for fault in process_faults(files) {
+        if matches!(fault.kind, ProcessFault::Pause | ProcessFault::Clock { .. }) {
             continue;
         }
-        for &node in nodes {
-            let name = &files.nodes[node];
+        for node in &fault.nodes {
             // A delivery at the exact time of the kill may have preceded it.
-            let mut received = files
-                .delivered_to(name)
+            let next = files
+                .delivered_to(node)
                 .into_iter()
-                .filter(|(time, _)| *time >= start);
-            let next = received.find(|(time, message)| is_init(message) || *time > start);
-            let is_valid = next.is_none_or(|(_, message)| is_init(message));
-            ensure(is_valid, || {
-                format!(
-                    "{} started at {start}, but {name} then received {next:?}",
-                    fault.name
-                )
-            })?;
+                .find(|&(time, message)| {
+                    time > fault.start || (time == fault.start && is_init(message))
+                });
+            ensure!(
+                next.is_none_or(|(_, message)| is_init(message)),
+                "{} started at {}, but {node} then received {next:?}",
+                fault.name,
+                fault.start
+            );
         }
     }
     Ok(())
 }
 
 fn stopped_nodes_are_inactive(files: &RunFiles) -> Result<(), String> {
-    for (fault, start, end) in faults(files) {
-        let Action::Process {
-            nodes, fault: kind, ..
-        } = &fault.action
-        else {
-            continue;
-        };
-        if matches!(kind, ProcessFault::Restart | ProcessFault::Clock { .. }) {
+    for fault in process_faults(files) {
+        if matches!(
+            fault.kind,
+            ProcessFault::Restart | ProcessFault::Clock { .. }
+        ) {
             continue;
         }
-        let names: Vec<&str> = nodes
-            .iter()
-            .map(|&node| files.nodes[node].as_str())
-            .collect();
+
+        let Activation {
+            name,
+            nodes,
+            start,
+            end,
+            ..
+        } = fault;
         let during = files
             .records
             .iter()
             .filter(|record| start < record.time && record.time < end);
         for record in during {
             let message = &files.messages[&record.id];
-            let sent = record.event == "send" && names.contains(&message.src.as_str());
-            let received = record.event == "deliver" && names.contains(&message.dest.as_str());
-            ensure(!sent && !received, || {
-                format!(
-                    "{} from {start} to {end}, but at {}: {message:?}",
-                    fault.name, record.time
-                )
-            })?;
+            let sent = record.event == "send" && nodes.contains(&message.src.as_str());
+            let received = record.event == "deliver" && nodes.contains(&message.dest.as_str());
+            ensure!(
+                !sent && !received,
+                "{name} from {start} to {end}, but at {}: {message:?}",
+                record.time
+            );
         }
     }
     Ok(())
