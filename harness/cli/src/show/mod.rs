@@ -58,6 +58,16 @@ pub(crate) struct ShowArguments {
     listing: ListArguments,
 }
 
+impl ShowArguments {
+    fn detail(&self) -> Detail {
+        if self.all {
+            Detail::Full
+        } else {
+            Detail::Abridged
+        }
+    }
+}
+
 /// Prints the requested view. Returns the exit status.
 pub(crate) fn run(arguments: &ShowArguments) -> Result<ExitStatus> {
     let display = Terminal {
@@ -82,11 +92,7 @@ pub(crate) fn run(arguments: &ShowArguments) -> Result<ExitStatus> {
     } else if arguments.json {
         json(&archive.report)?
     } else {
-        let detail = if arguments.all {
-            Detail::Full
-        } else {
-            Detail::Abridged
-        };
+        let detail = arguments.detail();
         terminal::with_spinner("reading messages", || show::run(&archive, &display, detail))
     };
     print(&output)?;
@@ -145,7 +151,7 @@ fn format_value_path(
     if arguments.json {
         json(&path)
     } else {
-        Ok(follow::render(&path, display, arguments.all))
+        Ok(follow::render(&path, display, arguments.detail()))
     }
 }
 
