@@ -61,25 +61,37 @@ pub(crate) struct Run {
 impl Run {
     /// Analyzes the requests and the propagation of values in the journal.
     pub(crate) fn analyze(&self, verdict: &Verdict) -> JournalAnalysis {
-        let open = || -> io::Result<Box<dyn BufRead + '_>> { Ok(Box::new(&*self.messages)) };
+        const READABLE: &str = "a run's own journal should be readable";
+
         let services = services::all();
-        let services: Vec<&str> = services.iter().map(|service| service.name()).collect();
-        let is_node = |name: &str| self.outcome.nodes.iter().any(|node| node.as_str() == name);
-        let is_service = |name: &str| services.contains(&name);
-        let query = Query {
-            history: &self.outcome.history,
-            services: &services,
-            builtin: false,
-            selection: Selection::Missing(verdict),
-            limit: u64::MAX,
-        };
-        let expected = "a run's own journal should be readable";
-        JournalAnalysis {
-            requests: RequestAnalysis::read(verdict, &is_node, &is_service, open).expect(expected),
-            propagation: (self.outcome.workload.propagates())
-                .then(|| Propagation::read(&query, &open).expect(expected)),
+        let service_names: Vec<&str> = services.iter().map(|service| service.name()).collect();
+        let requests = RequestAnalysis::read(
+            verdict,
+            &|name| self.outcome.nodes.iter().any(|node| node.as_str() == name),
+            &|name| service_names.contains(&name),
+            || self.open_journal(),
+        );
+        let mut analysis = JournalAnalysis {
+            requests: requests.expect(READABLE),
             ..JournalAnalysis::default()
+        };
+
+        if self.outcome.workload.propagates() {
+            let query = Query {
+                history: &self.outcome.history,
+                services: &service_names,
+                builtin: false,
+                selection: Selection::Missing(verdict),
+                limit: u64::MAX,
+            };
+            let propagation = Propagation::read(&query, &|| self.open_journal());
+            analysis.propagation = Some(propagation.expect(READABLE));
         }
+        analysis
+    }
+
+    fn open_journal(&self) -> io::Result<Box<dyn BufRead + '_>> {
+        Ok(Box::new(&*self.messages))
     }
 }
 
