@@ -73,11 +73,10 @@ fn packet(id: u64, src: u32, dest: u32) -> Packet<()> {
 }
 
 fn sized_packet(id: u64, src: u32, dest: u32, size: u32) -> Packet<()> {
-    let (src, dest) = (Endpoint(src), Endpoint(dest));
     Packet {
         id,
-        src,
-        dest,
+        src: Endpoint(src),
+        dest: Endpoint(dest),
         size,
         payload: (),
     }

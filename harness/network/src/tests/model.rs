@@ -49,29 +49,35 @@ struct Entry {
 struct Model {
     entries: Vec<Entry>,
     sequence: u64,
-    /// The active faults as `(id, is_hold, links)`, in the order they started.
-    faults: Vec<(FaultId, bool, Links)>,
+    /// The active faults, in the order they started.
+    faults: Vec<ModelFault>,
+}
+
+struct ModelFault {
+    id: FaultId,
+    effect: LinkFault,
+    links: Links,
 }
 
 impl Model {
-    fn fault(&self, hold: bool, packet: &Packet<()>) -> Option<FaultId> {
-        let mut faults = self.faults.iter();
-        let covers = |links: &Links| links.contains(packet.src, packet.dest);
-        let fault = faults.find(|(_, is_hold, links)| *is_hold == hold && covers(links));
-        fault.map(|(id, ..)| *id)
+    /// Returns the oldest fault with this effect that covers `packet`.
+    fn fault(&self, effect: &LinkFault, packet: &Packet<()>) -> Option<FaultId> {
+        self.faults
+            .iter()
+            .find(|fault| fault.effect == *effect && fault.links.contains(packet.src, packet.dest))
+            .map(|fault| fault.id)
     }
 
     fn send(&mut self, now: Time, packet: Packet<()>) {
         let client = packet.src.0.max(packet.dest.0) >= CLIENT;
         let due = if client { now } else { Time(now.0 + 3) };
         self.sequence += 1;
-        let (sequence, held) = (self.sequence, false);
         self.entries.push(Entry {
             due,
             ordinary: true,
-            sequence,
+            sequence: self.sequence,
             packet,
-            held,
+            held: false,
         });
     }
 
@@ -82,14 +88,14 @@ impl Model {
         for mut entry in std::mem::take(&mut self.entries) {
             if entry.due > now || entry.held {
                 self.entries.push(entry);
-            } else if self.fault(true, &entry.packet).is_some() {
+            } else if self.fault(&LinkFault::Hold, &entry.packet).is_some() {
                 entry.held = true;
                 self.entries.push(entry);
-            } else if let Some(fault) = self.fault(false, &entry.packet) {
+            } else if let Some(fault) = self.fault(&LinkFault::Partition, &entry.packet) {
                 let packet = entry.packet;
                 arrivals.push(Arrival::Dropped { packet, fault });
             } else {
-                let (packet, due) = (entry.packet, entry.due);
+                let Entry { packet, due, .. } = entry;
                 arrivals.push(Arrival::Delivered { packet, due });
             }
         }
@@ -98,12 +104,12 @@ impl Model {
 
     fn end(&mut self, now: Time, id: FaultId) -> bool {
         let before = self.faults.len();
-        self.faults.retain(|(fault, ..)| *fault != id);
+        self.faults.retain(|fault| fault.id != id);
         self.entries
             .sort_by_key(|entry| (entry.due, entry.ordinary, entry.sequence));
         for index in 0..self.entries.len() {
             let entry = &self.entries[index];
-            if entry.held && self.fault(true, &entry.packet).is_none() {
+            if entry.held && self.fault(&LinkFault::Hold, &entry.packet).is_none() {
                 self.sequence += 1;
                 let sequence = self.sequence;
                 let entry = &mut self.entries[index];
@@ -142,10 +148,11 @@ proptest! {
                 }
                 Step::Start { id, hold, from, to } => {
                     let id = FaultId(id);
-                    if model.faults.iter().all(|(fault, ..)| *fault != id) {
-                        let fault = if hold { LinkFault::Hold } else { LinkFault::Partition };
-                        network.start_fault(now, id, one_way(&from, &to), fault);
-                        model.faults.push((id, hold, one_way(&from, &to)));
+                    if model.faults.iter().all(|fault| fault.id != id) {
+                        let effect = if hold { LinkFault::Hold } else { LinkFault::Partition };
+                        let links = one_way(&from, &to);
+                        network.start_fault(now, id, links.clone(), effect.clone());
+                        model.faults.push(ModelFault { id, effect, links });
                     }
                 }
                 Step::End { id } => {
@@ -160,6 +167,7 @@ proptest! {
             }
             prop_assert_eq!(network.in_flight().messages, model.entries.len() as u64);
         }
+
         let mut rest: Vec<u64> = network.drain().iter().map(|(_, packet)| packet.id).collect();
         let mut expected: Vec<u64> = model.entries.iter().map(|entry| entry.packet.id).collect();
         rest.sort_unstable();
