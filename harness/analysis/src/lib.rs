@@ -38,5 +38,6 @@
 
 pub mod causes;
 pub mod check;
+mod faults;
 pub mod histories;
 pub mod propagation;

@@ -4,10 +4,38 @@ use std::time::Duration;
 
 use swelkie_checkers::{History, Metric, Metrics, Nanos, ValueId};
 
+use super::endpoints::Endpoints;
 use super::values::AddedValues;
+
+const HOP_BITS: u32 = 12;
+const MAX_HOPS: u64 = (1 << HOP_BITS) - 1;
+
+/// The maximum size of the matrix: 1 GiB of cells.
+pub(super) const MAX_CELLS: usize = 1 << 27;
+
+/// The delivery of a message to a node or service.
+pub(super) struct Delivery {
+    /// The message's id in the journal.
+    pub message: u64,
+    /// The sending endpoint, or `None` for a client.
+    pub src: Option<u32>,
+    pub dest: u32,
+    pub sent: Nanos,
+    pub delivered: Nanos,
+}
+
+/// Counts of messages between nodes and services, by usefulness.
+#[derive(Clone, Copy, Default)]
+pub(super) struct MessageCounts {
+    /// The number of messages that contained values.
+    pub with_values: u64,
+    /// The number of those that delivered a value that was new to the recipient.
+    pub with_new_values: u64,
+}
 
 /// A matrix of first arrivals, by value and endpoint (nodes, then services).
 pub(super) struct Arrivals {
+    nodes: usize,
     endpoints: usize,
     /// `(time + 1) << 12 | hops`, or 0 if the value never arrived. Untouched pages use no memory.
     cells: Vec<u64>,
@@ -16,88 +44,121 @@ pub(super) struct Arrivals {
     /// For each value, the deliveries from nodes and services to a node that already had it. Empty
     /// if the journal is incomplete.
     redundant: Vec<u32>,
-    nodes: usize,
 }
 
-const HOP_BITS: u32 = 12;
-const MAX_HOPS: u64 = (1 << HOP_BITS) - 1;
-
-/// The maximum size of the matrix: 1 GiB of cells.
-pub(super) const MAX_CELLS: usize = 1 << 27;
+/// The samples that the metrics summarize. Times count from the invocation of the add.
+#[derive(Default)]
+struct Samples {
+    time_to_node: Vec<Nanos>,
+    time_to_ninety_percent: Vec<Nanos>,
+    time_to_all: Vec<Nanos>,
+    hops: Vec<u64>,
+    /// The number of values that reached any node, and their redundant deliveries.
+    delivered: u64,
+    redundant: u64,
+}
 
 impl Arrivals {
-    pub(super) fn new(nodes: usize, endpoints: usize, values: usize) -> Arrivals {
+    pub(super) fn new(endpoints: &Endpoints, values: usize) -> Arrivals {
+        let cells = endpoints.names.len() * values;
         Arrivals {
-            endpoints,
-            cells: vec![0; endpoints * values],
-            in_flight_micros: vec![0; endpoints * values],
+            nodes: endpoints.nodes,
+            endpoints: endpoints.names.len(),
+            cells: vec![0; cells],
+            in_flight_micros: vec![0; cells],
             redundant: vec![0; values],
-            nodes,
         }
     }
 
-    /// Records the delivery of a value to `dest`. `src` is `None` for a client. Returns `true` if
-    /// this is the value's first arrival there.
-    pub(super) fn record(
-        &mut self,
-        [sent, delivered]: [Nanos; 2],
-        src: Option<u32>,
-        dest: u32,
-        value: ValueId,
-    ) -> bool {
-        let row = value as usize * self.endpoints;
-        let cell = row + dest as usize;
+    fn cell(&self, value: ValueId, endpoint: usize) -> usize {
+        value as usize * self.endpoints + endpoint
+    }
+
+    /// Records the delivery of a value. Returns `true` if it is the first arrival at the recipient.
+    pub(super) fn record(&mut self, delivery: &Delivery, value: ValueId) -> bool {
+        let dest = delivery.dest as usize;
+        let cell = self.cell(value, dest);
         if self.cells[cell] != 0 {
-            let between_nodes = src.is_some() && (dest as usize) < self.nodes;
-            self.redundant[value as usize] += u32::from(between_nodes);
+            let is_between_nodes = delivery.src.is_some() && dest < self.nodes;
+            self.redundant[value as usize] += u32::from(is_between_nodes);
             return false;
         }
+
         // A sender that never received the value (it invented it) counts as its origin.
-        let hops = src.map_or(0, |src| (self.cells[row + src as usize] & MAX_HOPS) + 1);
-        self.cells[cell] = (delivered + 1) << HOP_BITS | hops.min(MAX_HOPS);
-        let before = src.map_or(0, |src| self.in_flight_micros[row + src as usize]);
-        let last = u32::try_from((delivered - sent) / 1_000).unwrap_or(u32::MAX);
-        self.in_flight_micros[cell] = before.saturating_add(last);
+        let sender_cell = delivery.src.map(|src| self.cell(value, src as usize));
+        let hops = sender_cell.map_or(0, |sender| (self.cells[sender] & MAX_HOPS) + 1);
+        self.cells[cell] = ((delivery.delivered + 1) << HOP_BITS) | hops.min(MAX_HOPS);
+
+        let earlier_hops = sender_cell.map_or(0, |sender| self.in_flight_micros[sender]);
+        let last_hop = (delivery.delivered - delivery.sent) / 1_000;
+        let last_hop = u32::try_from(last_hop).unwrap_or(u32::MAX);
+        self.in_flight_micros[cell] = earlier_hops.saturating_add(last_hop);
         true
     }
 
     /// Discards the redundant-delivery counts, for when the journal omits some deliveries.
-    pub(crate) fn discard_redundant_counts(&mut self) {
+    pub(super) fn discard_redundant_counts(&mut self) {
         self.redundant.clear();
     }
 
     /// Returns the time at which the value first arrived at the endpoint.
     pub(super) fn first_arrival(&self, value: ValueId, endpoint: usize) -> Option<Nanos> {
-        let cell = self.cells[value as usize * self.endpoints + endpoint];
-        (cell != 0).then(|| (cell >> HOP_BITS) - 1)
+        (self.cells[self.cell(value, endpoint)] >> HOP_BITS).checked_sub(1)
     }
 
     /// Returns the number of messages between nodes and services on the value's path.
     pub(super) fn hops(&self, value: ValueId, endpoint: usize) -> u64 {
-        self.cells[value as usize * self.endpoints + endpoint] & MAX_HOPS
+        self.cells[self.cell(value, endpoint)] & MAX_HOPS
     }
 
     /// Returns the total time in flight along the value's path, including the client's request.
-    pub(crate) fn time_in_flight(&self, value: ValueId, endpoint: usize) -> Duration {
-        let micros = self.in_flight_micros[value as usize * self.endpoints + endpoint];
-        Duration::from_micros(micros.into())
+    pub(super) fn time_in_flight(&self, value: ValueId, endpoint: usize) -> Duration {
+        Duration::from_micros(self.in_flight_micros[self.cell(value, endpoint)].into())
     }
 
-    /// Sets the `<prefix>.propagation.*` metrics.
-    pub(crate) fn set_metrics(
+    /// Sets the `<workload>.propagation.*` metrics.
+    pub(super) fn set_metrics(
         &self,
         history: &History,
         added: &AddedValues,
-        prefix: &str,
+        workload: &str,
         metrics: &mut Metrics,
     ) {
+        let samples = self.samples(history, added);
+        let prefix = format!("{workload}.propagation");
+        metrics.count(format!("{prefix}.reached-all"), samples.time_to_all.len());
+        for (name, times) in [
+            ("time-to-node", samples.time_to_node),
+            ("time-to-90%", samples.time_to_ninety_percent),
+            ("time-to-all", samples.time_to_all),
+        ] {
+            metrics.quantiles(&format!("{prefix}.{name}"), times);
+        }
+        if samples.delivered == 0 {
+            return;
+        }
+
+        if !self.redundant.is_empty() {
+            let mean = Metric::Number(samples.redundant as f64 / samples.delivered as f64);
+            metrics.set(format!("{prefix}.redundant-deliveries"), mean);
+        }
+
+        let mut hops = samples.hops;
+        hops.sort_unstable();
+        let median = hops[hops.len().div_ceil(2) - 1];
+        let max = hops[hops.len() - 1];
+        metrics.set(format!("{prefix}.hops.p50"), Metric::Count(median));
+        metrics.set(format!("{prefix}.hops.max"), Metric::Count(max));
+    }
+
+    /// Collects the arrivals at checked nodes of the values whose add did not definitely fail.
+    fn samples(&self, history: &History, added: &AddedValues) -> Samples {
         let checked: Vec<usize> = (0..self.nodes)
             .filter(|&node| history.nodes[node].checked)
             .collect();
         let ninety_percent = (checked.len() * 9).div_ceil(10);
-        let (mut to_node, mut to_all, mut to_ninety_percent) = (Vec::new(), Vec::new(), Vec::new());
-        let mut hops = Vec::new();
-        let (mut redundant, mut delivered) = (0, 0_u64);
+
+        let mut samples = Samples::default();
         let mut times = Vec::with_capacity(checked.len());
         for value in 0..added.id_bound() as ValueId {
             let Some(add) = added.add_times(value).filter(|add| !add.failed) else {
@@ -107,42 +168,26 @@ impl Arrivals {
             for &node in &checked {
                 if let Some(time) = self.first_arrival(value, node) {
                     times.push(time.saturating_sub(add.invoked));
-                    hops.push(self.hops(value, node));
+                    samples.hops.push(self.hops(value, node));
                 }
             }
-            if times.is_empty() {
+            let Some(&slowest) = times.iter().max() else {
                 continue;
+            };
+
+            samples.delivered += 1;
+            if let Some(&redundant) = self.redundant.get(value as usize) {
+                samples.redundant += u64::from(redundant);
             }
-            delivered += 1;
-            redundant += u64::from(self.redundant.get(value as usize).copied().unwrap_or(0));
-            to_node.extend_from_slice(&times);
+            samples.time_to_node.extend_from_slice(&times);
             if times.len() >= ninety_percent {
-                to_ninety_percent.push(*times.select_nth_unstable(ninety_percent - 1).1);
+                let (_, &mut time, _) = times.select_nth_unstable(ninety_percent - 1);
+                samples.time_to_ninety_percent.push(time);
             }
             if times.len() == checked.len() {
-                to_all.extend(times.iter().max());
+                samples.time_to_all.push(slowest);
             }
         }
-        let prefix = format!("{prefix}.propagation");
-        metrics.count(format!("{prefix}.reached-all"), to_all.len());
-        metrics.quantiles(&format!("{prefix}.time-to-node"), to_node);
-        metrics.quantiles(&format!("{prefix}.time-to-90%"), to_ninety_percent);
-        metrics.quantiles(&format!("{prefix}.time-to-all"), to_all);
-        if delivered > 0 {
-            if !self.redundant.is_empty() {
-                let mean = redundant as f64 / delivered as f64;
-                metrics.set(
-                    format!("{prefix}.redundant-deliveries"),
-                    Metric::Number(mean),
-                );
-            }
-            hops.sort_unstable();
-            let at_rank = |rank: usize| Metric::Count(hops[rank]);
-            metrics.set(
-                format!("{prefix}.hops.p50"),
-                at_rank(hops.len().div_ceil(2) - 1),
-            );
-            metrics.set(format!("{prefix}.hops.max"), at_rank(hops.len() - 1));
-        }
+        samples
     }
 }

@@ -49,13 +49,19 @@ struct ValueFields<'a> {
     topology: Option<&'a RawValue>,
 }
 
+impl<'a> ValueFields<'a> {
+    fn parse(body: &'a [u8]) -> Option<ValueFields<'a>> {
+        serde_json::from_str(str::from_utf8(body).ok()?).ok()
+    }
+}
+
 /// Parses a client request and appends its values to `found`. Returns `None` if it is malformed.
 pub(super) fn parse_request<'a>(
     body: &'a [u8],
     added: &AddedValues,
     found: &mut Vec<ValueId>,
 ) -> Option<RequestKind<'a>> {
-    let body: ValueFields = serde_json::from_str(str::from_utf8(body).unwrap_or_default()).ok()?;
+    let body = ValueFields::parse(body)?;
     let value = match &*body.kind {
         "init" => return Some(RequestKind::Init),
         "topology" => return body.topology.map(RequestKind::Topology),
@@ -63,21 +69,25 @@ pub(super) fn parse_request<'a>(
         "add" => body.element,
         _ => None,
     };
-    found.extend(value.and_then(|value| added.find(value.get())));
+    if let Some(value) = value.and_then(|json| added.find(json.get())) {
+ found.push(value);
+ }
     Some(RequestKind::Other)
 }
 
 /// Appends the values in a built-in node's message to `found`. Returns `false` if it is malformed.
 pub(super) fn parse_builtin(body: &[u8], added: &AddedValues, found: &mut Vec<ValueId>) -> bool {
-    let Ok(body) = serde_json::from_str::<ValueFields>(str::from_utf8(body).unwrap_or_default())
-    else {
+    let Some(body) = ValueFields::parse(body) else {
         return false;
     };
     if body.kind.ends_with("_ok") {
         return true;
     }
+
     let single = body.message.or(body.rumor);
-    found.extend(single.and_then(|value| added.find(value.get())));
+    if let Some(value) = single.and_then(|json| added.find(json.get())) {
+ found.push(value);
+ }
     let list = body.messages.or(body.rumors);
     list.is_none_or(|list| added.find_all(list.get(), found))
 }

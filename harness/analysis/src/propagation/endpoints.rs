@@ -7,6 +7,13 @@ use serde_json::value::RawValue;
 use swelkie_checkers::{History, Nanos};
 use swelkie_protocol::NodeId;
 
+/// The two kinds of endpoint that can hold values.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum EndpointKind {
+    Node,
+    Service,
+}
+
 /// The endpoints of a run. Nodes have the lowest indices, followed by services.
 pub(super) struct Endpoints {
     pub names: Vec<NodeId>,
@@ -42,37 +49,45 @@ impl Endpoints {
         self.index.get(name).copied()
     }
 
-    pub(super) fn is_service(&self, endpoint: u32) -> bool {
-        endpoint as usize >= self.nodes
+    pub(super) fn kind(&self, endpoint: u32) -> EndpointKind {
+        if (endpoint as usize) < self.nodes {
+            EndpointKind::Node
+        } else {
+            EndpointKind::Service
+        }
     }
 
     /// Records the first topology. Later ones are ignored, because all nodes receive the same one.
-    pub(crate) fn record_topology(&mut self, topology: &RawValue) {
+    pub(super) fn record_topology(&mut self, topology: &RawValue) {
         if self.has_topology {
             return;
         }
         self.has_topology = true;
+
         let topology: BTreeMap<String, Option<Vec<String>>> =
             serde_json::from_str(topology.get()).unwrap_or_default();
-        for (node, neighbors) in &topology {
-            for neighbor in neighbors.iter().flatten() {
-                if let (Some(a), Some(b)) = (self.index_of(node), self.index_of(neighbor)) {
-                    self.upstream[a as usize].insert(b);
-                    self.upstream[b as usize].insert(a);
+        for (name, neighbors) in &topology {
+            let Some(node) = self.index_of(name) else {
+                continue;
+            };
+            for name in neighbors.iter().flatten() {
+                if let Some(neighbor) = self.index_of(name) {
+                    self.upstream[node as usize].insert(neighbor);
+                    self.upstream[neighbor as usize].insert(node);
                 }
             }
         }
     }
 
     /// Records that a message was sent from one endpoint to another.
-    pub(crate) fn record_link(&mut self, from: u32, to: u32) {
+    pub(super) fn record_link(&mut self, from: u32, to: u32) {
         if from != to {
             self.upstream[to as usize].insert(from);
         }
     }
 
     /// Returns the endpoint's neighbors in the topology and the senders of messages to it.
-    pub(crate) fn upstream(&self, endpoint: u32) -> impl Iterator<Item = u32> {
+    pub(super) fn upstream(&self, endpoint: u32) -> impl Iterator<Item = u32> {
         self.upstream[endpoint as usize].iter().copied()
     }
 }

@@ -1,7 +1,5 @@
 //! A record of the values that each message contained.
 
-use std::ops::Range;
-
 use swelkie_checkers::ValueId;
 
 /// The maximum total number of values to record.
@@ -45,12 +43,9 @@ impl Manifest {
     /// values are omitted.
     pub fn iter(&self) -> impl Iterator<Item = (u64, &[ValueId])> {
         let starts = std::iter::once(0).chain(self.ends.iter().copied());
-        let ranges = starts.zip(&self.ends);
-        let ranges = ranges.map(|(start, &end)| Range {
-            start: start as usize,
-            end: end as usize,
-        });
-        let values = ranges.map(|range| &self.values[range]);
+        let values = starts
+            .zip(&self.ends)
+            .map(|(start, &end)| &self.values[start as usize..end as usize]);
         self.messages.iter().copied().zip(values)
     }
 }

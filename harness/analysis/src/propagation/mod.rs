@@ -11,7 +11,7 @@
 //! ```
 //!
 //! The result is exact for built-in nodes, whose message formats are known. For other programs, an
-//! extra pass infers from causality which fields contain values (see `inference.rs`), and the
+//! extra pass infers from causality which fields contain values (see `inference`), and the
 //! result is marked as inexact. A message is attributed to its actual sender, regardless of its
 //! `src` field.
 //!
@@ -26,6 +26,7 @@ mod endpoints;
 mod explain;
 mod inference;
 mod manifest;
+mod pass;
 mod path;
 mod reader;
 #[cfg(test)]
@@ -35,22 +36,19 @@ mod values;
 
 use std::io::{self, BufRead};
 
-use swelkie_checkers::{Anomaly, History, Metrics, Nanos, ValueId, Verdict};
+use swelkie_checkers::{Anomaly, AnomalyKind, History, Metrics, Nanos, ValueId, Verdict};
 use swelkie_protocol::NodeId;
 use swelkie_store::report::ValueSource;
 
-use arrivals::Arrivals;
-use breakdown::MessageCounts;
+use arrivals::{Arrivals, MessageCounts};
 use endpoints::Endpoints;
-use reader::PropagationReader;
-use trace::ValueTrace;
+use trace::Traces;
 
 pub use archive::added_history;
-pub(crate) use explain::{dropped_messages, format_faults};
 pub use manifest::Manifest;
 pub use path::{Arrival, EndpointState, Path};
 pub use trace::{Attempts, DropGroup, Loss};
-pub use values::AddedValues;
+pub use values::{AddTimes, AddedValues};
 
 /// The parameters of a propagation analysis.
 #[derive(Clone, Copy, Debug)]
@@ -67,7 +65,7 @@ pub struct Query<'a> {
     pub limit: u64,
 }
 
-/// The values to trace for [`Propagation::paths`] and [`Propagation::explain`].
+/// The values to trace for [`Propagation::paths`] and for explanations.
 #[derive(Clone, Copy, Debug)]
 pub enum Selection<'a> {
     /// The values that the verdict reports as missing, up to a memory limit.
@@ -84,21 +82,21 @@ pub enum Selection<'a> {
 /// The default journal size limit: 1 GiB, which takes two to ten seconds to analyze.
 pub const DEFAULT_LIMIT: u64 = 1 << 30;
 
-/// The limit on values × endpoints when missing values are traced.
-const MAX_TRACES: usize = 1 << 18;
+/// The remark that ends every statement that relies on inferred message contents.
+pub(crate) const INFERRED_CAVEAT: &str = " (message contents are inferred)";
 
 /// The result of a propagation analysis.
 pub struct Propagation {
+    /// `false` if the contents of messages were inferred.
     exact: bool,
+    /// The labels of the message fields that contain values.
     carriers: Vec<String>,
     warnings: Vec<String>,
     skipped: bool,
     added: AddedValues,
     arrivals: Arrivals,
     message_counts: MessageCounts,
-    traces: Vec<ValueTrace>,
-    /// For each value, its index in `traces`, or [`reader::NONE`].
-    trace_index: Vec<u32>,
+    traces: Traces,
     endpoints: Endpoints,
     manifest: Option<Manifest>,
     all_losses: bool,
@@ -116,15 +114,7 @@ impl Propagation {
         query: &Query,
         open: &dyn Fn() -> io::Result<Box<dyn BufRead + 'a>>,
     ) -> io::Result<Propagation> {
-        let mut reader = PropagationReader::new(query);
-        if reader.is_too_large() {
-            return Ok(reader.skip("the run has too many values for its number of nodes"));
-        }
-        if !query.builtin {
-            reader.infer_carriers(open()?)?;
-        }
-        reader.trace_values(open()?)?;
-        Ok(reader.finish())
+        reader::read(query, open)
     }
 
     /// Returns the message fields that values were extracted from.
@@ -175,7 +165,7 @@ impl Propagation {
     /// Returns the contents of each message, if [`Selection::Detailed`] was requested.
     #[must_use]
     pub fn manifest(&self) -> Option<&Manifest> {
-        self.manifest.as_ref().filter(|_| !self.skipped)
+        self.manifest.as_ref()
     }
 
     /// Returns the nodes followed by the services. [`Path::endpoints`] has the same order.
@@ -191,20 +181,20 @@ impl Propagation {
 
     /// Returns an endpoint's neighbors in the topology, and the senders of messages to it.
     pub(crate) fn upstream(&self, endpoint: usize) -> impl Iterator<Item = usize> {
-        (self.endpoints.upstream(endpoint as u32)).map(|peer| peer as usize)
+        self.endpoints.upstream(endpoint as u32).map(|peer| peer as usize)
     }
 
     /// Returns the time at which a value first reached a node, if it did.
     #[must_use]
     pub fn first_arrival(&self, value: ValueId, node: usize) -> Option<Nanos> {
-        let is_known = !self.skipped && (value as usize) < self.added.id_bound();
-        is_known
-            .then(|| self.arrivals.first_arrival(value, node))
-            .flatten()
+        if self.skipped || value as usize >= self.added.id_bound() {
+            return None;
+        }
+        self.arrivals.first_arrival(value, node)
     }
 }
 
 /// Returns `true` if the anomaly reports a value that is missing on a node.
 fn is_missing_value(anomaly: &Anomaly) -> bool {
-    matches!(&*anomaly.kind, "lost" | "partial" | "vanished")
+    matches!(anomaly.kind, AnomalyKind::Lost | AnomalyKind::Partial | AnomalyKind::Vanished)
 }

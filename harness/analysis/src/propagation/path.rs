@@ -1,11 +1,15 @@
 //! The path of a value through the cluster, for explanations, HTML reports and exports.
 
+use std::iter::successors;
+
 use serde::Serialize;
 use swelkie_checkers::{Nanos, ValueId};
+use swelkie_engine::{DropReason, FaultRecord};
 use swelkie_protocol::NodeId;
 
 use super::Propagation;
 use super::trace::{Attempts, DropGroup, Loss, ValueTrace};
+use crate::faults::overlaps;
 
 /// The arrivals of one value, and its final state at each node and service.
 #[derive(Clone, Debug, Serialize)]
@@ -83,6 +87,19 @@ impl EndpointState {
     pub fn has_undelivered(&self) -> bool {
         self.in_flight > 0 || !self.dropped.is_empty()
     }
+
+    /// Returns `true` if `fault` dropped a message with the value to this endpoint, or kept the
+    /// node down when such a message arrived.
+    pub(crate) fn has_drops_by(&self, fault: &FaultRecord) -> bool {
+        self.dropped.iter().any(|drops| {
+            if drops.reason == DropReason::NodeDown {
+                fault.took_down(self.name.as_str()).is_some()
+                    && overlaps(fault, drops.times_ns[0], drops.last_ns)
+            } else {
+                drops.fault.as_ref() == Some(&fault.name)
+            }
+        })
+    }
 }
 
 impl Path {
@@ -92,9 +109,9 @@ impl Path {
     /// Panics if `last` is out of bounds.
     #[must_use]
     pub fn chain(&self, last: usize) -> Vec<&Arrival> {
-        let parents = |&arrival: &usize| self.arrivals[arrival].parent;
-        let chain = std::iter::successors(Some(last), parents);
-        let mut chain: Vec<&Arrival> = chain.map(|arrival| &self.arrivals[arrival]).collect();
+        let mut chain: Vec<&Arrival> = successors(Some(last), |&index| self.arrivals[index].parent)
+            .map(|index| &self.arrivals[index])
+            .collect();
         chain.reverse();
         chain
     }
@@ -102,69 +119,82 @@ impl Path {
     /// Returns the index of the first arrival at an endpoint.
     #[must_use]
     pub fn first_arrival(&self, endpoint: usize) -> Option<usize> {
-        let mut arrivals = self.arrivals.iter();
-        arrivals.position(|arrival| arrival.endpoint == endpoint)
+        self.arrivals.iter().position(|arrival| arrival.endpoint == endpoint)
     }
 }
 
 impl Propagation {
     /// Returns the paths of the traced values in query order, or none if the analysis was skipped.
     pub fn paths(&self) -> impl Iterator<Item = Path> {
-        self.traces
-            .iter()
-            .filter_map(|trace| self.path(trace.value))
+        self.traces.iter().map(|trace| self.build_path(trace))
     }
 
     /// Returns the path of a value, or `None` if it was not traced.
     #[must_use]
     pub fn path(&self, value: ValueId) -> Option<Path> {
-        let &trace = self.trace_index.get(value as usize)?;
-        let trace = self.traces.get(trace as usize)?;
-        (!self.skipped).then(|| self.build_path(trace))
+        Some(self.build_path(self.traces.get(value)?))
     }
 
     fn build_path(&self, trace: &ValueTrace) -> Path {
-        let endpoint_table = &self.endpoints;
-        let mut arrivals: Vec<Arrival> = Vec::with_capacity(trace.arrivals.len());
-        for arrival in &trace.arrivals {
-            let parent_hops = arrival.parent.map_or(0, |parent| arrivals[parent].hops);
-            // A sender that never received the value counts as its origin.
-            let is_client = endpoint_table.index_of(arrival.from.as_str()).is_none();
-            arrivals.push(Arrival {
-                from: arrival.from.clone(),
-                to: endpoint_table.names[arrival.endpoint as usize].clone(),
-                endpoint: arrival.endpoint as usize,
-                at_ns: arrival.time,
-                message: arrival.message,
-                incarnation: arrival.incarnation as usize,
-                hops: if is_client { 0 } else { parent_hops + 1 },
-                parent: arrival.parent,
-                dropped_before: arrival.dropped_before.clone(),
-            });
-        }
-        let endpoints = trace.inbound.iter().enumerate().map(|(endpoint, inbound)| {
-            let latest = trace.latest[endpoint];
-            let incarnation = latest.map(|arrival| trace.arrivals[arrival].incarnation as usize);
-            EndpointState {
-                name: endpoint_table.names[endpoint].clone(),
-                service: endpoint >= endpoint_table.nodes,
-                latest,
-                restarts_ns: incarnation.map_or_else(Vec::new, |incarnation| {
-                    endpoint_table.incarnations[endpoint][incarnation..].to_vec()
-                }),
-                redundant_deliveries: inbound.redundant_deliveries,
-                dropped: inbound.drops.clone(),
-                attempts: inbound.attempts.clone(),
-                in_flight: inbound.in_flight,
-            }
-        });
+        let endpoints = (0..self.endpoints.names.len())
+            .map(|endpoint| self.endpoint_state(trace, endpoint))
+            .collect();
         Path {
             value: trace.text.clone(),
             value_id: trace.value,
             exact: self.exact,
-            endpoints: endpoints.collect(),
-            arrivals,
+            arrivals: self.build_arrivals(trace),
+            endpoints,
             losses: trace.losses.clone(),
+        }
+    }
+
+    fn build_arrivals(&self, trace: &ValueTrace) -> Vec<Arrival> {
+        let mut arrivals: Vec<Arrival> = Vec::with_capacity(trace.arrivals.len());
+        for arrival in &trace.arrivals {
+            let is_from_client = self.endpoints.index_of(arrival.from.as_str()).is_none();
+            let hops = match arrival.parent {
+                _ if is_from_client => 0,
+                Some(parent) => arrivals[parent].hops + 1,
+                // A sender that never received the value counts as its origin.
+                None => 1,
+            };
+            arrivals.push(Arrival {
+                from: arrival.from.clone(),
+                to: self.endpoints.names[arrival.endpoint as usize].clone(),
+                endpoint: arrival.endpoint as usize,
+                at_ns: arrival.time,
+                message: arrival.message,
+                incarnation: arrival.incarnation,
+                hops,
+                parent: arrival.parent,
+                dropped_before: arrival.dropped_before.clone(),
+            });
+        }
+        arrivals
+    }
+
+    fn endpoint_state(&self, trace: &ValueTrace, endpoint: usize) -> EndpointState {
+        let latest = trace.latest[endpoint];
+        let restarts_ns = match latest {
+            // Incarnations count from 1, so the number of one is the index of the next.
+            Some(arrival) => {
+                let incarnation = trace.arrivals[arrival].incarnation;
+                self.endpoints.incarnations[endpoint][incarnation..].to_vec()
+            }
+            None => Vec::new(),
+        };
+
+        let inbound = &trace.inbound[endpoint];
+        EndpointState {
+            name: self.endpoints.names[endpoint].clone(),
+            service: endpoint >= self.endpoints.nodes,
+            latest,
+            restarts_ns,
+            redundant_deliveries: inbound.redundant_deliveries,
+            dropped: inbound.drops.clone(),
+            attempts: inbound.attempts.clone(),
+            in_flight: inbound.in_flight,
         }
     }
 }

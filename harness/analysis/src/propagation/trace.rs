@@ -11,8 +11,11 @@
 //! ```
 
 use serde::Serialize;
-use swelkie_checkers::{Nanos, ValueId};
+use swelkie_checkers::{Nanos, ValueId, ValueTable};
+use swelkie_engine::{BASELINE_FAULT, DropReason};
 use swelkie_protocol::NodeId;
+
+use super::arrivals::Delivery;
 
 /// The first delivery of a value to one incarnation of an endpoint.
 pub(super) struct TraceArrival {
@@ -20,7 +23,7 @@ pub(super) struct TraceArrival {
     pub from: NodeId,
     pub endpoint: u32,
     /// The incarnation, starting at 1, or 0 if the journal has no `init` for the endpoint.
-    pub incarnation: u32,
+    pub incarnation: usize,
     pub message: u64,
     /// The index of the arrival that gave the sender the value.
     pub parent: Option<usize>,
@@ -40,8 +43,8 @@ pub struct Loss {
 /// A group of messages with one value and one recipient that were dropped for the same reason.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct DropGroup {
-    /// The drop reason, such as `partition`, `loss` or `node-down`.
-    pub reason: String,
+    /// The reason for the drops.
+    pub reason: DropReason,
     /// The name of the fault that dropped the messages.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fault: Option<String>,
@@ -53,6 +56,14 @@ pub struct DropGroup {
     pub last_ns: Nanos,
     /// The sender of the first message.
     pub from: NodeId,
+}
+
+impl DropGroup {
+    /// Returns the name of the fault that dropped the messages, unless it was the network's
+    /// baseline loss or no fault at all.
+    pub(crate) fn scheduled_fault(&self) -> Option<&str> {
+        self.fault.as_deref().filter(|&name| name != BASELINE_FAULT)
+    }
 }
 
 /// The dropped messages with one value that one sender sent to one recipient.
@@ -114,16 +125,16 @@ pub(super) struct ValueTrace {
 
 /// One traced value within an in-flight message.
 pub(super) struct Leg {
-    /// The index of the value's trace.
-    pub trace: usize,
+    pub value: ValueId,
     pub from: NodeId,
+    /// The index of the arrival that gave the sender the value.
     pub parent: Option<usize>,
     /// The send time, until the first copy of the message is dropped.
     pub sent: Option<Nanos>,
 }
 
 impl ValueTrace {
-    pub(super) fn new(value: ValueId, text: &str, endpoints: usize) -> ValueTrace {
+    fn new(value: ValueId, text: &str, endpoints: usize) -> ValueTrace {
         ValueTrace {
             value,
             text: text.to_owned(),
@@ -140,74 +151,143 @@ impl ValueTrace {
     }
 
     /// Records the delivery of the value to an incarnation of an endpoint.
-    pub(super) fn on_deliver(
-        &mut self,
-        time: Nanos,
-        message: u64,
-        (endpoint, incarnation): (u32, u32),
-        leg: &Leg,
-    ) {
-        let inbound = &mut self.inbound[endpoint as usize];
+    pub(super) fn on_deliver(&mut self, delivery: &Delivery, incarnation: usize, leg: &Leg) {
+        let inbound = &mut self.inbound[delivery.dest as usize];
         inbound.in_flight -= 1;
         inbound.attempts.clear();
         let dropped_before = std::mem::take(&mut inbound.drops);
-        let latest = &mut self.latest[endpoint as usize];
+
+        let latest = &mut self.latest[delivery.dest as usize];
         if latest.is_some_and(|arrival| self.arrivals[arrival].incarnation == incarnation) {
             inbound.redundant_deliveries += 1;
             return;
         }
+
         *latest = Some(self.arrivals.len());
         self.arrivals.push(TraceArrival {
-            time,
+            time: delivery.delivered,
             from: leg.from.clone(),
-            endpoint,
+            endpoint: delivery.dest,
             incarnation,
-            message,
+            message: delivery.message,
             parent: leg.parent,
             dropped_before,
         });
     }
 
     /// Records that a message with the value was dropped.
-    pub(crate) fn on_drop(
+    pub(super) fn on_drop(
         &mut self,
         time: Nanos,
         endpoint: u32,
-        reason: &str,
+        reason: DropReason,
         fault: Option<&str>,
         leg: &mut Leg,
     ) {
         let inbound = &mut self.inbound[endpoint as usize];
         inbound.in_flight -= 1;
         if let Some(sent) = leg.sent.take() {
-            match (inbound.attempts.iter_mut()).find(|attempts| attempts.from == leg.from) {
-                Some(attempts) => attempts.add(sent),
-                None => inbound.attempts.push(Attempts {
-                    from: leg.from.clone(),
-                    count: 1,
-                    first_ns: sent,
-                    last_ns: sent,
-                    interval_ns: 0,
-                }),
-            }
+            inbound.add_attempt(&leg.from, sent);
         }
-        let is_same_group =
-            |drops: &&mut DropGroup| drops.reason == reason && drops.fault.as_deref() == fault;
-        if let Some(drops) = inbound.drops.iter_mut().find(is_same_group) {
-            drops.count += 1;
-            drops.last_ns = time;
-            if drops.times_ns.len() < MAX_DROP_TIMES {
-                drops.times_ns.push(time);
-            }
+        inbound.add_drop(&leg.from, time, reason, fault);
+    }
+}
+
+impl Inbound {
+    fn add_attempt(&mut self, from: &NodeId, sent: Nanos) {
+        let earlier = self.attempts.iter_mut().find(|attempts| attempts.from == *from);
+        match earlier {
+            Some(attempts) => attempts.add(sent),
+            None => self.attempts.push(Attempts {
+                from: from.clone(),
+                count: 1,
+                first_ns: sent,
+                last_ns: sent,
+                interval_ns: 0,
+            }),
+        }
+    }
+
+    fn add_drop(&mut self, from: &NodeId, time: Nanos, reason: DropReason, fault: Option<&str>) {
+        let group = self
+            .drops
+            .iter_mut()
+            .find(|drops| drops.reason == reason && drops.fault.as_deref() == fault);
+        let Some(drops) = group else {
+            self.drops.push(DropGroup {
+                reason,
+                fault: fault.map(str::to_owned),
+                count: 1,
+                times_ns: vec![time],
+                last_ns: time,
+                from: from.clone(),
+            });
             return;
+        };
+
+        drops.count += 1;
+        drops.last_ns = time;
+        if drops.times_ns.len() < MAX_DROP_TIMES {
+            drops.times_ns.push(time);
         }
-        inbound.drops.push(DropGroup {
-            reason: reason.to_owned(),
-            fault: fault.map(str::to_owned),
-            count: 1,
-            times_ns: vec![time],
-            last_ns: time,
-            from: leg.from.clone(),
-        });
+    }
+}
+
+/// The traces of the selected values.
+#[derive(Default)]
+pub(super) struct Traces {
+    traces: Vec<ValueTrace>,
+    /// For each value, its index in `traces`.
+    indices: Vec<Option<u32>>,
+}
+
+impl Traces {
+    /// Creates an empty trace for each of the `selected` values, which may repeat.
+    pub(super) fn new(selected: &[ValueId], values: &ValueTable, endpoints: usize) -> Traces {
+        let mut traces = Vec::new();
+        let mut indices = vec![None; values.len()];
+        for &value in selected {
+            if indices[value as usize].is_none() {
+                indices[value as usize] = Some(traces.len() as u32);
+                traces.push(ValueTrace::new(value, values.text(value), endpoints));
+            }
+        }
+        Traces { traces, indices }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.traces.is_empty()
+    }
+
+    fn index(&self, value: ValueId) -> Option<usize> {
+        let index = (*self.indices.get(value as usize)?)?;
+        Some(index as usize)
+    }
+
+    pub(super) fn get(&self, value: ValueId) -> Option<&ValueTrace> {
+        Some(&self.traces[self.index(value)?])
+    }
+
+    pub(super) fn get_mut(&mut self, value: ValueId) -> Option<&mut ValueTrace> {
+        let index = self.index(value)?;
+        Some(&mut self.traces[index])
+    }
+
+    /// Returns the trace that a leg belongs to.
+    pub(super) fn of_leg(&mut self, leg: &Leg) -> &mut ValueTrace {
+        self.get_mut(leg.value)
+            .expect("only traced values should have legs")
+    }
+
+    /// Forgets the trace of a value.
+    pub(super) fn discard(&mut self, value: ValueId) {
+        self.indices[value as usize] = None;
+    }
+
+    /// Returns the traces in the order in which their values were selected.
+    pub(super) fn iter(&self) -> impl Iterator<Item = &ValueTrace> {
+        self.traces
+            .iter()
+            .filter(|trace| self.index(trace.value).is_some())
     }
 }

@@ -2,7 +2,7 @@
 
 use rustc_hash::FxHashMap;
 use serde_json::value::RawValue;
-use swelkie_checkers::{History, Nanos, Outcome, Value, ValueId, ValueTable};
+use swelkie_checkers::{History, Nanos, Outcome, Value, ValueId, canonical};
 
 /// The timing and outcome of the attempts to add a value.
 #[derive(Clone, Copy, Debug)]
@@ -26,6 +26,7 @@ pub struct AddedValues {
 
 impl AddedValues {
     const NONE: ValueId = ValueId::MAX;
+    /// The exclusive bound on the integers that are looked up by index.
     const SMALL: u64 = 1 << 22;
 
     /// Indexes the added values of `history`.
@@ -41,13 +42,15 @@ impl AddedValues {
                 continue;
             };
             let failed = operation.outcome == Outcome::Fail;
-            let acked = operation
-                .completed
-                .filter(|_| operation.outcome == Outcome::Ok);
+            let acked = match operation.outcome {
+                Outcome::Ok => operation.completed,
+                Outcome::Pending | Outcome::Fail | Outcome::Info => None,
+            };
+
             let slot = &mut added.adds[id as usize];
             if let Some(times) = slot {
                 times.failed &= failed;
-                times.acked = times.acked.into_iter().chain(acked).min();
+                times.acked = [times.acked, acked].into_iter().flatten().min();
             } else {
                 *slot = Some(AddTimes {
                     invoked: operation.invoked,
@@ -64,8 +67,9 @@ impl AddedValues {
         match text.parse::<u64>() {
             Ok(integer) if integer < Self::SMALL => {
                 let index = integer as usize;
-                self.integers
-                    .resize(self.integers.len().max(index + 1), Self::NONE);
+                if self.integers.len() <= index {
+                    self.integers.resize(index + 1, Self::NONE);
+                }
                 self.integers[index] = id;
             }
             _ => {
@@ -75,7 +79,7 @@ impl AddedValues {
     }
 
     /// Returns the exclusive upper bound of value ids.
-    pub(crate) fn id_bound(&self) -> usize {
+    pub(super) fn id_bound(&self) -> usize {
         self.adds.len()
     }
 
@@ -83,17 +87,18 @@ impl AddedValues {
     ///
     /// # Panics
     /// Panics if the id is not from the indexed history.
+    #[must_use]
     pub fn add_times(&self, id: ValueId) -> Option<&AddTimes> {
         self.adds[id as usize].as_ref()
     }
 
     /// Returns `true` if any value is not a small non-negative integer.
-    pub(crate) fn has_others(&self) -> bool {
+    pub(super) fn has_others(&self) -> bool {
         !self.others.is_empty()
     }
 
     /// Returns the id of an integer value.
-    pub(crate) fn find_integer(&self, integer: u64) -> Option<ValueId> {
+    pub(super) fn find_integer(&self, integer: u64) -> Option<ValueId> {
         if integer < Self::SMALL {
             let id = self.integers.get(integer as usize).copied();
             return id.filter(|&id| id != Self::NONE);
@@ -102,6 +107,7 @@ impl AddedValues {
     }
 
     /// Returns the id of the value that `json` denotes, regardless of its formatting.
+    #[must_use]
     pub fn find(&self, json: &str) -> Option<ValueId> {
         match plain_integer(json.as_bytes()) {
             Some(integer) => self.find_integer(integer),
@@ -113,10 +119,7 @@ impl AddedValues {
         if self.others.is_empty() {
             return None;
         }
-        // Interning canonicalizes the text.
-        let mut table = ValueTable::default();
-        let id = table.intern(json).ok()?;
-        self.others.get(table.text(id)).copied()
+        self.others.get(&canonical(json).ok()?).copied()
     }
 
     /// Appends the ids of the values in a JSON array to `found`. Returns `false` for other JSON.
@@ -140,11 +143,14 @@ pub(super) fn plain_integer(digits: &[u8]) -> Option<u64> {
     if !matches!(digits, [b'0'] | [b'1'..=b'9', ..]) || digits.len() > 15 {
         return None;
     }
-    let number = |number: u64, byte: &u8| {
-        byte.is_ascii_digit()
-            .then(|| number * 10 + u64::from(byte - b'0'))
-    };
-    digits.iter().try_fold(0, number)
+    let mut number = 0;
+    for digit in digits {
+        if !digit.is_ascii_digit() {
+            return None;
+        }
+        number = number * 10 + u64::from(digit - b'0');
+    }
+    Some(number)
 }
 
 #[cfg(test)]

@@ -1,0 +1,307 @@
+//! Infers which fields of a user-written node's messages contain values.
+//!
+//! Values are usually small integers, and so are hop counts, rounds, terms and sizes. Causality
+//! distinguishes them: a node cannot forward a value that it has not received, whereas a counter
+//! is independent of what the node has received.
+//!
+//! ```text
+//!   c1 ─ broadcast 0 ─► n0 ─ {"type":"sync","seen":[0],"round":1} ─► n1
+//!                                            ▲          ▲
+//!                          n0 has 0: possible┘          └ n0 lacks 1: `sync.round` is ruled out
+//! ```
+//!
+//! A field is a message type and a key path, such as `sync.log.*.seen[]`. All positions of an
+//! array share one path, as do all keys that are numbers or node names. Strings and keys that
+//! consist of digits are treated as integers, because Go encodes sets as `{"3":{}}`. The keys
+//! `type`, `msg_id`, `in_reply_to`, `id`, `offset`, `src`, `dest`, `time`, `timestamp` and `ts`
+//! are skipped.
+//!
+//! A field is a *carrier* of values if all of these hold:
+//!
+//! 1. It never held a value that its sender could not yet have received, either from a client or
+//!    through a field that had not been ruled out.
+//! 2. At most 5 % of its contents are not values.
+//! 3. It does not hold only the oldest values, as a slow counter would. With the `k` values so far
+//!    ranked by arrival, the mean rank in the field is at least `k / 4`. This is measured once
+//!    `k` reaches 8.
+//!
+//! The inference has two limits. An acknowledgment that repeats values counts as a carrier, and
+//! values embedded in longer strings are not found.
+
+mod fields;
+mod scanner;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, BufRead};
+
+use swelkie_checkers::ValueId;
+use swelkie_store::journal::{Event, InFlight, Record, SentMessage};
+
+use super::bodies;
+use super::endpoints::{EndpointKind, Endpoints};
+use super::pass::for_each_record;
+use super::values::AddedValues;
+use fields::{Field, Fields};
+use scanner::{Candidates, Scalar, scan};
+
+/// A carrier has at most one scalar in this many that is not a value (rule 2).
+const SCALARS_PER_NON_VALUE: u64 = 20;
+/// The lowest mean rank of the values in a carrier, relative to the number of values (rule 3).
+const MIN_MEAN_RANK: f64 = 0.25;
+/// The number of values from which the rank test applies.
+const MIN_VALUES_FOR_RANK_TEST: u32 = 8;
+
+/// Reads a journal to find the fields that contain values. Returns `None` if the journal has more
+/// than `limit` bytes.
+pub(super) fn infer_carriers(
+    journal: impl BufRead,
+    limit: u64,
+    added: &AddedValues,
+    endpoints: &Endpoints,
+) -> io::Result<Option<Carriers>> {
+    let mut pass = InferencePass {
+        added,
+        endpoints,
+        learner: Learner::new(endpoints.names.len(), added.id_bound()),
+        fields: Fields::new(&endpoints.names),
+        candidates: Candidates::default(),
+        in_flight: InFlight::default(),
+    };
+    let summary = for_each_record(journal, limit, |record| pass.on_record(record))?;
+    if summary.too_long {
+        return Ok(None);
+    }
+    Ok(Some(Carriers {
+        carriers: pass.learner.carriers(),
+        fields: pass.fields,
+        candidates: pass.candidates,
+        saw_data: pass.learner.saw_data,
+    }))
+}
+
+/// The state of the pass over the journal.
+struct InferencePass<'a> {
+    added: &'a AddedValues,
+    endpoints: &'a Endpoints,
+    learner: Learner,
+    fields: Fields,
+    /// The scalars of the last message. The buffer is reused.
+    candidates: Candidates,
+    in_flight: InFlight<PendingMessage>,
+}
+
+/// An in-flight message that may deliver values to the endpoint `dest`.
+enum PendingMessage {
+    Request { dest: u32, values: Vec<ValueId> },
+    FromPeer { dest: u32, candidates: Candidates },
+}
+
+impl InferencePass<'_> {
+    fn on_record(&mut self, record: &Record) {
+        if let Event::Send(message) = &record.event {
+            if let Some(pending) = self.on_send(message) {
+                self.in_flight.send(record.id, pending);
+            }
+            return;
+        }
+
+        let pending = self.in_flight.update(record);
+        if let (Event::Deliver(_), Some(pending)) = (&record.event, pending) {
+            match pending {
+                PendingMessage::Request { dest, values } => self.learner.on_request(*dest, values),
+                PendingMessage::FromPeer { dest, candidates } => {
+                    self.learner.on_deliver(*dest, candidates);
+                }
+            }
+        }
+    }
+
+    /// Examines a sent message. Returns `None` if its delivery does not matter.
+    fn on_send(&mut self, message: &SentMessage) -> Option<PendingMessage> {
+        let dest = self.endpoints.index_of(&message.dest)?;
+        let body = message.body?;
+        let Some(src) = self.endpoints.index_of(&message.src) else {
+            let mut values = Vec::new();
+            bodies::parse_request(body, self.added, &mut values);
+            return (!values.is_empty()).then_some(PendingMessage::Request { dest, values });
+        };
+
+        let sender = self.endpoints.kind(src);
+        if !scan(body, sender, self.added, &mut self.fields, &mut self.candidates) {
+            return None;
+        }
+        self.learner.on_send(src, &self.candidates);
+        let candidates = self.candidates.distinct_values()?;
+        Some(PendingMessage::FromPeer { dest, candidates })
+    }
+}
+
+/// Statistics on the contents of one field.
+#[derive(Clone, Copy, Default)]
+struct FieldCounts {
+    /// The number of values that the sender could have received.
+    possible: u64,
+    /// The number of values that the sender could not have received.
+    impossible: u64,
+    /// The number of scalars that are not added values.
+    others: u64,
+    /// The number of possible values that were included in the rank test.
+    ranked: u64,
+    /// The sum of their relative ranks: rank by arrival, divided by the number of values so far.
+    rank_sum: f64,
+}
+
+impl FieldCounts {
+    fn is_carrier(&self) -> bool {
+        let is_causal = self.impossible == 0 && self.possible > 0;
+        let is_mostly_values = self.others * SCALARS_PER_NON_VALUE <= self.possible + self.others;
+        let has_recent_values = self.rank_sum >= MIN_MEAN_RANK * self.ranked as f64;
+        is_causal && is_mostly_values && has_recent_values
+    }
+}
+
+/// A bit set of values.
+#[derive(Clone)]
+struct ValueSet(Vec<u64>);
+
+impl ValueSet {
+    fn new(values: usize) -> ValueSet {
+        ValueSet(vec![0; values.div_ceil(64)])
+    }
+
+    fn insert(&mut self, value: ValueId) {
+        self.0[value as usize / 64] |= 1 << (value % 64);
+    }
+
+    fn contains(&self, value: ValueId) -> bool {
+        self.0[value as usize / 64] & (1 << (value % 64)) != 0
+    }
+}
+
+/// The evidence for and against each field. Events must be reported in journal order.
+struct Learner {
+    counts: BTreeMap<Field, FieldCounts>,
+    /// For each endpoint, the values that it could have received.
+    may_know: Vec<ValueSet>,
+    /// For each value, its rank by arrival starting at 1, or 0 if it has not arrived.
+    ranks: Vec<u32>,
+    arrived_count: u32,
+    /// `true` if a message between nodes and services contained any scalar.
+    saw_data: bool,
+}
+
+impl Learner {
+    fn new(endpoints: usize, values: usize) -> Learner {
+        Learner {
+            counts: BTreeMap::new(),
+            may_know: vec![ValueSet::new(values); endpoints],
+            ranks: vec![0; values],
+            arrived_count: 0,
+            saw_data: false,
+        }
+    }
+
+    /// Records that a client request delivered `values` to `dest`.
+    fn on_request(&mut self, dest: u32, values: &[ValueId]) {
+        for &value in values {
+            let rank = &mut self.ranks[value as usize];
+            if *rank == 0 {
+                self.arrived_count += 1;
+                *rank = self.arrived_count;
+            }
+            self.may_know[dest as usize].insert(value);
+        }
+    }
+
+    /// Records a message that a node or service sent.
+    fn on_send(&mut self, src: u32, candidates: &Candidates) {
+        let known = &self.may_know[src as usize];
+        for (field, scalars) in candidates.by_field() {
+            self.saw_data = true;
+            let counts = self.counts.entry(field).or_default();
+            for scalar in scalars {
+                match scalar.value {
+                    None => counts.others += 1,
+                    Some(value) if !known.contains(value) => counts.impossible += 1,
+                    Some(value) => {
+                        counts.possible += 1;
+                        if self.arrived_count >= MIN_VALUES_FOR_RANK_TEST {
+                            let rank = self.ranks[value as usize];
+                            counts.ranked += 1;
+                            counts.rank_sum += f64::from(rank) / f64::from(self.arrived_count);
+                        }
+                    }
+                }
+            }
+        }
+    }
+
+    /// Records the delivery of a message from a node or service. Its recipient may learn the values
+    /// in every field that has not been ruled out.
+    fn on_deliver(&mut self, dest: u32, candidates: &Candidates) {
+        for (field, scalars) in candidates.by_field() {
+            let counts = self.counts.get(&field);
+            if counts.is_some_and(|counts| counts.impossible == 0) {
+                for value in values_of(scalars) {
+                    self.may_know[dest as usize].insert(value);
+                }
+            }
+        }
+    }
+
+    fn carriers(&self) -> BTreeSet<Field> {
+        self.counts
+            .iter()
+            .filter(|(_, counts)| counts.is_carrier())
+            .map(|(&field, _)| field)
+            .collect()
+    }
+}
+
+fn values_of(scalars: &[Scalar]) -> impl Iterator<Item = ValueId> {
+    scalars.iter().filter_map(|scalar| scalar.value)
+}
+
+/// The fields that were inferred to contain values.
+pub(super) struct Carriers {
+    carriers: BTreeSet<Field>,
+    fields: Fields,
+    /// The scalars of the last message. The buffer is reused.
+    candidates: Candidates,
+    saw_data: bool,
+}
+
+impl Carriers {
+    /// Appends the values in the carriers of `body` to `found`. Returns `false` if it is malformed.
+    pub(super) fn extract(
+        &mut self,
+        body: &[u8],
+        sender: EndpointKind,
+        added: &AddedValues,
+        found: &mut Vec<ValueId>,
+    ) -> bool {
+        let is_well_formed = scan(body, sender, added, &mut self.fields, &mut self.candidates);
+        for (field, scalars) in self.candidates.by_field() {
+            if self.carriers.contains(&field) {
+                found.extend(values_of(scalars));
+            }
+        }
+        is_well_formed
+    }
+
+    /// Returns the carriers' names, such as `gossip.messages[]`.
+    pub(super) fn labels(&self) -> Vec<String> {
+        let mut labels: Vec<String> = self
+            .carriers
+            .iter()
+            .map(|&field| self.fields.label(field))
+            .collect();
+        labels.dedup();
+        labels
+    }
+
+    /// Returns `true` if messages contained data, but no field qualified as a carrier.
+    pub(super) fn inference_failed(&self) -> bool {
+        self.saw_data && self.carriers.is_empty()
+    }
+}

@@ -1,0 +1,210 @@
+//! Collects the scalars of a message body of unknown format.
+
+use std::borrow::Cow;
+use std::fmt;
+
+use serde::Serialize;
+use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
+use serde_json::value::RawValue;
+use swelkie_checkers::ValueId;
+use swelkie_protocol::json::Str;
+
+use super::fields::{ENTRIES, Field, Fields, KeyPath, MessageType, NUMERIC_KEYS};
+use crate::propagation::endpoints::EndpointKind;
+use crate::propagation::values::{AddedValues, plain_integer};
+
+/// The keys whose contents are skipped.
+const SKIPPED: [&str; 9] = ["msg_id", "in_reply_to", "id", "offset", "src", "dest", "time", "timestamp", "ts"];
+
+/// A number or string in a message body.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Scalar {
+    path: KeyPath,
+    /// The added value that the scalar equals, if any.
+    pub value: Option<ValueId>,
+}
+
+/// The scalars of one message.
+#[derive(Default)]
+pub(super) struct Candidates {
+    message_type: MessageType,
+    scalars: Vec<Scalar>,
+}
+
+impl Candidates {
+    /// Returns each run of consecutive scalars that are in the same field.
+    pub(super) fn by_field(&self) -> impl Iterator<Item = (Field, &[Scalar])> {
+        self.scalars
+            .chunk_by(|scalar, next| scalar.path == next.path)
+            .map(|scalars| {
+                let field = Field {
+                    message_type: self.message_type,
+                    path: scalars[0].path,
+                };
+                (field, scalars)
+            })
+    }
+
+    /// Returns the scalars that are added values, without duplicates, or `None` if there are none.
+    pub(super) fn distinct_values(&self) -> Option<Candidates> {
+        let mut scalars: Vec<Scalar> = self
+            .scalars
+            .iter()
+            .filter(|scalar| scalar.value.is_some())
+            .copied()
+            .collect();
+        if scalars.is_empty() {
+            return None;
+        }
+        scalars.sort_unstable();
+        scalars.dedup();
+        Some(Candidates {
+            message_type: self.message_type,
+            scalars,
+        })
+    }
+}
+
+/// Replaces `candidates` with the scalars of `body`. Returns `false` if the body is malformed.
+pub(super) fn scan(
+    body: &[u8],
+    sender: EndpointKind,
+    added: &AddedValues,
+    fields: &mut Fields,
+    candidates: &mut Candidates,
+) -> bool {
+    candidates.scalars.clear();
+    let mut message_type = None;
+    let scanner = Scanner {
+        fields,
+        added,
+        scalars: &mut candidates.scalars,
+        message_type: &mut message_type,
+        path: Fields::ROOT,
+        is_top_level: true,
+    };
+    let mut json = serde_json::Deserializer::from_str(str::from_utf8(body).unwrap_or_default());
+    let is_well_formed = scanner.deserialize(&mut json).is_ok();
+
+    candidates.message_type = fields.message_type(message_type.as_deref().unwrap_or(""), sender);
+    is_well_formed
+}
+
+/// A visitor of the JSON value at `path`.
+struct Scanner<'a, 'de> {
+    fields: &'a mut Fields,
+    added: &'a AddedValues,
+    scalars: &'a mut Vec<Scalar>,
+    message_type: &'a mut Option<Cow<'de, str>>,
+    path: KeyPath,
+    is_top_level: bool,
+}
+
+impl<'de> Scanner<'_, 'de> {
+    fn below(&mut self, key: &str) -> Scanner<'_, 'de> {
+        let path = self.fields.child(self.path, key);
+        self.at_path(path)
+    }
+
+    fn at_path(&mut self, path: KeyPath) -> Scanner<'_, 'de> {
+        Scanner {
+            path,
+            fields: self.fields,
+            added: self.added,
+            scalars: self.scalars,
+            message_type: self.message_type,
+            is_top_level: false,
+        }
+    }
+
+    fn push(&mut self, value: Option<ValueId>) {
+        self.scalars.push(Scalar {
+            path: self.path,
+            value,
+        });
+    }
+
+    /// Adds a scalar that is not a small non-negative integer.
+    fn push_json(&mut self, scalar: &(impl Serialize + ?Sized)) {
+        // Most runs add only small integers, which saves serializing the scalar.
+        if !self.added.has_others() {
+            self.push(None);
+            return;
+        }
+        let json = serde_json::to_string(scalar).ok();
+        self.push(json.and_then(|json| self.added.find(&json)));
+    }
+}
+
+impl<'de> DeserializeSeed<'de> for Scanner<'_, 'de> {
+    type Value = ();
+
+    fn deserialize<D: Deserializer<'de>>(self, json: D) -> Result<(), D::Error> {
+        json.deserialize_any(self)
+    }
+}
+
+impl<'de> Visitor<'de> for Scanner<'_, 'de> {
+    type Value = ();
+
+    fn expecting(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        f.write_str("JSON")
+    }
+
+    fn visit_u64<E>(mut self, value: u64) -> Result<(), E> {
+        let value_id = self.added.find_integer(value);
+        self.push(value_id);
+        Ok(())
+    }
+
+    fn visit_i64<E>(mut self, value: i64) -> Result<(), E> {
+        self.push_json(&value);
+        Ok(())
+    }
+
+    fn visit_f64<E>(mut self, value: f64) -> Result<(), E> {
+        self.push_json(&value);
+        Ok(())
+    }
+
+    fn visit_bool<E>(self, _: bool) -> Result<(), E> {
+        Ok(())
+    }
+
+    fn visit_unit<E>(self) -> Result<(), E> {
+        Ok(())
+    }
+
+    fn visit_str<E>(mut self, value: &str) -> Result<(), E> {
+        match plain_integer(value.as_bytes()).and_then(|integer| self.added.find_integer(integer)) {
+            Some(value_id) => self.push(Some(value_id)),
+            None => self.push_json(value),
+        }
+        Ok(())
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(mut self, mut list: A) -> Result<(), A::Error> {
+        let entries = self.fields.child(self.path, ENTRIES);
+        while list.next_element_seed(self.at_path(entries))?.is_some() {}
+        Ok(())
+    }
+
+    fn visit_map<A: MapAccess<'de>>(mut self, mut map: A) -> Result<(), A::Error> {
+        while let Some(Str(key)) = map.next_key()? {
+            if self.is_top_level && key == "type" {
+                // Some programs send a type that is not a string.
+                let json: &RawValue = map.next_value()?;
+                *self.message_type = serde_json::from_str(json.get()).ok().map(|Str(name)| name);
+            } else if SKIPPED.contains(&&*key) {
+                map.next_value::<IgnoredAny>()?;
+            } else {
+                if let Some(integer) = plain_integer(key.as_bytes()) {
+                    let value_id = self.added.find_integer(integer);
+                    self.below(NUMERIC_KEYS).push(value_id);
+                }
+                map.next_value_seed(self.below(&key))?;
+            }
+        }
+        Ok(())
+    }
+}
