@@ -1,21 +1,24 @@
 //! Groups of anomalies with one root cause, as `results.json` stores them.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use swelkie_checkers::Anomaly;
-use swelkie_checkers::node_assertions::FAILED;
+use swelkie_checkers::{Anomaly, AnomalyKind};
 
 /// A group of anomalies that have the same root cause.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cause {
     /// An identifier that is the same for the same defect in every run.
     ///
-    /// The format is the anomaly kind and its proven reason, if any: `lost/not-retried` or `lost`.
+    /// The format is the anomaly kind and its proved reason, if any: `lost/not-retried` or `lost`.
     /// A reason that can produce several kinds of anomaly appears alone: `overwritten`.
     pub key: String,
+    /// The reason that the run's records prove, if any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<Reason>,
     /// The number of anomalies of each kind, including those that the report does not list.
-    pub cases: BTreeMap<String, u64>,
+    pub cases: BTreeMap<AnomalyKind, u64>,
     /// An explanation of a few sentences. Empty if the anomalies are only grouped by kind.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub text: String,
@@ -26,132 +29,210 @@ pub struct Cause {
     pub anomalies: Vec<usize>,
 }
 
+/// The reason for some anomalies, as far as the history and the journal prove it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Reason {
+    /// A node received a value, then restarted without it.
+    LostOnRestart,
+    /// A node received a value, but its reads do not return it, and no restart explains that.
+    NotStored,
+    /// The messages with a value were dropped, and their sender stopped sending it.
+    NotRetried,
+    /// The sender restarted before it got a value through, and did not send it afterwards.
+    NotResumed,
+    /// Every node that received a value stayed down.
+    NotReplicated,
+    /// A value could reach a node only through a node that stayed down.
+    NoRoute,
+    /// A value was never sent to a node.
+    NeverSent,
+    /// A value was still in flight or being retried when the final reads were invoked.
+    TooLate,
+    /// Reads return a value with another JSON type.
+    TypeMismatch,
+    /// A node returned the same ID before and after a restart.
+    StateReset,
+    /// A node returned the same ID before and after its clock was set back.
+    ClockRollback,
+    /// A node sent a request that got no reply, and has not replied to a client since.
+    BlockedOnReply,
+    /// A value in a service was overwritten by a writer that had not read it.
+    Overwritten,
+    /// All nodes return the same wrong sum, and none was restarted.
+    ConvergedWrong,
+    /// A service returned an overwritten value during a node's final read.
+    StaleRead,
+    /// A node reported that one of its assertions failed.
+    NodeAssertion,
+}
+
+impl Reason {
+    /// Returns the name of the reason in a [`Cause::key`], such as `not-retried`.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Reason::LostOnRestart => "lost-on-restart",
+            Reason::NotStored => "not-stored",
+            Reason::NotRetried => "not-retried",
+            Reason::NotResumed => "not-resumed",
+            Reason::NotReplicated => "not-replicated",
+            Reason::NoRoute => "no-route",
+            Reason::NeverSent => "never-sent",
+            Reason::TooLate => "too-late",
+            Reason::TypeMismatch => "type-mismatch",
+            Reason::StateReset => "state-reset",
+            Reason::ClockRollback => "clock-rollback",
+            Reason::BlockedOnReply => "blocked-on-reply",
+            Reason::Overwritten => "overwritten",
+            Reason::ConvergedWrong => "converged-wrong",
+            Reason::StaleRead => "stale-read",
+            Reason::NodeAssertion => "node-assertion",
+        }
+    }
+}
+
 impl Cause {
+    /// Creates a group of `count` anomalies of one kind whose reason is unknown.
+    #[must_use]
+    pub fn unexplained(kind: AnomalyKind, count: u64, anomalies: Vec<usize>) -> Cause {
+        Cause {
+            key: kind.to_string(),
+            reason: None,
+            cases: [(kind, count)].into(),
+            text: String::new(),
+            faults: Vec::new(),
+            anomalies,
+        }
+    }
+
+    /// Adds the proved reason, and its explanation, to an [unexplained](Cause::unexplained) group.
+    #[must_use]
+    pub fn explained_by(self, reason: Reason, text: String) -> Cause {
+        Cause {
+            key: format!("{}/{}", self.key, reason.name()),
+            reason: Some(reason),
+            text,
+            ..self
+        }
+    }
+
     /// Formats the anomaly counts, most frequent first: `lost ×20, unexpected ×20`.
     #[must_use]
     pub fn format_counts(&self) -> String {
-        let mut cases: Vec<(&String, &u64)> = self.cases.iter().collect();
-        cases.sort_by_key(|&(_, &count)| std::cmp::Reverse(count));
-        let parts = cases
-            .iter()
-            .map(|&(kind, &count)| format_count(kind, count));
-        parts.collect::<Vec<_>>().join(", ")
+        let mut cases: Vec<(&AnomalyKind, &u64)> = self.cases.iter().collect();
+        cases.sort_by_key(|&(_, &count)| Reverse(count));
+        let counts: Vec<String> = cases
+            .into_iter()
+            .map(|(kind, &count)| format_count(kind, count))
+            .collect();
+        counts.join(", ")
     }
 
-    /// Returns `true` if `key` is this cause's key or its anomaly kind, such as `lost`.
+    /// Returns `true` if the user's `pattern` is this cause's key or its first part, such as `lost`.
     #[must_use]
-    pub fn matches(&self, key: &str) -> bool {
-        self.key == key || self.key.split('/').next() == Some(key)
+    pub fn matches(&self, pattern: &str) -> bool {
+        self.key == pattern || self.key.split('/').next() == Some(pattern)
     }
 
     /// Returns the explanation or, if there is none, the description of the first anomaly.
     #[must_use]
     pub fn description<'a>(&'a self, anomalies: &'a [Anomaly]) -> &'a str {
-        let first = self
-            .anomalies
-            .first()
-            .and_then(|&index| anomalies.get(index));
-        match &*self.text {
-            "" => first.map_or("", |anomaly| &anomaly.text),
-            text => text,
+        if !self.text.is_empty() {
+            return &self.text;
         }
+        self.anomalies
+            .first()
+            .and_then(|&index| anomalies.get(index))
+            .map_or("", |anomaly| &anomaly.text)
     }
-}
 
-/// Formats an anomaly count as `lost ×27`, or as `lost` if the count is 1.
-#[must_use]
-pub fn format_count(kind: &str, count: u64) -> String {
-    match count {
-        1 => kind.to_owned(),
-        count => format!("{kind} ×{count}"),
-    }
-}
-
-impl Cause {
     /// Returns `true` if this cause is one failed node assertion.
     #[must_use]
     pub fn is_node_assertion(&self) -> bool {
-        (self.key.split_once('/')).is_some_and(|(kind, _)| kind == FAILED)
+        self.reason == Some(Reason::NodeAssertion)
     }
-}
 
-impl Cause {
     /// Returns the likely bug behind this cause and its usual fix. Unlike [`Cause::text`], the
     /// advice is not proved by the run's records.
     #[must_use]
     pub fn advice(&self) -> Option<&'static str> {
-        // A user's checker may choose any key, but only a proved cause has an explanation.
-        if self.text.is_empty() {
-            return None;
-        }
-        let reason = self.key.rsplit('/').next()?;
-        Some(match reason {
-            "not-retried" => {
+        Some(match self.reason? {
+            Reason::NotRetried => {
                 "gossip is not retried, or the retries stop too early. Resend each value until it \
                  is acknowledged, or add anti-entropy."
             }
-            "not-resumed" => {
+            Reason::NotResumed => {
                 "the values that still have to be sent are only in memory. Store them, resend all \
                  stored values at startup, or add anti-entropy."
             }
-            "not-replicated" => {
+            Reason::NotReplicated => {
                 "the value is acknowledged or read before another node has it. To survive the \
                  permanent loss of a node, replicate the value first."
             }
-            "no-route" => {
+            Reason::NoRoute => {
                 "gossip does not route around a node that stays down. Send to more peers, or add \
                  anti-entropy with random peers."
             }
-            "lost-on-restart" => {
+            Reason::LostOnRestart => {
                 "the value is acknowledged or forwarded before it is stored, or the stored copy \
                  does not survive a crash. Write it to a file in the working directory first, and \
                  read that file at startup. To replace a file, write a new one, `fsync` it, \
                  rename it, and `fsync` the directory."
             }
-            "not-stored" => {
+            Reason::NotStored => {
                 "values from peers are not merged into the node's state: they replace it, are \
                  filtered out, or are mistaken for duplicates. Or two threads update the state \
                  without a lock."
             }
-            "never-sent" => "a node does not forward the values it receives, or skips a neighbor.",
-            "too-late" => {
+            Reason::NeverSent => "a node does not forward the values it receives, or skips a neighbor.",
+            Reason::TooLate => {
                 "propagation takes longer than the recovery period (`--recovery`), because of a \
                  long gossip or retry interval, or many hops."
             }
-            "type-mismatch" => {
+            Reason::TypeMismatch => {
                 "the keys of a JSON object are always strings. Convert them back when reading."
             }
-            "state-reset" => {
+            Reason::StateReset => {
                 "the state that makes IDs unique is only in memory, or was not synced before a power \
                  loss. Persist it, or add something unique to each incarnation, such as a random \
                  number."
             }
-            "clock-rollback" => {
+            Reason::ClockRollback => {
                 "IDs are derived from a clock, which can jump backwards. Never use a timestamp \
                  earlier than the previous one, or use a counter."
             }
-            "blocked-on-reply" => {
+            Reason::BlockedOnReply => {
                 "a node blocks while it waits for a reply, so two nodes deadlock or a lost message \
                  stalls one. Keep handling messages while waiting, and retry after a timeout."
             }
             // Only a counter can be split into one key per node.
-            "overwritten" if self.cases.contains_key("wrong-sum") => {
+            Reason::Overwritten if self.cases.contains_key(&AnomalyKind::WrongSum) => {
                 "read-modify-write is not atomic, so a concurrent write is lost. Use `cas` and \
                  retry, or use one key per node."
             }
-            "overwritten" => {
+            Reason::Overwritten => {
                 "read-modify-write is not atomic, so a concurrent write is lost. Use `cas`, and \
                  start over if it fails."
             }
-            "converged-wrong" => {
+            Reason::ConvergedWrong => {
                 "if the sum is too low, one node's state replaces another's; merge by taking the \
                  maximum count per node. If it is too high, retransmitted updates are applied twice."
             }
-            "stale-read" => {
+            Reason::StaleRead => {
                 "`seq-kv` and `lww-kv` may return stale values. With `seq-kv`, write a new value \
                  first; later reads by the same node then see all earlier writes."
             }
-            _ => return None,
+            Reason::NodeAssertion => return None,
         })
+    }
+}
+
+/// Formats an anomaly count as `lost ×27`, or as `lost` if the count is 1.
+#[must_use]
+pub fn format_count(kind: &AnomalyKind, count: u64) -> String {
+    match count {
+        1 => kind.to_string(),
+        count => format!("{kind} ×{count}"),
     }
 }

@@ -10,7 +10,7 @@ use swelkie_engine::{FaultRecord, Milestones, ViolationKind};
 use swelkie_protocol::Time;
 
 use crate::ExitStatus;
-pub use crate::cause::{Cause, format_count};
+pub use crate::cause::{Cause, Reason, format_count};
 use crate::metric_catalog;
 
 /// The format version of `results.json` that this crate writes and reads.

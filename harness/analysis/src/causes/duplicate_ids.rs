@@ -2,15 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use swelkie_checkers::{History, Operation, Outcome, Value, ValueId, Verdict};
+use swelkie_checkers::{AnomalyKind, History, Operation, Outcome, Value, ValueId, Verdict};
 use swelkie_engine::FaultRecord;
 use swelkie_protocol::Time;
 use swelkie_protocol::text::short;
 use swelkie_protocol::units::timestamp;
+use swelkie_store::report::{Cause, Reason};
 
-use super::{Cause, Records};
+use super::Records;
 
-const KIND: &str = "duplicate-id";
+const KIND: AnomalyKind = AnomalyKind::DuplicateId;
 
 /// An event between two requests to one node that can make it repeat an ID.
 #[derive(Clone, Copy)]
@@ -22,10 +23,10 @@ enum Reset<'a> {
 }
 
 impl<'a> Reset<'a> {
-    fn key(self) -> String {
+    fn reason(self) -> Reason {
         match self {
-            Reset::Restart(_) => format!("{KIND}/state-reset"),
-            Reset::ClockRollback { .. } => format!("{KIND}/clock-rollback"),
+            Reset::Restart(_) => Reason::StateReset,
+            Reset::ClockRollback { .. } => Reason::ClockRollback,
         }
     }
 
@@ -76,18 +77,19 @@ pub(super) fn find(verdict: &Verdict, records: &Records) -> Vec<Cause> {
             .iter()
             .position(|anomaly| anomaly.kind == KIND && anomaly.value.as_deref() == Some(id));
 
-        let key = reset.key();
-        if let Some(cause) = causes.iter_mut().find(|cause| cause.key == key) {
-            *cause.cases.entry(KIND.to_owned()).or_default() += 1;
-            cause.anomalies.extend(listed);
+        let reason = reset.reason();
+        if let Some(cause) = causes.iter_mut().find(|cause| cause.reason == Some(reason)) {
+            *cause.cases.entry(KIND).or_default() += 1;
+            if let Some(index) = listed {
+                cause.anomalies.push(index);
+            }
         } else if let Some(index) = listed {
-            causes.push(Cause {
-                key,
-                cases: [(KIND.to_owned(), 1)].into(),
-                text: describe(id, &requests, reset, records.history),
-                faults: Vec::from_iter(reset.fault().map(|fault| fault.name.clone())),
-                anomalies: vec![index],
-            });
+            let text = describe(id, &requests, reset, records.history);
+            let mut cause = Cause::unexplained(KIND, 1, vec![index]).explained_by(reason, text);
+            if let Some(fault) = reset.fault() {
+                cause.faults.push(fault.name.clone());
+            }
+            causes.push(cause);
         }
     }
     causes
@@ -160,14 +162,12 @@ fn rollback_time(fault: &FaultRecord, node: &str) -> Option<Time> {
 }
 
 fn describe(id: &str, requests: &[&Operation], reset: Reset, history: &History) -> String {
-    let time = |request: &Operation| timestamp(request.completed.unwrap_or(request.invoked));
+    let [first, second] = [requests[0], requests[1]].map(|request| timestamp(request.completed.unwrap_or(request.invoked)));
     format!(
-        "{} returned {} at {}, {}, and returned it again at {}",
+        "{} returned {} at {first}, {}, and returned it again at {second}",
         history.nodes[requests[0].node].name,
         short(id),
-        time(requests[0]),
         reset.describe(),
-        time(requests[1]),
     )
 }
 
@@ -202,7 +202,7 @@ mod tests {
         };
         find(&unique_ids::check(&history), &records)
             .into_iter()
-            .map(|cause| (cause.key, cause.cases[KIND]))
+            .map(|cause| (cause.key, cause.cases[&KIND]))
             .collect()
     }
 

@@ -17,12 +17,13 @@ mod missing;
 mod node_assertions;
 pub mod requests;
 mod type_mismatch;
+mod values;
 mod violations;
 
 use std::collections::BTreeMap;
 
 use rustc_hash::FxHashSet;
-use swelkie_checkers::{Anomaly, History, Metric, Metrics, MissingValue, ValueId, Verdict};
+use swelkie_checkers::{Anomaly, AnomalyKind, History, MissingValue, Verdict};
 use swelkie_engine::FaultRecord;
 use swelkie_store::report::Cause;
 
@@ -41,120 +42,91 @@ pub(crate) struct Records<'a> {
     pub requests: &'a RequestAnalysis,
 }
 
-/// A proved reason why some values are missing.
-struct ProvedCause {
-    reason: &'static str,
-    text: String,
-    faults: Vec<String>,
-    /// The anomaly kind and the value of each case.
-    cases: Vec<(&'static str, ValueId)>,
-}
-
 /// Groups the anomalies of `verdict` by cause. Causes are ordered by their first anomaly.
 #[must_use]
 pub(crate) fn find_causes(verdict: &Verdict, records: &Records) -> Vec<Cause> {
-    let mut unexplained: Vec<&MissingValue> = verdict.missing.iter().collect();
-    let mut found: Vec<ProvedCause> =
-        type_mismatch::find(&mut unexplained, verdict, records.history);
+    let anomalies = &verdict.anomalies;
+    let history = records.history;
+    let mut causes = Vec::new();
+
+    // A value that only changed its type is not missing, so its path explains nothing.
+    let mut missing: Vec<&MissingValue> = verdict.missing.iter().collect();
+    let mut value_causes = Vec::from_iter(type_mismatch::extract(&mut missing, anomalies, history));
     if let Some(propagation) = records.propagation {
-        found.extend(missing::find(&unexplained, propagation, records));
+        value_causes.extend(missing::find(&missing, propagation, records));
     }
-    let proved = found
-        .into_iter()
-        .map(|found| to_cause(found, verdict, records.history));
-    let mut causes: Vec<Cause> = proved.collect();
-    causes.extend(node_assertions::find(&verdict.anomalies));
-    causes.extend(violations::find(&verdict.anomalies, records.history));
+    for cause in value_causes {
+        causes.push(cause.into_cause(anomalies, history));
+    }
+
+    causes.extend(node_assertions::find(anomalies));
+    causes.extend(violations::find(anomalies, history));
     causes.extend(duplicate_ids::find(verdict, records));
-    causes.extend(requests::find_blocked(
-        &verdict.anomalies,
-        records.requests,
-        records.history,
-    ));
-    let overwritten = requests::find_lost_updates(verdict, records.requests);
-    let stale = || requests::find_stale_reads(verdict, records.requests, records.history);
-    let converged = || counter::find_converged_wrong(verdict, records.history);
-    causes.extend(overwritten.or_else(stale).or_else(converged));
+    causes.extend(records.requests.blocked_causes(anomalies, history));
+
+    // These explain the same anomalies, so only the most specific one is used.
+    let wrong_value = records
+        .requests
+        .lost_update_cause(anomalies)
+        .or_else(|| records.requests.stale_read_cause(anomalies, history))
+        .or_else(|| counter::find_converged_wrong(anomalies, history));
+    if let Some(cause) = wrong_value {
+        causes.push(cause);
+    }
+
     for cause in causes.iter_mut().filter(|cause| !cause.text.is_empty()) {
         cause.text.push('.');
     }
-    group_by_kind(causes, &verdict.anomalies, &verdict.metrics)
-}
-
-/// Groups the anomalies that no cause covers by kind, and adds those groups to `causes`.
-#[must_use]
-pub fn group_by_kind(
-    mut causes: Vec<Cause>,
-    anomalies: &[Anomaly],
-    metrics: &Metrics,
-) -> Vec<Cause> {
-    let covered: FxHashSet<usize> = causes
-        .iter()
-        .flat_map(|cause| cause.anomalies.clone())
-        .collect();
-    let mut rest: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
-    for (index, anomaly) in anomalies.iter().enumerate() {
-        if !covered.contains(&index) {
-            rest.entry(&anomaly.kind).or_default().push(index);
-        }
-    }
-    for (kind, rest) in rest {
-        let proved = causes.iter().filter_map(|cause| cause.cases.get(kind));
-        let remaining = count_anomalies(anomalies, metrics, kind).saturating_sub(proved.sum());
-        let proved = causes
-            .iter_mut()
-            .find(|cause| cause.cases.contains_key(kind));
-        match proved {
-            // The rest only summarizes unlisted anomalies, and the cause already counts those.
-            Some(cause) if remaining == 0 => cause.anomalies.extend(rest),
-            _ => causes.push(Cause {
-                key: kind.to_owned(),
-                cases: [(kind.to_owned(), remaining)].into(),
-                text: String::new(),
-                faults: Vec::new(),
-                anomalies: rest,
-            }),
-        }
-    }
-    causes.sort_by_key(|cause| cause.anomalies.first().copied().unwrap_or(usize::MAX));
+    add_unexplained(&mut causes, anomalies);
     causes
 }
 
-fn to_cause(found: ProvedCause, verdict: &Verdict, history: &History) -> Cause {
-    let mut cases = BTreeMap::new();
-    for (kind, _) in &found.cases {
-        *cases.entry((*kind).to_owned()).or_default() += 1;
-    }
-    let subjects: FxHashSet<(&str, &str)> = (found.cases.iter())
-        .map(|&(kind, value)| (kind, history.values.text(value)))
-        .collect();
-    let is_covered = |anomaly: &Anomaly| {
-        let value = anomaly.value.as_deref();
-        value.is_some_and(|value| subjects.contains(&(&*anomaly.kind, value)))
-    };
-    let anomalies = verdict.anomalies.iter().enumerate();
-    let anomalies = anomalies.filter(|(_, anomaly)| is_covered(anomaly));
-    Cause {
-        key: format!("{}/{}", found.cases[0].0, found.reason),
-        cases,
-        text: found.text,
-        faults: found.faults,
-        anomalies: anomalies.map(|(index, _)| index).collect(),
-    }
+/// Groups anomalies by kind alone. Groups are ordered by their first anomaly.
+#[must_use]
+pub fn group_by_kind(anomalies: &[Anomaly]) -> Vec<Cause> {
+    let mut causes = Vec::new();
+    add_unexplained(&mut causes, anomalies);
+    causes
 }
 
-/// Returns the number of anomalies of `kind`. Checkers that list only the first few report the
-/// total in a metric.
-pub(crate) fn count_anomalies(anomalies: &[Anomaly], metrics: &Metrics, kind: &str) -> u64 {
-    let name = format!(".anomalies.{kind}");
-    let counted = (metrics.0.iter()).find(|(metric, _)| metric.ends_with(&name));
-    match counted {
-        // A user's checker may report a kind of which the workload's checker counted none.
-        Some((_, Metric::Count(count @ 1..))) => *count,
-        _ => anomalies
-            .iter()
-            .filter(|anomaly| anomaly.kind == kind)
-            .map(Anomaly::count)
-            .sum(),
+/// Adds a group for each kind of anomaly that `causes` do not cover, and sorts the causes.
+fn add_unexplained(causes: &mut Vec<Cause>, anomalies: &[Anomaly]) {
+    let covered: FxHashSet<usize> = causes
+        .iter()
+        .flat_map(|cause| cause.anomalies.iter().copied())
+        .collect();
+    let mut uncovered: BTreeMap<&AnomalyKind, Vec<usize>> = BTreeMap::new();
+    for (index, anomaly) in anomalies.iter().enumerate() {
+        if !covered.contains(&index) {
+            uncovered.entry(&anomaly.kind).or_default().push(index);
+        }
     }
+
+    for (kind, indices) in uncovered {
+        let explained = causes.iter().filter_map(|cause| cause.cases.get(kind)).sum();
+        let remaining = count_anomalies(anomalies, kind).saturating_sub(explained);
+        let same_kind = causes.iter_mut().find(|cause| cause.cases.contains_key(kind));
+        match same_kind {
+            // The rest only summarizes unlisted anomalies, and the cause already counts those.
+            Some(cause) if remaining == 0 => cause.anomalies.extend(indices),
+            _ => causes.push(Cause::unexplained(kind.clone(), remaining, indices)),
+        }
+    }
+    causes.sort_by_key(|cause| cause.anomalies.first().copied().unwrap_or(usize::MAX));
+}
+
+/// Returns the indices of the anomalies that `is_selected` accepts.
+fn positions(anomalies: &[Anomaly], is_selected: impl Fn(&Anomaly) -> bool) -> Vec<usize> {
+    (0..anomalies.len())
+        .filter(|&index| is_selected(&anomalies[index]))
+        .collect()
+}
+
+/// Returns the number of anomalies of `kind`, including those that are not listed individually.
+pub(crate) fn count_anomalies(anomalies: &[Anomaly], kind: &AnomalyKind) -> u64 {
+    anomalies
+        .iter()
+        .filter(|anomaly| anomaly.kind == *kind)
+        .map(Anomaly::count)
+        .sum()
 }

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use swelkie_checkers::Anomaly;
-use swelkie_checkers::node_assertions::FAILED;
+use swelkie_checkers::{Anomaly, AnomalyKind};
 use swelkie_protocol::Seed;
+use swelkie_store::report::{Cause, Reason};
 
-use super::Cause;
+/// The maximum length of the part of a key that is taken from the name of an assertion.
+const MAX_SLUG_CHARS: usize = 60;
 
 /// Returns one cause for each name of a failed assertion.
 pub(super) fn find(anomalies: &[Anomaly]) -> impl Iterator<Item = Cause> {
@@ -16,23 +17,27 @@ pub(super) fn find(anomalies: &[Anomaly]) -> impl Iterator<Item = Cause> {
             by_name.entry(name).or_default().push(index);
         }
     }
-    by_name.into_iter().map(|(name, anomalies)| Cause {
-        key: format!("{FAILED}/{}", slug(name)),
-        cases: [(FAILED.to_owned(), anomalies.len() as u64)].into(),
-        text: String::new(),
-        faults: Vec::new(),
-        anomalies,
+
+    by_name.into_iter().map(|(name, indices)| {
+        let kind = AnomalyKind::NodeAssertion;
+        Cause {
+            key: format!("{kind}/{}", slug(name)),
+            reason: Some(Reason::NodeAssertion),
+            ..Cause::unexplained(kind, indices.len() as u64, indices)
+        }
     })
 }
 
 /// Converts a name to text that is safe in file names. A hash keeps different names apart if the
 /// conversion loses information.
 fn slug(name: &str) -> String {
-    const MAX_CHARS: usize = 60;
-    let is_kept = |c: char| c.is_ascii_alphanumeric() || c == '_';
-    let words = name.split(|c| !is_kept(c)).filter(|word| !word.is_empty());
-    let mut slug = words.collect::<Vec<_>>().join("-");
-    slug.truncate(MAX_CHARS);
+    let words: Vec<&str> = name
+        .split(|c: char| !c.is_ascii_alphanumeric() && c != '_')
+        .filter(|word| !word.is_empty())
+        .collect();
+    let mut slug = words.join("-");
+    slug.truncate(MAX_SLUG_CHARS);
+
     if slug.replace('-', " ") == name {
         return slug;
     }

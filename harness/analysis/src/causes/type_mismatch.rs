@@ -1,60 +1,68 @@
 //! Detects values that changed their JSON type, such as `0` being read back as `"0"`.
 
 use rustc_hash::FxHashMap;
-use swelkie_checkers::{History, MissingValue, Value, ValueId, Verdict};
+use swelkie_checkers::{Anomaly, AnomalyKind, History, MissingValue, Value, ValueId};
 use swelkie_protocol::text::{counted, short};
+use swelkie_store::report::Reason;
 
-use super::ProvedCause;
+use super::values::ValueCause;
 
 /// Removes the values that reads return with another type from `missing`, and returns their cause.
 ///
 /// Each such value produces both a `lost` and an `unexpected` anomaly.
-pub(super) fn find(
+pub(super) fn extract(
     missing: &mut Vec<&MissingValue>,
-    verdict: &Verdict,
+    anomalies: &[Anomaly],
     history: &History,
-) -> Vec<ProvedCause> {
-    let is_unexpected = |anomaly: &swelkie_checkers::Anomaly| anomaly.kind == "unexpected";
-    if missing.is_empty() || !verdict.anomalies.iter().any(is_unexpected) {
-        return Vec::new();
+) -> Option<ValueCause> {
+    let has_unexpected = anomalies
+        .iter()
+        .any(|anomaly| anomaly.kind == AnomalyKind::Unexpected);
+    if missing.is_empty() || !has_unexpected {
+        return None;
     }
-    let mut added = vec![false; history.values.len()];
-    for operation in &history.operations {
-        if let Value::Interned(value) = operation.input {
-            added[value as usize] = true;
-        }
-    }
-    let unexpected = (0..added.len() as ValueId).filter(|&value| !added[value as usize]);
-    let unexpected: FxHashMap<&str, ValueId> = unexpected
-        .map(|value| (history.values.text(value), value))
-        .collect();
-    let (mut cases, mut first) = (Vec::new(), None);
+
+    let never_added = never_added(history);
+    let mut cases = Vec::new();
     missing.retain(|case| {
-        let text = history.values.text(case.value);
-        let converted = toggle_quotes(text);
-        let Some((returned, &unexpected_id)) = unexpected.get_key_value(&*converted) else {
+        let converted = toggle_quotes(history.values.text(case.value));
+        let Some(&returned) = never_added.get(&*converted) else {
             return true;
         };
-        first.get_or_insert((text, *returned));
-        cases.push((case.kind, case.value));
-        cases.push(("unexpected", unexpected_id));
+        cases.push((case.kind.clone(), case.value));
+        cases.push((AnomalyKind::Unexpected, returned));
         false
     });
-    let Some((text, returned)) = first else {
-        return Vec::new();
+
+    let [(_, sent), (_, returned), ..] = cases[..] else {
+        return None;
     };
-    let count = counted(cases.len() as u64 / 2, "value", "values");
     let text = format!(
-        "{count} changed type: the client sent {}, but reads return {}",
-        short(text),
-        short(returned),
+        "{} changed type: the client sent {}, but reads return {}",
+        counted(cases.len() as u64 / 2, "value", "values"),
+        short(history.values.text(sent)),
+        short(history.values.text(returned)),
     );
-    vec![ProvedCause {
-        reason: "type-mismatch",
+    Some(ValueCause {
+        reason: Reason::TypeMismatch,
         text,
         faults: Vec::new(),
         cases,
-    }]
+    })
+}
+
+/// Returns the values that occur only in reads, by their JSON text.
+fn never_added(history: &History) -> FxHashMap<&str, ValueId> {
+    let mut is_added = vec![false; history.values.len()];
+    for operation in &history.operations {
+        if let Value::Interned(value) = operation.input {
+            is_added[value as usize] = true;
+        }
+    }
+    (0..is_added.len() as ValueId)
+        .filter(|&value| !is_added[value as usize])
+        .map(|value| (history.values.text(value), value))
+        .collect()
 }
 
 /// Removes the quotes from a JSON string, or adds quotes to any other JSON text.

@@ -2,94 +2,92 @@
 
 use std::collections::BTreeMap;
 
-use swelkie_checkers::{Anomaly, History};
+use swelkie_checkers::{Anomaly, AnomalyKind, CauseKind, History};
+use swelkie_engine::ViolationKind;
 use swelkie_protocol::text::list;
-
-use super::Cause;
+use swelkie_store::report::Cause;
 
 /// The maximum number of nodes to list by name.
 const MAX_NAMES: usize = 8;
 
 /// Returns one cause for each group of similar protocol violations.
 pub(super) fn find(anomalies: &[Anomaly], history: &History) -> Vec<Cause> {
-    let mut groups: BTreeMap<(&str, String), Vec<usize>> = BTreeMap::new();
+    let mut groups: BTreeMap<(&AnomalyKind, String), Vec<usize>> = BTreeMap::new();
     for (index, anomaly) in anomalies.iter().enumerate() {
-        // Anomalies from checkers refer to operations, to a value or to an assertion.
-        let is_violation =
-            anomaly.operations.is_empty() && anomaly.value.is_none() && anomaly.assertion.is_none();
-        if is_violation && anomaly.node_name.is_some() {
-            let key = (&*anomaly.kind, signature(anomaly));
+        if concerns_only_a_node(anomaly) {
+            let key = (&anomaly.kind, signature(anomaly));
             groups.entry(key).or_default().push(index);
         }
     }
-    let causes = groups.into_iter().map(|((kind, _), indices)| {
-        let first = &anomalies[indices[0]];
-        let others = indices[1..].iter();
-        let others: Vec<&str> = others
-            .filter_map(|&index| anomalies[index].node_name.as_deref())
-            .collect();
-        // The signature ignores numbers, which can be times and ids, but also exit statuses.
-        let is_identical = indices
-            .iter()
-            .map(|&index| &anomalies[index])
-            .all(|other| outline(other) == outline(first));
-        let what = if is_identical {
-            "the same"
-        } else {
-            "something similar"
-        };
-        let text = match others.as_slice() {
-            [] => String::new(),
-            others => format!(
-                "{}\n{what} happened on {}",
-                first.text,
-                list(others, MAX_NAMES)
-            ),
-        };
-        Cause {
-            key: match exception_name(&first.text) {
-                Some(exception) => format!("{kind}/{exception}"),
-                None => kind.to_owned(),
-            },
-            cases: [(kind.to_owned(), indices.len() as u64)].into(),
-            text,
-            faults: Vec::new(),
-            anomalies: indices,
-        }
-    });
-    let mut causes: Vec<Cause> = causes.collect();
-    // If all nodes crashed, attribute the missing final reads and failed operations to the crash.
+    let mut causes: Vec<Cause> = groups
+        .into_values()
+        .map(|indices| group(anomalies, indices))
+        .collect();
+
+    let crashed = AnomalyKind::from(ViolationKind::Crashed.as_str());
     let all_crashed = anomalies
         .iter()
-        .position(|anomaly| anomaly.kind == "all-crashed");
-    if let Some(crash) = (causes.iter_mut())
-        .find(|cause| all_crashed.is_some() && cause.cases.contains_key("crashed"))
+        .any(|anomaly| anomaly.kind == AnomalyKind::AllCrashed);
+    if all_crashed
+        && let Some(crash) = causes.iter_mut().find(|cause| cause.cases.contains_key(&crashed))
     {
-        let is_consequence = |anomaly: &Anomaly| {
-            let was_down = |&index: &usize| {
-                let cause = history.operations[index].cause.as_ref();
-                cause.is_some_and(|cause| cause.kind == "node-down")
-            };
-            match &*anomaly.kind {
-                "all-crashed" => true,
-                "no-final-read" => anomaly.node_name.is_none(),
-                "never-succeeded" => anomaly.operations.iter().all(was_down),
-                _ => false,
+        for (index, anomaly) in anomalies.iter().enumerate() {
+            if follows_from_crashes(anomaly, history) {
+                crash.anomalies.push(index);
+                *crash.cases.entry(anomaly.kind.clone()).or_default() += 1;
             }
-        };
-        for (index, anomaly) in anomalies
-            .iter()
-            .enumerate()
-            .filter(|(_, anomaly)| is_consequence(anomaly))
-        {
-            crash.anomalies.push(index);
-            *crash
-                .cases
-                .entry(anomaly.kind.clone().into_owned())
-                .or_default() += 1;
         }
     }
     causes
+}
+
+/// Returns `false` for the findings of checkers, which cite operations, a value or an assertion.
+fn concerns_only_a_node(anomaly: &Anomaly) -> bool {
+    anomaly.node_name.is_some()
+        && anomaly.operations.is_empty()
+        && anomaly.value.is_none()
+        && anomaly.assertion.is_none()
+}
+
+/// Returns the cause of the anomalies at `indices`, which have one kind and one signature.
+fn group(anomalies: &[Anomaly], indices: Vec<usize>) -> Cause {
+    let first = &anomalies[indices[0]];
+    let others: Vec<&Anomaly> = indices[1..].iter().map(|&index| &anomalies[index]).collect();
+
+    let mut cause = Cause::unexplained(first.kind.clone(), indices.len() as u64, indices);
+    if let Some(exception) = exception_name(&first.text) {
+        cause.key = format!("{}/{exception}", first.kind);
+    }
+    if others.is_empty() {
+        return cause;
+    }
+
+    // The signature ignores numbers, which can be times and ids, but also exit statuses.
+    let what = if others.iter().all(|other| outline(other) == outline(first)) {
+        "the same"
+    } else {
+        "something similar"
+    };
+    let nodes: Vec<&str> = others
+        .iter()
+        .filter_map(|other| other.node_name.as_deref())
+        .collect();
+    let nodes = list(&nodes, MAX_NAMES);
+    cause.text = format!("{}\n{what} happened on {nodes}", first.text);
+    cause
+}
+
+/// Returns `true` if `anomaly` is only a consequence of the crash of every node.
+fn follows_from_crashes(anomaly: &Anomaly, history: &History) -> bool {
+    match anomaly.kind {
+        AnomalyKind::AllCrashed => true,
+        AnomalyKind::NoFinalRead => anomaly.node_name.is_none(),
+        AnomalyKind::NeverSucceeded => anomaly.operations.iter().all(|&index| {
+            let cause = history.operations[index].cause.as_ref();
+            cause.is_some_and(|cause| cause.kind == CauseKind::NodeDown)
+        }),
+        _ => false,
+    }
 }
 
 /// Returns the first and last lines of an anomaly's text, with the node's name masked.
@@ -105,19 +103,19 @@ fn outline(anomaly: &Anomaly) -> String {
 
 /// Returns the part of an anomaly that is the same on every node: its outline without numbers.
 fn signature(anomaly: &Anomaly) -> String {
-    let lines = outline(anomaly);
     let mut masked = String::new();
-    for c in lines.chars() {
-        match c.is_ascii_digit() {
-            true if masked.ends_with('#') => {}
-            true => masked.push('#'),
-            false => masked.push(c),
+    for c in outline(anomaly).chars() {
+        if !c.is_ascii_digit() {
+            masked.push(c);
+        } else if !masked.ends_with('#') {
+            masked.push('#');
         }
     }
     masked
 }
 
-/// Returns the name of the exception that ends a traceback, such as `KeyError`.
+/// Returns the name of the exception that ends the node's traceback, such as `KeyError`. The first
+/// line of `text` is Swelkie's own description, and the others quote the node's stderr.
 fn exception_name(text: &str) -> Option<&str> {
     let last = text.lines().skip(1).last()?.trim();
     let name = last.split(':').next()?;

@@ -11,53 +11,47 @@
 use std::collections::BTreeSet;
 
 use rustc_hash::FxHashMap;
-use swelkie_checkers::{MissingValue, Nanos, Phase, Value, ValueId};
+use swelkie_checkers::{History, MissingValue, Nanos, Phase, Value, ValueId};
+use swelkie_store::report::Reason;
 
-use crate::causes::Records;
+use super::outages::{Outage, Outages};
 use crate::propagation::{Arrival, Path, Propagation};
 
-/// The reason why a value is missing on a node, according to the journal.
+/// The reason why a value is missing on a node, according to the journal. Each variant is described
+/// at the [`Reason`] of the same name.
 ///
 /// If several reasons apply to one value, the first variant wins, because the later ones may be
 /// its consequences.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum LossCause {
-    /// The node received the value, then restarted without it.
     LostOnRestart,
-    /// The node received the value, but its reads do not return it, and no restart explains that.
     NotStored,
-    /// The messages with the value were dropped, and their sender stopped sending it.
     NotRetried,
-    /// The sender restarted before it got the value through, and did not send it afterwards.
     NotResumed,
-    /// Every node that received the value stayed down.
     NotReplicated,
-    /// The value could reach the node only through a node that stayed down.
     NoRoute,
-    /// The value was never sent to the node.
     NeverSent,
-    /// The value was still in flight or being retried when the final reads were invoked.
     TooLate,
 }
 
 impl LossCause {
-    pub(super) fn reason(self) -> &'static str {
+    pub(super) fn reason(self) -> Reason {
         match self {
-            LossCause::LostOnRestart => "lost-on-restart",
-            LossCause::NotStored => "not-stored",
-            LossCause::NotRetried => "not-retried",
-            LossCause::NotResumed => "not-resumed",
-            LossCause::NotReplicated => "not-replicated",
-            LossCause::NoRoute => "no-route",
-            LossCause::NeverSent => "never-sent",
-            LossCause::TooLate => "too-late",
+            LossCause::LostOnRestart => Reason::LostOnRestart,
+            LossCause::NotStored => Reason::NotStored,
+            LossCause::NotRetried => Reason::NotRetried,
+            LossCause::NotResumed => Reason::NotResumed,
+            LossCause::NotReplicated => Reason::NotReplicated,
+            LossCause::NoRoute => Reason::NoRoute,
+            LossCause::NeverSent => Reason::NeverSent,
+            LossCause::TooLate => Reason::TooLate,
         }
     }
 }
 
 /// The reason why a value is missing on one node, and the facts that show it.
 #[derive(Clone)]
-pub(super) struct Evidence {
+pub(super) struct Evidence<'a> {
     pub node: usize,
     pub cause: LossCause,
     /// The last arrival at the node before its final read, as an index into [`Path::arrivals`].
@@ -69,11 +63,11 @@ pub(super) struct Evidence {
     /// The endpoint to which the relevant dropped messages were addressed.
     pub dropped_at: Option<usize>,
     /// The outages that can have lost the value, or the one that stopped its sender or relay.
-    pub outages: Vec<Outage>,
+    pub outages: Vec<&'a Outage<'a>>,
 }
 
-impl Evidence {
-    fn new(node: usize, cause: LossCause) -> Evidence {
+impl<'a> Evidence<'a> {
+    fn new(node: usize, cause: LossCause) -> Evidence<'a> {
         Evidence {
             node,
             cause,
@@ -84,73 +78,17 @@ impl Evidence {
             outages: Vec::new(),
         }
     }
-}
 
-/// The time between two incarnations of a node, or after the last one.
-#[derive(Clone, PartialEq, Eq)]
-pub(super) struct Outage {
-    pub node: usize,
-    /// The faults that took the node down or undid its disk writes, earliest first, as indices.
-    pub faults: Vec<usize>,
-    /// The start of the next incarnation, or `None` if the node stayed down.
-    pub restart: Option<Nanos>,
-}
-
-/// Returns the outages of an endpoint that had not ended by `since`, in order.
-pub(super) fn outages<'a>(
-    propagation: &'a Propagation,
-    records: &'a Records,
-    node: usize,
-    since: Nanos,
-) -> impl Iterator<Item = Outage> + 'a {
-    let all = all_outages(propagation, records, node);
-    all.filter(move |outage| outage.restart.is_none_or(|time| since < time))
-}
-
-/// Returns the outages of the recipient after `arrival`. This compares incarnations, because an
-/// arrival and a restart can have the same time.
-pub(super) fn outages_after<'a>(
-    propagation: &'a Propagation,
-    records: &'a Records<'a>,
-    arrival: &Arrival,
-) -> impl Iterator<Item = Outage> + use<'a> {
-    all_outages(propagation, records, arrival.endpoint).skip(arrival.incarnation.saturating_sub(1))
-}
-
-fn all_outages<'a>(
-    propagation: &'a Propagation,
-    records: &'a Records<'a>,
-    node: usize,
-) -> impl Iterator<Item = Outage> + 'a {
-    let (starts, name) = (
-        propagation.incarnations(node),
-        &propagation.endpoints()[node],
-    );
-    let ends = starts.iter().skip(1).copied().map(Some);
-    let ends = ends.chain(stayed_down(records, node).then_some(None));
-    let outages = starts.iter().zip(ends).enumerate();
-    outages.map(move |(index, (&start, restart))| {
-        // Without latency, a fault has the same time as the restart that follows it.
-        let during = |time: Nanos| {
-            (index == 0 || start < time) && restart.is_none_or(|restart| time <= restart)
-        };
-        let took_down = |&index: &usize| {
-            let time = records.faults[index].took_down(name.as_str());
-            time.is_some_and(|time| during(time.nanos()))
-        };
-        let mut faults: Vec<usize> = (0..records.faults.len()).filter(took_down).collect();
-        faults.sort_by_key(|&index| records.faults[index].start);
-        Outage {
-            node,
-            faults,
-            restart,
+    /// Creates evidence that blames an outage. Without one, the value was simply never sent.
+    fn blaming(node: usize, cause: LossCause, outage: Option<&'a Outage<'a>>) -> Evidence<'a> {
+        match outage {
+            Some(outage) => Evidence {
+                outages: vec![outage],
+                ..Evidence::new(node, cause)
+            },
+            None => Evidence::new(node, LossCause::NeverSent),
         }
-    })
-}
-
-/// Returns `true` if the endpoint is a node that crashed or was killed permanently.
-fn stayed_down(records: &Records, endpoint: usize) -> bool {
-    (records.history.nodes.get(endpoint)).is_some_and(|node| !node.checked)
+    }
 }
 
 /// A successful read.
@@ -161,9 +99,17 @@ struct Read {
     incarnation: u32,
 }
 
+/// The endpoints that were up but lack a value, as far as they are connected to one node.
+struct Gap {
+    members: BTreeSet<usize>,
+    /// The endpoints that could have sent the value into the gap, or that stayed down.
+    border: BTreeSet<usize>,
+}
+
+/// Classifies missing values by their paths, the reads of the nodes, and the outages.
 pub(super) struct Classifier<'a> {
     propagation: &'a Propagation,
-    records: &'a Records<'a>,
+    outages: &'a Outages<'a>,
     /// For each node, its successful reads in completion order.
     reads: Vec<Vec<Read>>,
     /// For each node, the invocation time of its last final read.
@@ -175,34 +121,36 @@ pub(super) struct Classifier<'a> {
 impl<'a> Classifier<'a> {
     pub(super) fn new(
         missing: &[&MissingValue],
+        history: &History,
         propagation: &'a Propagation,
-        records: &'a Records<'a>,
+        outages: &'a Outages<'a>,
     ) -> Classifier<'a> {
-        let history = records.history;
         let missing: BTreeSet<ValueId> = missing.iter().map(|missing| missing.value).collect();
         let mut reads = vec![Vec::new(); history.nodes.len()];
         let mut final_reads = vec![Nanos::MAX; history.nodes.len()];
         let mut last_returned = FxHashMap::default();
-        for (_, read) in history.completed().take_while(|_| !missing.is_empty()) {
+
+        for (_, read) in history.completed() {
             let (Value::ReadDiff(diff), Some(completed)) = (&read.output, read.completed) else {
                 continue;
             };
-            let (node, invoked) = (read.node, read.invoked);
+            // A value that this read removes was returned by the node's previous read.
             for &value in diff.removed.iter().filter(|value| missing.contains(value)) {
-                last_returned.insert((value, node), reads[node].len() - 1);
+                last_returned.insert((value, read.node), reads[read.node].len() - 1);
             }
-            reads[node].push(Read {
-                invoked,
+            reads[read.node].push(Read {
+                invoked: read.invoked,
                 completed,
                 incarnation: read.incarnation,
             });
             if read.phase == Phase::Final {
-                final_reads[node] = invoked;
+                final_reads[read.node] = read.invoked;
             }
         }
+
         Classifier {
             propagation,
-            records,
+            outages,
             reads,
             final_reads,
             last_returned,
@@ -210,179 +158,218 @@ impl<'a> Classifier<'a> {
     }
 
     /// Returns the evidence for each of `nodes`, whose final reads lack the value of `path`.
-    pub(super) fn classify(&self, path: &Path, nodes: &[usize]) -> Vec<Evidence> {
+    pub(super) fn classify(&self, path: &Path, nodes: &[usize]) -> Vec<Evidence<'a>> {
         // The nodes of one gap share their explanation, so each gap is searched only once.
-        let mut gaps: Vec<(BTreeSet<usize>, Evidence)> = Vec::new();
-        let classify = |&node: &usize| {
+        let mut gaps: Vec<(Gap, Evidence)> = Vec::new();
+        let mut all = Vec::new();
+        for &node in nodes {
             let endpoint = &path.endpoints[node];
-            if endpoint.latest.is_some() {
-                return self.classify_received(path, node);
-            }
-            if endpoint.has_undelivered() {
-                return self.classify_undelivered(path, node, node);
-            }
-            let known = gaps.iter().position(|(gap, _)| gap.contains(&node));
-            let index = known.unwrap_or_else(|| {
-                gaps.push(self.classify_gap(path, node));
-                gaps.len() - 1
-            });
-            Evidence {
-                node,
-                ..gaps[index].1.clone()
-            }
-        };
-        nodes.iter().map(classify).collect()
-    }
-
-    fn outages(&self, node: usize, since: Nanos) -> impl Iterator<Item = Outage> {
-        outages(self.propagation, self.records, node, since)
+            let evidence = if endpoint.latest.is_some() {
+                self.classify_received(path, node)
+            } else if endpoint.has_undelivered() {
+                self.classify_undelivered(path, node, node)
+            } else if let Some((_, shared)) = gaps.iter().find(|(gap, _)| gap.members.contains(&node)) {
+                Evidence {
+                    node,
+                    ..shared.clone()
+                }
+            } else {
+                let gap = self.gap_around(path, node);
+                let evidence = self.classify_gap(path, node, &gap);
+                gaps.push((gap, evidence.clone()));
+                evidence
+            };
+            all.push(evidence);
+        }
+        all
     }
 
     /// Classifies a value that was delivered to `node`.
-    fn classify_received(&self, path: &Path, node: usize) -> Evidence {
-        let arrival = (path.arrivals.iter())
-            .rposition(|it| it.endpoint == node && it.at_ns < self.final_reads[node]);
+    fn classify_received(&self, path: &Path, node: usize) -> Evidence<'a> {
+        let arrival = path
+            .arrivals
+            .iter()
+            .rposition(|arrival| arrival.endpoint == node && arrival.at_ns < self.final_reads[node]);
         let Some(received) = arrival.map(|index| &path.arrivals[index]) else {
             return Evidence::new(node, LossCause::TooLate);
         };
-        // The value disappeared between its last sign of presence and the next read.
-        let reads = &self.reads[node];
-        let returned = self.last_returned.get(&(path.value_id, node)).copied();
-        let last_returned = returned.map(|index| reads[index].invoked);
-        let since = last_returned.unwrap_or(0);
-        let mut later = reads[returned.map_or(0, |index| index + 1)..].iter();
-        let absent = later.find(|read| read.invoked > since.max(received.at_ns));
-        let until = absent.map_or(Nanos::MAX, |read| read.completed);
-        let same_incarnation = (returned.zip(absent))
-            .is_some_and(|(index, absent)| reads[index].incarnation == absent.incarnation);
-        let outages: Vec<Outage> = outages_after(self.propagation, self.records, received)
-            .filter(|outage| !same_incarnation && outage.restart.is_none_or(|time| since <= time))
-            .take_while(|outage| outage.restart.is_some_and(|time| time <= until))
-            .collect();
-        let cause = match outages.is_empty() {
-            true => LossCause::NotStored,
-            false => LossCause::LostOnRestart,
+
+        let last_read = self.last_returned.get(&(path.value_id, node)).copied();
+        let outages = self.outages_that_can_have_lost(received, last_read);
+        let cause = if outages.is_empty() {
+            LossCause::NotStored
+        } else {
+            LossCause::LostOnRestart
         };
+
         // A node can be killed before it reads a message. Its sender then keeps trying.
-        let is_unconfirmed = received.hops > 0 && last_returned.is_none();
+        let is_unconfirmed = received.hops > 0 && last_read.is_none();
         if cause == LossCause::LostOnRestart
             && is_unconfirmed
             && path.endpoints[node].has_undelivered()
         {
-            let undelivered = self.classify_undelivered(path, node, node);
             return Evidence {
                 arrival,
-                ..undelivered
+                ..self.classify_undelivered(path, node, node)
             };
         }
+
         Evidence {
             arrival,
-            last_returned,
+            last_returned: last_read.map(|index| self.reads[node][index].invoked),
             is_unconfirmed,
             outages,
             ..Evidence::new(node, cause)
         }
     }
 
+    /// Returns the restarts between the last sign that a node had a value and its next read.
+    /// `last_read` is the index of the node's last read that returned the value.
+    fn outages_that_can_have_lost(&self, received: &Arrival, last_read: Option<usize>) -> Vec<&'a Outage<'a>> {
+        let reads = &self.reads[received.endpoint];
+        let (present, later_reads) = match last_read {
+            Some(index) => (Some(reads[index]), &reads[index + 1..]),
+            None => (None, &reads[..]),
+        };
+        let since = present.map_or(0, |read| read.invoked);
+        let absent = later_reads
+            .iter()
+            .find(|read| read.invoked > since.max(received.at_ns));
+        if let (Some(present), Some(absent)) = (present, absent)
+            && present.incarnation == absent.incarnation
+        {
+            return Vec::new();
+        }
+
+        let between = since..=absent.map_or(Nanos::MAX, |read| read.completed);
+        self.outages
+            .after(received)
+            .iter()
+            .filter(|outage| outage.restart.is_some_and(|time| between.contains(&time)))
+            .collect()
+    }
+
     /// Classifies a value that was sent to `recipient`, which is `node` or upstream of it, but not
     /// delivered.
-    fn classify_undelivered(&self, path: &Path, node: usize, recipient: usize) -> Evidence {
-        let evidence = |cause, outage: Option<Outage>| Evidence {
+    fn classify_undelivered(&self, path: &Path, node: usize, recipient: usize) -> Evidence<'a> {
+        let (cause, outage) = self.why_retries_ended(path, node, recipient);
+        Evidence {
             dropped_at: Some(recipient),
-            outages: outage.into_iter().collect(),
+            outages: Vec::from_iter(outage),
             ..Evidence::new(node, cause)
-        };
+        }
+    }
+
+    /// Returns why no further message to `recipient` arrived, and the outage that is to blame.
+    fn why_retries_ended(
+        &self,
+        path: &Path,
+        node: usize,
+        recipient: usize,
+    ) -> (LossCause, Option<&'a Outage<'a>>) {
         let endpoint = &path.endpoints[recipient];
-        let last = endpoint.attempts.iter().max_by_key(|it| it.last_ns);
-        let Some(last) = last.filter(|_| endpoint.in_flight == 0) else {
-            return evidence(LossCause::TooLate, None);
+        let last = endpoint.attempts.iter().max_by_key(|attempts| attempts.last_ns);
+        let (Some(last), 0) = (last, endpoint.in_flight) else {
+            return (LossCause::TooLate, None);
         };
+
         // Exponential backoff doubles the interval.
         let retry_due = last.last_ns + 2 * last.interval_ns;
-        let sender = path.endpoints.iter().position(|it| it.name == last.from);
-        let outage = sender.and_then(|sender| self.outages(sender, last.last_ns).next());
-        // An outage explains nothing if the retries had already stopped.
-        let interrupts = |outage: &Outage| {
-            let kill = (outage.faults.first()).and_then(|&index| self.records.faults[index].start);
-            last.count == 1 || kill.is_none_or(|time| time.nanos() <= retry_due)
+        let sender_outages = match path.endpoints.iter().position(|other| other.name == last.from) {
+            Some(sender) => self.outages.since(sender, last.last_ns),
+            None => &[],
         };
-        match outage.filter(interrupts) {
-            Some(outage) if self.is_unreplicated(path) => {
-                let last = self.outages(outage.node, last.last_ns).last();
-                evidence(LossCause::NotReplicated, last)
-            }
-            Some(outage) if outage.restart.is_some() => {
-                evidence(LossCause::NotResumed, Some(outage))
-            }
-            None if retry_due >= self.final_reads[node] => evidence(LossCause::TooLate, None),
+        // An outage explains nothing if the retries had already stopped.
+        let interruption = sender_outages.first().filter(|outage| {
+            last.count == 1 || outage.killed().is_none_or(|time| time <= retry_due)
+        });
+
+        match interruption {
+            Some(_) if self.is_unreplicated(path) => (LossCause::NotReplicated, sender_outages.last()),
+            Some(outage) if outage.restart.is_some() => (LossCause::NotResumed, Some(outage)),
+            None if retry_due >= self.final_reads[node] => (LossCause::TooLate, None),
             // Other nodes have the value, and could have taken over from a sender that is down.
-            _ => evidence(LossCause::NotRetried, None),
+            _ => (LossCause::NotRetried, None),
         }
     }
 
     /// Returns `true` if every endpoint that received the value stayed down.
     fn is_unreplicated(&self, path: &Path) -> bool {
-        (path.arrivals.iter()).all(|arrival| stayed_down(self.records, arrival.endpoint))
+        path.arrivals
+            .iter()
+            .all(|arrival| self.outages.stayed_down(arrival.endpoint))
     }
 
-    /// Classifies a value that was never sent to `node`. Also returns the gap: the endpoints
-    /// upstream of the node that were up, but did not receive the value either.
-    fn classify_gap(&self, path: &Path, node: usize) -> (BTreeSet<usize>, Evidence) {
-        let (mut gap, mut border) = (BTreeSet::from([node]), BTreeSet::new());
+    /// Searches upstream from `node`, which lacks the value, for the gap that it is part of.
+    fn gap_around(&self, path: &Path, node: usize) -> Gap {
+        let mut gap = Gap {
+            members: BTreeSet::from([node]),
+            border: BTreeSet::new(),
+        };
         let mut queue = vec![node];
         while let Some(endpoint) = queue.pop() {
             for peer in self.propagation.upstream(endpoint) {
-                if path.endpoints[peer].latest.is_some() || stayed_down(self.records, peer) {
-                    border.insert(peer);
-                } else if gap.insert(peer) {
+                if path.endpoints[peer].latest.is_some() || self.outages.stayed_down(peer) {
+                    gap.border.insert(peer);
+                } else if gap.members.insert(peer) {
                     queue.push(peer);
                 }
             }
         }
-        let undelivered = (gap.iter())
-            .filter(|&&endpoint| path.endpoints[endpoint].has_undelivered())
-            .map(|&endpoint| self.classify_undelivered(path, node, endpoint));
-        // The value can still arrive as long as it is being sent to any part of the gap.
-        let undelivered = undelivered.max_by_key(|evidence| evidence.cause);
-        let evidence = undelivered.unwrap_or_else(|| self.classify_unsent(path, node, &border));
-        (gap, evidence)
+        gap
     }
 
-    /// Classifies a value that no endpoint on the `border` of a gap sent into it.
-    fn classify_unsent(&self, path: &Path, node: usize, border: &BTreeSet<usize>) -> Evidence {
-        let is_down = |endpoint: usize| stayed_down(self.records, endpoint);
-        let last_outage = |endpoint: usize| self.outages(endpoint, 0).last();
-        let mut dropped_at = None;
-        let (cause, outage) = if self.is_unreplicated(path) {
-            let origin = path.arrivals.first().map(|arrival| arrival.endpoint);
-            (LossCause::NotReplicated, origin.and_then(last_outage))
-        } else if border.iter().all(|&peer| is_down(peer)) {
-            // A relay is to blame only if the value was sent to it.
-            let mut relays = border.iter().copied();
-            let relay = relays.find(|&peer| {
-                path.endpoints[peer].latest.is_some() || path.endpoints[peer].has_undelivered()
-            });
-            dropped_at = relay.filter(|&peer| {
-                path.endpoints[peer].latest.is_none() && !path.endpoints[peer].attempts.is_empty()
-            });
-            (LossCause::NoRoute, relay.and_then(last_outage))
-        } else {
-            // A restart is to blame only if every possible sender had one.
-            let senders = border.iter().filter(|&&peer| !is_down(peer)).map(|&peer| {
-                let received = &path.arrivals[path.first_arrival(peer)?];
-                outages_after(self.propagation, self.records, received).next()
-            });
-            let restarts: Option<Vec<Outage>> = senders.collect();
-            let first = restarts.and_then(|restarts| restarts.into_iter().next());
-            (LossCause::NotResumed, first)
-        };
-        match outage {
-            Some(outage) => Evidence {
-                dropped_at,
-                outages: vec![outage],
-                ..Evidence::new(node, cause)
-            },
-            None => Evidence::new(node, LossCause::NeverSent),
+    /// Classifies a value that was never sent to `node`.
+    fn classify_gap(&self, path: &Path, node: usize, gap: &Gap) -> Evidence<'a> {
+        // The value can still arrive as long as it is being sent to any part of the gap.
+        let undelivered = gap
+            .members
+            .iter()
+            .filter(|&&member| path.endpoints[member].has_undelivered())
+            .map(|&member| self.classify_undelivered(path, node, member))
+            .max_by_key(|evidence| evidence.cause);
+        if let Some(evidence) = undelivered {
+            return evidence;
         }
+
+        if self.is_unreplicated(path) {
+            let origin = path.arrivals.first();
+            let outage = origin.and_then(|origin| self.outages.since(origin.endpoint, 0).last());
+            Evidence::blaming(node, LossCause::NotReplicated, outage)
+        } else if gap.border.iter().all(|&peer| self.outages.stayed_down(peer)) {
+            self.classify_cut_off(path, node, gap)
+        } else {
+            Evidence::blaming(node, LossCause::NotResumed, self.restart_of_all_senders(path, gap))
+        }
+    }
+
+    /// Classifies a value for a gap whose whole border stayed down.
+    fn classify_cut_off(&self, path: &Path, node: usize, gap: &Gap) -> Evidence<'a> {
+        // A relay is to blame only if the value was sent to it.
+        let relay = gap.border.iter().copied().find(|&peer| {
+            path.endpoints[peer].latest.is_some() || path.endpoints[peer].has_undelivered()
+        });
+        let outage = relay.and_then(|relay| self.outages.since(relay, 0).last());
+
+        let mut evidence = Evidence::blaming(node, LossCause::NoRoute, outage);
+        if let Some(outage) = outage {
+            let relay = &path.endpoints[outage.node];
+            if relay.latest.is_none() && !relay.attempts.is_empty() {
+                evidence.dropped_at = Some(outage.node);
+            }
+        }
+        evidence
+    }
+
+    /// Returns the restart of one possible sender, if every one of them restarted after it had
+    /// received the value. Otherwise a restart is not to blame.
+    fn restart_of_all_senders(&self, path: &Path, gap: &Gap) -> Option<&'a Outage<'a>> {
+        let restarts: Option<Vec<&Outage>> = gap
+            .border
+            .iter()
+            .filter(|&&peer| !self.outages.stayed_down(peer))
+            .map(|&peer| self.outages.after(&path.arrivals[path.first_arrival(peer)?]).first())
+            .collect();
+        restarts?.first().copied()
     }
 }

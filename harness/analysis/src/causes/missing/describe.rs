@@ -1,0 +1,427 @@
+//! Describes a group of values that are missing for one reason.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write as _;
+
+use swelkie_checkers::{Nanos, Outcome, Value};
+use swelkie_engine::{DropReason, FaultRecord};
+use swelkie_protocol::text::{counted, list, short};
+use swelkie_protocol::units::timestamp;
+
+use super::classify::{Evidence, LossCause};
+use super::outages::{Outage, Outages};
+use crate::causes::Records;
+use crate::faults::format_faults;
+use crate::propagation::{Arrival, EndpointState, INFERRED_CAVEAT, Path, Propagation};
+
+/// The maximum number of nodes or faults to list by name.
+const MAX_NAMES: usize = 5;
+
+/// The path of a missing value, and the nodes on which it is missing for the same reason.
+pub(super) struct Case<'a> {
+    pub path: Path,
+    pub nodes: Vec<Evidence<'a>>,
+}
+
+/// One value that is missing on one node.
+#[derive(Clone, Copy)]
+struct Loss<'a> {
+    path: &'a Path,
+    evidence: &'a Evidence<'a>,
+}
+
+impl<'a> Loss<'a> {
+    /// Returns the endpoint to which the dropped messages were addressed.
+    fn recipient(self) -> Option<&'a EndpointState> {
+        Some(&self.path.endpoints[self.evidence.dropped_at?])
+    }
+
+    /// Returns the last arrival at the node before its final read.
+    fn arrival(self) -> Option<&'a Arrival> {
+        Some(&self.path.arrivals[self.evidence.arrival?])
+    }
+
+    /// Returns the arrival that gave the value to the sender of [`Loss::arrival`].
+    fn sender_arrival(self) -> Option<&'a Arrival> {
+        Some(&self.path.arrivals[self.arrival()?.parent?])
+    }
+
+    /// Returns the arrival at an earlier incarnation of the node, if there was one.
+    fn earlier_arrival(self) -> Option<&'a Arrival> {
+        let first = self.path.first_arrival(self.evidence.node)?;
+        (Some(first) != self.evidence.arrival).then(|| &self.path.arrivals[first])
+    }
+}
+
+/// The values that are missing for one reason.
+pub(super) struct Group<'a> {
+    pub cause: LossCause,
+    /// Never empty.
+    pub cases: &'a [Case<'a>],
+    pub propagation: &'a Propagation,
+    pub records: &'a Records<'a>,
+    pub outages: &'a Outages<'a>,
+}
+
+impl<'a> Group<'a> {
+    /// Returns the explanation, without its final period.
+    pub(super) fn describe(&self) -> String {
+        let mut text = match self.cause {
+            LossCause::LostOnRestart => self.describe_lost_on_restart(),
+            LossCause::NotStored => self.describe_not_stored(),
+            LossCause::NotRetried => self.describe_not_retried(),
+            LossCause::NotResumed | LossCause::NotReplicated => self.describe_failed_sender(),
+            LossCause::NoRoute => self.describe_no_route(),
+            LossCause::NeverSent => self.describe_never_sent(),
+            LossCause::TooLate => self.describe_missing() + " when the final reads were invoked",
+        };
+        if !self.cases[0].path.exact {
+            text += INFERRED_CAVEAT;
+        }
+        text
+    }
+
+    /// Returns the faults that dropped the messages or took the nodes down, earliest first.
+    pub(super) fn fault_names(&self) -> Vec<String> {
+        let mut faults = self.dropping_faults();
+        for outage in self.losses().flat_map(|loss| &loss.evidence.outages) {
+            faults.extend(&outage.faults);
+        }
+        faults.sort_by_key(|fault| (fault.start, &fault.name));
+        faults.dedup_by_key(|fault| &fault.name);
+        faults.iter().map(|fault| fault.name.clone()).collect()
+    }
+
+    fn losses(&self) -> impl Iterator<Item = Loss<'a>> {
+        self.cases.iter().flat_map(|case| {
+            case.nodes.iter().map(|evidence| Loss {
+                path: &case.path,
+                evidence,
+            })
+        })
+    }
+
+    /// Returns the first loss with the lowest `rank`.
+    fn example<K: Ord>(&self, rank: impl Fn(&Loss) -> K) -> Loss<'a> {
+        self.losses().min_by_key(rank).expect("a group is never empty")
+    }
+
+    /// Returns the loss with the most attempts by one sender, which shows when the retries stop.
+    fn most_retried(&self) -> Loss<'a> {
+        self.example(|loss| {
+            let attempts = loss.recipient().into_iter().flat_map(|recipient| &recipient.attempts);
+            let count = attempts.map(|attempts| attempts.count).max();
+            (loss.arrival().is_some(), Reverse(count))
+        })
+    }
+
+    fn name(&self, endpoint: usize) -> &'a str {
+        self.propagation.endpoints()[endpoint].as_str()
+    }
+
+    /// Returns the faults that dropped the messages.
+    fn dropping_faults(&self) -> Vec<&'a FaultRecord> {
+        self.records
+            .faults
+            .iter()
+            .filter(|fault| {
+                self.losses()
+                    .filter_map(Loss::recipient)
+                    .any(|recipient| recipient.has_drops_by(fault))
+            })
+            .collect()
+    }
+
+    /// Formats the number of values per node: `7 values never reached n1; 5 never reached n0`.
+    fn describe_missing(&self) -> String {
+        let was_delivered = self.losses().any(|loss| loss.arrival().is_some());
+        let verb = match self.cause {
+            LossCause::TooLate if was_delivered => "had not yet reached the last incarnation of",
+            LossCause::TooLate => "had not yet reached",
+            _ if was_delivered => "went missing on",
+            _ => "never reached",
+        };
+
+        let mut by_node: BTreeMap<usize, u64> = BTreeMap::new();
+        for loss in self.losses() {
+            *by_node.entry(loss.evidence.node).or_default() += 1;
+        }
+        let mut by_count: BTreeMap<u64, Vec<&str>> = BTreeMap::new();
+        for (node, count) in by_node {
+            by_count.entry(count).or_default().push(self.name(node));
+        }
+
+        let mut clauses = Vec::new();
+        for (count, names) in by_count.into_iter().rev() {
+            // Only the first clause has the noun.
+            let subject = if !clauses.is_empty() {
+                count.to_string()
+            } else if self.cases.len() == 1 {
+                self.describe_values()
+            } else {
+                counted(count, "value", "values")
+            };
+            clauses.push(format!("{subject} {verb} {}", list(&names, MAX_NAMES)));
+        }
+        clauses.join("; ")
+    }
+
+    /// Formats one value as `value 17`, and several as `29 values`.
+    fn describe_values(&self) -> String {
+        match self.cases {
+            [case] => format!("value {}", short(&case.path.value)),
+            many => counted(many.len() as u64, "value", "values"),
+        }
+    }
+
+    fn pronoun(&self) -> &'static str {
+        if self.cases.len() == 1 { "it" } else { "them" }
+    }
+
+    /// Returns the words that introduce an example, unless it is the only case.
+    fn for_example(&self) -> &'static str {
+        match self.losses().nth(1) {
+            Some(_) => "For example, ",
+            None => "",
+        }
+    }
+
+    /// Formats the causes of the drops: `partition-1 and the network`.
+    fn describe_droppers(&self) -> String {
+        let faults = self.dropping_faults();
+        let by_network = self
+            .losses()
+            .filter_map(Loss::recipient)
+            .flat_map(|recipient| &recipient.dropped)
+            .any(|drops| drops.reason == DropReason::Loss && drops.scheduled_fault().is_none());
+        if faults.len() == 1 && !by_network {
+            return format_faults(&faults);
+        }
+
+        let mut names: Vec<String> = faults.iter().map(|fault| short(&fault.name)).collect();
+        if by_network || names.is_empty() {
+            names.push("the network".to_owned());
+        }
+        list(&names, MAX_NAMES)
+    }
+
+    fn describe_never_sent(&self) -> String {
+        format!(
+            "{}. No message containing {} was sent there",
+            self.describe_missing(),
+            self.pronoun()
+        )
+    }
+
+    fn describe_not_retried(&self) -> String {
+        let loss = self.most_retried();
+        let recipient = loss.recipient().expect("messages were dropped");
+        format!(
+            "{}. The messages containing {} were dropped by {}. {}{}, and no node sent it there \
+             after that",
+            self.describe_missing(),
+            self.pronoun(),
+            self.describe_droppers(),
+            self.for_example(),
+            describe_attempts(loss.path, recipient),
+        )
+    }
+
+    /// Describes values whose sender restarted or stayed down before it got them through.
+    fn describe_failed_sender(&self) -> String {
+        let loss = self.most_retried();
+        let path = loss.path;
+        let outage = loss.evidence.outages[0];
+        let sender = self.name(outage.node);
+
+        let before_outage = if let Some(recipient) = loss.recipient() {
+            describe_attempts(path, recipient) + ", but no copy arrived"
+        } else {
+            let arrival = path.first_arrival(outage.node);
+            let time = timestamp(arrival.map_or(0, |index| path.arrivals[index].at_ns));
+            format!("{sender} received value {} at {time}", short(&path.value))
+        };
+        format!(
+            "{}. {}{before_outage}. Then {sender} {}. No node sent the value to {} after that",
+            self.describe_missing(),
+            self.for_example(),
+            outage.describe(),
+            self.name(loss.evidence.dropped_at.unwrap_or(loss.evidence.node)),
+        )
+    }
+
+    fn describe_no_route(&self) -> String {
+        let loss = self.most_retried();
+        let outage = loss.evidence.outages[0];
+        let mut text = format!(
+            "{}. The route to {} leads through {}, which {}",
+            self.describe_never_sent(),
+            self.name(loss.evidence.node),
+            self.name(outage.node),
+            outage.describe(),
+        );
+        if let Some(relay) = loss.recipient() {
+            let _ = write!(text, ". {}", describe_attempts(loss.path, relay));
+        }
+        text
+    }
+
+    fn describe_not_stored(&self) -> String {
+        let nodes: BTreeSet<usize> = self.losses().map(|loss| loss.evidence.node).collect();
+        let names: Vec<&str> = nodes.into_iter().map(|node| self.name(node)).collect();
+        let loss = self.losses().next().expect("a group is never empty");
+        let arrival = loss.arrival().expect("the value arrived");
+        let sender = arrival.from.as_str();
+        let recipient = arrival.to.as_str();
+        let mut text = format!(
+            "{} received {}, but the final reads do not return {}: {recipient} received value {} \
+             from {sender} at {}",
+            list(&names, MAX_NAMES),
+            self.describe_values(),
+            self.pronoun(),
+            short(&loss.path.value),
+            timestamp(arrival.at_ns),
+        );
+
+        // A restart is worth mentioning only if every case has one.
+        if self.losses().all(|other| other.earlier_arrival().is_some()) {
+            if let Some(earlier) = loss.earlier_arrival()
+                && let Some(outage) = self.outages.after(earlier).first()
+            {
+                let time = timestamp(earlier.at_ns);
+                let outage = outage.describe();
+                let _ = write!(text, ". Before that, {recipient} received it at {time}, {outage}");
+            }
+        } else if self.losses().all(|other| self.sender_restart(other).is_some())
+            && let Some(restart) = self.sender_restart(loss)
+        {
+            let _ = write!(text, ", after {sender} had restarted at {}", timestamp(restart));
+        }
+        text
+    }
+
+    /// Returns the last restart of the node that delivered the value, before it got the value.
+    fn sender_restart(&self, loss: Loss) -> Option<Nanos> {
+        let sender = loss.sender_arrival()?;
+        let restarts = self.propagation.incarnations(sender.endpoint).get(1..)?;
+        restarts.iter().copied().rfind(|&time| time <= sender.at_ns)
+    }
+
+    /// Formats `n1 acknowledged value 0 at 1.194 s, was killed by kill-1 at 2.422 s, ...`.
+    fn describe_lost_on_restart(&self) -> String {
+        // Prefer a certain loss with one possible culprit, on the node that acknowledged it.
+        let loss = self.example(|loss| {
+            let hops = loss.arrival().map(|arrival| arrival.hops);
+            (loss.evidence.is_unconfirmed, loss.evidence.outages.len(), hops)
+        });
+        let node = self.name(loss.evidence.node);
+        let outages = &loss.evidence.outages;
+
+        let mut text = format!("{node} {}, {}", self.describe_possession(loss), describe_restarts(outages));
+        for undone in describe_undone_changes(outages, node).take(MAX_NAMES) {
+            let _ = write!(text, ". {undone}");
+        }
+        if let Some(outage) = self.outage_that_prevented_a_retry(loss) {
+            let sender = self.name(outage.node);
+            let outage = outage.describe();
+            let _ = write!(text, ". Its sender {sender} {outage}. No node sent it to {node} again");
+        }
+        if self.cases.len() > 1 {
+            let others = self.cases.len() as u64 - 1;
+            let others = counted(others, "more value was", "more values were");
+            let _ = write!(text, ". {others} missing after a restart");
+        }
+        text
+    }
+
+    /// Formats the signs that a node had a value before it lost it, such as
+    /// `acknowledged value 0 at 1.194 s, still returned it at 2.000 s`.
+    fn describe_possession(&self, loss: Loss) -> String {
+        let arrival = loss.arrival().expect("the value arrived");
+        let value = short(&loss.path.value);
+        let add = self.records.history.operations.iter().find(|operation| {
+            operation.input == Value::Interned(loss.path.value_id)
+                && operation.node == loss.evidence.node
+                && operation.outcome == Outcome::Ok
+        });
+        let mut text = match add.and_then(|add| add.completed) {
+            Some(time) => format!("acknowledged value {value} at {}", timestamp(time)),
+            None => format!("received value {value} at {}", timestamp(arrival.at_ns)),
+        };
+
+        // The read shows why an earlier restart is not to blame.
+        let first_restart = self.outages.after(arrival).first().map(|outage| outage.restart);
+        let blamed_restart = loss.evidence.outages.first().map(|outage| outage.restart);
+        if let Some(read) = loss.evidence.last_returned
+            && first_restart != blamed_restart
+        {
+            let _ = write!(text, ", still returned it at {}", timestamp(read));
+        }
+        text
+    }
+
+    /// Returns the outage of the value's sender, if the recipient may have been killed before it
+    /// read the message, and the sender was down before it could have tried again.
+    fn outage_that_prevented_a_retry(&self, loss: Loss) -> Option<&'a Outage<'a>> {
+        let evidence = loss.evidence;
+        let was_sent_again = loss.path.endpoints[evidence.node].latest != evidence.arrival;
+        if !evidence.is_unconfirmed || was_sent_again {
+            return None;
+        }
+        let sender = loss.sender_arrival()?.endpoint;
+        let outage = self.outages.since(sender, loss.arrival()?.at_ns).first()?;
+        (outage.killed()? <= evidence.outages[0].restart?).then_some(outage)
+    }
+}
+
+/// Formats the dropped messages to `recipient`: `n1 sent value 3 to n0 once, at 1.200 s`.
+fn describe_attempts(path: &Path, recipient: &EndpointState) -> String {
+    let by_sender = &recipient.attempts;
+    let senders: Vec<&str> = by_sender.iter().map(|attempts| attempts.from.as_str()).collect();
+    let first = by_sender.iter().map(|attempts| attempts.first_ns).min();
+    let last = by_sender.iter().map(|attempts| attempts.last_ns).max();
+    let [first, last] = [first, last].map(|time| timestamp(time.unwrap_or(0)));
+
+    let times = match by_sender.iter().map(|attempts| attempts.count).sum::<u64>() {
+        1 => format!("once, at {last}"),
+        count if count == senders.len() as u64 => format!("once each, last at {last}"),
+        2 => format!("twice, at {first} and {last}"),
+        count => format!("{count} times, first at {first} and last at {last}"),
+    };
+    let verb = match recipient.latest {
+        Some(_) => "resent",
+        None => "sent",
+    };
+    format!(
+        "{} {verb} value {} to {} {times}",
+        list(&senders, MAX_NAMES),
+        short(&path.value),
+        recipient.name.as_str(),
+    )
+}
+
+/// Formats the outages after which a node no longer had a value.
+fn describe_restarts(outages: &[&Outage]) -> String {
+    if let [outage] = outages {
+        return format!("{} without it", outage.describe());
+    }
+    let times: Vec<String> = outages
+        .iter()
+        .filter_map(|outage| outage.restart)
+        .map(timestamp)
+        .collect();
+    format!("and no longer had it after its restarts at {}", list(&times, MAX_NAMES))
+}
+
+/// Returns a sentence for each power failure that undid changes on the disk of `node`.
+fn describe_undone_changes(outages: &[&Outage], node: &str) -> impl Iterator<Item = String> {
+    let faults = outages.iter().flat_map(|outage| &outage.faults);
+    faults.filter_map(move |fault| {
+        let changes: Vec<String> = fault.undone(node).map(|change| change.to_string()).collect();
+        if changes.is_empty() {
+            return None;
+        }
+        Some(format!("In the power failure {}, {}", short(&fault.name), changes.join("; ")))
+    })
+}

@@ -1,0 +1,120 @@
+//! The periods in which nodes were down, according to the journal and the faults.
+
+use swelkie_checkers::{History, Nanos};
+use swelkie_engine::FaultRecord;
+use swelkie_protocol::Time;
+use swelkie_protocol::text::short;
+use swelkie_protocol::units::timestamp;
+
+use crate::propagation::{Arrival, Propagation};
+
+/// The time between two incarnations of a node, or after the last one.
+pub(super) struct Outage<'a> {
+    pub node: usize,
+    /// The faults that took the node down or undid its disk writes, earliest first.
+    pub faults: Vec<&'a FaultRecord>,
+    /// The start of the next incarnation, or `None` if the node stayed down.
+    pub restart: Option<Nanos>,
+}
+
+impl Outage<'_> {
+    /// Returns the time at which a fault took the node down, or `None` if the node exited itself.
+    pub(super) fn killed(&self) -> Option<Nanos> {
+        self.faults.first()?.start.map(Time::nanos)
+    }
+
+    /// Formats the outage: `was killed by kill-1 at 2.422 s, and restarted at 3.100 s`.
+    pub(super) fn describe(&self) -> String {
+        let start = match self.killed() {
+            Some(time) => {
+                let fault = short(&self.faults[0].name);
+                format!("was killed by {fault} at {}", timestamp(time))
+            }
+            None => "exited".to_owned(),
+        };
+        match self.restart {
+            Some(time) => format!("{start}, and restarted at {}", timestamp(time)),
+            None => format!("{start}, and stayed down"),
+        }
+    }
+}
+
+/// The outages of each endpoint, in order. The outage at index `i` ends incarnation `i + 1`.
+pub(super) struct Outages<'a> {
+    by_endpoint: Vec<Vec<Outage<'a>>>,
+    history: &'a History,
+}
+
+impl<'a> Outages<'a> {
+    pub(super) fn new(
+        propagation: &Propagation,
+        history: &'a History,
+        faults: &'a [FaultRecord],
+    ) -> Outages<'a> {
+        let mut outages = Outages {
+            by_endpoint: Vec::new(),
+            history,
+        };
+        for (node, name) in propagation.endpoints().iter().enumerate() {
+            let starts = propagation.incarnations(node);
+            let mut of_node = Vec::new();
+            for (index, &start) in starts.iter().enumerate() {
+                let restart = starts.get(index + 1).copied();
+                if restart.is_none() && !outages.stayed_down(node) {
+                    break;
+                }
+                // A fault can take a node down before its first `init` is delivered.
+                let after = (index > 0).then_some(start);
+                of_node.push(Outage {
+                    node,
+                    faults: kills_between(faults, name.as_str(), after, restart),
+                    restart,
+                });
+            }
+            outages.by_endpoint.push(of_node);
+        }
+        outages
+    }
+
+    /// Returns `true` if the endpoint is a node that crashed or was killed permanently.
+    pub(super) fn stayed_down(&self, endpoint: usize) -> bool {
+        let node = self.history.nodes.get(endpoint);
+        node.is_some_and(|node| !node.checked)
+    }
+
+    /// Returns the outages of an endpoint that had not ended by `time`.
+    pub(super) fn since(&self, endpoint: usize, time: Nanos) -> &[Outage<'a>] {
+        let outages = &self.by_endpoint[endpoint];
+        let ended =
+            outages.partition_point(|outage| outage.restart.is_some_and(|restart| restart <= time));
+        &outages[ended..]
+    }
+
+    /// Returns the outages of the recipient after `arrival`. This compares incarnations, because an
+    /// arrival and a restart can have the same time.
+    pub(super) fn after(&self, arrival: &Arrival) -> &[Outage<'a>] {
+        let earlier = arrival.incarnation.saturating_sub(1);
+        let outages = &self.by_endpoint[arrival.endpoint];
+        outages.get(earlier..).unwrap_or_default()
+    }
+}
+
+/// Returns the faults that took `node` down later than `after`, and no later than `until`, earliest
+/// first. Without latency, a fault has the same time as the restart that follows it.
+fn kills_between<'a>(
+    faults: &'a [FaultRecord],
+    node: &str,
+    after: Option<Nanos>,
+    until: Option<Nanos>,
+) -> Vec<&'a FaultRecord> {
+    let mut kills: Vec<&FaultRecord> = faults
+        .iter()
+        .filter(|fault| {
+            fault.took_down(node).map(Time::nanos).is_some_and(|time| {
+                after.is_none_or(|after| after < time) && until.is_none_or(|until| time <= until)
+            })
+        })
+        .collect();
+    kills.sort_by_key(|fault| fault.start);
+    kills
+}

@@ -1,0 +1,71 @@
+//! The fields of a request or reply that the analysis needs.
+
+use std::borrow::Cow;
+
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use swelkie_checkers::canonical;
+use swelkie_store::journal::SentMessage;
+
+/// The identity of a request: its sender and its `msg_id`.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub(super) struct RequestId {
+    pub sender: String,
+    pub msg_id: i64,
+}
+
+/// A request, or the reply to one.
+pub(super) struct RpcMessage {
+    /// The message itself, or the request that it replies to.
+    pub request: RequestId,
+    /// The recipient of that request.
+    pub server: String,
+    pub is_reply: bool,
+    /// The message type.
+    pub kind: String,
+    /// The key, as canonical JSON.
+    pub key: Option<String>,
+    /// The value that is written or was read, as canonical JSON.
+    pub value: Option<String>,
+}
+
+#[derive(Deserialize)]
+struct BodyFields<'a> {
+    #[serde(rename = "type", borrow, default)]
+    kind: Cow<'a, str>,
+    msg_id: Option<i64>,
+    in_reply_to: Option<i64>,
+    #[serde(borrow)]
+    key: Option<&'a RawValue>,
+    #[serde(borrow)]
+    value: Option<&'a RawValue>,
+    #[serde(borrow)]
+    to: Option<&'a RawValue>,
+}
+
+impl RpcMessage {
+    /// Returns `None` if the body is missing or malformed, or is neither a request nor a reply.
+    pub(super) fn parse(message: &SentMessage) -> Option<RpcMessage> {
+        let body: BodyFields = serde_json::from_str(str::from_utf8(message.body?).ok()?).ok()?;
+        let (sender, server, msg_id) = match body.in_reply_to {
+            Some(msg_id) => (&message.dest, &message.src, msg_id),
+            None => (&message.src, &message.dest, body.msg_id?),
+        };
+        Some(RpcMessage {
+            request: RequestId {
+                sender: sender.to_string(),
+                msg_id,
+            },
+            server: server.to_string(),
+            is_reply: body.in_reply_to.is_some(),
+            kind: body.kind.into_owned(),
+            key: body.key.map(canonical_text),
+            value: body.to.or(body.value).map(canonical_text),
+        })
+    }
+}
+
+/// Services compare keys and values regardless of their formatting.
+fn canonical_text(json: &RawValue) -> String {
+    canonical(json.get()).unwrap_or_else(|_| json.to_string())
+}

@@ -1,0 +1,218 @@
+//! Analyzes requests between nodes and to services.
+//!
+//! One pass over the journal feeds two trackers. `blocked` finds nodes that wait for a reply, and
+//! `services` finds lost updates and stale reads.
+
+mod blocked;
+mod message;
+mod services;
+
+use std::collections::BTreeMap;
+use std::io::{self, BufRead};
+
+use swelkie_checkers::{Anomaly, History, Nanos, Verdict};
+use swelkie_store::journal::{Event, InFlight, Lines, Record, SentMessage};
+use swelkie_store::report::Cause;
+
+use blocked::{PendingRequest, WaitTracker};
+use message::RpcMessage;
+use services::{ServiceFindings, ServiceTracker};
+
+/// The findings of the request analysis.
+#[derive(Clone, Debug, Default)]
+pub struct RequestAnalysis {
+    /// For each node, its earliest unanswered request since its last reply to a client.
+    blocked: BTreeMap<String, PendingRequest>,
+    services: ServiceFindings,
+}
+
+impl RequestAnalysis {
+    /// Analyzes the journal that `open` returns.
+    ///
+    /// The result is empty if the journal is incomplete, or if `verdict` has no anomaly that the
+    /// analysis could explain. In the latter case the journal is not opened.
+    ///
+    /// # Errors
+    /// Returns an error if the journal cannot be opened or read.
+    pub fn read<'a>(
+        verdict: &Verdict,
+        is_node: &dyn Fn(&str) -> bool,
+        is_service: &dyn Fn(&str) -> bool,
+        open: impl FnOnce() -> io::Result<Box<dyn BufRead + 'a>>,
+    ) -> io::Result<RequestAnalysis> {
+        let is_useful = verdict
+            .anomalies
+            .iter()
+            .any(|anomaly| blocked::can_explain(anomaly) || services::can_explain(anomaly));
+        if !is_useful {
+            return Ok(RequestAnalysis::default());
+        }
+
+        let mut reader = RequestReader {
+            is_node,
+            is_service,
+            in_flight: InFlight::default(),
+            waits: WaitTracker::default(),
+            services: ServiceTracker::default(),
+        };
+        let mut lines = Lines::new(open()?);
+        while let Some(line) = lines.read()? {
+            let Some(record) = line.record() else {
+                continue;
+            };
+            match &record.event {
+                Event::Send(message) => reader.on_send(record.time, record.id, message),
+                Event::Deliver(_) => reader.on_deliver(&record),
+                Event::Drop { fault, .. } => reader.on_drop(&record, fault.as_deref()),
+                Event::Duplicate { .. } => {
+                    reader.in_flight.update(&record);
+                }
+                // An incomplete journal proves nothing.
+                Event::Omit(_) => return Ok(RequestAnalysis::default()),
+            }
+        }
+
+        Ok(RequestAnalysis {
+            blocked: reader.waits.finish(),
+            services: reader.services.finish(),
+        })
+    }
+
+    /// Withdraws the finding that `node` waits for a reply.
+    pub(crate) fn clear_blocked(&mut self, node: &str) {
+        self.blocked.remove(node);
+    }
+
+    /// Explains unresponsive nodes by the replies that they wait for.
+    pub(super) fn blocked_causes(&self, anomalies: &[Anomaly], history: &History) -> Vec<Cause> {
+        blocked::causes(&self.blocked, anomalies, history)
+    }
+
+    /// Attributes wrong sums and lost writes to lost updates in a service, if there were any.
+    pub(super) fn lost_update_cause(&self, anomalies: &[Anomaly]) -> Option<Cause> {
+        self.services.lost_update_cause(anomalies)
+    }
+
+    /// Attributes wrong sums to stale values that a service returned during the final read.
+    pub(super) fn stale_read_cause(&self, anomalies: &[Anomaly], history: &History) -> Option<Cause> {
+        self.services.stale_read_cause(anomalies, history)
+    }
+}
+
+struct RequestReader<'a> {
+    is_node: &'a dyn Fn(&str) -> bool,
+    is_service: &'a dyn Fn(&str) -> bool,
+    /// The requests and replies in flight. A message is taken when its first copy is delivered.
+    in_flight: InFlight<Option<RpcMessage>>,
+    waits: WaitTracker,
+    services: ServiceTracker,
+}
+
+impl RequestReader<'_> {
+    fn is_server(&self, name: &str) -> bool {
+        (self.is_node)(name) || (self.is_service)(name)
+    }
+
+    fn on_send(&mut self, time: Nanos, id: u64, sent: &SentMessage) {
+        if !self.is_server(&sent.src) {
+            return;
+        }
+        if !self.is_server(&sent.dest) {
+            self.waits.on_reply_to_client(&sent.src);
+            return;
+        }
+        let Some(message) = RpcMessage::parse(sent) else {
+            return;
+        };
+
+        if message.is_reply {
+            self.services.on_reply_sent(time, &message);
+        } else {
+            self.waits.on_request_sent(time, &message);
+        }
+        self.in_flight.send(id, Some(message));
+    }
+
+    fn on_deliver(&mut self, record: &Record) {
+        let Some(message) = self.in_flight.update(record).and_then(Option::take) else {
+            return;
+        };
+        if message.is_reply {
+            self.waits.on_reply_delivered(&message.request);
+            self.services.on_reply_delivered(message);
+        } else if (self.is_service)(&message.server) {
+            self.services.on_request_delivered(record.time, message);
+        }
+    }
+
+    fn on_drop(&mut self, record: &Record, fault: Option<&str>) {
+        if let Some(Some(message)) = self.in_flight.update(record) {
+            self.waits.on_drop(&message.request, fault);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fmt::Write as _;
+
+    use swelkie_checkers::Validity;
+
+    use super::*;
+
+    /// Analyzes requests to `lin-kv` that are answered at once. Each is a node, the fields of its
+    /// request, and the fields of the reply.
+    fn analyze(exchanges: &[(&str, String, String)]) -> RequestAnalysis {
+        let mut journal = String::new();
+        for (index, (node, request, reply)) in exchanges.iter().enumerate() {
+            let request = format!(r#"{{{request},"key":0,"msg_id":{index}}}"#);
+            let reply = format!(r#"{{{reply},"in_reply_to":{index}}}"#);
+            for (id, src, dest, body) in [
+                (2 * index, *node, "lin-kv", request),
+                (2 * index + 1, "lin-kv", *node, reply),
+            ] {
+                let route = format!(r#""src":"{src}","dest":"{dest}""#);
+                let send = format!(r#""event":"send","id":{id},{route},"body":{body}"#);
+                writeln!(journal, r#"{{"time":{id},{send}}}"#).unwrap();
+                writeln!(journal, r#"{{"time":{id},"event":"deliver","id":{id}}}"#).unwrap();
+            }
+        }
+        let mut verdict = Verdict::valid();
+        verdict.add_anomaly(Validity::Invalid, Anomaly::new("wrong-sum", ""));
+        let is_node = |name: &str| name.starts_with('n');
+        let is_service = |name: &str| name == "lin-kv";
+        let open = || Ok(Box::new(journal.as_bytes()) as Box<dyn BufRead>);
+        RequestAnalysis::read(&verdict, &is_node, &is_service, open).unwrap()
+    }
+
+    fn read(node: &'static str, value: &str) -> (&'static str, String, String) {
+        let reply = format!(r#""type":"read_ok","value":{value}"#);
+        (node, r#""type":"read""#.to_owned(), reply)
+    }
+
+    fn write(node: &'static str, value: &str) -> (&'static str, String, String) {
+        let request = format!(r#""type":"write","value":{value}"#);
+        (node, request, r#""type":"write_ok""#.to_owned())
+    }
+
+    #[test]
+    fn only_an_unread_value_is_a_lost_update() {
+        for (between, is_lost) in [("[1,3]", true), ("[1,2]", false), ("[1, 2]", false)] {
+            let analysis = analyze(&[
+                write("n0", "[1,2]"),
+                read("n1", "[1,2]"),
+                write("n0", between),
+                write("n1", "[1,2,4]"),
+            ]);
+            assert_eq!(!analysis.services.lost_updates.is_empty(), is_lost, "{between}");
+        }
+    }
+
+    #[test]
+    fn only_another_value_is_a_stale_read() {
+        for (returned, is_stale) in [("[1]", true), ("[1, 2]", false)] {
+            let analysis = analyze(&[write("n0", "[1,2]"), read("n1", returned)]);
+            assert_eq!(!analysis.services.stale_reads.is_empty(), is_stale, "{returned}");
+        }
+    }
+}
