@@ -71,7 +71,8 @@ pub fn check(history: &History, role: impl Fn(&Operation) -> Role) -> Verdict {
     let (mut under_load, mut read, mut written) = (false, false, false);
     for (index, operation) in history.operations.iter().enumerate() {
         let role = role(operation);
-        if role == Role::Local || operation.outcome == Outcome::Pending {
+        let is_probe = operation.phase == Phase::Progress;
+        if role == Role::Local || is_probe || operation.outcome == Outcome::Pending {
             continue;
         }
         under_load |= operation.phase == Phase::Main;
@@ -107,6 +108,30 @@ pub fn check(history: &History, role: impl Fn(&Operation) -> Role) -> Verdict {
         let text = format!("{missing}, so the run tested nothing; {advice}");
         let anomaly = Anomaly::new("no-operations", text).provisional();
         verdict.add_anomaly(Validity::Unknown, anomaly);
+    }
+    verdict
+}
+
+/// Checks that a write and a read succeeded. Unlike [`check`], tolerates a kind of operation that
+/// never succeeded.
+#[must_use]
+pub fn check_written_and_read(history: &History, role: impl Fn(&Operation) -> Role) -> Verdict {
+    let mut written = false;
+    let mut read = false;
+    for operation in &history.operations {
+        let role = role(operation);
+        let is_answered = operation.outcome == Outcome::Ok || role == Role::NegativeRead;
+        if is_answered && operation.phase != Phase::Progress {
+            written |= role.writes();
+            read |= role.reads();
+        }
+    }
+
+    let mut verdict = Verdict::valid();
+    if !(written && read) {
+        let missing = if written { "read" } else { "written" };
+        let text = format!("nothing was {missing}, so the history tests nothing");
+        verdict.add_anomaly(Validity::Unknown, Anomaly::new("no-operations", text));
     }
     verdict
 }

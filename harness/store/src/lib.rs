@@ -1,7 +1,7 @@
 //! The files of a Swelkie test run.
 //!
-//! - [`store`] writes a run's files, and [`archive`] reads them back. No other module accesses the
-//!   file system, and no other crate parses these files.
+//! - [`store`] writes a run's files, and [`archive`] reads them back. No other crate parses these
+//!   files. [`regular_file`] opens them without blocking on a FIFO that a node left in their place.
 //! - [`journal`] parses the message journal, `messages.jsonl`.
 //! - [`report`] defines `results.json`.
 //!
@@ -13,6 +13,7 @@ mod cause;
 pub mod checker;
 mod exit_status;
 pub mod journal;
+pub mod regular_file;
 pub mod report;
 pub mod store;
 

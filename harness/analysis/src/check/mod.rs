@@ -6,10 +6,12 @@
 
 mod external;
 pub(crate) mod headline;
+mod progress;
 mod stalls;
 mod storm;
 mod storm_stats;
 mod unfired;
+mod workload_verdict;
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -22,13 +24,16 @@ use swelkie_checkers::{
     Anomaly, Metric, Metrics, Outcome as Completion, Phase, Validity, Verdict, coverage, liveness,
     stats,
 };
-use swelkie_engine::{EndReason, FinishedRun, Suspension, Violation};
+use swelkie_engine::{EndReason, FinishedRun, LateConvergence, Suspension, Violation};
+use swelkie_faults::{FaultKind, random_kind};
 use swelkie_network::Role;
-use swelkie_network::faults::random_kind;
 use swelkie_protocol::text::{counted, printable};
 use swelkie_protocol::units::short_duration;
 use swelkie_store::checker::{CheckerEnd, CheckerOutput};
-use swelkie_store::report::{Cause, LinkReport, ValueSource, ViolationReport, format_count};
+use swelkie_store::report::{
+    Cause, LinkReport, ValueSource, ViolationReport, WorkloadVerdict, format_count,
+};
+use swelkie_workloads::recorded::Schema;
 
 use crate::causes::requests::RequestAnalysis;
 use crate::causes::{Records, count_anomalies, find_causes};
@@ -62,6 +67,8 @@ pub struct Requirements {
 pub struct CheckResult {
     /// The validity, anomalies and metrics.
     pub verdict: Verdict,
+    /// The verdict of the workload's checker alone, or `None` if the workload did not start.
+    pub workload_verdict: Option<WorkloadVerdict>,
     /// A one-line summary of the verdict.
     pub headline: String,
     /// The exit status that the process should report.
@@ -112,8 +119,10 @@ pub fn check_run(
         .merge(check_termination(run));
     let mut provisional = Vec::new();
     let has_builtin_checks = run.workload.schema().is_checked();
+    let mut workload_summary = None;
     if workload_started {
         let mut workload_verdict = run.workload.check(&run.history);
+        workload_summary = Some(workload_verdict::summarize(run, &workload_verdict));
         workload_verdict =
             workload_verdict.merge(availability::check(&run.history, requirements.availability));
         if has_builtin_checks {
@@ -123,10 +132,12 @@ pub fn check_run(
         } else if run.client_programs && run.end_reason == EndReason::Complete {
             workload_verdict = workload_verdict.merge(coverage::check_any_succeeded(&run.history));
         }
-        if run.end_reason.is_early() {
+        suggest_no_cas(run, &mut workload_verdict);
+        // By the progress phase, the nodes have had their full time to recover.
+        if run.end_reason.is_early() && run.progress.is_none() {
             (workload_verdict, provisional) = workload_verdict.split_provisional();
         }
-        verdict = verdict.merge(workload_verdict);
+        verdict = verdict.merge(with_progress(run, workload_verdict));
         verdict.metrics.0.extend(stats::metrics(&run.history).0);
     }
     let interrupted = matches!(run.end_reason, EndReason::Interrupted { .. });
@@ -237,6 +248,9 @@ pub fn check_run(
     if has_load && run.end_reason == EndReason::Complete && verdict.validity != Validity::Invalid {
         warnings.extend(untested_recoveries(run));
     }
+    if verdict.validity == Validity::Valid {
+        warnings.extend(late_convergence_warning(run));
+    }
     warnings.extend(verdict.warnings.iter().map(ToString::to_string));
     warnings.extend(
         propagation
@@ -256,6 +270,7 @@ pub fn check_run(
         let _ = write!(remark, "; {} accepted the run", external::subject(checker));
     }
     CheckResult {
+        workload_verdict: workload_summary,
         headline: headline(run.workload.name(), &verdict),
         exit_status: exit_status(run, checker, verdict.validity),
         violations: non_fatal_violations(run),
@@ -268,12 +283,84 @@ pub fn check_run(
     }
 }
 
+/// Adds the findings of the progress phase to the verdict of the workload, unless they would only
+/// repeat or dilute a violation that the workload has found.
+fn with_progress(run: &FinishedRun, mut workload_verdict: Verdict) -> Verdict {
+    let Some(record) = &run.progress else {
+        return workload_verdict;
+    };
+    if workload_verdict.validity != Validity::Invalid {
+        let mut revealed = Verdict::valid();
+        for anomaly in &record.revealed {
+            revealed.add_anomaly(Validity::Invalid, anomaly.clone());
+        }
+        workload_verdict = revealed.merge(workload_verdict);
+    }
+
+    let Some((validity, anomaly)) = progress::check(run) else {
+        return workload_verdict;
+    };
+    let mut stall = Verdict::valid();
+    stall.add_anomaly(validity, anomaly);
+
+    // The first anomaly represents the run, so it must be one that determines the verdict.
+    if workload_verdict.validity != Validity::Invalid {
+        return stall.merge(workload_verdict);
+    }
+    let has_hung_node = workload_verdict
+        .anomalies
+        .iter()
+        .any(|anomaly| anomaly.kind == "unresponsive");
+    if validity == Validity::Unknown || (has_hung_node && progress::was_silent(record)) {
+        return workload_verdict;
+    }
+    workload_verdict.merge(stall)
+}
+
+/// Points to `--no-cas` if the node does not implement `cas`.
+fn suggest_no_cas(run: &FinishedRun, verdict: &mut Verdict) {
+    for anomaly in &mut verdict.anomalies {
+        if anomaly.kind == coverage::NEVER_SUCCEEDED
+            && let Some(&example) = anomaly.operations.first()
+            && run.history.operations[example].f == "cas"
+        {
+            anomaly
+                .text
+                .push_str("\nhelp: to test a register without cas, pass --no-cas");
+        }
+    }
+}
+
+/// Returns a warning if Maelstrom's single final read might have come before the nodes converged.
+fn late_convergence_warning(run: &FinishedRun) -> Option<String> {
+    // Maelstrom's other workloads have no final reads, or repeat them too.
+    if !matches!(run.workload.schema(), Schema::Set(_) | Schema::Counter) {
+        return None;
+    }
+    let observation = match run.late_convergence? {
+        LateConvergence::NeededReads => {
+            "the first final reads were wrong, and the nodes caught up \
+                                         only while they were being read again"
+                .to_owned()
+        }
+        LateConvergence::NeededTime(time) => format!(
+            "the final reads were still wrong {} after the faults healed",
+            short_duration(time)
+        ),
+    };
+    Some(format!(
+        "Maelstrom may reject this node, because it waits 10 s and then reads only once: \
+         {observation}; pass --recovery-fixed to read as Maelstrom does"
+    ))
+}
+
 /// Returns the anomaly that reports an interruption. `provisional` lists the anomalies that were
 /// discarded because they might have resolved with more time.
 fn interruption(run: &FinishedRun, requirements: &Requirements, provisional: &[String]) -> Anomaly {
     let stage = match (run.milestones.zero, run.milestones.healed) {
         (None, _) => "while nodes were starting",
         (_, None) => "before the time limit",
+        _ if run.progress.is_some() => "before the cluster had shown progress after its faults",
         _ => "before the end of the recovery period",
     };
     let mut text = format!("the run was interrupted {stage}");
@@ -450,7 +537,7 @@ fn non_fatal_violations(run: &FinishedRun) -> Vec<ViolationReport> {
 /// `net.until-recovery.msgs-per-op`.
 fn set_network_metrics(run: &FinishedRun, metrics: &mut Metrics) {
     let traffic = &run.traffic;
-    let is_counted = |phase| phase != Phase::Recovery;
+    let is_counted = |phase| matches!(phase, Phase::Main | Phase::Final);
     let operations = run.history.operations.iter();
     let operations = operations
         .filter(|operation| is_counted(operation.phase))
@@ -505,6 +592,9 @@ fn set_timing_metrics(run: &FinishedRun, metrics: &mut Metrics) {
     if let (Some(healed), Some(recovered)) = (milestones.healed, milestones.recovered) {
         let span = recovered.nanos() - healed.nanos();
         metrics.set("time.recovery", Metric::Duration(span));
+    }
+    if let Some(time) = progress::time_to_first_success(run) {
+        metrics.set("time.first-success", Metric::Duration(time));
     }
     metrics.count("recovery.rounds", run.rounds as usize);
     metrics.set("nodes.restarts", Metric::Count(run.restarts));
@@ -577,7 +667,11 @@ fn fault_warnings(run: &FinishedRun, warnings: &mut Vec<String>) {
     let started = || faults().filter(|fault| fault.start.is_some());
     let on_links: Vec<_> = started().filter(|fault| fault.on_links).collect();
     let is_required = on_links.iter().any(|fault| !fault.optional);
-    if is_required && on_links.iter().all(|fault| fault.affected == 0) {
+    let only_partitions = on_links
+        .iter()
+        .all(|fault| fault.scope.action == FaultKind::Partition.name());
+    let is_expected = only_partitions && avoids_partitions_by_design(run);
+    if is_required && !is_expected && on_links.iter().all(|fault| fault.affected == 0) {
         let is_node = |endpoint| run.directory.role(endpoint) == Role::Node;
         let between_nodes = |(src, dest, _)| src != dest && is_node(src) && is_node(dest);
         let hint = if run.traffic.links().any(between_nodes) {
@@ -596,6 +690,26 @@ fn fault_warnings(run: &FinishedRun, warnings: &mut Vec<String>) {
         warnings.push(format!(
             "{faults} never started because the run ended first"
         ));
+    }
+}
+
+/// Returns `true` if the nodes tolerate partitions in the way that the workload intends, which is
+/// not to talk to each other: they generate IDs without coordination, or keep a counter in a
+/// service.
+fn avoids_partitions_by_design(run: &FinishedRun) -> bool {
+    let is_node = |endpoint| run.directory.role(endpoint) == Role::Node;
+    let mut uses_service = false;
+    for (src, dest, _) in run.traffic.links() {
+        if !is_node(src) || !is_node(dest) {
+            uses_service = true;
+        } else if src != dest {
+            return false;
+        }
+    }
+    match run.workload.schema() {
+        Schema::UniqueIds => !uses_service,
+        Schema::Counter => uses_service,
+        _ => false,
     }
 }
 

@@ -40,6 +40,8 @@ pub struct StoredOperation {
     pub completion: Completion,
     /// `true` for a read of the recovery phase, which follows the last heal.
     pub recovery: bool,
+    /// `true` for an operation of the progress phase, which follows the final reads.
+    pub progress: bool,
     /// The kind and description of the error, if the operation did not succeed.
     pub error: Option<(String, String)>,
     /// The byte range of the argument in the history.
@@ -102,6 +104,7 @@ impl Operations {
                         completed: None,
                         completion: Completion::Pending,
                         recovery: line.recovery,
+                        progress: line.progress,
                         error: None,
                         input: value,
                         output: 0..0,
