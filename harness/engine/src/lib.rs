@@ -77,7 +77,7 @@ mod clients;
 mod config;
 mod diagnostics;
 mod io;
-mod journal;
+pub mod journal;
 mod lifecycle;
 mod logs;
 mod messaging;

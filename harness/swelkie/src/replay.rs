@@ -89,7 +89,7 @@ impl InputReader<'_> {
             Event::Send(message) => self.on_send(record.id, message),
             Event::Omit(_) => self.recording.omitted = true,
             Event::Deliver(_) => self.on_deliver(record),
-            Event::Duplicate | Event::Drop { .. } => {
+            Event::Duplicate { .. } | Event::Drop { .. } => {
                 self.in_flight.update(record);
             }
         }

@@ -7,14 +7,14 @@
 //! | exit 2 | unknown | named by the first line, or `checker-undecided` |
 //! | anything else | unknown | `checker-failed` |
 
-use std::fmt::Write as _;
-
-use swelkie_checkers::{Anomaly, Validity};
+use swelkie_checkers::{Anomaly, AnomalyKind, Validity};
 use swelkie_engine::Exit;
 use swelkie_protocol::NodeId;
-use swelkie_protocol::text::{excerpt, printable, strip_colors};
+use swelkie_protocol::text::{excerpt, strip_colors};
 use swelkie_protocol::units::exact_duration;
 use swelkie_store::checker::{CheckerEnd, CheckerOutput};
+
+use super::stderr;
 
 /// The maximum length of an anomaly kind, in characters.
 const MAX_KIND_LEN: usize = 48;
@@ -30,63 +30,103 @@ pub(super) fn subject(output: &CheckerOutput) -> String {
 
 /// Returns the checker's verdict and its anomaly, or `None` if the checker accepted the run.
 pub(super) fn finding(output: &CheckerOutput, nodes: &[NodeId]) -> Option<(Validity, Anomaly)> {
-    let stdout = strip_colors(&output.stdout);
-    let stdout = stdout.trim();
-    let named = |validity, default: &str, conclusion: &str| {
-        let kind = anomaly_kind(stdout.lines().next().unwrap_or_default(), nodes);
-        let kind = kind.unwrap_or_else(|| default.to_owned());
+    let finding = interpret(output, nodes)?;
+    let mut text = format!("{} {}", subject(output), finding.predicate);
+    let tail = stderr::expand_tabs(output.stderr_tail.trim());
+    stderr::append(&mut text, "\nits stderr ends with:", &tail);
+    Some((finding.validity, Anomaly::new(finding.kind, text)))
+}
+
+/// The meaning of a checker's result.
+struct Finding {
+    validity: Validity,
+    kind: AnomalyKind,
+    /// What the checker did, such as `rejected the run`.
+    predicate: String,
+}
+
+impl Finding {
+    fn unknown(kind: AnomalyKind, predicate: String) -> Finding {
+        Finding {
+            validity: Validity::Unknown,
+            kind,
+            predicate,
+        }
+    }
+
+    fn failed(predicate: String) -> Finding {
+        Finding::unknown(AnomalyKind::CheckerFailed, predicate)
+    }
+
+    /// Takes the kind and the evidence from the checker's `stdout`, where it has them.
+    fn with_output(self, stdout: &str, nodes: &[NodeId]) -> Finding {
+        let first_line = stdout.lines().next().unwrap_or_default();
+        let kind = anomaly_kind(first_line, nodes).map_or(self.kind, AnomalyKind::from);
+
         // Reports print the kind before the text, so do not repeat it.
         let (title, rest) = stdout.split_at(stdout.find([':', '\n']).unwrap_or(stdout.len()));
-        let predicate = match (title.trim().replace(' ', "-") == kind, rest) {
-            (false, _) => format!("reports: {}", evidence(stdout)),
-            (true, "") => conclusion.to_owned(),
-            (true, rest) => format!("{conclusion}:{}", evidence(rest.trim_start_matches(':'))),
+        let predicate = if title.trim().replace(' ', "-") != kind.as_str() {
+            format!("reports: {}", evidence(stdout))
+        } else if rest.is_empty() {
+            self.predicate
+        } else {
+            format!("{}:{}", self.predicate, evidence(rest.trim_start_matches(':')))
         };
-        (validity, kind, predicate)
-    };
-    let unknown = |kind: &str, text: String| (Validity::Unknown, kind.to_owned(), text);
-    let failed = |text| unknown("checker-failed", text);
-    let (validity, kind, predicate) = match &output.end {
+        Finding {
+            validity: self.validity,
+            kind,
+            predicate,
+        }
+    }
+}
+
+fn interpret(output: &CheckerOutput, nodes: &[NodeId]) -> Option<Finding> {
+    let stdout = strip_colors(&output.stdout);
+    let stdout = stdout.trim();
+    Some(match &output.end {
         CheckerEnd::Exited(Exit::Code(0)) => return None,
         CheckerEnd::Exited(exit @ Exit::Code(1)) if stdout.is_empty() => {
-            failed(format!("{exit} without naming an anomaly on stdout"))
+            Finding::failed(format!("{exit} without naming an anomaly on stdout"))
         }
         CheckerEnd::Exited(Exit::Code(1)) => {
-            named(Validity::Invalid, "checker-rejected", "rejected the run")
+            let rejection = Finding {
+                validity: Validity::Invalid,
+                kind: AnomalyKind::CheckerRejected,
+                predicate: "rejected the run".to_owned(),
+            };
+            rejection.with_output(stdout, nodes)
         }
         CheckerEnd::Exited(exit @ Exit::Code(2)) if stdout.is_empty() => {
-            unknown("checker-undecided", format!("{exit} (unknown)"))
+            Finding::unknown(AnomalyKind::CheckerUndecided, format!("{exit} (unknown)"))
         }
         CheckerEnd::Exited(Exit::Code(2)) => {
-            named(Validity::Unknown, "checker-undecided", "could not decide")
+            Finding::unknown(AnomalyKind::CheckerUndecided, "could not decide".to_owned())
+                .with_output(stdout, nodes)
         }
-        CheckerEnd::Exited(exit) => failed(format!(
+        CheckerEnd::Exited(exit) => Finding::failed(format!(
             "{exit}; expected status 0 (valid), 1 (invalid) or 2 (unknown)"
         )),
-        CheckerEnd::TimedOut(timeout) => failed(format!(
+        CheckerEnd::TimedOut(timeout) => Finding::failed(format!(
             "did not finish within {} (--checker-timeout)",
             exact_duration(*timeout)
         )),
-        CheckerEnd::Interrupted { .. } => unknown("interrupted", "was interrupted".to_owned()),
-        CheckerEnd::NotRun(reason) => failed(format!("could not be run: {reason}")),
-    };
-    let mut text = format!("{} {predicate}", subject(output));
-    let stderr = printable(&output.stderr_tail.trim().replace('\t', "    "));
-    if !stderr.is_empty() {
-        text.push_str("\nits stderr ends with:");
-        for line in stderr.lines() {
-            let _ = write!(text, "\n  {line}");
+        CheckerEnd::Interrupted { .. } => {
+            Finding::unknown(AnomalyKind::Interrupted, "was interrupted".to_owned())
         }
-    }
-    Some((validity, Anomaly::new(kind, text)))
+        CheckerEnd::NotRun(reason) => Finding::failed(format!("could not be run: {reason}")),
+    })
 }
 
 /// Escapes and truncates the checker's stdout, and indents all lines but the first.
 fn evidence(stdout: &str) -> String {
-    let escape = |line: &str| excerpt(line.replace('\t', "    "), MAX_LINE_LEN);
-    let mut lines = stdout.lines();
-    let mut shown: Vec<String> = lines.by_ref().take(MAX_LINES).map(escape).collect();
-    shown.extend(lines.next().map(|_| "… (truncated)".to_owned()));
+    let mut shown: Vec<String> = stdout
+        .lines()
+        .take(MAX_LINES)
+        .map(|line| excerpt(stderr::expand_tabs(line), MAX_LINE_LEN))
+        .collect();
+    if stdout.lines().nth(MAX_LINES).is_some() {
+        shown.push("… (truncated)".to_owned());
+    }
     shown.join("\n  ")
 }
 
@@ -95,21 +135,30 @@ fn evidence(stdout: &str) -> String {
 /// The kind is a cause key, so it must be safe as a file name and the same in every run. It
 /// consists of the words before the first colon, without numbers and the ids of nodes and clients.
 fn anomaly_kind(line: &str, nodes: &[NodeId]) -> Option<String> {
-    let is_separator = |character: char| !character.is_alphanumeric() && character != '_';
-    let varies = |word: &str| {
-        let is_client = (word.strip_prefix('c')).is_some_and(|id| id.parse::<u64>().is_ok());
-        is_client
-            || word.starts_with(char::is_numeric)
-            || nodes.iter().any(|node| node.as_str() == word)
-    };
-    let words: Vec<&str> = (line.split(':').next()?.split_whitespace())
+    let title = line.split(':').next()?;
+    let words: Vec<&str> = title
+        .split_whitespace()
         // A node's name may itself contain separators.
-        .filter(|word| !varies(word.trim_matches(is_separator)))
+        .filter(|word| !varies_between_runs(word.trim_matches(is_separator), nodes))
         .flat_map(|word| word.split(is_separator))
-        .filter(|word| !word.is_empty() && !varies(word))
+        .filter(|word| !word.is_empty() && !varies_between_runs(word, nodes))
         .collect();
+    if words.is_empty() {
+        return None;
+    }
+
     let kind: String = words.join("-").chars().take(MAX_KIND_LEN).collect();
-    (!kind.is_empty()).then(|| kind.trim_end_matches('-').to_owned())
+    Some(kind.trim_end_matches('-').to_owned())
+}
+
+fn is_separator(character: char) -> bool {
+    !character.is_alphanumeric() && character != '_'
+}
+
+/// Returns `true` for a number, and for the id of a node or client.
+fn varies_between_runs(word: &str, nodes: &[NodeId]) -> bool {
+    let is_client = word.strip_prefix('c').is_some_and(|id| id.parse::<u64>().is_ok());
+    is_client || word.starts_with(char::is_numeric) || nodes.iter().any(|node| node.as_str() == word)
 }
 
 #[cfg(test)]

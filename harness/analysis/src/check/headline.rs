@@ -1,12 +1,57 @@
-//! The headline of a valid verdict, which states what was checked.
+//! The headline of a verdict, which states what was checked or counts the anomalies.
 
 use std::collections::BTreeSet;
+use std::fmt::Write as _;
 
+use rustc_hash::FxHashSet;
 use swelkie_checkers::set::Rules;
-use swelkie_checkers::{History, Outcome, Validity, Value, Verdict, node_assertions};
+use swelkie_checkers::{Anomaly, History, Outcome, Validity, Value, Verdict, node_assertions};
 use swelkie_protocol::text::{counted, grouped};
+use swelkie_store::report::format_count;
 use swelkie_workloads::recorded::Schema;
 use swelkie_workloads::{Workload, labels};
+
+use crate::causes::count_anomalies;
+
+/// The maximum number of kinds of anomaly in a headline.
+const MAX_KINDS: usize = 4;
+
+/// Summarizes a verdict in one line, for display after `Valid:`, `INVALID:` or `UNKNOWN:`.
+///
+/// The headline of a valid verdict from [`check_run`] or [`histories::check`] states what was
+/// checked, such as `all 12 acknowledged values reached all 5 nodes`. Any other headline counts the
+/// anomalies by kind.
+///
+/// [`check_run`]: super::check_run
+/// [`histories::check`]: crate::histories::check
+#[must_use]
+pub fn headline(workload: &str, verdict: &Verdict) -> String {
+    if verdict.validity == Validity::Valid {
+        let remark = verdict.remark.clone();
+        return remark.unwrap_or_else(|| format!("found no anomalies in the {workload} history"));
+    }
+
+    let mut kinds = count_by_kind(&verdict.anomalies);
+    if kinds.len() > MAX_KINDS {
+        kinds.truncate(MAX_KINDS);
+        kinds.push("…".to_owned());
+    }
+    match &verdict.remark {
+        Some(remark) => format!("{}; {remark}", kinds.join(", ")),
+        None => kinds.join(", "),
+    }
+}
+
+/// Formats each kind of anomaly with its count, such as `lost ×27`, in order of appearance.
+pub(super) fn count_by_kind(anomalies: &[Anomaly]) -> Vec<String> {
+    let mut seen = FxHashSet::default();
+    anomalies
+        .iter()
+        .map(|anomaly| &anomaly.kind)
+        .filter(|&kind| seen.insert(kind))
+        .map(|kind| format_count(kind, count_anomalies(anomalies, kind)))
+        .collect()
+}
 
 /// The reads on which the final state of a set or counter was checked.
 #[derive(Clone, Copy, Debug)]
@@ -55,8 +100,7 @@ impl FinalReads {
 
 /// Returns the number of `always` and `agree` assertions that the nodes evaluated.
 pub(super) fn evaluated_assertions(verdict: &Verdict) -> u64 {
-    let metric = verdict.metrics.get(node_assertions::EVALUATED);
-    metric.map_or(0, |metric| metric.as_f64() as u64)
+    count(verdict, node_assertions::EVALUATED)
 }
 
 /// If `verdict` is valid, replaces its remark with a statement of what was checked.
@@ -69,78 +113,77 @@ pub(crate) fn describe_valid(
     if verdict.validity != Validity::Valid {
         return;
     }
-    let remark = verdict.remark.take();
-    let metric = |name: &str| {
-        verdict
-            .metrics
-            .get(name)
-            .map_or(0, |metric| metric.as_f64() as u64)
-    };
-    let nonzero = |name: &str| Some(metric(name)).filter(|&count| count > 0);
-    let (ok, total) = (metric("ops.ok"), metric("ops.count"));
-    let schema = workload.schema();
-    let claim = match schema {
-        Schema::Echo => nonzero("echo.count").map(|count| {
-            format!(
-                "the reply matched the request in {}",
-                all(count, "successful operation")
-            )
-        }),
-        Schema::UniqueIds => nonzero("unique-ids.acknowledged-count").map(|count| {
-            format!(
-                "found no duplicates among {}",
-                plural(count, "generated ID")
-            )
-        }),
+    let mut text = describe_property(workload, history, reads, verdict)
+        .unwrap_or_else(|| format!("found no anomalies in the {} history", workload.name()));
+
+    let ok = count(verdict, "ops.ok");
+    let total = count(verdict, "ops.count");
+    if matches!(workload.schema(), Schema::Transactions(_)) {
+        let _ = write!(text, "; {} of {} committed", grouped(ok), plural(total, "transaction"));
+        // Transactions without a definite outcome may have committed too.
+        let indeterminate = count(verdict, "ops.info") + count(verdict, "ops.pending");
+        if indeterminate > 0 {
+            let _ = write!(text, ", {} indeterminate", grouped(indeterminate));
+        }
+    } else if ok < total {
+        let _ = write!(text, "; {} of {} succeeded", grouped(ok), plural(total, "operation"));
+    }
+    verdict.remark = Some(text);
+}
+
+/// Returns the value of a count metric, or 0 if it is not set.
+fn count(verdict: &Verdict, metric: &str) -> u64 {
+    verdict.metrics.get(metric).map_or(0, |metric| metric.as_f64() as u64)
+}
+
+/// States the property that a valid history has, or returns `None` if it holds only vacuously.
+fn describe_property(
+    workload: &dyn Workload,
+    history: &History,
+    reads: FinalReads,
+    verdict: &Verdict,
+) -> Option<String> {
+    match workload.schema() {
+        Schema::Echo => {
+            let operations = all(nonzero(verdict, "echo.count")?, "successful operation");
+            Some(format!("the reply matched the request in {operations}"))
+        }
+        Schema::UniqueIds => {
+            let ids = plural(nonzero(verdict, "unique-ids.acknowledged-count")?, "generated ID");
+            Some(format!("found no duplicates among {ids}"))
+        }
         Schema::Set(rules) => describe_set(history, &rules, reads),
         Schema::Counter => {
-            let adds = |kind| metric(&format!("{}.{kind}-count", workload.name()));
-            Some(describe_counter(
-                adds("acknowledged"),
-                adds("indeterminate"),
-                reads,
-            ))
+            let prefix = workload.name();
+            let acknowledged = count(verdict, &format!("{prefix}.acknowledged-count"));
+            let indeterminate = count(verdict, &format!("{prefix}.indeterminate-count"));
+            Some(describe_counter(acknowledged, indeterminate, reads))
         }
-        Schema::Registers => nonzero("lin-kv.key-count")
-            .map(|keys| format!("the history is linearizable for {}", all(keys, "key"))),
-        Schema::Logs => nonzero("kafka.sent").map(|count| {
-            let values = all(count, "acknowledged value");
-            format!("consumers polled {values}, and no log anomalies were found")
-        }),
+        Schema::Registers => {
+            let keys = all(nonzero(verdict, "lin-kv.key-count")?, "key");
+            Some(format!("the history is linearizable for {keys}"))
+        }
+        Schema::Logs => {
+            let values = all(nonzero(verdict, "kafka.sent")?, "acknowledged value");
+            Some(format!("consumers polled {values}, and no log anomalies were found"))
+        }
         // The checker's remark names the consistency models and says if the check was complete.
-        Schema::Transactions(_) => remark,
+        Schema::Transactions(_) => verdict.remark.clone(),
         Schema::Unchecked => Some(match evaluated_assertions(verdict) {
             0 => "no node crashed".to_owned(),
             count => format!("{} held", all(count, "evaluated assertion")),
         }),
-    };
-    let mut text =
-        claim.unwrap_or_else(|| format!("found no anomalies in the {} history", workload.name()));
-    if matches!(schema, Schema::Transactions(_)) {
-        text += &format!(
-            "; {} of {} committed",
-            grouped(ok),
-            plural(total, "transaction")
-        );
-        // Transactions without a definite outcome may have committed too.
-        let indeterminate = metric("ops.info") + metric("ops.pending");
-        if indeterminate > 0 {
-            text += &format!(", {} indeterminate", grouped(indeterminate));
-        }
-    } else if ok < total {
-        text += &format!(
-            "; {} of {} succeeded",
-            grouped(ok),
-            plural(total, "operation")
-        );
     }
-    verdict.remark = Some(text);
+}
+
+fn nonzero(verdict: &Verdict, metric: &str) -> Option<u64> {
+    Some(count(verdict, metric)).filter(|&count| count > 0)
 }
 
 /// Describes a valid broadcast or g-set history, or returns `None` if no add was acknowledged.
 fn describe_set(history: &History, rules: &Rules, reads: FinalReads) -> Option<String> {
     // The pooled checker reports no `acknowledged-count`, and no metric covers audiences.
-    let acknowledged: BTreeSet<_> = (history.operations.iter())
+    let acknowledged: BTreeSet<_> = history.operations.iter()
         .filter(|operation| operation.f == rules.add && operation.outcome == Outcome::Ok)
         .filter_map(|operation| match operation.input {
             Value::Interned(value) => Some(value),
@@ -150,25 +193,26 @@ fn describe_set(history: &History, rules: &Rules, reads: FinalReads) -> Option<S
     if acknowledged.is_empty() {
         return None;
     }
-    let has_audiences = (acknowledged.iter())
+
+    let has_audiences = acknowledged
+        .iter()
         .any(|&value| labels::audience_of(history.values.text(value)).is_some());
     let count = acknowledged.len() as u64;
-    let (values, checked) = (all(count, "acknowledged value"), reads.checked());
-    let claim = match (reads, has_audiences) {
-        (FinalReads::LastRead, _) => format!(
+    let values = all(count, "acknowledged value");
+    let checked = reads.checked();
+    let claim = match reads {
+        FinalReads::LastRead => format!(
             "the last read returned every value{} that was acknowledged before it began \
              ({} acknowledged in total)",
             if has_audiences { " for its node" } else { "" },
             plural(count, "value"),
         ),
-        (FinalReads::Anonymous(_), false) => format!("{checked} returned {values}"),
-        (FinalReads::Anonymous(_), true) => {
-            format!(
-                "{checked} returned every acknowledged value addressed to the node that was read"
-            )
+        FinalReads::Anonymous(_) if has_audiences => {
+            format!("{checked} returned every acknowledged value addressed to the node that was read")
         }
-        (_, false) => format!("{values} reached {checked}"),
-        (_, true) => format!("{values} reached the intended recipients among {checked}"),
+        FinalReads::Anonymous(_) => format!("{checked} returned {values}"),
+        _ if has_audiences => format!("{values} reached the intended recipients among {checked}"),
+        _ => format!("{values} reached {checked}"),
     };
     Some(claim + &reads.unchecked())
 }
@@ -200,8 +244,6 @@ fn plural(count: u64, noun: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use std::fmt::Write as _;
-
     use swelkie_workloads::registry::{self, Options};
 
     use super::*;
@@ -328,7 +370,8 @@ mod tests {
 
     #[test]
     fn transactions_mention_indeterminate_outcomes() {
-        let (first, second) = (r#"[["append",0,1]]"#, r#"[["append",0,2]]"#);
+        let first = r#"[["append",0,1]]"#;
+        let second = r#"[["append",0,2]]"#;
         let history = format!("n0 txn ok {first} {first}\nn0 txn info {second} {second}");
         let text = headline("txn-list-append", &history);
         let expected = "; 1 of 2 transactions committed, 1 indeterminate";

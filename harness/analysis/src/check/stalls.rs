@@ -7,7 +7,7 @@ use swelkie_checkers::{Anomaly, History, liveness};
 use swelkie_engine::FaultRecord;
 use swelkie_protocol::Time;
 
-use crate::propagation::format_faults;
+use crate::faults::format_faults;
 
 /// Returns a sentence about the faults between the last reply of `node` and the unanswered requests
 /// of `anomaly`, or else about the last fault before them. Returns `None` if there is neither.

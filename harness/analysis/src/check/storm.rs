@@ -5,14 +5,23 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use serde_json::value::RawValue;
-use swelkie_checkers::{Anomaly, History, Value};
+use swelkie_checkers::{Anomaly, AnomalyKind, History, Value};
 use swelkie_engine::FinishedRun;
 use swelkie_engine::storm::StormEvidence;
 use swelkie_protocol::Body;
 use swelkie_protocol::text::{excerpt, grouped};
 use swelkie_protocol::units::short_duration;
 
-use super::StormStats;
+use super::storm_stats::StormStats;
+
+/// Returns the anomaly for a storm that ended the run.
+pub(super) fn anomaly(run: &FinishedRun, evidence: &StormEvidence) -> Anomaly {
+    let mut anomaly = Anomaly::new(AnomalyKind::MessageStorm, describe(run, evidence, None));
+    anomaly.value = repeated_value(&evidence.body, &run.history);
+    anomaly.node = Some(evidence.src.index());
+    anomaly.time = Some(evidence.time.nanos());
+    anomaly
+}
 
 /// Describes a storm: the repeated message, its growth, the busiest sender and the likely fix.
 pub(super) fn describe(
@@ -20,10 +29,8 @@ pub(super) fn describe(
     evidence: &StormEvidence,
     stats: Option<&StormStats>,
 ) -> String {
-    let (src, dest) = (
-        run.directory.name(evidence.src),
-        run.directory.name(evidence.dest),
-    );
+    let src = run.directory.name(evidence.src);
+    let dest = run.directory.name(evidence.dest);
     let mut text = format!(
         "{} copies of `{}` were in flight from {src} to {dest} at {}",
         grouped(evidence.copies),
@@ -46,20 +53,20 @@ pub(super) fn describe(
 }
 
 fn describe_growth(text: &mut String, stats: &StormStats) {
-    let after = |time| short_duration(time - stats.first);
     let _ = write!(
         text,
         "; it was sent {} times between nodes within {}",
         grouped(stats.total),
-        after(stats.last)
+        short_duration(stats.last - stats.first)
     );
-    let steps = stats.powers_of_ten.iter();
-    let steps: Vec<String> = steps
-        .map(|&(count, time)| format!("{} after {}", grouped(count), after(time)))
+
+    let steps: Vec<String> = stats.powers_of_ten.iter()
+        .map(|&(count, time)| format!("{} after {}", grouped(count), short_duration(time - stats.first)))
         .collect();
     if !steps.is_empty() {
         let _ = write!(text, " ({})", steps.join(", "));
     }
+
     let doubling = stats.last - stats.half;
     if doubling > Duration::ZERO {
         let _ = write!(text, ", doubling in the last {}", short_duration(doubling));
@@ -78,35 +85,43 @@ pub(super) fn hidden_storm_warning(
     run: &FinishedRun,
     anomalies: &[Anomaly],
 ) -> Option<&'static str> {
-    let milestones = &run.milestones;
-    let (zero, settled) = (milestones.zero?, milestones.settled?);
-    let lost = anomalies.iter().any(|anomaly| anomaly.kind == "lost");
-    if !lost || !run.faults.is_empty() {
+    let has_lost_values = anomalies.iter().any(|anomaly| anomaly.kind == AnomalyKind::Lost);
+    if !has_lost_values || !run.faults.is_empty() {
         return None;
     }
-    let before = run.traffic.at_settled.messages;
-    let after = run.traffic.servers.messages - before;
-    let rate = |messages: u64, span: Duration| messages as f64 / span.as_secs_f64();
-    let busy = rate(after, milestones.end_of_recovery().since(settled))
-        > rate(before, settled.since(zero)) / 2.0;
-    busy.then_some(
+
+    let milestones = &run.milestones;
+    let settled = milestones.settled?;
+    let under_load = run.traffic.at_settled.messages;
+    let afterwards = run.traffic.servers.messages - under_load;
+    let rate_under_load = rate(under_load, settled.since(milestones.zero?));
+    let rate_afterwards = rate(afterwards, milestones.end.since(settled));
+
+    let kept_sending = rate_afterwards > rate_under_load / 2.0;
+    kept_sending.then_some(
         "the nodes kept sending messages at a similar rate after client requests stopped; if they \
          forward the same values repeatedly, new values queue behind a growing number of copies",
     )
 }
 
+/// Returns the number of messages per second.
+fn rate(messages: u64, span: Duration) -> f64 {
+    messages as f64 / span.as_secs_f64()
+}
+
 /// Returns the added value that `body` contains as a top-level field, if there is exactly one.
-pub(super) fn repeated_value(body: &Body, history: &History) -> Option<String> {
+fn repeated_value(body: &Body, history: &History) -> Option<String> {
     let fields: BTreeMap<String, &RawValue> = body.parse().ok()?;
     let values: Vec<&str> = fields.values().map(|value| value.get()).collect();
-    let added = history.operations.iter().filter_map(|operation| {
-        let Value::Interned(value_id) = operation.input else {
-            return None;
-        };
-        let text = history.values.text(value_id);
-        values.contains(&text).then_some(text)
-    });
-    let mut added: Vec<&str> = added.collect();
+    let mut added: Vec<&str> = history
+        .operations
+        .iter()
+        .filter_map(|operation| match operation.input {
+            Value::Interned(value) => Some(history.values.text(value)),
+            _ => None,
+        })
+        .filter(|text| values.contains(text))
+        .collect();
     added.dedup();
     match added[..] {
         [only] => Some(only.to_owned()),

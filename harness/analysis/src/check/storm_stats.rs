@@ -43,9 +43,7 @@ impl StormStats {
         let mut stats = StormStats::default();
         let mut times = Vec::new();
         let wanted = fingerprint(message.as_bytes());
-        // Copies differ only in their ids, so the length rules out most other messages cheaply.
-        let has_similar_size =
-            |body: &[u8]| body.len().abs_diff(message.len()) <= MAX_SIZE_DIFFERENCE;
+
         let mut lines = Lines::new(journal);
         while let Some(line) = lines.read()? {
             let Some(record) = line.record() else {
@@ -57,15 +55,19 @@ impl StormStats {
                 Event::Omit(_) => return Ok(StormStats::default()),
                 _ => continue,
             };
-            if !is_node(&sent.src) || !is_node(&sent.dest) {
-                continue;
-            }
-            if (sent.body).is_some_and(|body| has_similar_size(body) && fingerprint(body) == wanted)
+
+            // Copies differ only in their ids, so the size rules out most other messages cheaply.
+            if is_node(&sent.src)
+                && is_node(&sent.dest)
+                && let Some(body) = sent.body
+                && body.len().abs_diff(message.len()) <= MAX_SIZE_DIFFERENCE
+                && fingerprint(body) == wanted
             {
                 times.push(record.time);
                 stats.record(Time(record.time), &sent.src);
             }
         }
+
         stats.half = times
             .get(times.len() / 2)
             .map_or(Time::ZERO, |&time| Time(time));
@@ -78,6 +80,7 @@ impl StormStats {
         }
         self.total += 1;
         self.last = time;
+
         let next = self
             .powers_of_ten
             .last()
@@ -85,6 +88,8 @@ impl StormStats {
         if self.total == next {
             self.powers_of_ten.push((next, time));
         }
+
+        // The entry API would allocate the name for each of millions of copies.
         match self.senders.get_mut(src) {
             Some(count) => *count += 1,
             None => {
@@ -94,7 +99,7 @@ impl StormStats {
     }
 
     /// Returns the node that sent the most copies, and their number.
-    pub fn busiest(&self) -> Option<(&str, u64)> {
+    pub(super) fn busiest(&self) -> Option<(&str, u64)> {
         let busiest = self.senders.iter().max_by_key(|(_, count)| **count);
         busiest.map(|(name, &count)| (name.as_str(), count))
     }

@@ -8,6 +8,7 @@ use std::fmt::Write as _;
 use serde::de::IgnoredAny;
 use swelkie_checkers::canonical;
 
+/// The deepest nesting that is converted, which bounds the recursion.
 const MAX_DEPTH: usize = 100;
 /// The depth charged for a map key. Quoting a key within a key doubles its backslashes.
 const KEY_DEPTH: usize = 10;
@@ -34,6 +35,7 @@ pub(super) fn skip_blanks(mut text: &str) -> &str {
     }
 }
 
+/// A recursive-descent parser that writes JSON. Its methods take the current nesting `depth`.
 pub(super) struct Parser<'a> {
     /// The text that has not been consumed.
     pub rest: &'a str,
@@ -56,29 +58,42 @@ impl<'a> Parser<'a> {
         if depth > MAX_DEPTH {
             return Err(Error::TooDeep);
         }
-        match self.peek(depth)?.ok_or(Error::Truncated)? {
-            _ if self.eat("{") => self.map(json, depth),
-            _ if self.eat("[") => self.list("]", json, depth),
-            _ if self.eat("(") => self.list(")", json, depth),
-            _ if self.eat("#{") => self.set(json, depth),
-            _ if self.eat("\"") => self.string(json),
-            // `##NaN` and Clojure's `#'var` are atoms, not tags.
-            '#' if !self.rest[1..].starts_with(['#', '\'']) => {
-                self.token();
-                self.form(json, depth + 1)
-            }
-            closing @ ('}' | ']' | ')') => Err(Error::Unexpected(closing)),
-            _ => {
-                atom(self.token(), json);
-                Ok(())
-            }
+
+        let first = self.peek(depth)?.ok_or(Error::Truncated)?;
+        if self.eat("{") {
+            self.map(json, depth)
+        } else if self.eat("[") {
+            self.list("]", json, depth)
+        } else if self.eat("(") {
+            self.list(")", json, depth)
+        } else if self.eat("#{") {
+            self.set(json, depth)
+        } else if self.eat("\"") {
+            self.string(json)
+        } else if self.is_at_tag() {
+            self.token();
+            self.form(json, depth + 1)
+        } else if matches!(first, '}' | ']' | ')') {
+            Err(Error::Unexpected(first))
+        } else {
+            atom(self.token(), json);
+            Ok(())
         }
     }
 
+    /// Returns `true` at a tag, such as `#inst`. `##NaN` and Clojure's `#'var` are atoms instead.
+    fn is_at_tag(&self) -> bool {
+        let name = self.rest.strip_prefix('#');
+        name.is_some_and(|name| !name.starts_with(['#', '\'']))
+    }
+
+    /// Consumes `prefix` if it is next.
     fn eat(&mut self, prefix: &str) -> bool {
-        let rest = self.rest.strip_prefix(prefix);
-        self.rest = rest.unwrap_or(self.rest);
-        rest.is_some()
+        let Some(rest) = self.rest.strip_prefix(prefix) else {
+            return false;
+        };
+        self.rest = rest;
+        true
     }
 
     /// Consumes `bracket` if it is next.
@@ -117,12 +132,15 @@ impl<'a> Parser<'a> {
             if !json.ends_with('{') {
                 json.push(',');
             }
+
+            // The keys of a JSON object must be strings.
             let start = json.len();
             self.form(json, depth + KEY_DEPTH)?;
             if !json[start..].starts_with('"') {
                 let key = json.split_off(start);
                 quote(&key, json);
             }
+
             json.push(':');
             self.form(json, depth + 1)?;
         }
@@ -135,9 +153,10 @@ impl<'a> Parser<'a> {
         json.push('"');
         let mut escaped = false;
         for (index, c) in self.rest.char_indices() {
-            match c {
-                ..' ' => _ = write!(json, "\\u{:04x}", u32::from(c)),
-                _ => json.push(c),
+            if c < ' ' {
+                let _ = write!(json, "\\u{:04x}", u32::from(c));
+            } else {
+                json.push(c);
             }
             if c == '"' && !escaped {
                 self.rest = &self.rest[index + 1..];
@@ -152,15 +171,21 @@ impl<'a> Parser<'a> {
     fn token(&mut self) -> &'a str {
         // A character literal may itself be a delimiter: `\(`.
         let minimum = if self.rest.starts_with('\\') { 2 } else { 1 };
-        let mut chars = self.rest.char_indices().skip(minimum);
-        let end = chars.find(|&(_, c)| c.is_whitespace() || ",;\"{}[]()".contains(c));
-        let (token, rest) = self.rest.split_at(end.map_or(self.rest.len(), |end| end.0));
+        let end = self
+            .rest
+            .char_indices()
+            .skip(minimum)
+            .find(|&(_, c)| c.is_whitespace() || ",;\"{}[]()".contains(c))
+            .map_or(self.rest.len(), |(index, _)| index);
+        let (token, rest) = self.rest.split_at(end);
         self.rest = rest;
         token
     }
 }
 
+/// Appends a number, boolean, `nil`, keyword, symbol or character.
 fn atom(token: &str, json: &mut String) {
+    // JSON has neither the suffixes for arbitrary precision nor a plus sign.
     let number = token.strip_suffix(['N', 'M']).unwrap_or(token);
     let number = number.strip_prefix('+').unwrap_or(number);
     let is_number = number.starts_with(|c: char| c.is_ascii_digit() || c == '-')

@@ -14,7 +14,7 @@ use swelkie_protocol::json::Str;
 use swelkie_protocol::text::short;
 use swelkie_workloads::recorded::{DecodeError, Fields};
 
-use super::EventError;
+use super::error::{EventError, unexpected};
 
 /// The deepest nesting of arrays that the fast path follows.
 const DEPTH: u8 = 4;
@@ -27,8 +27,8 @@ pub(super) struct Event<'a> {
     pub f: Option<&'a str>,
     pub time: Option<&'a str>,
     pub node: Option<&'a str>,
-    pub client: Option<&'a str>,
-    pub incarnation: Option<&'a str>,
+    client: Option<&'a str>,
+    incarnation: Option<&'a str>,
     pub is_final: Option<&'a str>,
     pub recovery: Option<&'a str>,
     pub progress: Option<&'a str>,
@@ -42,7 +42,10 @@ pub(super) struct Event<'a> {
 impl<'a> Event<'a> {
     /// Parses the JSON object at the start of `text`, and returns it with its length.
     pub(super) fn parse(text: &'a str) -> serde_json::Result<(Event<'a>, usize)> {
-        Event::parse_compact(text).map_or_else(|| Event::parse_any(text), Ok)
+        match Event::parse_compact(text) {
+            Some(parsed) => Ok(parsed),
+            None => Event::parse_any(text),
+        }
     }
 
     /// Passes the canonical value and key of an operation `f` to `decoder`.
@@ -51,28 +54,35 @@ impl<'a> Event<'a> {
         f: &'static str,
         decoder: impl FnOnce(Fields) -> Result<T, DecodeError>,
     ) -> Result<T, EventError> {
-        let invalid = |source| EventError::InvalidValue { f, source };
-        let canonical = |json: Option<&'a str>| {
-            json.map(canonicalize)
-                .transpose()
-                .map_err(|error| invalid(DecodeError::Json(error)))
-        };
-        let (value, key) = (canonical(self.value)?, canonical(self.key)?);
+        let value = canonical_field(f, self.value)?;
+        let key = canonical_field(f, self.key)?;
         let fields = Fields {
             value: value.as_deref(),
             key: key.as_deref().filter(|&key| key != "null"),
             rewind: flag("seek-to-beginning?", self.rewind)?,
         };
-        decoder(fields).map_err(invalid)
+        decoder(fields).map_err(|source| EventError::InvalidValue { f, source })
+    }
+
+    /// Returns the number in a client id such as `c4`.
+    pub(super) fn client(&self) -> Option<u32> {
+        name(self.client)?.strip_prefix('c')?.parse().ok()
+    }
+
+    pub(super) fn incarnation(&self) -> Result<Option<u32>, EventError> {
+        name(self.incarnation)
+            .map(|number| number.parse())
+            .transpose()
+            .map_err(|_| unexpected("incarnation", self.incarnation, "a non-negative integer"))
     }
 
     /// Returns the cause in `error`: a string, or a list that starts with one.
     pub(super) fn cause(&self) -> Cause {
         let json = self.error.unwrap_or("null");
         let parts: Vec<&RawValue> = serde_json::from_str(json).unwrap_or_default();
-        let part = |index: usize| parts.get(index).map(|part| part.get());
-        let (kind, text) = match serde_json::from_str::<String>(part(0).unwrap_or(json)) {
-            Ok(kind) => (short(kind), part(1)),
+        let first = parts.first().map_or(json, |part| part.get());
+        let (kind, text) = match serde_json::from_str::<String>(first) {
+            Ok(kind) => (short(kind), parts.get(1).map(|part| part.get())),
             Err(_) => (String::new(), self.error),
         };
         Cause {
@@ -114,18 +124,32 @@ impl<'a> Event<'a> {
         Ok((event, stream.byte_offset()))
     }
 
+    /// Parses a compact object. Returns `None` for any other input, even if it is valid.
     fn parse_compact(text: &'a str) -> Option<(Event<'a>, usize)> {
-        let (mut event, bytes, mut position) = (Event::default(), text.as_bytes(), 0);
-        while *bytes.get(position)? == if position == 0 { b'{' } else { b',' } {
-            let colon =
-                end_of_string(bytes, position + 1).filter(|&end| bytes.get(end) == Some(&b':'))?;
-            let name = &bytes[position + 2..colon - 1];
-            position = end_of_value(bytes, colon + 1, DEPTH)?;
-            if !event.set(name, &text[colon + 1..position]) {
+        let bytes = text.as_bytes();
+        if bytes.first() != Some(&b'{') {
+            return None;
+        }
+
+        let mut event = Event::default();
+        let mut field_start = 1;
+        loop {
+            let colon = end_of_string(bytes, field_start)?;
+            if bytes.get(colon) != Some(&b':') {
                 return None;
             }
+            let name = &bytes[field_start + 1..colon - 1];
+            let field_end = end_of_value(bytes, colon + 1, DEPTH)?;
+            if !event.set(name, &text[colon + 1..field_end]) {
+                return None;
+            }
+
+            match bytes.get(field_end)? {
+                b',' => field_start = field_end + 1,
+                b'}' => return Some((event, field_end + 1)),
+                _ => return None,
+            }
         }
-        (position > 0 && bytes[position] == b'}').then_some((event, position + 1))
     }
 }
 
@@ -152,6 +176,14 @@ impl<'a> Visitor<'a> for Event<'a> {
     }
 }
 
+/// Canonicalizes a field of an operation `f`.
+fn canonical_field<'a>(f: &'static str, json: Option<&'a str>) -> Result<Option<Cow<'a, str>>, EventError> {
+    json.map(canonicalize).transpose().map_err(|error| EventError::InvalidValue {
+        f,
+        source: DecodeError::Json(error),
+    })
+}
+
 /// Returns the contents of a string, `None` for null, and the canonical text of any other value.
 pub(super) fn name(json: Option<&str>) -> Option<Cow<'_, str>> {
     let json = json?;
@@ -169,10 +201,11 @@ pub(super) fn flag(field: &'static str, json: Option<&str>) -> Result<bool, Even
     match json {
         None | Some("null" | "false") => Ok(false),
         Some("true") => Ok(true),
-        _ => Err(super::unexpected(field, json, "true or false")),
+        _ => Err(unexpected(field, json, "true or false")),
     }
 }
 
+/// Returns the index after the string without escapes that starts at `position`.
 fn end_of_string(bytes: &[u8], position: usize) -> Option<usize> {
     let [b'"', inside @ ..] = &bytes[position..] else {
         return None;
@@ -183,7 +216,9 @@ fn end_of_string(bytes: &[u8], position: usize) -> Option<usize> {
     (inside[length] == b'"').then_some(position + length + 2)
 }
 
-fn end_of_value(bytes: &[u8], mut position: usize, depth: u8) -> Option<usize> {
+/// Returns the index after the value that starts at `position`, if it is an unsigned integer, null,
+/// a string without escapes, or an array of those that is at most `depth` levels deep.
+fn end_of_value(bytes: &[u8], position: usize, depth: u8) -> Option<usize> {
     match &bytes[position..] {
         [b'0', ..] => Some(position + 1),
         rest @ [b'1'..=b'9', ..] => {
@@ -191,13 +226,20 @@ fn end_of_value(bytes: &[u8], mut position: usize, depth: u8) -> Option<usize> {
         }
         [b'n', b'u', b'l', b'l', ..] => Some(position + 4),
         [b'[', b']', ..] => Some(position + 2),
-        [b'[', ..] => loop {
-            position = end_of_value(bytes, position + 1, depth.checked_sub(1)?)?;
-            if *bytes.get(position)? != b',' {
-                break (bytes[position] == b']').then_some(position + 1);
-            }
-        },
+        [b'[', ..] => end_of_entries(bytes, position + 1, depth.checked_sub(1)?),
         _ => end_of_string(bytes, position),
+    }
+}
+
+/// Returns the index after the array whose first entry starts at `position`.
+fn end_of_entries(bytes: &[u8], mut position: usize, depth: u8) -> Option<usize> {
+    loop {
+        let entry_end = end_of_value(bytes, position, depth)?;
+        match bytes.get(entry_end)? {
+            b',' => position = entry_end + 1,
+            b']' => return Some(entry_end + 1),
+            _ => return None,
+        }
     }
 }
 

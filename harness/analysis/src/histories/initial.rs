@@ -8,7 +8,13 @@ use super::edn;
 
 /// The value of every register before its first write, as canonical JSON.
 #[derive(Clone, Debug)]
-pub struct InitialValue(pub(super) String);
+pub struct InitialValue(String);
+
+impl InitialValue {
+    pub(super) fn json(&self) -> &str {
+        &self.0
+    }
+}
 
 /// An error from parsing an [`InitialValue`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -20,13 +26,18 @@ impl FromStr for InitialValue {
 
     /// Parses one JSON or EDN value. A bare word is an EDN symbol, and thus a string.
     fn from_str(text: &str) -> Result<InitialValue, Self::Err> {
-        let from_edn = || {
-            let (mut parser, mut json) = (edn::Parser { rest: text }, String::new());
-            parser.form(&mut json, 0).ok()?;
-            let is_complete = edn::skip_blanks(parser.rest).is_empty();
-            canonical(&json).ok().filter(|_| is_complete)
-        };
-        let json = canonical(text).ok().or_else(from_edn);
+        let json = canonical(text).ok().or_else(|| from_edn(text));
         json.map(InitialValue).ok_or(ParseInitialValueError)
     }
+}
+
+/// Converts exactly one EDN value to canonical JSON.
+fn from_edn(text: &str) -> Option<String> {
+    let mut parser = edn::Parser { rest: text };
+    let mut json = String::new();
+    parser.form(&mut json, 0).ok()?;
+    if !edn::skip_blanks(parser.rest).is_empty() {
+        return None;
+    }
+    canonical(&json).ok()
 }

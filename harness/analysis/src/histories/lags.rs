@@ -5,6 +5,8 @@ use swelkie_store::archive::Archive;
 use swelkie_workloads::recorded::Schema;
 use swelkie_workloads::registry::{self, Options};
 
+use super::reader::read;
+
 /// Returns the [lag](logs::lags) of each send of a `kafka` run, with its operation index.
 ///
 /// Returns `None` for other workloads, or if the history is unreadable or truncated.
@@ -14,6 +16,6 @@ pub fn lags(archive: &Archive) -> Option<Vec<(usize, Option<Nanos>)>> {
     if !matches!(workload.schema(), Schema::Logs) {
         return None;
     }
-    let history = super::read(&mut archive.history_file().ok()?, &*workload).ok()?;
+    let history = read(&mut archive.history_file().ok()?, &*workload).ok()?;
     Some(logs::lags(&history))
 }

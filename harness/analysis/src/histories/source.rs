@@ -1,9 +1,10 @@
 //! Splits the text of a history into events, and tracks line numbers.
 
-use swelkie_protocol::text::short;
+use swelkie_protocol::text::{excerpt, short};
 
+use super::edn;
+use super::error::Error;
 use super::event::Event;
-use super::{Error, edn};
 
 const EXAMPLE: &str = r#"{"process":0,"type":"invoke","f":"read","value":null}"#;
 
@@ -54,49 +55,56 @@ impl<'a> Source<'a> {
     }
 
     /// Returns the next event, or `None` at the end of the history.
-    pub(crate) fn next_event(&mut self) -> Result<Option<Event<'_>>, Error> {
+    pub(super) fn next_event(&mut self) -> Result<Option<Event<'_>>, Error> {
         let mut parser = edn::Parser { rest: self.rest };
-        let first = parser
-            .peek(0)
-            .map_err(|error| self.error(error.to_string()))?;
-        let rest = parser.rest;
-        if first.is_some() {
-            self.start = self.text.len() - rest.len();
-        }
-        match (first, self.closing) {
-            (None, None) => Ok(None),
-            (None, Some(closing)) => {
-                Err(self.error(format!("the history ends without its closing `{closing}`")))
-            }
-            (first, closing) if first == closing => {
-                let trailing = edn::skip_blanks(&rest[1..]);
-                self.start = self.text.len() - trailing.len();
-                match trailing {
-                    "" => Ok(None),
-                    _ => Err(self.error("expected nothing after the list of events")),
-                }
-            }
-            (Some('{'), _) if rest[1..].trim_ascii_start().starts_with('"') => {
-                let (event, length) =
-                    Event::parse(rest).map_err(|error| self.json_error(&error))?;
-                self.rest = &rest[length..];
-                Ok(Some(event))
-            }
-            (Some('{' | '#'), _) => {
-                self.converted.clear();
-                let converted = parser.form(&mut self.converted, 0);
-                converted.map_err(|error| self.error(error.to_string()))?;
-                self.rest = parser.rest;
-                let parsed = Event::parse(&self.converted);
-                Ok(Some(parsed.map_err(|error| self.json_error(&error))?.0))
-            }
+        let next = parser.peek(0).map_err(|error| self.error(error.to_string()))?;
+        self.rest = parser.rest;
+        let Some(first) = next else {
+            return match self.closing {
+                Some(closing) => Err(self.error(format!("the history ends without its closing `{closing}`"))),
+                None => Ok(None),
+            };
+        };
+
+        self.start = self.text.len() - self.rest.len();
+        match first {
+            _ if Some(first) == self.closing => self.expect_end().map(|()| None),
+            // The keys of EDN events are keywords.
+            '{' if self.rest[1..].trim_ascii_start().starts_with('"') => self.json_event().map(Some),
+            '{' | '#' => self.edn_event().map(Some),
             _ => {
-                let found = short(rest.lines().next().unwrap_or_default());
-                Err(self.error(format!(
-                    "expected an event such as {EXAMPLE}, found `{found}`"
-                )))
+                let found = short(self.rest.lines().next().unwrap_or_default());
+                Err(self.error(format!("expected an event such as {EXAMPLE}, found `{found}`")))
             }
         }
+    }
+
+    /// Checks that nothing follows the closing bracket, which is the next character.
+    fn expect_end(&mut self) -> Result<(), Error> {
+        let trailing = edn::skip_blanks(&self.rest[1..]);
+        if trailing.is_empty() {
+            return Ok(());
+        }
+        self.start = self.text.len() - trailing.len();
+        Err(self.error("expected nothing after the list of events"))
+    }
+
+    fn json_event(&mut self) -> Result<Event<'a>, Error> {
+        let (event, length) = Event::parse(self.rest).map_err(|error| self.json_error(&error))?;
+        self.rest = &self.rest[length..];
+        Ok(event)
+    }
+
+    fn edn_event(&mut self) -> Result<Event<'_>, Error> {
+        let mut parser = edn::Parser { rest: self.rest };
+        self.converted.clear();
+        if let Err(error) = parser.form(&mut self.converted, 0) {
+            return Err(self.error(error.to_string()));
+        }
+        self.rest = parser.rest;
+
+        let (event, _) = Event::parse(&self.converted).map_err(|error| self.json_error(&error))?;
+        Ok(event)
     }
 
     fn json_error(&self, error: &serde_json::Error) -> Error {
@@ -104,10 +112,10 @@ impl<'a> Source<'a> {
         let text = error.to_string();
         let reason = text
             .rsplit_once(" at line ")
-            .map_or(&*text, |parts| parts.0);
+            .map_or(&*text, |(reason, _)| reason);
         self.error(format!(
             "cannot parse the event that starts here: {}",
-            swelkie_protocol::text::excerpt(reason, 120)
+            excerpt(reason, 120)
         ))
     }
 }

@@ -10,14 +10,19 @@ use rustc_hash::FxHashSet;
 use swelkie_checkers::linearizable::keys;
 use swelkie_checkers::set::{self, Audiences, Rules};
 use swelkie_checkers::{
-    Anomaly, Metric, Operation, Outcome, Phase, Validity, Value, Verdict, coverage, stats,
+    Anomaly, AnomalyKind, Metric, Operation, Outcome, Phase, Validity, Value, Verdict, coverage, stats,
 };
 use swelkie_protocol::text::list;
 use swelkie_workloads::recorded::Schema;
 use swelkie_workloads::{Workload, labels};
 
-use super::{Error, InitialValue, Reader};
+use super::error::Error;
+use super::initial::InitialValue;
+use super::reader::Recording;
 use crate::check::headline::{self, FinalReads};
+
+/// The maximum number of nodes to list by name.
+const MAX_NAMES: usize = 5;
 
 /// Reads and checks a history of `workload`.
 ///
@@ -37,40 +42,44 @@ pub fn check_from(
     workload: &dyn Workload,
     initial: Option<&InitialValue>,
 ) -> Result<Verdict, Error> {
-    let initial = initial.filter(|value| value.0 != "null");
-    let mut reader = match Reader::read(input, workload, initial) {
+    let initial = initial.filter(|value| value.json() != "null");
+    let recording = match Recording::read(input, workload, initial) {
+        Ok(recording) => recording,
         Err(error @ Error::ValueOmitted { .. }) => {
             return Ok(unknown("value-omitted", error.to_string()));
         }
-        other => other?,
+        Err(error) => return Err(error),
     };
+    let mut check = Check {
+        workload,
+        recording,
+        is_pooled: false,
+    };
+
     let mut verdict = match (workload.schema(), initial) {
-        (Schema::Set(rules), _) => reader.check_set(&rules),
-        (Schema::Counter, _) => reader.check_counter(),
-        (Schema::Registers, Some(initial)) => keys::check_from(&reader.history, &initial.0),
-        _ => workload.check(&reader.history),
+        (Schema::Set(rules), _) => check.check_set(&rules),
+        (Schema::Counter, _) => check.check_counter(),
+        (Schema::Registers, Some(initial)) => keys::check_from(&check.recording.history, initial.json()),
+        _ => workload.check(&check.recording.history),
     };
     if verdict.validity != Validity::Invalid {
-        verdict = verdict.merge(reader.coverage());
+        verdict = verdict.merge(check.check_coverage());
     }
-    if reader.time_decreased {
+    if check.recording.clock.decreased {
         verdict.warn(
             "unordered-times",
             "`time` decreases in places; events were checked in the order of the file",
         );
     }
-    verdict.metrics.0.extend(stats::metrics(&reader.history).0);
-    reader.remove_placeholders(&mut verdict);
-    headline::describe_valid(
-        workload,
-        &reader.history,
-        reader.final_reads(),
-        &mut verdict,
-    );
+
+    let history = &check.recording.history;
+    verdict.metrics.0.extend(stats::metrics(history).0);
+    remove_placeholders(&check.recording, &mut verdict);
+    headline::describe_valid(workload, history, check.final_reads(), &mut verdict);
     Ok(verdict)
 }
 
-fn unknown(kind: &'static str, text: impl Into<String>) -> Verdict {
+fn unknown(kind: impl Into<AnomalyKind>, text: impl Into<String>) -> Verdict {
     let mut verdict = Verdict::valid();
     verdict.add_anomaly(Validity::Unknown, Anomaly::new(kind, text));
     verdict
@@ -80,208 +89,260 @@ fn is_ok(operation: &Operation) -> bool {
     operation.outcome == Outcome::Ok
 }
 
-impl Reader<'_> {
-    /// Removes the nodes and times that the history does not state from the verdict.
-    fn remove_placeholders(&self, verdict: &mut Verdict) {
-        if self.time_missing {
-            let metrics = &mut verdict.metrics.0;
-            metrics.retain(|_, metric| !matches!(metric, Metric::Duration(_)));
+/// Removes the nodes and times that the history does not state from the verdict.
+fn remove_placeholders(recording: &Recording, verdict: &mut Verdict) {
+    if recording.clock.missing {
+        let metrics = &mut verdict.metrics.0;
+        metrics.retain(|_, metric| !matches!(metric, Metric::Duration(_)));
+    }
+
+    let history = &recording.history;
+    for anomaly in &mut verdict.anomalies {
+        if history.untimed {
+            anomaly.time = None;
         }
-        for anomaly in &mut verdict.anomalies {
-            anomaly.time.take_if(|_| self.history.untimed);
-        }
-        let anomalies = verdict.anomalies.iter_mut();
-        let counterexamples = anomalies.filter_map(|anomaly| anomaly.counterexample.as_mut());
-        for origin in counterexamples.flat_map(|counterexample| counterexample.origins_mut()) {
-            let operation = &self.history.operations[origin.index];
-            if self.placeholders.get(&operation.process) == Some(&operation.node) {
+        let Some(counterexample) = &mut anomaly.counterexample else {
+            continue;
+        };
+        for origin in counterexample.origins_mut() {
+            if recording.is_anonymous(&history.operations[origin.index]) {
                 origin.node = None;
             }
-            if self.history.untimed {
-                (origin.invoked, origin.completed) = (None, None);
+            if history.untimed {
+                origin.invoked = None;
+                origin.completed = None;
             }
         }
     }
+}
 
+/// A check of a recording, which fills in the facts that the checkers need.
+struct Check<'a> {
+    workload: &'a dyn Workload,
+    recording: Recording,
+    /// `true` if the history marks no final reads, so that only its last read is checked.
+    is_pooled: bool,
+}
+
+impl Check<'_> {
     /// Returns the reads on which the final state was checked.
     fn final_reads(&self) -> FinalReads {
-        let nodes = &self.history.nodes;
-        if self.pooled {
-            FinalReads::LastRead
-        } else if self.placeholders.values().any(|&node| nodes[node].checked) {
-            let operations = self.history.operations.iter();
-            let reads = operations.filter(|read| read.phase == Phase::Final && is_ok(read));
-            FinalReads::Anonymous(reads.count())
-        } else {
-            let read = nodes.iter().filter(|node| node.checked).count();
-            let unread = self.nodes.len() - read;
-            FinalReads::NamedNodes { read, unread }
+        if self.is_pooled {
+            return FinalReads::LastRead;
         }
+
+        let history = &self.recording.history;
+        let mut placeholders = self.recording.placeholders.values();
+        if placeholders.any(|&node| history.nodes[node].checked) {
+            let reads = history
+                .operations
+                .iter()
+                .filter(|read| read.phase == Phase::Final && is_ok(read));
+            return FinalReads::Anonymous(reads.count());
+        }
+
+        let read = history.nodes.iter().filter(|node| node.checked).count();
+        let unread = self.recording.nodes.len() - read;
+        FinalReads::NamedNodes { read, unread }
     }
 
     /// Returns UNKNOWN unless a write and a read succeeded.
-    fn coverage(&self) -> Verdict {
-        let schema = self.workload.schema();
-        let all = self.history.operations.iter();
-        let mut requests = all.filter(|operation| !self.workload.resets_client(operation.f));
-        let mut writes = requests
-            .clone()
-            .filter(|operation| schema.is_write(operation))
-            .peekable();
-        if self.history.operations.is_empty() {
-            unknown("no-operations", "the history has no client operations")
-        } else if !requests.any(is_ok) {
-            unknown("never-succeeded", "no operation in the history is ok")
-        } else if writes.peek().is_some() && !writes.any(is_ok) {
-            unknown("never-succeeded", "writes were attempted, but none is ok")
-        } else {
-            coverage::check_written_and_read(&self.history, |operation| {
-                self.workload.role(operation)
-            })
+    fn check_coverage(&self) -> Verdict {
+        let history = &self.recording.history;
+        if history.operations.is_empty() {
+            return unknown(AnomalyKind::NoOperations, "the history has no client operations");
         }
+
+        let requests = history
+            .operations
+            .iter()
+            .filter(|operation| !self.workload.resets_client(operation.f));
+        if !requests.clone().any(is_ok) {
+            return unknown(AnomalyKind::NeverSucceeded, "no operation in the history is ok");
+        }
+
+        let schema = self.workload.schema();
+        let mut writes = requests.filter(|operation| schema.is_write(operation)).peekable();
+        if writes.peek().is_some() && !writes.any(is_ok) {
+            return unknown(AnomalyKind::NeverSucceeded, "writes were attempted, but none is ok");
+        }
+        coverage::check_written_and_read(history, |operation| self.workload.role(operation))
     }
 
     fn check_set(&mut self, rules: &Rules) -> Verdict {
         self.assign_incarnations();
         let audiences = self.audiences();
-        if audiences.any_restricted() && self.nodes.is_empty() {
-            return unknown(
-                "no-nodes",
-                "values have an `audience`, but no event names its `node`",
-            );
+        if audiences.any_restricted() && self.recording.nodes.is_empty() {
+            return unknown("no-nodes", "values have an `audience`, but no event names its `node`");
         }
+
         let mut verdict = Verdict::valid();
-        if self.select_final_reads(&mut verdict) {
-            return verdict.merge(set::check_with_audiences(&self.history, rules, &audiences));
+        let has_final_reads = self.select_final_reads(&mut verdict);
+        let history = &self.recording.history;
+        if has_final_reads {
+            return verdict.merge(set::check_with_audiences(history, rules, &audiences));
         }
-        self.pooled = true;
+
+        self.is_pooled = true;
         verdict.warn(
             "pooled-reads",
             "the history marks no final reads, so Maelstrom's pooled rule was applied: only the \
              last read in the history must be complete",
         );
-        verdict.merge(set::check_pooled(&self.history, rules, &audiences))
+        verdict.merge(set::check_pooled(history, rules, &audiences))
     }
 
     fn check_counter(&mut self) -> Verdict {
         self.assign_incarnations();
         let mut verdict = Verdict::valid();
-        if !self.select_final_reads(&mut verdict) {
-            let start = self.first_after_writes();
-            let mut reads = self.history.operations[start..].iter_mut();
-            let Some(last) = reads.rfind(|read| is_ok(read)) else {
-                return unknown("no-final-read", "no successful read follows the last add");
-            };
-            last.phase = Phase::Final;
-            self.pooled = true;
-            self.history.nodes[last.node].checked = true;
-            verdict.warn(
-                "pooled-reads",
-                "the history marks no final reads, so reads were pooled, as Maelstrom does for \
-                 sets: only the last read in the history must return the sum",
-            );
+        if self.select_final_reads(&mut verdict) {
+            return verdict.merge(self.workload.check(&self.recording.history));
         }
-        verdict.merge(self.workload.check(&self.history))
+
+        let after_writes = self.first_after_writes();
+        let history = &mut self.recording.history;
+        let mut reads = history.operations[after_writes..].iter_mut();
+        let Some(last) = reads.rfind(|read| is_ok(read)) else {
+            return unknown(AnomalyKind::NoFinalRead, "no successful read follows the last add");
+        };
+        last.phase = Phase::Final;
+        history.nodes[last.node].checked = true;
+
+        self.is_pooled = true;
+        verdict.warn(
+            "pooled-reads",
+            "the history marks no final reads, so reads were pooled, as Maelstrom does for sets: \
+             only the last read in the history must return the sum",
+        );
+        verdict.merge(self.workload.check(history))
     }
 
     /// Returns the index of the first operation invoked after every write that may have taken
     /// effect was invoked, and after every `ok` write completed.
     fn first_after_writes(&self) -> usize {
-        let (schema, operations) = (self.workload.schema(), &self.history.operations);
-        let writes = |operation: &Operation| {
-            schema.is_write(operation) && operation.outcome != Outcome::Fail
-        };
-        let acknowledged = |&index: &usize| writes(&operations[index]) && is_ok(&operations[index]);
-        let last_invoked = operations.iter().rposition(writes);
-        let last_completed = self.history.completions.iter().rposition(acknowledged);
-        let first = operations
-            .partition_point(|operation| Some(operation.prior_completions) <= last_completed);
-        first.max(last_invoked.map_or(0, |index| index + 1))
+        let schema = self.workload.schema();
+        let history = &self.recording.history;
+        let operations = &history.operations;
+
+        let after_invocations = operations
+            .iter()
+            .rposition(|write| schema.is_write(write) && write.outcome != Outcome::Fail)
+            .map_or(0, |last| last + 1);
+        let required_completions = history
+            .completions
+            .iter()
+            .rposition(|&index| schema.is_write(&operations[index]) && is_ok(&operations[index]))
+            .map_or(0, |last| last + 1);
+        let after_completions = operations
+            .partition_point(|operation| operation.prior_completions < required_completions);
+        after_invocations.max(after_completions)
     }
 
     /// Decides which marked reads are final and which nodes must have one. Returns `true` if there
     /// are any final reads.
     fn select_final_reads(&mut self, verdict: &mut Verdict) -> bool {
-        // A run reads in rounds until the nodes converge. Only the last round counts.
+        self.demote_superseded_reads();
+        self.demote_early_reads(verdict);
+
+        let history = &mut self.recording.history;
+        for operation in &history.operations {
+            history.nodes[operation.node].checked |= operation.phase == Phase::Final;
+        }
+        if !history.nodes.iter().any(|node| node.checked) {
+            return false;
+        }
+
+        self.check_nodes_without_final_read(verdict);
+        true
+    }
+
+    /// A run reads in rounds until the nodes converge. Only the last round is final.
+    fn demote_superseded_reads(&mut self) {
         let mut read_later = FxHashSet::default();
-        for &index in self.recovery.iter().rev() {
-            let read = &mut self.history.operations[index];
+        for &index in self.recording.recovery.iter().rev() {
+            let read = &mut self.recording.history.operations[index];
             if !read_later.insert(read.node) {
                 read.phase = Phase::Recovery;
             }
         }
-        let start = self.first_after_writes();
-        let mut early = false;
-        for (index, operation) in self.history.operations.iter_mut().enumerate() {
-            if operation.phase == Phase::Final && index < start {
+    }
+
+    /// A read that overlaps a write need not show the final state, whatever its marker says.
+    fn demote_early_reads(&mut self, verdict: &mut Verdict) {
+        let after_writes = self.first_after_writes();
+        let mut any_demoted = false;
+        for operation in &mut self.recording.history.operations[..after_writes] {
+            if operation.phase == Phase::Final {
                 operation.phase = Phase::Main;
-                early = true;
+                any_demoted = true;
             }
-            self.history.nodes[operation.node].checked |= operation.phase == Phase::Final;
         }
-        if early {
+        if any_demoted {
             verdict.warn(
                 "early-final-read",
                 "final-read markers before the end of the last write were ignored",
             );
         }
-        if !self.history.nodes.iter().any(|node| node.checked) {
-            return false;
-        }
-        if self.nodes.is_empty() {
+    }
+
+    /// Requires a final read of every named node if there was no fault, because only a fault can
+    /// have removed a node permanently. Warns about the nodes that remain unchecked.
+    fn check_nodes_without_final_read(&mut self, verdict: &mut Verdict) {
+        let recording = &mut self.recording;
+        if recording.nodes.is_empty() {
             verdict.warn(
                 "no-nodes",
                 "the history names no nodes, so the final reads of all processes were pooled: \
                  a node that served no final read was not checked",
             );
         }
+
         let mut unread = Vec::new();
-        for node in self
-            .history
-            .nodes
-            .iter_mut()
-            .filter(|node| self.nodes.contains_key(&node.name))
-        {
-            // Only a fault can have removed a node permanently.
-            node.checked |= self.first_fault.is_none();
-            if !node.checked {
+        for node in &mut recording.history.nodes {
+            if node.checked || !recording.nodes.contains_key(&node.name) {
+                continue;
+            }
+            if recording.first_fault.is_none() {
+                node.checked = true;
+            } else {
                 unread.push(node.name.as_str());
             }
         }
         if !unread.is_empty() {
             let text = format!(
                 "the final state of {} was not checked: there is no final read",
-                list(&unread, 5)
+                list(&unread, MAX_NAMES)
             );
             verdict.warn("unread-nodes", text);
         }
-        true
     }
 
     /// Gives two operations the same incarnation only if one node served both without a restart.
     fn assign_incarnations(&mut self) {
-        for (rank, &index) in self.history.completions.iter().enumerate() {
-            let operation = &mut self.history.operations[index];
-            let named = self.placeholders.get(&operation.process) != Some(&operation.node);
-            let fault_free = self.first_fault.is_none_or(|first| rank < first);
-            let known = self.incarnations[index].or(fault_free.then_some(0));
-            operation.incarnation = known.filter(|_| named).unwrap_or(u32::MAX - rank as u32);
+        let recording = &mut self.recording;
+        for (rank, &index) in recording.history.completions.iter().enumerate() {
+            let is_anonymous = recording.is_anonymous(&recording.history.operations[index]);
+            let is_before_faults = recording.first_fault.is_none_or(|first| rank < first);
+            let incarnation = match recording.incarnations[index] {
+                Some(stated) if !is_anonymous => stated,
+                None if !is_anonymous && is_before_faults => 0,
+                // The incarnation is unknown, so it gets a number that no other operation has.
+                _ => u32::MAX - rank as u32,
+            };
+            recording.history.operations[index].incarnation = incarnation;
         }
     }
 
     /// Returns the audiences that labeled values specify.
     fn audiences(&self) -> Audiences {
+        let history = &self.recording.history;
         let mut audiences = Audiences::default();
-        for operation in &self.history.operations {
+        for operation in &history.operations {
             if let Value::Interned(value) = operation.input
-                && let Some(names) = labels::audience_of(self.history.values.text(value))
+                && let Some(names) = labels::audience_of(history.values.text(value))
             {
-                audiences.restrict(
-                    value,
-                    names
-                        .iter()
-                        .filter_map(|name| self.nodes.get(name).copied()),
-                );
+                let nodes = names.iter().filter_map(|name| self.recording.nodes.get(name));
+                audiences.restrict(value, nodes.copied());
             }
         }
         audiences

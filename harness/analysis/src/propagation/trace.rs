@@ -12,7 +12,8 @@
 
 use serde::Serialize;
 use swelkie_checkers::{Nanos, ValueId, ValueTable};
-use swelkie_engine::{BASELINE_FAULT, DropReason};
+use swelkie_engine::DropReason;
+use swelkie_engine::journal::BASELINE_FAULT;
 use swelkie_protocol::NodeId;
 
 use super::arrivals::Delivery;

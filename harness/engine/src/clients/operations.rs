@@ -18,7 +18,7 @@ use swelkie_workloads::{GeneratorContext, Invocation, Reply, ReplyFields};
 
 use super::slots::{PendingOperation, interval};
 use crate::config::Rate;
-use crate::journal::OpLine;
+use crate::journal::{EventType, OperationEvent};
 use crate::{DropReason, Engine, Packet, Payload, Stage, ViolationKind};
 
 /// The delay before an unthrottled generator tries again when it could not send a request.
@@ -147,7 +147,7 @@ impl Engine {
             output: Value::Nothing,
             cause: None,
         });
-        self.journal_operation(now, slot, op, "invoke", None, None);
+        self.journal_operation(now, slot, op, EventType::Invoke, None, None);
         let deadline = now + self.config.rpc_timeout;
         let pending = PendingOperation {
             op,
@@ -311,7 +311,7 @@ impl Engine {
         let Some(pending) = self.clients.take_operation(slot) else {
             return;
         };
-        self.journal_operation(now, slot, pending.op, "ok", json, None);
+        self.journal_operation(now, slot, pending.op, EventType::Ok, json, None);
         let operation = &mut self.history.operations[pending.op];
         operation.output = value;
         operation.outcome = Outcome::Ok;
@@ -386,7 +386,7 @@ impl Engine {
     /// Drops a message that its client is not waiting for, and records the violation.
     pub(crate) fn handle_unexpected_reply(&mut self, now: Time, packet: &Packet<Payload>) {
         self.traffic.record_drop(DropReason::ClientGone);
-        let reason = DropReason::ClientGone.as_str();
+        let reason = DropReason::ClientGone;
         self.journal.record_drop(now, packet.id, reason);
         let node = packet.src.index();
         if node >= self.config.nodes.len() {
@@ -486,9 +486,9 @@ impl Engine {
         let is_read_only = self.config.workload.is_read_only(&pending.invocation);
         let outcome = if is_read_only { Outcome::Fail } else { outcome };
         let kind = if outcome == Outcome::Fail {
-            "fail"
+            EventType::Fail
         } else {
-            "info"
+            EventType::Info
         };
         let operation = &mut self.history.operations[pending.op];
         let invoked = Time(operation.invoked);
@@ -522,7 +522,7 @@ impl Engine {
         now: Time,
         slot: usize,
         op: usize,
-        kind: &'static str,
+        kind: EventType,
         value: Option<&str>,
         reply: Option<&str>,
     ) {
@@ -540,17 +540,18 @@ impl Engine {
             }
         };
         let error = operation.cause.as_ref();
-        self.journal.record_operation(&OpLine {
-            time: now,
+        self.journal.record_operation(OperationEvent {
+            time: now.nanos(),
             process: operation.process,
             kind,
-            f: operation.f,
+            f: operation.f.into(),
             value,
             op,
-            node: &self.config.nodes[operation.node],
-            incarnation: operation.incarnation,
-            client: self.directory.name(self.clients.slot(slot).client),
-            error: error.map(|cause| (cause.kind.as_str(), cause.text.as_str())),
+            node: self.config.nodes[operation.node].as_str().into(),
+            incarnation: (kind == EventType::Invoke).then_some(operation.incarnation),
+            client: self.directory.name(self.clients.slot(slot).client).as_str().into(),
+            error: error.map(|cause| (cause.kind.as_str().into(), cause.text.as_str().into())),
+ value_omitted: false,
             reply,
             recovery: self.stage == Stage::Recovering,
             progress: self.stage == Stage::Probing,

@@ -13,6 +13,7 @@ use foldhash::fast::FixedState;
 use rustc_hash::FxHashMap;
 use serde::de::{DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use swelkie_protocol::Body;
+use swelkie_protocol::json::Str;
 
 /// The integers delivered to each recipient since the journal reached its limit.
 #[derive(Default)]
@@ -35,27 +36,37 @@ impl DeliveryTracker {
     pub(super) fn record(&mut self, receiver: u32, body: &Body, value_count: u64) -> Option<bool> {
         let kind = body.header().map_or(0, |header| hash(&header.kind));
         let mut is_new = false;
-        let mut found = |name: u64, number: u64| {
-            if number >= value_count {
-                return;
-            }
-            let bits = self.delivered.entry((receiver, kind ^ name)).or_default();
-            let word = (number / 64) as usize;
-            if word >= bits.len() {
-                self.words += word + 1 - bits.len();
-                bits.resize(word + 1, 0);
-            }
-            is_new |= bits[word] >> (number % 64) & 1 == 0;
-            bits[word] |= 1 << (number % 64);
-        };
         let mut reader = serde_json::Deserializer::from_str(body.text());
         let numbers = NumberVisitor {
             name: 0,
-            found: &mut found,
+            found: &mut |name, number| {
+                if number < value_count {
+                    is_new |= self.insert(receiver, kind ^ name, number);
+                }
+            },
         };
         // Conservatively treat a body that is too deeply nested to parse as new.
-        is_new |= numbers.deserialize(&mut reader).is_err();
-        (self.words < MAX_WORDS && self.delivered.len() < MAX_FIELDS).then_some(is_new)
+        let is_too_deep = numbers.deserialize(&mut reader).is_err();
+
+        if self.words >= MAX_WORDS || self.delivered.len() >= MAX_FIELDS {
+            return None;
+        }
+        Some(is_new || is_too_deep)
+    }
+
+    /// Records that `receiver` got `number` in `field`. Returns `true` the first time.
+    fn insert(&mut self, receiver: u32, field: u64, number: u64) -> bool {
+        let bits = self.delivered.entry((receiver, field)).or_default();
+        let word = (number / 64) as usize;
+        if word >= bits.len() {
+            self.words += word + 1 - bits.len();
+            bits.resize(word + 1, 0);
+        }
+
+        let bit = 1 << (number % 64);
+        let is_new = bits[word] & bit == 0;
+        bits[word] |= bit;
+        is_new
     }
 }
 
@@ -115,31 +126,32 @@ impl<'de> Visitor<'de> for NumberVisitor<'_> {
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<(), A::Error> {
         let NumberVisitor { name, found } = self;
-        let mut next = || {
-            list.next_element_seed(NumberVisitor {
+        loop {
+            let entry = NumberVisitor {
                 name,
                 found: &mut *found,
-            })
-        };
-        while next()?.is_some() {}
-        Ok(())
+            };
+            if list.next_element_seed(entry)?.is_none() {
+                return Ok(());
+            }
+        }
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<(), A::Error> {
-        while let Some(name) = map.next_key::<std::borrow::Cow<str>>()? {
-            if matches!(&*name, "msg_id" | "in_reply_to") {
+        while let Some(Str(key)) = map.next_key()? {
+            if matches!(&*key, "msg_id" | "in_reply_to") {
                 map.next_value::<IgnoredAny>()?;
                 continue;
             }
+
             // A numeric key is itself a possible value, so it inherits the enclosing field name.
-            let number = name.parse::<u64>();
-            let name = match number {
-                Ok(_) => self.name,
-                Err(_) => hash(&name),
+            let name = match key.parse() {
+                Ok(number) => {
+                    (self.found)(self.name, number);
+                    self.name
+                }
+                Err(_) => hash(&key),
             };
-            if let Ok(number) = number {
-                (self.found)(name, number);
-            }
             map.next_value_seed(NumberVisitor {
                 name,
                 found: &mut *self.found,

@@ -539,7 +539,7 @@ impl Engine {
         for packet in self.fleet.take_queued(node) {
             let reason = crate::DropReason::NodeDown;
             self.traffic.record_drop(reason);
-            self.journal.record_drop(now, packet.id, reason.as_str());
+            self.journal.record_drop(now, packet.id, reason);
         }
     }
 

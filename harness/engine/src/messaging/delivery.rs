@@ -83,7 +83,7 @@ impl Engine {
         self.traffic.record_drop(DropReason::UnknownDestination);
         self.journal
             .record_send(now, id, (name, dest), claimed_src.as_deref(), &body);
-        let reason = DropReason::UnknownDestination.as_str();
+        let reason = DropReason::UnknownDestination;
         self.journal.record_drop(now, id, reason);
         self.violations.record(ViolationKind::UnknownDestination, node, now, || {
             let dest = excerpt(dest.as_bytes(), 60);
@@ -147,7 +147,7 @@ impl Engine {
                 self.traffic.record_drop(DropReason::Loss);
                 self.mark_undelivered(src, dest);
                 let names = (self.directory.name(src), self.directory.name(dest));
-                let (reason, fault) = (DropReason::Loss.as_str(), self.nemesis.name(fault));
+                let (reason, fault) = (DropReason::Loss, self.nemesis.name(fault));
                 self.journal
                     .record_fault_drop(now, id, names, reason, fault);
             }
@@ -217,7 +217,7 @@ impl Engine {
             Arrival::Dropped { packet, fault } => {
                 self.traffic.record_drop(DropReason::Partition);
                 let names = [packet.src, packet.dest].map(|endpoint| self.directory.name(endpoint));
-                let (reason, fault) = (DropReason::Partition.as_str(), self.nemesis.name(fault));
+                let (reason, fault) = (DropReason::Partition, self.nemesis.name(fault));
                 self.journal
                     .record_fault_drop(now, packet.id, names.into(), reason, fault);
                 return;
@@ -242,7 +242,7 @@ impl Engine {
         if is_reply {
             let reason = DropReason::NotARequest;
             self.traffic.record_drop(reason);
-            self.journal.record_drop(now, packet.id, reason.as_str());
+            self.journal.record_drop(now, packet.id, reason);
             return;
         }
         self.record_arrival(now, &packet);
@@ -263,7 +263,7 @@ impl Engine {
         if is_down {
             let reason = DropReason::NodeDown;
             self.traffic.record_drop(reason);
-            self.journal.record_drop(now, packet.id, reason.as_str());
+            self.journal.record_drop(now, packet.id, reason);
         } else if self.can_receive(node, packet.src) {
             self.deliver(now, packet, due);
         } else {

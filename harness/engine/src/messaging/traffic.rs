@@ -25,7 +25,8 @@ impl Volume {
 }
 
 /// The reason that a message was not delivered.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum DropReason {
     /// Random packet loss.
     Loss,

@@ -35,6 +35,7 @@ use swelkie_protocol::Time;
 use swelkie_protocol::text::counted;
 use tracing::info;
 
+use crate::journal::{BASELINE_FAULT, FaultChange};
 use crate::{Engine, Network, Stage};
 use targets::Senders;
 use triggers::{Interests, Occurrence, Watch};
@@ -254,7 +255,7 @@ impl Nemesis {
     /// Returns the name of a fault, which is `network` for permanent link faults.
     #[must_use]
     pub(crate) fn name(&self, fault: FaultId) -> &str {
-        (self.activation_of(fault)).map_or("network", |index| &self.activations[index].record.name)
+        (self.activation_of(fault)).map_or(BASELINE_FAULT, |index| &self.activations[index].record.name)
     }
 
     /// Returns the time of the next step, or [`Time::MAX`] if there is none.
@@ -506,7 +507,7 @@ impl Engine {
         } = &mut nemesis.activations[index];
         let fault = &nemesis.schedule.faults[record.index];
         record.start = Some(now);
-        (self.journal).record_fault(now, "begin", &record.name, &record.summary);
+        (self.journal).record_fault(now, FaultChange::Begin, &record.name, &record.summary);
         info!(at = %now, fault = record.name, summary = record.summary, "fault started");
         if let Some(duration) = fault.duration {
             nemesis.steps.insert((due + duration, Step::End(index)));
@@ -575,7 +576,7 @@ impl Engine {
             }
         }
         let record = &self.nemesis.activations[index].record;
-        (self.journal).record_fault(now, "end", &record.name, &record.summary);
+        (self.journal).record_fault(now, FaultChange::End, &record.name, &record.summary);
         info!(at = %now, fault = record.name, "fault ended");
         self.nemesis.note_ended(due, index);
     }

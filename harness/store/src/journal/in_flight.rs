@@ -45,7 +45,7 @@ impl<T> InFlight<T> {
         };
         match record.event {
             Event::Send(_) => {}
-            Event::Duplicate => entry.get_mut().count += 1,
+            Event::Duplicate { .. } => entry.get_mut().count += 1,
             Event::Deliver(_) | Event::Drop { .. } => entry.get_mut().count -= 1,
             Event::Omit(_) => return None,
         }

@@ -11,12 +11,11 @@
 //! truncated, in which case it has no record.
 
 mod in_flight;
-mod record;
 
 use std::io::{self, BufRead};
 
 pub use in_flight::InFlight;
-pub use record::{Event, Record, SentMessage};
+pub use swelkie_engine::journal::{Event, Record, SentMessage};
 
 /// A reader that yields the lines of a journal.
 pub struct Lines<R> {
@@ -52,8 +51,11 @@ impl<R: BufRead> Lines<R> {
         self.text.clear();
         let offset = self.end;
         self.end += self.source.read_until(b'\n', &mut self.text)? as u64;
+        if self.text.is_empty() {
+ return Ok(None);
+ }
         let text = &self.text;
-        Ok((!text.is_empty()).then_some(Line { offset, text }))
+        Ok(Some(Line { offset, text }))
     }
 }
 

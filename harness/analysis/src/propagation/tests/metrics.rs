@@ -1,7 +1,7 @@
 //! Tests of first arrivals and propagation metrics.
 
 use swelkie_checkers::{Metric, Metrics};
-use swelkie_engine::{Journal, JournalConfig};
+use swelkie_engine::{DropReason, Journal, JournalConfig};
 use swelkie_protocol::{Body, NodeId, Time};
 use swelkie_store::metric_catalog;
 use swelkie_workloads::registry::{self, Options};
@@ -231,9 +231,9 @@ fn reads_journal_written_by_engine() {
     let gossip = body(r#"{"type":"broadcast","message":17}"#);
     journal.record_send(Time(ms(11)), 2, (&node, "n1"), Some(&b), &gossip);
     journal.record_duplicate(Time(ms(11)), 2, "dup-1");
-    journal.record_fault_drop(Time(ms(12)), 2, (&node, &b), "partition", "partition-1");
+    journal.record_fault_drop(Time(ms(12)), 2, (&node, &b), DropReason::Partition, "partition-1");
     journal.record_send(Time(ms(12)), 3, (&node, "what\" ?"), None, &gossip);
-    journal.record_drop(Time(ms(12)), 3, "unknown-destination");
+    journal.record_drop(Time(ms(12)), 3, DropReason::UnknownDestination);
     journal.record_delivery(Time(ms(13)), 2);
     let mut run = Run::new(2, "").with_add(0, "17", 10);
     run.journal = String::from_utf8(journal.take_messages()).unwrap();

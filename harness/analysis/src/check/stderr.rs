@@ -1,0 +1,26 @@
+//! Quotes the stderr of a process in the text of an anomaly.
+
+use std::fmt::Write as _;
+
+use swelkie_protocol::text::printable;
+
+/// Appends `heading` and the escaped and indented lines of `output`, unless `output` is empty.
+pub(super) fn append(text: &mut String, heading: &str, output: &str) {
+    if output.is_empty() {
+        return;
+    }
+    text.push_str(heading);
+    for line in printable(output).lines() {
+        let _ = write!(text, "\n  {line}");
+    }
+}
+
+/// Appends the end of a process's stderr, if there is any, to the clause `text`.
+pub(super) fn append_tail(text: &mut String, tail: &str) {
+    append(text, "; its stderr ends with:", tail.trim());
+}
+
+/// Replaces tabs, which indent many tracebacks and would otherwise be escaped.
+pub(super) fn expand_tabs(output: &str) -> String {
+    output.replace('\t', "    ")
+}

@@ -1,0 +1,84 @@
+//! Judges the way in which a run ended.
+
+use std::fmt::Write as _;
+
+use swelkie_checkers::{Anomaly, AnomalyKind, Validity, Verdict};
+use swelkie_engine::{EndReason, FinishedRun};
+
+use super::headline::count_by_kind;
+use super::{stderr, storm};
+
+/// Returns the verdict on the reason why the run ended.
+pub(super) fn check(run: &FinishedRun) -> Verdict {
+    let end = run.milestones.end;
+    let mut verdict = Verdict::valid();
+    match &run.end_reason {
+        // A node that fails to start has a violation, and `interruption` reports the last case.
+        EndReason::Complete
+        | EndReason::SpawnFailed { .. }
+        | EndReason::StartFailed { .. }
+        | EndReason::Interrupted { .. } => {}
+        EndReason::AllCrashed => {
+            let text = "every node crashed, so the run ended early";
+            verdict.add_anomaly(Validity::Invalid, Anomaly::new(AnomalyKind::AllCrashed, text));
+        }
+        EndReason::Overload { description } => {
+            let anomaly = Anomaly::new(AnomalyKind::Overload, description);
+            verdict.add_anomaly(Validity::Invalid, anomaly);
+        }
+        EndReason::SimulatorLimit { node, reason } => {
+            let name = &run.nodes[*node];
+            let text = format!("{name} cannot be simulated beyond {end}: {reason}");
+            let mut anomaly = Anomaly::new(AnomalyKind::SimulatorLimit, text);
+            anomaly.node = Some(*node);
+            anomaly.time = Some(end.nanos());
+            verdict.add_anomaly(Validity::Unknown, anomaly);
+        }
+        EndReason::ClientFailed {
+            description,
+            stderr_tail,
+        } => {
+            let mut anomaly = Anomaly::new(AnomalyKind::ClientFailed, format!("client {description}"));
+            stderr::append_tail(&mut anomaly.text, stderr_tail);
+            anomaly.time = Some(end.nanos());
+            verdict.add_anomaly(Validity::Unknown, anomaly);
+        }
+        EndReason::Storm(evidence) => {
+            verdict.add_anomaly(Validity::Invalid, storm::anomaly(run, evidence));
+        }
+        EndReason::ReaperExited { exit } => {
+            let text = format!(
+                "the nodes' parent process {exit} at {end}, which terminated the nodes and the run; \
+                 it may have been killed by a node, by the out-of-memory killer or by a user"
+            );
+            verdict.add_anomaly(Validity::Unknown, Anomaly::new(AnomalyKind::Orphaned, text));
+        }
+    }
+    verdict
+}
+
+/// Returns the anomaly that reports an interruption.
+///
+/// `ignored` are the anomalies that might have resolved with more time, and `assertions` is the
+/// number of assertions on metrics that are not evaluated.
+pub(super) fn interruption(run: &FinishedRun, ignored: &[Anomaly], assertions: usize) -> Anomaly {
+    let stage = if run.milestones.zero.is_none() {
+        "while nodes were starting"
+    } else if run.milestones.healed.is_none() {
+        "before the time limit"
+    } else if run.progress.is_some() {
+        "before the cluster had shown progress after its faults"
+    } else {
+        "before the end of the recovery period"
+    };
+
+    let mut text = format!("the run was interrupted {stage}");
+    if !ignored.is_empty() {
+        let kinds = count_by_kind(ignored).join(", ");
+        let _ = write!(text, "; anomalies that more time might have resolved were ignored: {kinds}");
+    }
+    if assertions > 0 {
+        let _ = write!(text, "; assertions were not evaluated ({assertions})");
+    }
+    Anomaly::new(AnomalyKind::Interrupted, text)
+}

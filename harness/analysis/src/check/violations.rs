@@ -1,0 +1,49 @@
+//! Judges and reports the protocol violations of the nodes.
+
+use std::fmt::Write as _;
+
+use swelkie_checkers::{Anomaly, Validity, Verdict};
+use swelkie_engine::{FinishedRun, Violation};
+use swelkie_store::report::ViolationReport;
+
+use super::stderr;
+
+/// Returns the verdict on protocol violations: fatal ones, or all of them if `strict` is set.
+pub(super) fn check(run: &FinishedRun, strict: bool) -> Verdict {
+    let mut verdict = Verdict::valid();
+    for violation in run.violations.iter() {
+        if violation.kind.is_fatal() || (strict && violation.kind.blames_node()) {
+            let mut anomaly = Anomaly::new(violation.kind.as_str(), describe(violation));
+            anomaly.node = Some(violation.node);
+            anomaly.time = Some(violation.first_time.nanos());
+            verdict.add_anomaly(Validity::Invalid, anomaly);
+        }
+    }
+    verdict
+}
+
+/// Formats a violation with the end of the node's stderr, which often shows the reason.
+fn describe(violation: &Violation) -> String {
+    let mut text = violation.description.clone();
+    if violation.count > 1 {
+        let _ = write!(text, " ({} times)", violation.count);
+    }
+    stderr::append_tail(&mut text, &violation.stderr_tail);
+    text
+}
+
+/// Returns the violations that did not end their node.
+pub(super) fn non_fatal(run: &FinishedRun) -> Vec<ViolationReport> {
+    run.violations
+        .iter()
+        .filter(|violation| !violation.kind.is_fatal())
+        .map(|violation| ViolationReport {
+            kind: violation.kind.as_str().into(),
+            node: run.nodes[violation.node].to_string(),
+            count: violation.count,
+            first_ns: violation.first_time.nanos(),
+            description: violation.description.clone(),
+            stderr_tail: violation.stderr_tail.clone(),
+        })
+        .collect()
+}

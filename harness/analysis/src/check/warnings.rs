@@ -1,0 +1,230 @@
+//! Caveats about a run that leave its verdict unchanged.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use rustc_hash::FxHashSet;
+use swelkie_checkers::{Nanos, Outcome, Phase, Validity, Verdict};
+use swelkie_engine::{EndReason, FaultRecord, FinishedRun, LateConvergence, Suspension};
+use swelkie_faults::{FaultKind, random_kind};
+use swelkie_network::Role;
+use swelkie_protocol::text::counted;
+use swelkie_protocol::units::short_duration;
+use swelkie_workloads::recorded::Schema;
+
+/// The maximum number of stalls of the harness that are listed.
+const MAX_STALLS: usize = 3;
+/// Late deliveries distort the simulated latency if they exceed the latency divided by this number.
+const LATENESS_DIVISOR: u64 = 10;
+
+/// Returns the warnings about the faults, the harness and the verdict of a run.
+///
+/// `live_latency` is the configured mean latency of a live run.
+pub(super) fn of_run(run: &FinishedRun, live_latency: Option<Nanos>, verdict: &Verdict) -> Vec<String> {
+    // Faults that never fired have their own explanation.
+    let unfired: FxHashSet<usize> = run.unfired.iter().map(|fault| fault.index).collect();
+    let faults: Vec<&FaultRecord> = run
+        .faults
+        .iter()
+        .filter(|fault| !unfired.contains(&fault.index))
+        .collect();
+
+    let mut warnings: Vec<String> = [
+        ineffective_link_faults(run, &faults),
+        unstarted_faults(&faults),
+        harness_stalls(&run.suspensions),
+        live_latency.and_then(|latency| distorted_latency(run, latency)),
+        truncated_journal(run),
+        pending_operations(run),
+    ]
+    .into_iter()
+    .flatten()
+    .collect();
+
+    let has_load = run.workload.schema().is_checked() || !run.history.operations.is_empty();
+    if has_load && run.end_reason == EndReason::Complete && verdict.validity != Validity::Invalid {
+        warnings.extend(untested_recoveries(run));
+    }
+    if verdict.validity == Validity::Valid
+        && let Some(warning) = late_convergence(run)
+    {
+        warnings.push(warning);
+    }
+    warnings.extend(verdict.warnings.iter().map(ToString::to_string));
+    warnings
+}
+
+/// Warns if the faults on links tested nothing.
+fn ineffective_link_faults(run: &FinishedRun, faults: &[&FaultRecord]) -> Option<String> {
+    let link_faults: Vec<_> = faults
+        .iter()
+        .filter(|fault| fault.on_links && fault.start.is_some())
+        .collect();
+    let are_optional = link_faults.iter().all(|fault| fault.optional);
+    let had_effect = link_faults.iter().any(|fault| fault.affected > 0);
+    let are_partitions = link_faults
+        .iter()
+        .all(|fault| fault.scope.action == FaultKind::Partition.name());
+    let traffic = TrafficPattern::of(run);
+    if are_optional || had_effect || (are_partitions && traffic.is_intended_by(run.workload.schema())) {
+        return None;
+    }
+
+    let hint = if traffic.between_nodes {
+        "try a higher --rate or longer faults"
+    } else {
+        "the nodes sent each other no messages, and services are only partitioned by a schedule \
+         that names them"
+    };
+    Some(format!("this run's link faults affected no messages, so they tested nothing: {hint}"))
+}
+
+/// The kinds of link on which the nodes of a run sent messages.
+#[derive(Default)]
+struct TrafficPattern {
+    between_nodes: bool,
+    with_services: bool,
+}
+
+impl TrafficPattern {
+    fn of(run: &FinishedRun) -> TrafficPattern {
+        let mut pattern = TrafficPattern::default();
+        for (src, dest, _) in run.traffic.links() {
+            match (run.directory.role(src), run.directory.role(dest)) {
+                (Role::Node, Role::Node) => pattern.between_nodes |= src != dest,
+                _ => pattern.with_services = true,
+            }
+        }
+        pattern
+    }
+
+    /// Returns `true` if the nodes tolerate partitions in the way that the workload intends, which
+    /// is not to talk to each other: they generate IDs without coordination, or keep a counter in a
+    /// service.
+    fn is_intended_by(&self, schema: Schema) -> bool {
+        match schema {
+            Schema::UniqueIds => !self.between_nodes && !self.with_services,
+            Schema::Counter => !self.between_nodes && self.with_services,
+            _ => false,
+        }
+    }
+}
+
+fn unstarted_faults(faults: &[&FaultRecord]) -> Option<String> {
+    let count = faults.iter().filter(|fault| fault.start.is_none()).count();
+    if count == 0 {
+        return None;
+    }
+    let faults = counted(count as u64, "planned fault", "planned faults");
+    Some(format!("{faults} never started because the run ended first"))
+}
+
+/// Warns if the harness itself stalled. Stalls do not count against the nodes.
+fn harness_stalls(stalls: &[Suspension]) -> Option<String> {
+    if stalls.is_empty() {
+        return None;
+    }
+    let mut descriptions: Vec<String> = stalls
+        .iter()
+        .take(MAX_STALLS)
+        .map(|stall| format!("for {} at {}", short_duration(stall.duration), stall.time))
+        .collect();
+    if stalls.len() > MAX_STALLS {
+        descriptions.push(format!("and {} more times", stalls.len() - MAX_STALLS));
+    }
+    Some(format!(
+        "the harness stalled {}: it was stopped, or the machine was suspended or overloaded; \
+         its clock was paused so that no timeout expired, but nodes may have kept running",
+        descriptions.join(", ")
+    ))
+}
+
+fn distorted_latency(run: &FinishedRun, latency: Nanos) -> Option<String> {
+    let lateness = run.traffic.lateness(0.99);
+    if latency == 0 || lateness <= latency / LATENESS_DIVISOR {
+        return None;
+    }
+    Some(format!(
+        "the harness fell behind: 1% of messages were delivered at least {} late, which \
+         distorts the simulated latency of {}; use fewer nodes, a lower rate or an idle machine",
+        short_duration(Duration::from_nanos(lateness)),
+        short_duration(Duration::from_nanos(latency))
+    ))
+}
+
+fn truncated_journal(run: &FinishedRun) -> Option<String> {
+    if run.omitted == 0 {
+        return None;
+    }
+    Some(format!(
+        "the journal exceeded its size limit (--journal-limit): {} bodies, messages and read \
+         results were omitted from messages.jsonl and history.jsonl",
+        run.omitted
+    ))
+}
+
+fn pending_operations(run: &FinishedRun) -> Option<String> {
+    let pending = run
+        .history
+        .operations
+        .iter()
+        .filter(|operation| operation.outcome == Outcome::Pending)
+        .count();
+    if pending == 0 || run.end_reason != EndReason::Complete {
+        return None;
+    }
+    Some(format!("{pending} operations never completed"))
+}
+
+/// Warns about each kind of random fault that never healed before the last operation, which
+/// happens if the rate is very low or all clients are waiting for replies.
+fn untested_recoveries(run: &FinishedRun) -> impl Iterator<Item = String> {
+    let last_operation = run
+        .history
+        .operations
+        .iter()
+        .rfind(|operation| operation.phase == Phase::Main);
+
+    let mut is_tested: BTreeMap<&str, bool> = BTreeMap::new();
+    for fault in &run.faults {
+        if let Some(kind) = random_kind(&fault.name) {
+            let healed_under_load = match (fault.end, last_operation) {
+                (Some(end), Some(last)) => end.nanos() <= last.invoked,
+                _ => false,
+            };
+            *is_tested.entry(kind.name()).or_default() |= healed_under_load;
+        }
+    }
+
+    is_tested.retain(|_, is_tested| !*is_tested);
+    is_tested.into_keys().map(|kind| {
+        format!(
+            "no random {kind} healed before the last operation, so recovery under load was not \
+             tested; raise --time-limit or --rate"
+        )
+    })
+}
+
+/// Returns a warning if Maelstrom's single final read might have come before the nodes converged.
+fn late_convergence(run: &FinishedRun) -> Option<String> {
+    // Maelstrom's other workloads have no final reads, or repeat them too.
+    if !matches!(run.workload.schema(), Schema::Set(_) | Schema::Counter) {
+        return None;
+    }
+    let observation = match run.late_convergence? {
+        LateConvergence::NeededReads => {
+            "the first final reads were wrong, and the nodes caught up only while they were being \
+             read again"
+                .to_owned()
+        }
+        LateConvergence::NeededTime(time) => format!(
+            "the final reads were still wrong {} after the faults healed",
+            short_duration(time)
+        ),
+    };
+    Some(format!(
+        "Maelstrom may reject this node, because it waits 10 s and then reads only once: \
+         {observation}; pass --recovery-fixed to read as Maelstrom does"
+    ))
+}
+

@@ -1,0 +1,69 @@
+//! The errors of reading a history.
+
+use std::io;
+
+use swelkie_protocol::text::short;
+use swelkie_workloads::recorded::DecodeError;
+
+/// An error from reading a history.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// The input could not be read.
+    #[error(transparent)]
+    Io(#[from] io::Error),
+    /// An event is malformed.
+    #[error("line {line}: {message}")]
+    Malformed {
+        /// The line on which the event starts, from 1.
+        line: usize,
+        /// A description of the problem and of the expected input.
+        message: String,
+    },
+    /// The run that wrote the history left out a value to save space.
+    #[error(
+        "the value on line {line} was not recorded; repeat the run with a higher --journal-limit"
+    )]
+    ValueOmitted {
+        /// The line of the first such event, from 1.
+        line: usize,
+    },
+}
+
+/// The reason why an event is rejected. [`Error::Malformed`] adds its line number.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum EventError {
+    #[error("`{field}` is {found}; expected {expected}")]
+    UnexpectedField {
+        field: &'static str,
+        found: String,
+        expected: String,
+    },
+    #[error("invalid {f}: {source}")]
+    InvalidValue {
+        f: &'static str,
+        source: DecodeError,
+    },
+    #[error("process {process} invokes {f}, but its {earlier} has not completed")]
+    AlreadyPending {
+        process: u64,
+        f: &'static str,
+        earlier: &'static str,
+    },
+    #[error("process {process} completes {f}, but has invoked nothing")]
+    NotInvoked { process: u64, f: &'static str },
+    #[error("process {process} completes {f}, but has invoked {invoked}")]
+    WrongOperation {
+        process: u64,
+        f: &'static str,
+        invoked: &'static str,
+    },
+}
+
+/// Returns the error for a field that is missing or has an unexpected value.
+pub(super) fn unexpected(field: &'static str, found: Option<&str>, expected: &str) -> EventError {
+    EventError::UnexpectedField {
+        field,
+        found: found.map_or("missing".to_owned(), short),
+        expected: expected.to_owned(),
+    }
+}

@@ -1,0 +1,322 @@
+//! Pairs the events of a history into operations.
+
+use std::collections::BTreeMap;
+use std::io::Read;
+
+use rustc_hash::FxHashMap;
+use swelkie_checkers::{History, Nanos, NodeRecord, Operation, Outcome, Phase, Value};
+use swelkie_protocol::text::{alternatives, short};
+use swelkie_workloads::Workload;
+use swelkie_workloads::recorded::{Decoder, Schema};
+
+use super::error::{Error, EventError, unexpected};
+use super::event::{Event, flag, name};
+use super::initial::InitialValue;
+use super::source::Source;
+
+/// The time between two events that have no timestamps.
+const TICK: Nanos = 1_000_000;
+
+/// Reads a history of `workload`.
+///
+/// # Errors
+/// Returns an error for the first event that is malformed or does not fit the earlier ones.
+pub fn read(input: &mut dyn Read, workload: &dyn Workload) -> Result<History, Error> {
+    Ok(Recording::read(input, workload, None)?.history)
+}
+
+/// A history, and what its events stated or left out.
+#[derive(Default)]
+pub(super) struct Recording {
+    pub history: History,
+    /// The index of each node that an event names.
+    pub nodes: FxHashMap<String, usize>,
+    /// The placeholder node of each process whose events name no node.
+    pub placeholders: BTreeMap<u64, usize>,
+    /// The operations marked `recovery`.
+    pub recovery: Vec<usize>,
+    /// The incarnation of each operation, where the history states it.
+    pub incarnations: Vec<Option<u32>>,
+    /// The number of completions before the first nemesis event.
+    pub first_fault: Option<usize>,
+    pub clock: Clock,
+}
+
+/// The times of the events. They never decrease, because the order of the events wins.
+#[derive(Default)]
+pub(super) struct Clock {
+    now: Nanos,
+    last_timestamp: Nanos,
+    /// `true` if an event has an earlier timestamp than its predecessor.
+    pub decreased: bool,
+    /// `true` if an event has no timestamp, so that its time is made up.
+    pub missing: bool,
+}
+
+impl Clock {
+    /// Sets the time of the current event from the JSON of its `time`.
+    fn advance(&mut self, time: Option<&str>) -> Result<(), EventError> {
+        let text = time.unwrap_or("null");
+        if let Ok(timestamp) = text.parse() {
+            self.decreased |= timestamp < self.last_timestamp;
+            self.last_timestamp = timestamp;
+            self.now = self.now.max(timestamp);
+        } else if text == "null" || text.parse::<f64>().is_ok() {
+            // Jepsen writes -1 for no time, and a fraction is not in nanoseconds.
+            self.now += TICK;
+            self.missing = true;
+        } else {
+            return Err(unexpected("time", time, "nanoseconds"));
+        }
+
+        if i64::try_from(self.now).is_err() {
+            return Err(unexpected("time", time, "fewer than 2^63 nanoseconds"));
+        }
+        Ok(())
+    }
+}
+
+impl Recording {
+    /// Reads a history of `workload` whose registers start with `initial`.
+    pub(super) fn read(
+        input: &mut dyn Read,
+        workload: &dyn Workload,
+        initial: Option<&InitialValue>,
+    ) -> Result<Recording, Error> {
+        let mut bytes = Vec::new();
+        input.read_to_end(&mut bytes)?;
+        let mut source = Source::new(&bytes)?;
+
+        let mut reader = Reader::new(workload, initial);
+        while let Some(event) = source.next_event()? {
+            if event.value_omitted == Some("true") {
+                let line = source.line();
+                return Err(Error::ValueOmitted { line });
+            }
+            if let Err(error) = reader.on_event(&event) {
+                return Err(source.error(error.to_string()));
+            }
+        }
+
+        let mut recording = reader.recording;
+        recording.history.untimed = recording.clock.missing || recording.clock.decreased;
+        Ok(recording)
+    }
+
+    /// Returns `true` if the events of `operation` name no node.
+    pub(super) fn is_anonymous(&self, operation: &Operation) -> bool {
+        self.placeholders.get(&operation.process) == Some(&operation.node)
+    }
+
+    /// Returns the index of the node called `name`, which is added if it is new.
+    fn node(&mut self, name: &str) -> usize {
+        if let Some(&node) = self.nodes.get(name) {
+            return node;
+        }
+        let node = add_node(&mut self.history, short(name));
+        self.nodes.insert(name.to_owned(), node);
+        node
+    }
+
+    /// Returns the index of the node that stands in for the unnamed nodes of `process`.
+    fn placeholder(&mut self, process: u64) -> usize {
+        *self
+            .placeholders
+            .entry(process)
+            .or_insert_with(|| add_node(&mut self.history, format!("process {process}")))
+    }
+
+    /// Applies the markers of `event` to the phase of the operation `index`.
+    fn mark_phase(&mut self, index: usize, event: &Event) -> Result<(), EventError> {
+        let phase = &mut self.history.operations[index].phase;
+        let recovery = flag("recovery", event.recovery)?;
+        if recovery && *phase == Phase::Main {
+            self.recovery.push(index);
+        }
+        if recovery || flag("final", event.is_final)? {
+            *phase = Phase::Final;
+        }
+        if flag("progress", event.progress)? {
+            *phase = Phase::Progress;
+        }
+        Ok(())
+    }
+}
+
+fn add_node(history: &mut History, name: String) -> usize {
+    history.nodes.push(NodeRecord {
+        name,
+        checked: false,
+        last_served: 0,
+    });
+    history.nodes.len() - 1
+}
+
+struct Reader<'a> {
+    workload: &'a dyn Workload,
+    /// The names of the workload's operations.
+    functions: Vec<&'static str>,
+    /// `true` for the transactional workloads. Elle's histories of those may omit `f`, and its
+    /// sequential ones `process` too.
+    is_transactional: bool,
+    decoder: Decoder,
+    /// The pending operation of each process.
+    pending: FxHashMap<u64, usize>,
+    /// `true` if events have a `process`. The first event decides.
+    has_processes: Option<bool>,
+    recording: Recording,
+}
+
+impl<'a> Reader<'a> {
+    fn new(workload: &'a dyn Workload, initial: Option<&InitialValue>) -> Reader<'a> {
+        Reader {
+            workload,
+            functions: workload.schema().operations(),
+            is_transactional: matches!(workload.schema(), Schema::Transactions(_)),
+            decoder: Decoder::new(workload.schema(), initial.map(InitialValue::json)),
+            pending: FxHashMap::default(),
+            has_processes: None,
+            recording: Recording::default(),
+        }
+    }
+
+    fn on_event(&mut self, event: &Event) -> Result<(), EventError> {
+        // Later operations could repair or disturb the final state.
+        if self.workload.has_final_state() && flag("progress", event.progress)? {
+            return Ok(());
+        }
+
+        let Ok(process) = event.process.map(str::parse).transpose() else {
+            return self.on_nemesis_event(event);
+        };
+        let process = self.resolve_process(process, event)?;
+        let f = self.function(event)?;
+        self.recording.clock.advance(event.time)?;
+
+        let outcome = match name(event.kind).as_deref() {
+            Some("invoke") => return self.invoke(process, f, event),
+            Some("ok") => Outcome::Ok,
+            Some("fail") => Outcome::Fail,
+            // Jepsen records a deliberate client crash as `info`.
+            Some("info") if self.workload.resets_client(f) => Outcome::Ok,
+            Some("info") => Outcome::Info,
+            other => return Err(unexpected("type", other, "invoke, ok, fail or info")),
+        };
+        self.complete(process, f, outcome, event)
+    }
+
+    /// Handles an event whose process is not a number.
+    fn on_nemesis_event(&mut self, event: &Event) -> Result<(), EventError> {
+        // Some tests give their nemesis another name.
+        let is_nemesis = name(event.process).as_deref() == Some("nemesis")
+            || (name(event.kind).as_deref() == Some("info") && self.function(event).is_err());
+        if !is_nemesis {
+            let expected = "a non-negative integer or \"nemesis\"";
+            return Err(unexpected("process", event.process, expected));
+        }
+
+        let completions = self.recording.history.completions.len();
+        self.recording.first_fault.get_or_insert(completions);
+        Ok(())
+    }
+
+    /// Returns the process of an event, which is 0 in a history without processes.
+    fn resolve_process(&mut self, process: Option<u64>, event: &Event) -> Result<u64, EventError> {
+        let is_required = *self
+            .has_processes
+            .get_or_insert(process.is_some() || !self.is_transactional);
+        if process.is_some() != is_required {
+            return Err(unexpected("process", event.process, "a process on every event"));
+        }
+        Ok(process.unwrap_or(0))
+    }
+
+    /// Returns the workload's operation that the event's `f` names.
+    fn function(&self, event: &Event) -> Result<&'static str, EventError> {
+        let stated = name(event.f);
+        let f = match stated.as_deref() {
+            None if self.is_transactional => Some("txn"),
+            f => f,
+        };
+        let functions = self.functions.iter().copied();
+        functions
+            .clone()
+            .find(|&known| f == Some(known))
+            .ok_or_else(|| unexpected("f", f, &alternatives(functions, "")))
+    }
+
+    fn invoke(&mut self, process: u64, f: &'static str, event: &Event) -> Result<(), EventError> {
+        let recording = &mut self.recording;
+        let index = recording.history.operations.len();
+        if let Some(earlier) = self.pending.insert(process, index) {
+            let earlier = recording.history.operations[earlier].f;
+            return Err(EventError::AlreadyPending { process, f, earlier });
+        }
+
+        let input = event.decode(f, |fields| {
+            self.decoder.input(f, fields, &mut recording.history.values)
+        })?;
+        recording.incarnations.push(event.incarnation()?);
+        let node = match name(event.node) {
+            Some(name) => recording.node(&name),
+            None => recording.placeholder(process),
+        };
+
+        recording.history.operations.push(Operation {
+            process,
+            client: event.client().unwrap_or(process as u32),
+            node,
+            incarnation: 0,
+            phase: Phase::Main,
+            f,
+            input,
+            invoked: recording.clock.now,
+            prior_completions: recording.history.completions.len(),
+            completed: None,
+            outcome: Outcome::Pending,
+            output: Value::Nothing,
+            cause: None,
+        });
+        recording.mark_phase(index, event)
+    }
+
+    fn complete(
+        &mut self,
+        process: u64,
+        f: &'static str,
+        outcome: Outcome,
+        event: &Event,
+    ) -> Result<(), EventError> {
+        let Some(index) = self.pending.remove(&process) else {
+            return Err(EventError::NotInvoked { process, f });
+        };
+
+        // Jepsen clients can add fields only to completions.
+        let recording = &mut self.recording;
+        if let Some(name) = name(event.node) {
+            recording.history.operations[index].node = recording.node(&name);
+        }
+        recording.mark_phase(index, event)?;
+
+        let history = &mut recording.history;
+        let operation = &mut history.operations[index];
+        if operation.f != f {
+            let invoked = operation.f;
+            return Err(EventError::WrongOperation { process, f, invoked });
+        }
+
+        operation.outcome = outcome;
+        operation.completed = Some(recording.clock.now);
+        if outcome == Outcome::Ok {
+            operation.output = event.decode(f, |fields| {
+                self.decoder.output(operation, fields, &mut history.values)
+            })?;
+            let node = &mut history.nodes[operation.node];
+            node.last_served = node.last_served.max(operation.invoked);
+        } else {
+            operation.cause = Some(Box::new(event.cause()));
+        }
+        history.completions.push(index);
+        Ok(())
+    }
+}
