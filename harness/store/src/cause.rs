@@ -185,7 +185,9 @@ impl Cause {
                  filtered out, or are mistaken for duplicates. Or two threads update the state \
                  without a lock."
             }
-            Reason::NeverSent => "a node does not forward the values it receives, or skips a neighbor.",
+            Reason::NeverSent => {
+                "a node does not forward the values it receives, or skips a neighbor."
+            }
             Reason::TooLate => {
                 "propagation takes longer than the recovery period (`--recovery`), because of a \
                  long gossip or retry interval, or many hops."

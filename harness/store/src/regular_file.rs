@@ -11,7 +11,7 @@ use std::path::Path;
 
 use rustix::fs::OFlags;
 
-use crate::store::remove_tree;
+use crate::tree::remove_tree;
 
 /// Opens a regular file with `options`.
 ///

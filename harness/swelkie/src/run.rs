@@ -201,7 +201,7 @@ impl Plan {
             check_run(&outcome, &self.requirements, checker.as_ref(), analyze)
         });
         for anomaly in &mut checked.verdict.anomalies {
-            if anomaly.kind == check::SIMULATOR_LIMIT
+            if anomaly.kind == swelkie_checkers::AnomalyKind::SimulatorLimit
                 && let Some(command) = live_command(&initial.run.command)
             {
                 anomaly.text += &format!("\nhelp: run the test live:\n$ {command}");
@@ -226,6 +226,7 @@ impl Plan {
             .chain(driver_report.warnings)
             .collect();
         let mut report = Report {
+            in_progress: false,
             validity: checked.verdict.validity,
             headline: checked.headline,
             exit_status: checked.exit_status,
@@ -586,8 +587,7 @@ fn describe(fault: &FaultRecord, planned: &str) -> String {
         text = format!("{}: {text}", fault.summary);
     }
     for note in &fault.notes {
-        text.push_str("; ");
-        text.push_str(note);
+        text += &format!("; {note}");
     }
     text + "\n"
 }

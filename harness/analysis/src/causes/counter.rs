@@ -33,5 +33,7 @@ fn returns_without_restart(history: &History, node: usize, sum: &Value) -> bool 
         .operations
         .iter()
         .rfind(|read| read.node == node && read.phase == Phase::Final)
-        .is_some_and(|read| read.outcome == Outcome::Ok && read.incarnation == 0 && read.output == *sum)
+        .is_some_and(|read| {
+            read.outcome == Outcome::Ok && read.incarnation == 0 && read.output == *sum
+        })
 }

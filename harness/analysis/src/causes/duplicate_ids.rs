@@ -162,7 +162,8 @@ fn rollback_time(fault: &FaultRecord, node: &str) -> Option<Time> {
 }
 
 fn describe(id: &str, requests: &[&Operation], reset: Reset, history: &History) -> String {
-    let [first, second] = [requests[0], requests[1]].map(|request| timestamp(request.completed.unwrap_or(request.invoked)));
+    let [first, second] = [requests[0], requests[1]]
+        .map(|request| timestamp(request.completed.unwrap_or(request.invoked)));
     format!(
         "{} returned {} at {first}, {}, and returned it again at {second}",
         history.nodes[requests[0].node].name,

@@ -103,9 +103,14 @@ fn add_unexplained(causes: &mut Vec<Cause>, anomalies: &[Anomaly]) {
     }
 
     for (kind, indices) in uncovered {
-        let explained = causes.iter().filter_map(|cause| cause.cases.get(kind)).sum();
+        let explained = causes
+            .iter()
+            .filter_map(|cause| cause.cases.get(kind))
+            .sum();
         let remaining = count_anomalies(anomalies, kind).saturating_sub(explained);
-        let same_kind = causes.iter_mut().find(|cause| cause.cases.contains_key(kind));
+        let same_kind = causes
+            .iter_mut()
+            .find(|cause| cause.cases.contains_key(kind));
         match same_kind {
             // The rest only summarizes unlisted anomalies, and the cause already counts those.
             Some(cause) if remaining == 0 => cause.anomalies.extend(indices),

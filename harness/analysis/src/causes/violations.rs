@@ -29,7 +29,9 @@ pub(super) fn find(anomalies: &[Anomaly], history: &History) -> Vec<Cause> {
         .iter()
         .any(|anomaly| anomaly.kind == AnomalyKind::AllCrashed);
     if all_crashed
-        && let Some(crash) = causes.iter_mut().find(|cause| cause.cases.contains_key(&crashed))
+        && let Some(crash) = causes
+            .iter_mut()
+            .find(|cause| cause.cases.contains_key(&crashed))
     {
         for (index, anomaly) in anomalies.iter().enumerate() {
             if follows_from_crashes(anomaly, history) {
@@ -52,7 +54,10 @@ fn concerns_only_a_node(anomaly: &Anomaly) -> bool {
 /// Returns the cause of the anomalies at `indices`, which have one kind and one signature.
 fn group(anomalies: &[Anomaly], indices: Vec<usize>) -> Cause {
     let first = &anomalies[indices[0]];
-    let others: Vec<&Anomaly> = indices[1..].iter().map(|&index| &anomalies[index]).collect();
+    let others: Vec<&Anomaly> = indices[1..]
+        .iter()
+        .map(|&index| &anomalies[index])
+        .collect();
 
     let mut cause = Cause::unexplained(first.kind.clone(), indices.len() as u64, indices);
     if let Some(exception) = exception_name(&first.text) {

@@ -70,7 +70,11 @@ impl Finding {
         } else if rest.is_empty() {
             self.predicate
         } else {
-            format!("{}:{}", self.predicate, evidence(rest.trim_start_matches(':')))
+            format!(
+                "{}:{}",
+                self.predicate,
+                evidence(rest.trim_start_matches(':'))
+            )
         };
         Finding {
             validity: self.validity,
@@ -157,8 +161,12 @@ fn is_separator(character: char) -> bool {
 
 /// Returns `true` for a number, and for the id of a node or client.
 fn varies_between_runs(word: &str, nodes: &[NodeId]) -> bool {
-    let is_client = word.strip_prefix('c').is_some_and(|id| id.parse::<u64>().is_ok());
-    is_client || word.starts_with(char::is_numeric) || nodes.iter().any(|node| node.as_str() == word)
+    let is_client = word
+        .strip_prefix('c')
+        .is_some_and(|id| id.parse::<u64>().is_ok());
+    is_client
+        || word.starts_with(char::is_numeric)
+        || nodes.iter().any(|node| node.as_str() == word)
 }
 
 #[cfg(test)]

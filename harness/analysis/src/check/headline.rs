@@ -119,21 +119,34 @@ pub(crate) fn describe_valid(
     let ok = count(verdict, "ops.ok");
     let total = count(verdict, "ops.count");
     if matches!(workload.schema(), Schema::Transactions(_)) {
-        let _ = write!(text, "; {} of {} committed", grouped(ok), plural(total, "transaction"));
+        let _ = write!(
+            text,
+            "; {} of {} committed",
+            grouped(ok),
+            plural(total, "transaction")
+        );
         // Transactions without a definite outcome may have committed too.
         let indeterminate = count(verdict, "ops.info") + count(verdict, "ops.pending");
         if indeterminate > 0 {
             let _ = write!(text, ", {} indeterminate", grouped(indeterminate));
         }
     } else if ok < total {
-        let _ = write!(text, "; {} of {} succeeded", grouped(ok), plural(total, "operation"));
+        let _ = write!(
+            text,
+            "; {} of {} succeeded",
+            grouped(ok),
+            plural(total, "operation")
+        );
     }
     verdict.remark = Some(text);
 }
 
 /// Returns the value of a count metric, or 0 if it is not set.
 fn count(verdict: &Verdict, metric: &str) -> u64 {
-    verdict.metrics.get(metric).map_or(0, |metric| metric.as_f64() as u64)
+    verdict
+        .metrics
+        .get(metric)
+        .map_or(0, |metric| metric.as_f64() as u64)
 }
 
 /// States the property that a valid history has, or returns `None` if it holds only vacuously.
@@ -149,7 +162,10 @@ fn describe_property(
             Some(format!("the reply matched the request in {operations}"))
         }
         Schema::UniqueIds => {
-            let ids = plural(nonzero(verdict, "unique-ids.acknowledged-count")?, "generated ID");
+            let ids = plural(
+                nonzero(verdict, "unique-ids.acknowledged-count")?,
+                "generated ID",
+            );
             Some(format!("found no duplicates among {ids}"))
         }
         Schema::Set(rules) => describe_set(history, &rules, reads),
@@ -165,7 +181,9 @@ fn describe_property(
         }
         Schema::Logs => {
             let values = all(nonzero(verdict, "kafka.sent")?, "acknowledged value");
-            Some(format!("consumers polled {values}, and no log anomalies were found"))
+            Some(format!(
+                "consumers polled {values}, and no log anomalies were found"
+            ))
         }
         // The checker's remark names the consistency models and says if the check was complete.
         Schema::Transactions(_) => verdict.remark.clone(),
@@ -183,7 +201,9 @@ fn nonzero(verdict: &Verdict, metric: &str) -> Option<u64> {
 /// Describes a valid broadcast or g-set history, or returns `None` if no add was acknowledged.
 fn describe_set(history: &History, rules: &Rules, reads: FinalReads) -> Option<String> {
     // The pooled checker reports no `acknowledged-count`, and no metric covers audiences.
-    let acknowledged: BTreeSet<_> = history.operations.iter()
+    let acknowledged: BTreeSet<_> = history
+        .operations
+        .iter()
         .filter(|operation| operation.f == rules.add && operation.outcome == Outcome::Ok)
         .filter_map(|operation| match operation.input {
             Value::Interned(value) => Some(value),
@@ -208,7 +228,9 @@ fn describe_set(history: &History, rules: &Rules, reads: FinalReads) -> Option<S
             plural(count, "value"),
         ),
         FinalReads::Anonymous(_) if has_audiences => {
-            format!("{checked} returned every acknowledged value addressed to the node that was read")
+            format!(
+                "{checked} returned every acknowledged value addressed to the node that was read"
+            )
         }
         FinalReads::Anonymous(_) => format!("{checked} returned {values}"),
         _ if has_audiences => format!("{values} reached the intended recipients among {checked}"),

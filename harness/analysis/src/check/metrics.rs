@@ -33,7 +33,10 @@ fn set_message_counts(run: &FinishedRun, metrics: &mut Metrics) {
         ("net.servers.msgs", traffic.servers.messages),
         ("net.servers.bytes", traffic.servers.bytes),
         ("net.servers.delivered", traffic.servers_delivered),
-        ("net.all.msgs", traffic.clients.messages + traffic.servers.messages),
+        (
+            "net.all.msgs",
+            traffic.clients.messages + traffic.servers.messages,
+        ),
         ("net.duplicates", traffic.duplicates),
         ("net.in-flight-at-end", run.in_flight),
         ("net.dropped", traffic.dropped.values().sum()),
@@ -41,7 +44,10 @@ fn set_message_counts(run: &FinishedRun, metrics: &mut Metrics) {
         metrics.set(name, Metric::Count(count));
     }
     for (reason, &count) in &traffic.dropped {
-        metrics.set(format!("net.dropped.{}", reason.as_str()), Metric::Count(count));
+        metrics.set(
+            format!("net.dropped.{}", reason.as_str()),
+            Metric::Count(count),
+        );
     }
 }
 

@@ -22,7 +22,7 @@ use std::fmt::Write as _;
 
 use swelkie_checkers::assertion::Assertion;
 use swelkie_checkers::availability::Availability;
-use swelkie_checkers::{Anomaly, AnomalyKind, Validity, Verdict, liveness};
+use swelkie_checkers::{Anomaly, AnomalyKind, Validity, Verdict};
 use swelkie_engine::{EndReason, FinishedRun};
 use swelkie_store::ExitStatus;
 use swelkie_store::checker::{CheckerEnd, CheckerOutput};
@@ -186,7 +186,7 @@ fn add_evidence(run: &FinishedRun, analysis: &mut JournalAnalysis, anomaly: &mut
         return;
     };
     anomaly.node_name = Some(run.nodes[node].to_string());
-    if !liveness::KINDS.contains(&&*anomaly.kind) {
+    if !stalls::is_stall(anomaly) {
         return;
     }
 
@@ -226,7 +226,8 @@ fn check_assertions(
             continue;
         };
         if let Some(propagation) = &analysis.propagation
-            && let Some(breakdown) = propagation.breakdown(assertion.name(), &run.history, &verdict.metrics)
+            && let Some(breakdown) =
+                propagation.breakdown(assertion.name(), &run.history, &verdict.metrics)
         {
             let _ = write!(anomaly.text, ". {breakdown}");
         }
@@ -236,11 +237,15 @@ fn check_assertions(
 
 /// Makes a run without a user's checker unknown if nothing else has checked it either.
 fn require_some_check(run: &FinishedRun, verdict: &mut Verdict) {
-    let was_checked = run.workload.schema().is_checked() || headline::evaluated_assertions(verdict) > 0;
+    let was_checked =
+        run.workload.schema().is_checked() || headline::evaluated_assertions(verdict) > 0;
     if !was_checked && verdict.validity == Validity::Valid {
         let text = "the workload has no checks of its own, and no node evaluated an `always` or \
                     `agree` assertion\nhelp: report assertions on stderr, or pass --checker";
-        verdict.add_anomaly(Validity::Unknown, Anomaly::new(AnomalyKind::NothingChecked, text));
+        verdict.add_anomaly(
+            Validity::Unknown,
+            Anomaly::new(AnomalyKind::NothingChecked, text),
+        );
     }
 }
 
@@ -284,7 +289,12 @@ fn describe_if_valid(run: &FinishedRun, checker: Option<&CheckerOutput>, verdict
     let nodes = &run.history.nodes;
     let up = nodes.iter().filter(|node| node.checked).count();
     let down = nodes.len() - up;
-    headline::describe_valid(&*run.workload, &run.history, FinalReads::Run { up, down }, verdict);
+    headline::describe_valid(
+        &*run.workload,
+        &run.history,
+        FinalReads::Run { up, down },
+        verdict,
+    );
 
     if verdict.validity == Validity::Valid
         && let Some(remark) = &mut verdict.remark
@@ -295,7 +305,11 @@ fn describe_if_valid(run: &FinishedRun, checker: Option<&CheckerOutput>, verdict
 }
 
 /// Returns the warnings about the messages of a run, and about the analysis of its journal.
-fn analysis_warnings(run: &FinishedRun, analysis: &JournalAnalysis, verdict: &Verdict) -> Vec<String> {
+fn analysis_warnings(
+    run: &FinishedRun,
+    analysis: &JournalAnalysis,
+    verdict: &Verdict,
+) -> Vec<String> {
     let mut warnings = Vec::new();
     if let Some(propagation) = &analysis.propagation {
         warnings.extend_from_slice(propagation.warnings());
@@ -307,7 +321,11 @@ fn analysis_warnings(run: &FinishedRun, analysis: &JournalAnalysis, verdict: &Ve
     warnings
 }
 
-fn exit_status(run: &FinishedRun, checker: Option<&CheckerOutput>, validity: Validity) -> ExitStatus {
+fn exit_status(
+    run: &FinishedRun,
+    checker: Option<&CheckerOutput>,
+    validity: Validity,
+) -> ExitStatus {
     if let Some(&CheckerEnd::Interrupted { signal }) = checker.map(|checker| &checker.end) {
         return ExitStatus::interrupted(signal);
     }

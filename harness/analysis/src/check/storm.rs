@@ -60,8 +60,16 @@ fn describe_growth(text: &mut String, stats: &StormStats) {
         short_duration(stats.last - stats.first)
     );
 
-    let steps: Vec<String> = stats.powers_of_ten.iter()
-        .map(|&(count, time)| format!("{} after {}", grouped(count), short_duration(time - stats.first)))
+    let steps: Vec<String> = stats
+        .powers_of_ten
+        .iter()
+        .map(|&(count, time)| {
+            format!(
+                "{} after {}",
+                grouped(count),
+                short_duration(time - stats.first)
+            )
+        })
         .collect();
     if !steps.is_empty() {
         let _ = write!(text, " ({})", steps.join(", "));
@@ -85,7 +93,9 @@ pub(super) fn hidden_storm_warning(
     run: &FinishedRun,
     anomalies: &[Anomaly],
 ) -> Option<&'static str> {
-    let has_lost_values = anomalies.iter().any(|anomaly| anomaly.kind == AnomalyKind::Lost);
+    let has_lost_values = anomalies
+        .iter()
+        .any(|anomaly| anomaly.kind == AnomalyKind::Lost);
     if !has_lost_values || !run.faults.is_empty() {
         return None;
     }

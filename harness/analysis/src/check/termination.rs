@@ -20,7 +20,10 @@ pub(super) fn check(run: &FinishedRun) -> Verdict {
         | EndReason::Interrupted { .. } => {}
         EndReason::AllCrashed => {
             let text = "every node crashed, so the run ended early";
-            verdict.add_anomaly(Validity::Invalid, Anomaly::new(AnomalyKind::AllCrashed, text));
+            verdict.add_anomaly(
+                Validity::Invalid,
+                Anomaly::new(AnomalyKind::AllCrashed, text),
+            );
         }
         EndReason::Overload { description } => {
             let anomaly = Anomaly::new(AnomalyKind::Overload, description);
@@ -38,7 +41,8 @@ pub(super) fn check(run: &FinishedRun) -> Verdict {
             description,
             stderr_tail,
         } => {
-            let mut anomaly = Anomaly::new(AnomalyKind::ClientFailed, format!("client {description}"));
+            let mut anomaly =
+                Anomaly::new(AnomalyKind::ClientFailed, format!("client {description}"));
             stderr::append_tail(&mut anomaly.text, stderr_tail);
             anomaly.time = Some(end.nanos());
             verdict.add_anomaly(Validity::Unknown, anomaly);
@@ -75,7 +79,10 @@ pub(super) fn interruption(run: &FinishedRun, ignored: &[Anomaly], assertions: u
     let mut text = format!("the run was interrupted {stage}");
     if !ignored.is_empty() {
         let kinds = count_by_kind(ignored).join(", ");
-        let _ = write!(text, "; anomalies that more time might have resolved were ignored: {kinds}");
+        let _ = write!(
+            text,
+            "; anomalies that more time might have resolved were ignored: {kinds}"
+        );
     }
     if assertions > 0 {
         let _ = write!(text, "; assertions were not evaluated ({assertions})");

@@ -6,7 +6,7 @@ use std::time::Duration;
 use rustc_hash::FxHashSet;
 use swelkie_checkers::{Nanos, Outcome, Phase, Validity, Verdict};
 use swelkie_engine::{EndReason, FaultRecord, FinishedRun, LateConvergence, Suspension};
-use swelkie_faults::{FaultKind, random_kind};
+use swelkie_faults::Origin;
 use swelkie_network::Role;
 use swelkie_protocol::text::counted;
 use swelkie_protocol::units::short_duration;
@@ -20,7 +20,11 @@ const LATENESS_DIVISOR: u64 = 10;
 /// Returns the warnings about the faults, the harness and the verdict of a run.
 ///
 /// `live_latency` is the configured mean latency of a live run.
-pub(super) fn of_run(run: &FinishedRun, live_latency: Option<Nanos>, verdict: &Verdict) -> Vec<String> {
+pub(super) fn of_run(
+    run: &FinishedRun,
+    live_latency: Option<Nanos>,
+    verdict: &Verdict,
+) -> Vec<String> {
     // Faults that never fired have their own explanation.
     let unfired: FxHashSet<usize> = run.unfired.iter().map(|fault| fault.index).collect();
     let faults: Vec<&FaultRecord> = run
@@ -64,9 +68,12 @@ fn ineffective_link_faults(run: &FinishedRun, faults: &[&FaultRecord]) -> Option
     let had_effect = link_faults.iter().any(|fault| fault.affected > 0);
     let are_partitions = link_faults
         .iter()
-        .all(|fault| fault.scope.action == FaultKind::Partition.name());
+        .all(|fault| fault.scope.action.is_partition());
     let traffic = TrafficPattern::of(run);
-    if are_optional || had_effect || (are_partitions && traffic.is_intended_by(run.workload.schema())) {
+    if are_optional
+        || had_effect
+        || (are_partitions && traffic.is_intended_by(run.workload.schema()))
+    {
         return None;
     }
 
@@ -76,7 +83,9 @@ fn ineffective_link_faults(run: &FinishedRun, faults: &[&FaultRecord]) -> Option
         "the nodes sent each other no messages, and services are only partitioned by a schedule \
          that names them"
     };
-    Some(format!("this run's link faults affected no messages, so they tested nothing: {hint}"))
+    Some(format!(
+        "this run's link faults affected no messages, so they tested nothing: {hint}"
+    ))
 }
 
 /// The kinds of link on which the nodes of a run sent messages.
@@ -116,7 +125,9 @@ fn unstarted_faults(faults: &[&FaultRecord]) -> Option<String> {
         return None;
     }
     let faults = counted(count as u64, "planned fault", "planned faults");
-    Some(format!("{faults} never started because the run ended first"))
+    Some(format!(
+        "{faults} never started because the run ended first"
+    ))
 }
 
 /// Warns if the harness itself stalled. Stalls do not count against the nodes.
@@ -187,12 +198,12 @@ fn untested_recoveries(run: &FinishedRun) -> impl Iterator<Item = String> {
 
     let mut is_tested: BTreeMap<&str, bool> = BTreeMap::new();
     for fault in &run.faults {
-        if let Some(kind) = random_kind(&fault.name) {
+        if fault.origin == Origin::Random {
             let healed_under_load = match (fault.end, last_operation) {
                 (Some(end), Some(last)) => end.nanos() <= last.invoked,
                 _ => false,
             };
-            *is_tested.entry(kind.name()).or_default() |= healed_under_load;
+            *is_tested.entry(fault.scope.action.name()).or_default() |= healed_under_load;
         }
     }
 
@@ -227,4 +238,3 @@ fn late_convergence(run: &FinishedRun) -> Option<String> {
          {observation}; pass --recovery-fixed to read as Maelstrom does"
     ))
 }
-

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use swelkie_checkers::availability::{self, Availability};
-use swelkie_checkers::{Anomaly, AnomalyKind, Validity, Verdict, coverage, liveness, stats};
+use swelkie_checkers::{Anomaly, AnomalyKind, Validity, Verdict, coverage, stats};
 use swelkie_engine::{EndReason, FinishedRun};
 use swelkie_store::report::WorkloadVerdict;
 use swelkie_workloads::recorded::Schema;
 
-use super::progress;
+use super::{progress, stalls};
 
 /// The result of [`check`].
 pub(super) struct WorkloadCheck {
@@ -111,12 +111,13 @@ fn summarize(run: &FinishedRun, checked: &Verdict) -> WorkloadVerdict {
     let mut validity = if ended_early {
         Validity::Unknown
     } else {
-        coverage::check_written_and_read(&run.history, |operation| run.workload.role(operation)).validity
+        coverage::check_written_and_read(&run.history, |operation| run.workload.role(operation))
+            .validity
     };
 
     let mut anomaly_kinds = BTreeSet::new();
     for anomaly in &checked.anomalies {
-        let is_liveness = liveness::KINDS.contains(&&*anomaly.kind);
+        let is_liveness = stalls::is_stall(anomaly);
         // A node that does not answer matters here only if its final state is then unknown.
         if (is_liveness && !needs_final_reads) || (anomaly.provisional && ended_early) {
             continue;

@@ -86,7 +86,7 @@ impl<'a> Event<'a> {
             Err(_) => (String::new(), self.error),
         };
         Cause {
-            kind,
+            kind: kind.into(),
             text: name(text).unwrap_or_default().into_owned(),
             // A history cannot rule out a fault, so no node is blamed for being unresponsive.
             affected: true,
@@ -177,11 +177,16 @@ impl<'a> Visitor<'a> for Event<'a> {
 }
 
 /// Canonicalizes a field of an operation `f`.
-fn canonical_field<'a>(f: &'static str, json: Option<&'a str>) -> Result<Option<Cow<'a, str>>, EventError> {
-    json.map(canonicalize).transpose().map_err(|error| EventError::InvalidValue {
-        f,
-        source: DecodeError::Json(error),
-    })
+fn canonical_field<'a>(
+    f: &'static str,
+    json: Option<&'a str>,
+) -> Result<Option<Cow<'a, str>>, EventError> {
+    json.map(canonicalize)
+        .transpose()
+        .map_err(|error| EventError::InvalidValue {
+            f,
+            source: DecodeError::Json(error),
+        })
 }
 
 /// Returns the contents of a string, `None` for null, and the canonical text of any other value.

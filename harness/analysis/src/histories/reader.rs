@@ -226,7 +226,11 @@ impl<'a> Reader<'a> {
             .has_processes
             .get_or_insert(process.is_some() || !self.is_transactional);
         if process.is_some() != is_required {
-            return Err(unexpected("process", event.process, "a process on every event"));
+            return Err(unexpected(
+                "process",
+                event.process,
+                "a process on every event",
+            ));
         }
         Ok(process.unwrap_or(0))
     }
@@ -250,7 +254,11 @@ impl<'a> Reader<'a> {
         let index = recording.history.operations.len();
         if let Some(earlier) = self.pending.insert(process, index) {
             let earlier = recording.history.operations[earlier].f;
-            return Err(EventError::AlreadyPending { process, f, earlier });
+            return Err(EventError::AlreadyPending {
+                process,
+                f,
+                earlier,
+            });
         }
 
         let input = event.decode(f, |fields| {
@@ -302,7 +310,11 @@ impl<'a> Reader<'a> {
         let operation = &mut history.operations[index];
         if operation.f != f {
             let invoked = operation.f;
-            return Err(EventError::WrongOperation { process, f, invoked });
+            return Err(EventError::WrongOperation {
+                process,
+                f,
+                invoked,
+            });
         }
 
         operation.outcome = outcome;

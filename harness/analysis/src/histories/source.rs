@@ -57,11 +57,15 @@ impl<'a> Source<'a> {
     /// Returns the next event, or `None` at the end of the history.
     pub(super) fn next_event(&mut self) -> Result<Option<Event<'_>>, Error> {
         let mut parser = edn::Parser { rest: self.rest };
-        let next = parser.peek(0).map_err(|error| self.error(error.to_string()))?;
+        let next = parser
+            .peek(0)
+            .map_err(|error| self.error(error.to_string()))?;
         self.rest = parser.rest;
         let Some(first) = next else {
             return match self.closing {
-                Some(closing) => Err(self.error(format!("the history ends without its closing `{closing}`"))),
+                Some(closing) => {
+                    Err(self.error(format!("the history ends without its closing `{closing}`")))
+                }
                 None => Ok(None),
             };
         };
@@ -70,11 +74,15 @@ impl<'a> Source<'a> {
         match first {
             _ if Some(first) == self.closing => self.expect_end().map(|()| None),
             // The keys of EDN events are keywords.
-            '{' if self.rest[1..].trim_ascii_start().starts_with('"') => self.json_event().map(Some),
+            '{' if self.rest[1..].trim_ascii_start().starts_with('"') => {
+                self.json_event().map(Some)
+            }
             '{' | '#' => self.edn_event().map(Some),
             _ => {
                 let found = short(self.rest.lines().next().unwrap_or_default());
-                Err(self.error(format!("expected an event such as {EXAMPLE}, found `{found}`")))
+                Err(self.error(format!(
+                    "expected an event such as {EXAMPLE}, found `{found}`"
+                )))
             }
         }
     }

@@ -10,7 +10,8 @@ use rustc_hash::FxHashSet;
 use swelkie_checkers::linearizable::keys;
 use swelkie_checkers::set::{self, Audiences, Rules};
 use swelkie_checkers::{
-    Anomaly, AnomalyKind, Metric, Operation, Outcome, Phase, Validity, Value, Verdict, coverage, stats,
+    Anomaly, AnomalyKind, Metric, Operation, Outcome, Phase, Validity, Value, Verdict, coverage,
+    stats,
 };
 use swelkie_protocol::text::list;
 use swelkie_workloads::recorded::Schema;
@@ -59,7 +60,9 @@ pub fn check_from(
     let mut verdict = match (workload.schema(), initial) {
         (Schema::Set(rules), _) => check.check_set(&rules),
         (Schema::Counter, _) => check.check_counter(),
-        (Schema::Registers, Some(initial)) => keys::check_from(&check.recording.history, initial.json()),
+        (Schema::Registers, Some(initial)) => {
+            keys::check_from(&check.recording.history, initial.json())
+        }
         _ => workload.check(&check.recording.history),
     };
     if verdict.validity != Validity::Invalid {
@@ -150,7 +153,10 @@ impl Check<'_> {
     fn check_coverage(&self) -> Verdict {
         let history = &self.recording.history;
         if history.operations.is_empty() {
-            return unknown(AnomalyKind::NoOperations, "the history has no client operations");
+            return unknown(
+                AnomalyKind::NoOperations,
+                "the history has no client operations",
+            );
         }
 
         let requests = history
@@ -158,13 +164,21 @@ impl Check<'_> {
             .iter()
             .filter(|operation| !self.workload.resets_client(operation.f));
         if !requests.clone().any(is_ok) {
-            return unknown(AnomalyKind::NeverSucceeded, "no operation in the history is ok");
+            return unknown(
+                AnomalyKind::NeverSucceeded,
+                "no operation in the history is ok",
+            );
         }
 
         let schema = self.workload.schema();
-        let mut writes = requests.filter(|operation| schema.is_write(operation)).peekable();
+        let mut writes = requests
+            .filter(|operation| schema.is_write(operation))
+            .peekable();
         if writes.peek().is_some() && !writes.any(is_ok) {
-            return unknown(AnomalyKind::NeverSucceeded, "writes were attempted, but none is ok");
+            return unknown(
+                AnomalyKind::NeverSucceeded,
+                "writes were attempted, but none is ok",
+            );
         }
         coverage::check_written_and_read(history, |operation| self.workload.role(operation))
     }
@@ -173,7 +187,10 @@ impl Check<'_> {
         self.assign_incarnations();
         let audiences = self.audiences();
         if audiences.any_restricted() && self.recording.nodes.is_empty() {
-            return unknown("no-nodes", "values have an `audience`, but no event names its `node`");
+            return unknown(
+                "no-nodes",
+                "values have an `audience`, but no event names its `node`",
+            );
         }
 
         let mut verdict = Verdict::valid();
@@ -203,7 +220,10 @@ impl Check<'_> {
         let history = &mut self.recording.history;
         let mut reads = history.operations[after_writes..].iter_mut();
         let Some(last) = reads.rfind(|read| is_ok(read)) else {
-            return unknown(AnomalyKind::NoFinalRead, "no successful read follows the last add");
+            return unknown(
+                AnomalyKind::NoFinalRead,
+                "no successful read follows the last add",
+            );
         };
         last.phase = Phase::Final;
         history.nodes[last.node].checked = true;
@@ -341,7 +361,9 @@ impl Check<'_> {
             if let Value::Interned(value) = operation.input
                 && let Some(names) = labels::audience_of(history.values.text(value))
             {
-                let nodes = names.iter().filter_map(|name| self.recording.nodes.get(name));
+                let nodes = names
+                    .iter()
+                    .filter_map(|name| self.recording.nodes.get(name));
                 audiences.restrict(value, nodes.copied());
             }
         }

@@ -70,8 +70,8 @@ pub(super) fn parse_request<'a>(
         _ => None,
     };
     if let Some(value) = value.and_then(|json| added.find(json.get())) {
- found.push(value);
- }
+        found.push(value);
+    }
     Some(RequestKind::Other)
 }
 
@@ -86,8 +86,8 @@ pub(super) fn parse_builtin(body: &[u8], added: &AddedValues, found: &mut Vec<Va
 
     let single = body.message.or(body.rumor);
     if let Some(value) = single.and_then(|json| added.find(json.get())) {
- found.push(value);
- }
+        found.push(value);
+    }
     let list = body.messages.or(body.rumors);
     list.is_none_or(|list| added.find_all(list.get(), found))
 }

@@ -87,9 +87,17 @@ impl Propagation {
         if endpoint.latest.is_none() {
             clauses.extend(self.describe_unreached(path, node));
         } else if !endpoint.has_value() {
-            let restarts: Vec<String> = endpoint.restarts_ns.iter().copied().map(timestamp).collect();
+            let restarts: Vec<String> = endpoint
+                .restarts_ns
+                .iter()
+                .copied()
+                .map(timestamp)
+                .collect();
             let restarts = list(&restarts, MAX_ITEMS);
-            clauses.push(format!("{} restarted at {restarts}", endpoint.name.as_str()));
+            clauses.push(format!(
+                "{} restarted at {restarts}",
+                endpoint.name.as_str()
+            ));
             clauses.push(describe_inbound(endpoint));
         }
 
@@ -120,7 +128,9 @@ impl Propagation {
 
     /// Returns the latest arrival at the node, or else at one of its peers, or else anywhere.
     fn nearest_arrival(&self, path: &Path, node: usize) -> Option<usize> {
-        let at_peers = self.upstream(node).filter_map(|peer| path.first_arrival(peer));
+        let at_peers = self
+            .upstream(node)
+            .filter_map(|peer| path.first_arrival(peer));
         let anywhere =
             (0..path.endpoints.len()).filter_map(|endpoint| path.first_arrival(endpoint));
         path.endpoints[node]
@@ -241,10 +251,12 @@ fn describe_dropped(endpoint: &EndpointState) -> Option<String> {
             groups.join("; ")
         }
     };
-    Some(match endpoint.dropped.iter().map(|drops| drops.count).sum() {
-        1_u64 => format!("1 message containing it was dropped ({reasons})"),
-        count => format!("{count} messages containing it were dropped ({reasons})"),
-    })
+    Some(
+        match endpoint.dropped.iter().map(|drops| drops.count).sum() {
+            1_u64 => format!("1 message containing it was dropped ({reasons})"),
+            count => format!("{count} messages containing it were dropped ({reasons})"),
+        },
+    )
 }
 
 /// Formats a group of drops as `blocked by partition-1 at 1.310 s and 1.412 s`.

@@ -181,7 +181,9 @@ impl Propagation {
 
     /// Returns an endpoint's neighbors in the topology, and the senders of messages to it.
     pub(crate) fn upstream(&self, endpoint: usize) -> impl Iterator<Item = usize> {
-        self.endpoints.upstream(endpoint as u32).map(|peer| peer as usize)
+        self.endpoints
+            .upstream(endpoint as u32)
+            .map(|peer| peer as usize)
     }
 
     /// Returns the time at which a value first reached a node, if it did.
@@ -196,5 +198,8 @@ impl Propagation {
 
 /// Returns `true` if the anomaly reports a value that is missing on a node.
 fn is_missing_value(anomaly: &Anomaly) -> bool {
-    matches!(anomaly.kind, AnomalyKind::Lost | AnomalyKind::Partial | AnomalyKind::Vanished)
+    matches!(
+        anomaly.kind,
+        AnomalyKind::Lost | AnomalyKind::Partial | AnomalyKind::Vanished
+    )
 }

@@ -119,7 +119,9 @@ impl Path {
     /// Returns the index of the first arrival at an endpoint.
     #[must_use]
     pub fn first_arrival(&self, endpoint: usize) -> Option<usize> {
-        self.arrivals.iter().position(|arrival| arrival.endpoint == endpoint)
+        self.arrivals
+            .iter()
+            .position(|arrival| arrival.endpoint == endpoint)
     }
 }
 

@@ -376,7 +376,11 @@ impl<'a> PropagationReader<'a> {
             return Some("the journal exceeded its size limit and omits message bodies".to_owned());
         }
 
-        if self.carriers.as_ref().is_some_and(Carriers::inference_failed) {
+        if self
+            .carriers
+            .as_ref()
+            .is_some_and(Carriers::inference_failed)
+        {
             let reason = "no field of the messages between nodes appears to contain values";
             return Some(reason.to_owned());
         }

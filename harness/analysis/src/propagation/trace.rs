@@ -196,7 +196,10 @@ impl ValueTrace {
 
 impl Inbound {
     fn add_attempt(&mut self, from: &NodeId, sent: Nanos) {
-        let earlier = self.attempts.iter_mut().find(|attempts| attempts.from == *from);
+        let earlier = self
+            .attempts
+            .iter_mut()
+            .find(|attempts| attempts.from == *from);
         match earlier {
             Some(attempts) => attempts.add(sent),
             None => self.attempts.push(Attempts {

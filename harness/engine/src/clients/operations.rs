@@ -549,9 +549,13 @@ impl Engine {
             op,
             node: self.config.nodes[operation.node].as_str().into(),
             incarnation: (kind == EventType::Invoke).then_some(operation.incarnation),
-            client: self.directory.name(self.clients.slot(slot).client).as_str().into(),
+            client: self
+                .directory
+                .name(self.clients.slot(slot).client)
+                .as_str()
+                .into(),
             error: error.map(|cause| (cause.kind.as_str().into(), cause.text.as_str().into())),
- value_omitted: false,
+            value_omitted: false,
             reply,
             recovery: self.stage == Stage::Recovering,
             progress: self.stage == Stage::Probing,
@@ -561,7 +565,7 @@ impl Engine {
 
 fn cause(kind: &str, text: impl Into<String>) -> Cause {
     Cause {
-        kind: kind.to_owned(),
+        kind: kind.into(),
         text: text.into(),
         affected: false,
     }

@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use swelkie_checkers::Nanos;
+use swelkie_faults::FaultEdge;
 use swelkie_protocol::json::Str;
 
 use super::json::{write_json, write_name, write_raw, write_u64};
@@ -83,29 +84,19 @@ impl EventType {
 pub struct FaultEvent<'a> {
     /// Nanoseconds since the start of the run.
     pub time: Nanos,
-    /// The change to the fault.
-    pub change: FaultChange,
+    /// Whether the fault started or ended.
+    pub edge: FaultEdge,
     /// The name of the fault.
     pub name: Cow<'a, str>,
     /// A short description of the fault, such as `kill n0`.
     pub summary: Cow<'a, str>,
 }
 
-/// The change that a [`FaultEvent`] records.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FaultChange {
-    /// The fault started.
-    Begin,
-    /// The fault ended.
-    End,
-}
-
-impl FaultChange {
-    fn as_str(self) -> &'static str {
-        match self {
-            FaultChange::Begin => "begin",
-            FaultChange::End => "end",
-        }
+/// Returns the `f` of a [`FaultEvent`].
+fn edge_name(edge: FaultEdge) -> &'static str {
+    match edge {
+        FaultEdge::Start => "begin",
+        FaultEdge::End => "end",
     }
 }
 
@@ -178,7 +169,7 @@ impl FaultEvent<'_> {
         write_raw(out, "{\"time\":");
         write_u64(out, self.time);
         write_raw(out, ",\"process\":\"nemesis\",\"type\":\"info\",\"f\":");
-        write_name(out, self.change.as_str());
+        write_name(out, edge_name(self.edge));
         write_raw(out, ",\"value\":");
         write_json(out, &self.summary);
         write_raw(out, ",\"fault\":");
@@ -241,13 +232,13 @@ impl<'a> HistoryFields<'a> {
     }
 
     fn into_fault(self, name: Cow<'a, str>) -> Option<FaultEvent<'a>> {
-        let change = [FaultChange::Begin, FaultChange::End]
+        let edge = [FaultEdge::Start, FaultEdge::End]
             .into_iter()
-            .find(|change| change.as_str() == self.f)?;
+            .find(|&edge| edge_name(edge) == self.f)?;
         let Str(summary) = serde_json::from_str(self.value.get()).ok()?;
         Some(FaultEvent {
             time: self.time,
-            change,
+            edge,
             name,
             summary,
         })
@@ -264,7 +255,9 @@ mod tests {
         for fields in [
             format!(r#"0,"type":"invoke",{operation},"incarnation":2,"recovery":true"#),
             format!(r#"0,"type":"ok",{operation},"progress":true,"value_omitted":true"#),
-            format!(r#"0,"type":"fail",{operation},"error":["abort","a\"b"],"reply":{{"code":14}}"#),
+            format!(
+                r#"0,"type":"fail",{operation},"error":["abort","a\"b"],"reply":{{"code":14}}"#
+            ),
             format!(r#"0,"type":"info",{operation},"error":["timeout",""]"#),
             r#""nemesis","type":"info","f":"begin","value":"kill \"n0\"","fault":"k""#.to_owned(),
             r#""nemesis","type":"info","f":"end","value":"kill n0","fault":"k""#.to_owned(),

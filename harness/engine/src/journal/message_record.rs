@@ -278,7 +278,9 @@ mod tests {
         ] {
             let line = format!("{{\"time\":5,\"event\":{event}}}\n");
             let mut written = Vec::new();
-            Record::parse(line.as_bytes()).expect(event).write(&mut written);
+            Record::parse(line.as_bytes())
+                .expect(event)
+                .write(&mut written);
             assert_eq!(str::from_utf8(&written), Ok(&*line));
         }
     }
@@ -298,7 +300,11 @@ mod tests {
         let bare = br#"{"time":5,"event":"send","id":1,"src":"n0","dest":"n1","bytes":40}"#;
         assert!(matches!(
             Record::parse(bare).unwrap().event,
-            Event::Send(SentMessage { body: None, size: 40, .. })
+            Event::Send(SentMessage {
+                body: None,
+                size: 40,
+                ..
+            })
         ));
 
         let dropped = br#"{"time":5,"event":"drop","id":1,"reason":"partition","fault":"a\"b"}"#;

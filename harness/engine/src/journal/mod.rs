@@ -32,13 +32,14 @@ mod history_record;
 mod json;
 mod message_record;
 
+use swelkie_faults::FaultEdge;
 use swelkie_protocol::{Body, NodeId, Time};
 
 use crate::DropReason;
 use crate::config::JournalConfig;
 use first_deliveries::DeliveryTracker;
 
-pub use history_record::{EventType, FaultChange, FaultEvent, HistoryRecord, OperationEvent};
+pub use history_record::{EventType, FaultEvent, HistoryRecord, OperationEvent};
 pub use message_record::{BASELINE_FAULT, Event, Omitted, Record, SentMessage};
 
 /// The size up to which the value of an operation is recorded even past the limit, in bytes.
@@ -150,13 +151,13 @@ impl Journal {
     }
 
     /// Records the start or end of the fault called `name`.
-    pub(crate) fn record_fault(&mut self, time: Time, change: FaultChange, name: &str, summary: &str) {
+    pub(crate) fn record_fault(&mut self, time: Time, edge: FaultEdge, name: &str, summary: &str) {
         if !self.config.history {
             return;
         }
         let event = FaultEvent {
             time: time.nanos(),
-            change,
+            edge,
             name: name.into(),
             summary: summary.into(),
         };

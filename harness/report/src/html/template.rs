@@ -154,7 +154,7 @@ pub(super) fn render_history(
     let badge = Badge::for_validity(verdict.validity);
     let anomalies = Anomalies {
         all: &verdict.anomalies,
-        causes: &group_by_kind(Vec::new(), &verdict.anomalies, &verdict.metrics),
+        causes: &group_by_kind(&verdict.anomalies),
         cluster,
         has_diagram: false,
     };
@@ -510,7 +510,7 @@ fn fault_row(fault: &FaultRecord) -> Markup {
             th scope="row" { (safe_line(&fault.name)) }
             td {
                 (safe_line(&fault.summary))
-                @for note in &fault.notes { br; small { (safe_line(note)) } }
+                @for note in &fault.notes { br; small { (safe_line(&note.to_string())) } }
             }
             @match fault.start {
                 Some(start) => {

@@ -4,7 +4,8 @@ use std::path::PathBuf;
 
 use swelkie_analysis::causes::group_by_kind;
 use swelkie_checkers::{Anomaly, Metric, Metrics, Validity};
-use swelkie_engine::{FaultRecord, Milestones};
+use swelkie_engine::{FaultNote, FaultRecord, Milestones};
+use swelkie_faults::{FaultKind, Scope};
 use swelkie_protocol::Time;
 use swelkie_store::ExitStatus;
 use swelkie_store::report::{PlanSummary, Report, RunInfo, ViolationReport};
@@ -42,6 +43,7 @@ fn valid() -> Report {
     metrics.set("harness.lateness.p99", Metric::Duration(80_000));
     Report {
         version: swelkie_store::report::VERSION,
+        in_progress: false,
         validity: Validity::Valid,
         headline: "all 52 acknowledged values reached all 5 nodes".into(),
         exit_status: ExitStatus::Success,
@@ -85,19 +87,12 @@ fn valid() -> Report {
     }
 }
 
-fn fault(name: &str, summary: &str, on_links: bool, affected: u64) -> FaultRecord {
+fn fault(name: &str, summary: &str, kind: FaultKind, affected: u64) -> FaultRecord {
     FaultRecord {
-        index: 0,
-        name: name.into(),
-        summary: summary.into(),
         start: Some(Time(2_000 * MS)),
         end: Some(Time(7_000 * MS)),
         affected,
-        scope: Default::default(),
-        affected_nodes: Default::default(),
-        on_links,
-        optional: false,
-        notes: Vec::new(),
+        ..FaultRecord::new(name, summary, Scope::new(kind))
     }
 }
 
@@ -123,12 +118,19 @@ fn invalid() -> Report {
     }];
     report.warnings = vec!["the partitions of this run affected no message".into()];
     report.faults = vec![
-        fault("partition-1", "partition n0 | n1 n2", true, 0),
-        fault("kill-1", "kill n2", false, 1),
+        fault(
+            "partition-1",
+            "partition n0 | n1 n2",
+            FaultKind::Partition,
+            0,
+        ),
+        fault("kill-1", "kill n2", FaultKind::Kill, 1),
         FaultRecord {
             start: None,
-            notes: vec!["n2 was already down".into()],
-            ..fault("pause-1", "pause n2", false, 0)
+            notes: vec![FaultNote::Unfired {
+                reason: "n2 was already down".into(),
+            }],
+            ..fault("pause-1", "pause n2", FaultKind::Pause, 0)
         },
     ];
     let metrics = &mut report.metrics;
@@ -141,7 +143,7 @@ fn invalid() -> Report {
     metrics.count("net.duplicates", 1);
     metrics.0.remove("time.recovery");
     metrics.count("recovery.rounds", 27);
-    report.causes = group_by_kind(Vec::new(), &report.anomalies, metrics);
+    report.causes = group_by_kind(&report.anomalies);
     report
 }
 
@@ -269,7 +271,7 @@ fn violations_are_grouped_by_kind() {
     let mut strict = Anomaly::new("forged-src", "n2 did forged-src");
     strict.node_name = Some("n2".to_owned());
     report.anomalies = vec![strict];
-    report.causes = group_by_kind(Vec::new(), &report.anomalies, &report.metrics);
+    report.causes = group_by_kind(&report.anomalies);
     let text = summary(&report, false);
     let expected = "  not-json: n0 did not-json (36 times, first at 0.227 s; also n1 and n2)\n\n\
                 3 replies from 2 nodes arrived after the client's timeout or as duplicates\n";
@@ -282,7 +284,7 @@ fn narrow_terminal_wraps_text_but_not_commands() {
     let mut report = valid();
     let text = "value 404 was acknowledged by n2 at 1.609 s, but is missing on n4";
     report.anomalies = vec![Anomaly::new("lost", text.to_owned())];
-    report.causes = group_by_kind(Vec::new(), &report.anomalies, &report.metrics);
+    report.causes = group_by_kind(&report.anomalies);
     report.run.command = "swelkie test -w broadcast --bin ./node --nemesis partition".into();
     let colored = wrapped_summary(&report, true, 40, Detail::Abridged);
     let plain = anstream::adapter::strip_str(&colored).to_string();

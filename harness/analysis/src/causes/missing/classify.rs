@@ -168,7 +168,9 @@ impl<'a> Classifier<'a> {
                 self.classify_received(path, node)
             } else if endpoint.has_undelivered() {
                 self.classify_undelivered(path, node, node)
-            } else if let Some((_, shared)) = gaps.iter().find(|(gap, _)| gap.members.contains(&node)) {
+            } else if let Some((_, shared)) =
+                gaps.iter().find(|(gap, _)| gap.members.contains(&node))
+            {
                 Evidence {
                     node,
                     ..shared.clone()
@@ -186,10 +188,9 @@ impl<'a> Classifier<'a> {
 
     /// Classifies a value that was delivered to `node`.
     fn classify_received(&self, path: &Path, node: usize) -> Evidence<'a> {
-        let arrival = path
-            .arrivals
-            .iter()
-            .rposition(|arrival| arrival.endpoint == node && arrival.at_ns < self.final_reads[node]);
+        let arrival = path.arrivals.iter().rposition(|arrival| {
+            arrival.endpoint == node && arrival.at_ns < self.final_reads[node]
+        });
         let Some(received) = arrival.map(|index| &path.arrivals[index]) else {
             return Evidence::new(node, LossCause::TooLate);
         };
@@ -225,7 +226,11 @@ impl<'a> Classifier<'a> {
 
     /// Returns the restarts between the last sign that a node had a value and its next read.
     /// `last_read` is the index of the node's last read that returned the value.
-    fn outages_that_can_have_lost(&self, received: &Arrival, last_read: Option<usize>) -> Vec<&'a Outage<'a>> {
+    fn outages_that_can_have_lost(
+        &self,
+        received: &Arrival,
+        last_read: Option<usize>,
+    ) -> Vec<&'a Outage<'a>> {
         let reads = &self.reads[received.endpoint];
         let (present, later_reads) = match last_read {
             Some(index) => (Some(reads[index]), &reads[index + 1..]),
@@ -268,14 +273,21 @@ impl<'a> Classifier<'a> {
         recipient: usize,
     ) -> (LossCause, Option<&'a Outage<'a>>) {
         let endpoint = &path.endpoints[recipient];
-        let last = endpoint.attempts.iter().max_by_key(|attempts| attempts.last_ns);
+        let last = endpoint
+            .attempts
+            .iter()
+            .max_by_key(|attempts| attempts.last_ns);
         let (Some(last), 0) = (last, endpoint.in_flight) else {
             return (LossCause::TooLate, None);
         };
 
         // Exponential backoff doubles the interval.
         let retry_due = last.last_ns + 2 * last.interval_ns;
-        let sender_outages = match path.endpoints.iter().position(|other| other.name == last.from) {
+        let sender_outages = match path
+            .endpoints
+            .iter()
+            .position(|other| other.name == last.from)
+        {
             Some(sender) => self.outages.since(sender, last.last_ns),
             None => &[],
         };
@@ -285,7 +297,9 @@ impl<'a> Classifier<'a> {
         });
 
         match interruption {
-            Some(_) if self.is_unreplicated(path) => (LossCause::NotReplicated, sender_outages.last()),
+            Some(_) if self.is_unreplicated(path) => {
+                (LossCause::NotReplicated, sender_outages.last())
+            }
             Some(outage) if outage.restart.is_some() => (LossCause::NotResumed, Some(outage)),
             None if retry_due >= self.final_reads[node] => (LossCause::TooLate, None),
             // Other nodes have the value, and could have taken over from a sender that is down.
@@ -336,10 +350,18 @@ impl<'a> Classifier<'a> {
             let origin = path.arrivals.first();
             let outage = origin.and_then(|origin| self.outages.since(origin.endpoint, 0).last());
             Evidence::blaming(node, LossCause::NotReplicated, outage)
-        } else if gap.border.iter().all(|&peer| self.outages.stayed_down(peer)) {
+        } else if gap
+            .border
+            .iter()
+            .all(|&peer| self.outages.stayed_down(peer))
+        {
             self.classify_cut_off(path, node, gap)
         } else {
-            Evidence::blaming(node, LossCause::NotResumed, self.restart_of_all_senders(path, gap))
+            Evidence::blaming(
+                node,
+                LossCause::NotResumed,
+                self.restart_of_all_senders(path, gap),
+            )
         }
     }
 
@@ -368,7 +390,11 @@ impl<'a> Classifier<'a> {
             .border
             .iter()
             .filter(|&&peer| !self.outages.stayed_down(peer))
-            .map(|&peer| self.outages.after(&path.arrivals[path.first_arrival(peer)?]).first())
+            .map(|&peer| {
+                self.outages
+                    .after(&path.arrivals[path.first_arrival(peer)?])
+                    .first()
+            })
             .collect();
         restarts?.first().copied()
     }

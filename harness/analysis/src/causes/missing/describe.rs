@@ -104,13 +104,18 @@ impl<'a> Group<'a> {
 
     /// Returns the first loss with the lowest `rank`.
     fn example<K: Ord>(&self, rank: impl Fn(&Loss) -> K) -> Loss<'a> {
-        self.losses().min_by_key(rank).expect("a group is never empty")
+        self.losses()
+            .min_by_key(rank)
+            .expect("a group is never empty")
     }
 
     /// Returns the loss with the most attempts by one sender, which shows when the retries stop.
     fn most_retried(&self) -> Loss<'a> {
         self.example(|loss| {
-            let attempts = loss.recipient().into_iter().flat_map(|recipient| &recipient.attempts);
+            let attempts = loss
+                .recipient()
+                .into_iter()
+                .flat_map(|recipient| &recipient.attempts);
             let count = attempts.map(|attempts| attempts.count).max();
             (loss.arrival().is_some(), Reverse(count))
         })
@@ -291,12 +296,21 @@ impl<'a> Group<'a> {
             {
                 let time = timestamp(earlier.at_ns);
                 let outage = outage.describe();
-                let _ = write!(text, ". Before that, {recipient} received it at {time}, {outage}");
+                let _ = write!(
+                    text,
+                    ". Before that, {recipient} received it at {time}, {outage}"
+                );
             }
-        } else if self.losses().all(|other| self.sender_restart(other).is_some())
+        } else if self
+            .losses()
+            .all(|other| self.sender_restart(other).is_some())
             && let Some(restart) = self.sender_restart(loss)
         {
-            let _ = write!(text, ", after {sender} had restarted at {}", timestamp(restart));
+            let _ = write!(
+                text,
+                ", after {sender} had restarted at {}",
+                timestamp(restart)
+            );
         }
         text
     }
@@ -313,19 +327,30 @@ impl<'a> Group<'a> {
         // Prefer a certain loss with one possible culprit, on the node that acknowledged it.
         let loss = self.example(|loss| {
             let hops = loss.arrival().map(|arrival| arrival.hops);
-            (loss.evidence.is_unconfirmed, loss.evidence.outages.len(), hops)
+            (
+                loss.evidence.is_unconfirmed,
+                loss.evidence.outages.len(),
+                hops,
+            )
         });
         let node = self.name(loss.evidence.node);
         let outages = &loss.evidence.outages;
 
-        let mut text = format!("{node} {}, {}", self.describe_possession(loss), describe_restarts(outages));
+        let mut text = format!(
+            "{node} {}, {}",
+            self.describe_possession(loss),
+            describe_restarts(outages)
+        );
         for undone in describe_undone_changes(outages, node).take(MAX_NAMES) {
             let _ = write!(text, ". {undone}");
         }
         if let Some(outage) = self.outage_that_prevented_a_retry(loss) {
             let sender = self.name(outage.node);
             let outage = outage.describe();
-            let _ = write!(text, ". Its sender {sender} {outage}. No node sent it to {node} again");
+            let _ = write!(
+                text,
+                ". Its sender {sender} {outage}. No node sent it to {node} again"
+            );
         }
         if self.cases.len() > 1 {
             let others = self.cases.len() as u64 - 1;
@@ -351,7 +376,11 @@ impl<'a> Group<'a> {
         };
 
         // The read shows why an earlier restart is not to blame.
-        let first_restart = self.outages.after(arrival).first().map(|outage| outage.restart);
+        let first_restart = self
+            .outages
+            .after(arrival)
+            .first()
+            .map(|outage| outage.restart);
         let blamed_restart = loss.evidence.outages.first().map(|outage| outage.restart);
         if let Some(read) = loss.evidence.last_returned
             && first_restart != blamed_restart
@@ -378,7 +407,10 @@ impl<'a> Group<'a> {
 /// Formats the dropped messages to `recipient`: `n1 sent value 3 to n0 once, at 1.200 s`.
 fn describe_attempts(path: &Path, recipient: &EndpointState) -> String {
     let by_sender = &recipient.attempts;
-    let senders: Vec<&str> = by_sender.iter().map(|attempts| attempts.from.as_str()).collect();
+    let senders: Vec<&str> = by_sender
+        .iter()
+        .map(|attempts| attempts.from.as_str())
+        .collect();
     let first = by_sender.iter().map(|attempts| attempts.first_ns).min();
     let last = by_sender.iter().map(|attempts| attempts.last_ns).max();
     let [first, last] = [first, last].map(|time| timestamp(time.unwrap_or(0)));
@@ -411,17 +443,24 @@ fn describe_restarts(outages: &[&Outage]) -> String {
         .filter_map(|outage| outage.restart)
         .map(timestamp)
         .collect();
-    format!("and no longer had it after its restarts at {}", list(&times, MAX_NAMES))
+    format!(
+        "and no longer had it after its restarts at {}",
+        list(&times, MAX_NAMES)
+    )
 }
 
 /// Returns a sentence for each power failure that undid changes on the disk of `node`.
 fn describe_undone_changes(outages: &[&Outage], node: &str) -> impl Iterator<Item = String> {
     let faults = outages.iter().flat_map(|outage| &outage.faults);
     faults.filter_map(move |fault| {
-        let changes: Vec<String> = fault.undone(node).map(|change| change.to_string()).collect();
+        let changes: Vec<String> = fault.undone(node).collect();
         if changes.is_empty() {
             return None;
         }
-        Some(format!("In the power failure {}, {}", short(&fault.name), changes.join("; ")))
+        Some(format!(
+            "In the power failure {}, {}",
+            short(&fault.name),
+            changes.join("; ")
+        ))
     })
 }

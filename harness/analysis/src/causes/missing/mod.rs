@@ -41,7 +41,7 @@ pub(super) fn find(
         let mut nodes = classifier.classify(&path, &value.nodes);
         if let Some(cause) = nodes.iter().map(|evidence| evidence.cause).min() {
             nodes.retain(|evidence| evidence.cause == cause);
-            let cases = groups.entry((cause, value.kind.clone())).or_default();
+            let cases = groups.entry((cause, value.kind.into())).or_default();
             cases.push(Case { path, nodes });
         }
     }
@@ -61,7 +61,10 @@ pub(super) fn find(
             reason: cause.reason(),
             text: group.describe(),
             faults: group.fault_names(),
-            cases: cases.iter().map(|case| (kind.clone(), case.path.value_id)).collect(),
+            cases: cases
+                .iter()
+                .map(|case| (kind.clone(), case.path.value_id))
+                .collect(),
         });
     }
     causes
@@ -83,7 +86,8 @@ fn merge_incidental_restarts(groups: &mut Groups) {
                 .map(cause_without_restart)
                 .find(|&cause| groups.contains_key(&(cause, kind.clone())));
             if let Some(cause) = known {
-                case.nodes.retain(|evidence| cause_without_restart(evidence) == cause);
+                case.nodes
+                    .retain(|evidence| cause_without_restart(evidence) == cause);
                 for evidence in &mut case.nodes {
                     evidence.outages.clear();
                 }

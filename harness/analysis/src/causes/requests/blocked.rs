@@ -28,7 +28,9 @@ pub(super) struct PendingRequest {
 enum Fate {
     NoReply,
     /// One of them was dropped, by the named fault if there is one.
-    Dropped { fault: Option<String> },
+    Dropped {
+        fault: Option<String>,
+    },
 }
 
 /// Tracks the requests that each node may be waiting for.
@@ -89,7 +91,8 @@ impl WaitTracker {
             let earliest = requests
                 .into_values()
                 .filter(|request| {
-                    self.awaited.contains(&request.kind) || !self.not_awaited.contains(&request.kind)
+                    self.awaited.contains(&request.kind)
+                        || !self.not_awaited.contains(&request.kind)
                 })
                 .min_by_key(|request| request.sent);
             if let Some(request) = earliest {
@@ -102,7 +105,10 @@ impl WaitTracker {
 
 /// Returns `true` if a blocked node can produce the anomaly.
 pub(super) fn can_explain(anomaly: &Anomaly) -> bool {
-    matches!(anomaly.kind, AnomalyKind::Unresponsive | AnomalyKind::NoFinalRead)
+    matches!(
+        anomaly.kind,
+        AnomalyKind::Unresponsive | AnomalyKind::NoFinalRead
+    )
 }
 
 /// The anomaly of a node that is blocked on a request.

@@ -94,7 +94,11 @@ impl RequestAnalysis {
     }
 
     /// Attributes wrong sums to stale values that a service returned during the final read.
-    pub(super) fn stale_read_cause(&self, anomalies: &[Anomaly], history: &History) -> Option<Cause> {
+    pub(super) fn stale_read_cause(
+        &self,
+        anomalies: &[Anomaly],
+        history: &History,
+    ) -> Option<Cause> {
         self.services.stale_read_cause(anomalies, history)
     }
 }
@@ -204,7 +208,11 @@ mod tests {
                 write("n0", between),
                 write("n1", "[1,2,4]"),
             ]);
-            assert_eq!(!analysis.services.lost_updates.is_empty(), is_lost, "{between}");
+            assert_eq!(
+                !analysis.services.lost_updates.is_empty(),
+                is_lost,
+                "{between}"
+            );
         }
     }
 
@@ -212,7 +220,11 @@ mod tests {
     fn only_another_value_is_a_stale_read() {
         for (returned, is_stale) in [("[1]", true), ("[1, 2]", false)] {
             let analysis = analyze(&[write("n0", "[1,2]"), read("n1", returned)]);
-            assert_eq!(!analysis.services.stale_reads.is_empty(), is_stale, "{returned}");
+            assert_eq!(
+                !analysis.services.stale_reads.is_empty(),
+                is_stale,
+                "{returned}"
+            );
         }
     }
 }

@@ -99,7 +99,8 @@ impl ServiceTracker {
             }
             // Only the reply shows whether a cas took effect.
             ("cas", Some(value)) => {
-                self.writes.insert(message.request, PendingWrite { key, value });
+                self.writes
+                    .insert(message.request, PendingWrite { key, value });
             }
             ("write", Some(value)) => {
                 let location = Location::new(&message.server, &key);
@@ -108,7 +109,8 @@ impl ServiceTracker {
                     value: value.clone(),
                     time,
                 };
-                self.writes.insert(message.request, PendingWrite { key, value });
+                self.writes
+                    .insert(message.request, PendingWrite { key, value });
                 self.check_for_lost_update(&location, &write);
                 self.store(location, write);
             }
@@ -138,7 +140,9 @@ impl ServiceTracker {
     pub(super) fn on_reply_delivered(&mut self, reply: RpcMessage) {
         // A writer has seen its own write.
         if let Some(write) = self.writes.remove(&reply.request)
-            && let Some(current) = self.stored.get_mut(&Location::new(&reply.server, &write.key))
+            && let Some(current) = self
+                .stored
+                .get_mut(&Location::new(&reply.server, &write.key))
             && current.write.value == write.value
         {
             current.seen_by.insert(reply.request.sender);
@@ -271,7 +275,11 @@ impl ServiceFindings {
         })
     }
 
-    pub(super) fn stale_read_cause(&self, anomalies: &[Anomaly], history: &History) -> Option<Cause> {
+    pub(super) fn stale_read_cause(
+        &self,
+        anomalies: &[Anomaly],
+        history: &History,
+    ) -> Option<Cause> {
         let explained = positions(anomalies, |anomaly| {
             self.stale_read_behind(anomaly, history).is_some()
         });

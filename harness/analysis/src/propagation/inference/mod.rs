@@ -127,7 +127,13 @@ impl InferencePass<'_> {
         };
 
         let sender = self.endpoints.kind(src);
-        if !scan(body, sender, self.added, &mut self.fields, &mut self.candidates) {
+        if !scan(
+            body,
+            sender,
+            self.added,
+            &mut self.fields,
+            &mut self.candidates,
+        ) {
             return None;
         }
         self.learner.on_send(src, &self.candidates);

@@ -14,7 +14,17 @@ use crate::propagation::endpoints::EndpointKind;
 use crate::propagation::values::{AddedValues, plain_integer};
 
 /// The keys whose contents are skipped.
-const SKIPPED: [&str; 9] = ["msg_id", "in_reply_to", "id", "offset", "src", "dest", "time", "timestamp", "ts"];
+const SKIPPED: [&str; 9] = [
+    "msg_id",
+    "in_reply_to",
+    "id",
+    "offset",
+    "src",
+    "dest",
+    "time",
+    "timestamp",
+    "ts",
+];
 
 /// A number or string in a message body.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -9,8 +9,10 @@ use std::collections::BTreeMap;
 use std::io::{self, BufRead as _, BufReader, BufWriter, Write as _};
 
 use swelkie_checkers::{Metric, Validity};
+use swelkie_engine::journal::{EventType, HistoryRecord, OperationEvent};
+use swelkie_faults::{FaultEdge, FaultKind};
 use swelkie_store::ExitStatus;
-use swelkie_store::archive::{Archive, HistoryLine};
+use swelkie_store::archive::Archive;
 use swelkie_store::regular_file;
 use swelkie_store::report::Report;
 
@@ -184,33 +186,36 @@ pub fn write_history(archive: &Archive) -> io::Result<()> {
     // Recovery reads each node repeatedly, but Jepsen's checkers expect one final read.
     let mut final_reads = BTreeMap::new();
     for_each_line(archive, |line| {
-        if line.recovery && line.kind == "invoke" && line.f == "read" {
+        if let HistoryRecord::Operation(line) = line
+            && line.recovery
+            && line.kind == EventType::Invoke
+            && line.f == "read"
+        {
             final_reads.insert(line.node.to_string(), line.op);
         }
         Ok(())
     })?;
     let faults = archive.report.faults.iter();
-    let actions: BTreeMap<&str, &str> = faults
-        .map(|fault| (&*fault.name, &*fault.scope.action))
+    let actions: BTreeMap<&str, FaultKind> = faults
+        .map(|fault| (&*fault.name, fault.scope.action))
         .collect();
     let mut out = BufWriter::new(regular_file::create(
         &archive.directory.join("history.edn"),
     )?);
     let mut index = 0_u64;
     for_each_line(archive, |line| {
-        let event = Map::default()
-            .with(":index", index)
-            .with(":time", line.time)
-            .with(":type", keyword(&line.kind));
-        let event = match &line.fault {
-            Some(name) => {
-                let action = actions.get(&**name).unwrap_or(&"fault");
+        let event = Map::default().with(":index", index);
+        let event = match line {
+            HistoryRecord::Fault(fault) => {
+                let kind = actions.get(&*fault.name).copied();
                 event
+                    .with(":time", fault.time)
+                    .with(":type", ":info")
                     .with(":process", ":nemesis")
-                    .with(":f", keyword(&nemesis_function(action, line.f == "begin")))
-                    .with(":value", edn::from_json(line.value.get()))
+                    .with(":f", keyword(&nemesis_function(kind, fault.edge)))
+                    .with(":value", edn::string(&fault.summary))
             }
-            None => {
+            HistoryRecord::Operation(line) => {
                 let is_final = final_reads.get(&*line.node) == Some(&line.op);
                 with_operation(event, line, is_final)
             }
@@ -223,38 +228,46 @@ pub fn write_history(archive: &Archive) -> io::Result<()> {
 
 fn for_each_line(
     archive: &Archive,
-    mut visit: impl FnMut(&HistoryLine) -> io::Result<()>,
+    mut visit: impl FnMut(&HistoryRecord) -> io::Result<()>,
 ) -> io::Result<()> {
-    let file = regular_file::open(&archive.directory.join("history.jsonl"))?;
+    let file = archive.history_file()?;
     for line in BufReader::new(file).split(b'\n') {
         // The last line is truncated if the disk filled up.
-        if let Some(line) = HistoryLine::parse(&line?) {
+        if let Some(line) = HistoryRecord::parse(&line?) {
             visit(&line)?;
         }
     }
     Ok(())
 }
 
-/// Returns Jepsen's name for the start or end of a fault.
-fn nemesis_function(action: &str, is_start: bool) -> String {
-    match (action, is_start) {
-        ("kill" | "pause", true) => action.to_owned(),
-        ("kill", false) => "start".to_owned(),
-        ("pause", false) => "resume".to_owned(),
-        (_, true) => format!("start-{action}"),
-        (_, false) => format!("stop-{action}"),
+/// Returns Jepsen's name for the start or end of a fault, whose kind may be unknown.
+fn nemesis_function(kind: Option<FaultKind>, edge: FaultEdge) -> String {
+    let name = match kind {
+        // Jepsen does not distinguish one-way partitions.
+        Some(FaultKind::OneWay) => FaultKind::Partition.name(),
+        Some(kind) => kind.name(),
+        None => "fault",
+    };
+    match (kind, edge) {
+        (Some(FaultKind::Kill | FaultKind::Pause), FaultEdge::Start) => name.to_owned(),
+        (Some(FaultKind::Kill), FaultEdge::End) => "start".to_owned(),
+        (Some(FaultKind::Pause), FaultEdge::End) => "resume".to_owned(),
+        (_, FaultEdge::Start) => format!("start-{name}"),
+        (_, FaultEdge::End) => format!("stop-{name}"),
     }
 }
 
 /// Adds the fields of a client's event. Those after `:final?` are for `swelkie check`.
-fn with_operation(event: Map, line: &HistoryLine, is_final: bool) -> Map {
+fn with_operation(event: Map, line: &OperationEvent, is_final: bool) -> Map {
     let value = match &*line.f {
-        "txn" | "send" | "poll" => edn::from_steps(line.value.get()),
-        _ => edn::from_json(line.value.get()),
+        "txn" | "send" | "poll" => edn::from_steps(line.value),
+        _ => edn::from_json(line.value),
     };
     let error = line.error.as_ref();
     let error = error.map(|(kind, text)| format!("[{} {}]", keyword(kind), edn::string(text)));
     event
+        .with(":time", line.time)
+        .with(":type", keyword(line.kind.as_str()))
         .with(":process", line.process)
         .with(":f", keyword(&line.f))
         .with(":value", value)

@@ -101,7 +101,7 @@ pub(super) fn describe_drops(dropped: &DropGroup) -> String {
     format!(
         "{} dropped: {}{by}, {first}from {}, {when}",
         counted(dropped.count, "message", "messages"),
-        safe(&dropped.reason),
+        dropped.reason.as_str(),
         safe(dropped.from.as_str())
     )
 }
