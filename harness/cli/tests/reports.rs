@@ -470,3 +470,14 @@ fn report_command_writes_file_and_validates_arguments() {
     }
     insta::assert_snapshot!(redact(&messages.join("\n")));
 }
+
+#[test]
+fn run_that_ends_at_time_zero_is_finished() {
+    let run = Run::sim("echo", "echo").with(|options| options.time_limit = Duration::ZERO);
+    let report = run.report();
+    assert_eq!(report.milestones.end.nanos(), 0);
+
+    let archive = Archive::open(report.run.directory.as_ref().unwrap()).unwrap();
+    assert_eq!(archive.state, swelkie_store::archive::RunState::Unknown);
+    assert_eq!(archive.report.headline, report.headline);
+}

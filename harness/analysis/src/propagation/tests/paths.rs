@@ -396,7 +396,7 @@ fn path_records_incarnations_duplicates_and_drops() {
         [("c1", "n0", 10, 0, None), ("n0", "n1", 40, 1, Some(0))]
     );
     let before = &path.arrivals[1].dropped_before[0];
-    assert_eq!((&*before.reason, before.count), ("partition", 1));
+    assert_eq!((before.reason.as_str(), before.count), ("partition", 1));
     let n1 = &path.endpoints[1];
     assert_eq!(
         (n1.has_value(), n1.redundant_deliveries, n1.in_flight),
