@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use swelkie_protocol::{Seed, Time};
 
-use super::message::Feedback;
-use super::{Contact, Monger};
+use super::Monger;
+use super::message::{Contact, Feedback};
 use crate::strategy::probe::Probe;
 use crate::strategy::{Names as _, Rumor};
-use crate::testing::{Cluster, Mean, StrategyCluster};
+use crate::testing::{Cluster, Mean, StrategyCluster, test_size};
 
 const CYCLE: Duration = Duration::from_millis(100);
 
@@ -56,7 +56,9 @@ fn pushes_hot_rumors_until_counter_expires() {
             &[5]
         };
         assert_eq!(message, format!("{:?}", call(rumors, false)));
-        let unnecessary: Vec<u32> = (rumors.iter().copied())
+        let unnecessary: Vec<u32> = rumors
+            .iter()
+            .copied()
             .filter(|rumor| !needed.contains(rumor))
             .collect();
         let feedback = answer(&probe, &[], needed, &unnecessary);
@@ -170,16 +172,24 @@ fn json_values_spread_only_while_hot() {
     assert!((0..9).all(|node| cluster.read_value(node, "value") == all));
     // Half of the nodes restart and lose the value. It is no longer hot, so they never regain it.
     for node in 0..5 {
-        cluster.restart(node, false);
+        cluster.restart(node);
     }
     cluster.run_for(Duration::from_secs(5));
     assert_eq!(cluster.read(0, "value"), [0i64; 0]);
 }
 
+/// Returns the number of the cycle in which the last node learned the rumor.
+fn last_cycle(cluster: &StrategyCluster<Monger>) -> f64 {
+    (cluster.last_delivery().nanos() / CYCLE.as_nanos() as u64) as f64
+}
+
 /// Returns each trial's residue, traffic (rumors sent per node) and cycle of the last delivery.
-fn measure(spec: &str, size: u32) -> [Vec<f64>; 3] {
-    let mut samples = [const { Vec::new() }; 3];
-    for trial in 0..TRIALS {
+fn measure(spec: &str, size: u32, trials: u64) -> [Vec<f64>; 3] {
+    let mut residues = Vec::new();
+    let mut traffic = Vec::new();
+    let mut last_cycles = Vec::new();
+
+    for trial in 0..trials {
         let mut cluster = StrategyCluster::<Monger>::from_spec(spec, size, Seed(trial).child(spec));
         cluster.broadcast(0, 0);
         // The epidemic is over once no rumor has been sent for 20 cycles.
@@ -193,34 +203,29 @@ fn measure(spec: &str, size: u32) -> [Vec<f64>; 3] {
                 0
             };
         }
-        let n = f64::from(size);
-        let last = cluster
-            .nodes
-            .deliveries
-            .last()
-            .expect("the origin delivers")
-            .0;
-        samples[0].push(1.0 - cluster.reached(0) as f64 / n);
-        samples[1].push(cluster.nodes.rumors_sent as f64 / n);
-        samples[2].push((last.nanos() / CYCLE.as_nanos() as u64) as f64);
+
+        let nodes = f64::from(size);
+        residues.push(1.0 - cluster.reached(0) as f64 / nodes);
+        traffic.push(cluster.nodes.rumors_sent as f64 / nodes);
+        last_cycles.push(last_cycle(&cluster));
     }
-    samples
+    [residues, traffic, last_cycles]
 }
 
 /// A published value, and the magnitude of its last digit.
 type Published = (f64, f64);
 
-fn assert_table(spec: &str, rows: &[(u32, [Published; 3])]) {
+fn assert_table(spec: &str, trials: u64, rows: &[(u32, [Published; 3])]) {
     for (k, targets) in rows {
         let spec = format!("rumor:{spec},k={k}");
-        let samples = measure(&spec, 1000);
+        let samples = measure(&spec, 1000, trials);
         for ((name, values), (target, digit)) in
             ["s", "m", "t_last"].iter().zip(samples).zip(targets)
         {
             let mut mean = Mean::from_samples(&values);
             if *name == "s" {
                 // A tiny residue may never be observed, so use at least the Poisson error.
-                mean.error = mean.error.max((target / 1000.0 / TRIALS as f64).sqrt());
+                mean.error = mean.error.max((target / 1000.0 / trials as f64).sqrt());
             }
             println!(
                 "{spec} {name} {:.6} ± {:.6}, published {target}",
@@ -235,6 +240,7 @@ fn assert_table(spec: &str, rows: &[(u32, [Published; 3])]) {
 fn push_feedback_counter_matches_table_1() {
     assert_table(
         "direction=push,interest=feedback,loss=counter",
+        test_size(12, TRIALS),
         &[
             (1, [(0.18, 0.01), (1.7, 0.1), (16.8, 0.1)]),
             (2, [(0.037, 0.001), (3.3, 0.1), (16.9, 0.1)]),
@@ -252,6 +258,7 @@ fn push_blind_coin_matches_table_2() {
     // s = e^(−m), which gives residues of 0.0198 and 0.00698.
     assert_table(
         "direction=push,interest=blind,loss=coin",
+        TRIALS,
         &[
             (1, [(0.96, 0.01), (0.04, 0.01), (38.0, 1.0)]),
             (2, [(0.20, 0.01), (1.6, 0.1), (33.0, 1.0)]),
@@ -266,6 +273,7 @@ fn push_blind_coin_matches_table_2() {
 fn pull_feedback_counter_matches_table_3() {
     assert_table(
         "direction=pull,interest=feedback,loss=counter",
+        test_size(5, TRIALS),
         &[
             (1, [(0.031, 0.001), (2.7, 0.1), (17.6, 0.1)]),
             (2, [(5.8e-4, 1e-5), (4.5, 0.1), (15.4, 0.1)]),
@@ -283,7 +291,7 @@ fn si_epidemic_rounds_match_theory() {
     ] {
         for (size, target) in [100, 1000].into_iter().zip(rounds) {
             let spec = format!("rumor:direction={direction},k=0");
-            let rounds: Vec<f64> = (0..TRIALS)
+            let rounds: Vec<f64> = (0..test_size(12, TRIALS))
                 .map(|trial| {
                     let mut cluster =
                         StrategyCluster::<Monger>::from_spec(&spec, size, Seed(trial));
@@ -291,13 +299,7 @@ fn si_epidemic_rounds_match_theory() {
                     while cluster.nodes.deliveries.len() < size as usize {
                         cluster.run_for(CYCLE);
                     }
-                    let last = cluster
-                        .nodes
-                        .deliveries
-                        .last()
-                        .expect("the origin delivers")
-                        .0;
-                    (last.nanos() / CYCLE.as_nanos() as u64) as f64
+                    last_cycle(&cluster)
                 })
                 .collect();
             let mean = Mean::from_samples(&rounds);
@@ -307,32 +309,36 @@ fn si_epidemic_rounds_match_theory() {
     }
 }
 
+/// Returns −ln s / m for the residue s and the accepted calls per node m. Random pushes achieve 1.
+fn efficiency(options: &str) -> f64 {
+    let spec = format!("rumor:interest=blind,loss=coin,k=4,{options}");
+    let mut missed = 0.0;
+    let mut accepted = 0.0;
+
+    for trial in 0..TRIALS {
+        let mut cluster = StrategyCluster::<Monger>::from_spec(&spec, 1000, Seed(trial));
+        cluster.broadcast(0, 0);
+        cluster.run_for(CYCLE * 300);
+        assert!(cluster.is_idle());
+
+        missed += 1000.0 - cluster.reached(0) as f64;
+        // The blind variant sends no feedback, so every message without a rumor is a rejection.
+        let rejected = cluster.sent() - cluster.nodes.rumors_sent;
+        accepted += (cluster.nodes.rumors_sent - rejected) as f64;
+    }
+
+    let nodes = 1000.0 * TRIALS as f64;
+    -(missed / nodes).ln() / (accepted / nodes)
+}
+
 #[test]
 fn connection_limit_and_hunting_reduce_residue() {
     // Section 1.4 of the paper: accepted calls reach distinct nodes, so for the same number of
     // calls the residue is less than the e^(−m) of random pushes. With hunting, the calls
     // approach a permutation of the nodes.
-    let efficiency = |options: &str| {
-        let spec = format!("rumor:interest=blind,loss=coin,k=4,{options}");
-        let (mut missed, mut accepted) = (0.0, 0.0);
-        for trial in 0..TRIALS {
-            let mut cluster = StrategyCluster::<Monger>::from_spec(&spec, 1000, Seed(trial));
-            cluster.broadcast(0, 0);
-            cluster.run_for(CYCLE * 300);
-            assert!(cluster.is_idle());
-            missed += 1000.0 - cluster.reached(0) as f64;
-            // The blind variant sends no feedback, so every message without a rumor is a rejection.
-            let rejected = cluster.sent() - cluster.nodes.rumors_sent;
-            accepted += (cluster.nodes.rumors_sent - rejected) as f64;
-        }
-        let nodes = 1000.0 * TRIALS as f64;
-        -(missed / nodes).ln() / (accepted / nodes)
-    };
-    let (unlimited, limited, hunting) = (
-        efficiency("limit=0"),
-        efficiency("limit=1"),
-        efficiency("limit=1,hunt=9"),
-    );
+    let unlimited = efficiency("limit=0");
+    let limited = efficiency("limit=1");
+    let hunting = efficiency("limit=1,hunt=9");
     println!("-ln s / m: {unlimited:.3}, with a limit {limited:.3}, hunting {hunting:.3}");
     assert!((unlimited - 1.0).abs() < 0.03, "{unlimited}");
     assert!(limited > 1.1 && hunting > limited + 0.03);

@@ -5,10 +5,12 @@ use swelkie_protocol::Seed;
 use super::*;
 use crate::registry;
 use crate::strategy::probe::Probe;
-use crate::testing::{Cluster, LATENCY, Mean, StrategyCluster};
+use crate::testing::{Cluster, LATENCY, Mean, StrategyCluster, test_size};
 
-/// The number of trials per measurement. An optimized build can afford more.
-const TRIALS: u64 = if cfg!(debug_assertions) { 50 } else { 1000 };
+/// Returns the number of trials per measurement. An optimized build can afford more.
+fn trials() -> u64 {
+    test_size(15, if cfg!(debug_assertions) { 50 } else { 1000 })
+}
 
 #[test]
 fn links_are_retried_and_symmetric() {
@@ -67,13 +69,12 @@ fn restarted_node_catches_up() {
         registry::build("views").expect("the spec is valid")
     });
     for value in 0..20 {
-        let body = format!(r#"{{"type":"broadcast","message":{value}}}"#);
-        cluster.request(value % 9, &body);
+        cluster.broadcast(value % 9, value);
     }
     cluster.run_for(Duration::from_secs(1));
     let all: Vec<i64> = (0..20).collect();
     for node in 0..9 {
-        cluster.restart(node, false);
+        cluster.restart(node);
         cluster.run_for(Duration::from_secs(1));
         assert_eq!(cluster.read(node, "value"), all, "n{node}");
     }
@@ -100,17 +101,19 @@ fn run_broadcasts(
 #[test]
 fn two_picks_cost_three_messages_per_node() {
     for (size, hops) in [(25, 3.8), (100, 5.3), (1000, 7.7), (10_000, 10.0)] {
-        let (mut messages, mut last) = (Vec::new(), Vec::new());
-        let trials = (TRIALS * 1000 / u64::from(size)).clamp(4, 1000);
+        let mut messages = Vec::new();
+        let mut last = Vec::new();
+        let trials = (trials() * 1000 / u64::from(size)).clamp(4, 1000);
         for seed in 0..trials {
             let cluster = run_broadcasts("views", size, 1, 0.0, seed);
             assert_eq!(cluster.reached(0), size as usize, "n = {size}, seed {seed}");
             messages.push(cluster.nodes.rumors_sent as f64 / f64::from(size));
-            let elapsed =
-                cluster.nodes.deliveries.last().unwrap().0 - cluster.nodes.deliveries[0].0;
+            let elapsed = cluster.last_delivery() - cluster.nodes.deliveries[0].0;
             last.push((elapsed.as_nanos() / LATENCY.as_nanos()) as f64);
         }
-        let (messages, last) = (Mean::from_samples(&messages), Mean::from_samples(&last));
+
+        let messages = Mean::from_samples(&messages);
+        let last = Mean::from_samples(&last);
         println!("n = {size}, {trials} trials: messages {messages:?}, hops {last:?}");
         // In a larger cluster, fewer links are picked by both ends.
         let links = 2.0 - 2.0 / f64::from(size - 1);
@@ -124,33 +127,36 @@ fn two_picks_cost_three_messages_per_node() {
 fn more_picks_mask_message_loss() {
     for (picks, target) in [(2, 0.68), (3, 0.992), (4, 0.9997)] {
         let spec = format!("views:picks={picks}");
-        let reached: Vec<f64> = (0..TRIALS)
+        let reached: Vec<f64> = (0..trials())
             .map(|seed| {
                 let cluster = run_broadcasts(&spec, 1000, 1, 0.05, seed);
                 f64::from(cluster.reached(0) == 1000)
             })
             .collect();
         let mut mean = Mean::from_samples(&reached);
-        mean.error = f64::sqrt(target * (1.0 - target) / TRIALS as f64);
+        mean.error = f64::sqrt(target * (1.0 - target) / trials() as f64);
         println!("{picks} picks: {mean:?}, target {target}");
         mean.assert_near(target, 0.01, &spec);
     }
 }
 
+/// Broadcasts 8 rumors among 200 nodes, and returns the nodes that each rumor missed.
+fn missed(spec: &str) -> Vec<Vec<Peer>> {
+    let cluster = run_broadcasts(spec, 200, 8, 0.0, 1);
+    let known = &cluster.nodes.known;
+    (0..8)
+        .map(Rumor)
+        .map(|rumor| {
+            (0..200)
+                .map(Peer)
+                .filter(|&peer| !known.contains(peer, rumor))
+                .collect()
+        })
+        .collect()
+}
+
 #[test]
 fn directed_views_miss_same_nodes_until_redrawn() {
-    let missed = |spec: &str| {
-        let cluster = run_broadcasts(spec, 200, 8, 0.0, 1);
-        (0..8)
-            .map(|rumor| {
-                let received = |peer: &Peer| {
-                    let mut all = cluster.nodes.deliveries.iter();
-                    all.any(|(_, id, delivered)| id == peer && delivered.0 == rumor)
-                };
-                (0..200).map(Peer).filter(|peer| !received(peer)).collect()
-            })
-            .collect::<Vec<Vec<Peer>>>()
-    };
     let never = missed("views:links=directed");
     assert!(!never[0].is_empty());
     assert!(never.iter().all(|peers| *peers == never[0]));
