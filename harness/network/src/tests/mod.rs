@@ -18,6 +18,15 @@ const SERVICE: u32 = 5;
 const CLIENT: u32 = 6;
 pub(crate) const MS: u64 = 1_000_000;
 
+/// Returns the number of cases for a property test, which is small unless CI asks for more.
+pub(crate) fn proptest_cases() -> u32 {
+    if std::env::var_os("SWELKIE_FULL_TESTS").is_some() {
+        512
+    } else {
+        64
+    }
+}
+
 fn ms(millis: u64) -> Duration {
     Duration::from_millis(millis)
 }
@@ -28,9 +37,9 @@ fn at(millis: u64) -> Time {
 
 fn set(endpoints: &[u32]) -> EndpointSet {
     let mut set = EndpointSet::empty(LAYOUT);
-    endpoints
-        .iter()
-        .for_each(|&endpoint| set.insert(Endpoint(endpoint)));
+    for &endpoint in endpoints {
+        set.insert(Endpoint(endpoint));
+    }
     set
 }
 
