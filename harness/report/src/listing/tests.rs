@@ -1,7 +1,6 @@
 use std::time::{Duration, SystemTime};
 
 use swelkie_checkers::Validity;
-use swelkie_protocol::Time;
 use swelkie_store::ExitStatus;
 use swelkie_store::archive::{Archive, ErrorKind};
 use swelkie_store::report::{PlanSummary, Report, RunInfo};

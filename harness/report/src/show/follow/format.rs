@@ -17,7 +17,7 @@ pub(super) fn describe_drops(dropped: &DropGroup) -> String {
     let messages = counted(dropped.count, "message", "messages");
     let reason = match &dropped.fault {
         Some(fault) => format!("{} by {}", dropped.reason.as_str(), safe(fault)),
-        None => dropped.reason.as_str(),
+        None => dropped.reason.as_str().to_owned(),
     };
     let which = if dropped.count > 1 { "the first " } else { "" };
     let sender = safe(dropped.from.as_str());
