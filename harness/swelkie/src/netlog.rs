@@ -67,7 +67,7 @@ impl NetLog {
                 )),
             },
             Event::Omit(omission) => Some(format!("from now on, {omission}")),
-            Event::Deliver(_) | Event::Duplicate | Event::Drop { .. } => {
+            Event::Deliver(_) | Event::Duplicate { .. } | Event::Drop { .. } => {
                 self.in_flight.update(record);
                 None
             }
