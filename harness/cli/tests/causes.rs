@@ -69,7 +69,7 @@ fn assert_causes_cover_anomalies(report: &Report) {
     for cause in &report.causes {
         (cause.anomalies.iter()).for_each(|&index| cause_counts[index] += 1);
         for (kind, count) in &cause.cases {
-            *cases.entry(kind).or_default() += count;
+            *cases.entry(kind.as_str()).or_default() += count;
         }
     }
     assert!(cause_counts.iter().all(|&causes| causes == 1), "{json}");

@@ -77,7 +77,9 @@ impl Cluster {
     /// Returns `true` if a fault or the harness may have affected a request to `node` since `since`.
     pub(crate) fn was_disturbed_since(&self, node: usize, since: Time) -> bool {
         self.fleet.was_affected_since(node, since)
-            || self.nemesis.affected_links_since(node, since, &self.network)
+            || self
+                .nemesis
+                .affected_links_since(node, since, &self.network)
             || self.last_suspension.is_some_and(|time| time >= since)
     }
 

@@ -99,7 +99,9 @@ impl Rate {
     pub(crate) fn interval(self, uniform: f64) -> Duration {
         match self {
             // Without a minimum of 1 ns, virtual time would never advance.
-            Rate::PerSecond(rate) => Duration::from_secs_f64((2.0 * uniform / rate).clamp(1e-9, 1e9)),
+            Rate::PerSecond(rate) => {
+                Duration::from_secs_f64((2.0 * uniform / rate).clamp(1e-9, 1e9))
+            }
             Rate::Max => Duration::ZERO,
         }
     }

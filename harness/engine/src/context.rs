@@ -110,6 +110,6 @@ impl Context {
     /// Records that the message with this `id` was dropped, although no fault applied to it.
     pub(crate) fn record_drop(&mut self, now: Time, id: u64, reason: DropReason) {
         self.traffic.record_drop(reason);
-        self.journal.record_drop(now, id, reason.as_str());
+        self.journal.record_drop(now, id, reason);
     }
 }

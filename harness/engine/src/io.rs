@@ -210,12 +210,20 @@ impl Input {
     pub(crate) fn incarnation(&self) -> Option<(usize, u32)> {
         match *self {
             Input::Started { node, incarnation }
-            | Input::SpawnFailed { node, incarnation, .. }
-            | Input::DiscardedLine { node, incarnation, .. }
-            | Input::PartialLine { node, incarnation, .. }
+            | Input::SpawnFailed {
+                node, incarnation, ..
+            }
+            | Input::DiscardedLine {
+                node, incarnation, ..
+            }
+            | Input::PartialLine {
+                node, incarnation, ..
+            }
             | Input::StdoutClosed { node, incarnation }
             | Input::StdinClosed { node, incarnation }
-            | Input::Exited { node, incarnation, .. } => Some((node, incarnation)),
+            | Input::Exited {
+                node, incarnation, ..
+            } => Some((node, incarnation)),
             _ => None,
         }
     }

@@ -72,7 +72,7 @@
 //! | `lifecycle` | starts, initializes, pauses and kills nodes |
 //! | `messaging` | parses, addresses and counts messages |
 //! | [`services`] | implements `lin-kv`, `seq-kv`, `lww-kv` and `lin-tso` |
-//! | `journal` | formats operations and messages as JSON lines |
+//! | [`journal`] | formats operations and messages as JSON lines |
 //! | [`storm`], `schema`, `violations` | detect message storms and protocol violations |
 //! | `diagnostics` | emits [`tracing`] events, which do not affect the run |
 //! | `config`, `io`, `stage`, `outcome` | define the types that a driver passes in and receives |
@@ -84,7 +84,7 @@ mod context;
 mod diagnostics;
 mod engine;
 mod io;
-mod journal;
+pub mod journal;
 mod lifecycle;
 mod messaging;
 mod nemesis;

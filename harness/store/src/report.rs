@@ -2,16 +2,16 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
+use std::fmt::Write as _;
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 use swelkie_checkers::node_assertions::NodeAssertion;
 use swelkie_checkers::{Anomaly, Metrics, Validity};
 use swelkie_engine::{FaultRecord, Milestones, ViolationKind};
-use swelkie_protocol::Time;
 
 use crate::ExitStatus;
-pub use crate::cause::{Cause, format_count};
+pub use crate::cause::{Cause, Reason, format_count};
 use crate::metric_catalog;
 
 /// The format version of `results.json` that this crate writes and reads.
@@ -31,6 +31,19 @@ pub enum ParseError {
     UnsupportedVersion(u32),
 }
 
+/// The part of a report that every format version has.
+#[derive(Deserialize)]
+struct Versioned {
+    version: u32,
+}
+
+fn check_version(version: u32) -> Result<(), ParseError> {
+    if version != VERSION {
+        return Err(ParseError::UnsupportedVersion(version));
+    }
+    Ok(())
+}
+
 /// The report of a run, which is serialized as `results.json`.
 ///
 /// In simulation, every field except `run` is deterministic for a given seed.
@@ -38,6 +51,9 @@ pub enum ParseError {
 pub struct Report {
     /// The format version, [`VERSION`].
     pub version: u32,
+    /// `true` for the [placeholder](Report::in_progress) of a run that has not finished.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub in_progress: bool,
     /// The verdict.
     pub validity: Validity,
     /// A one-line summary of the verdict.
@@ -167,8 +183,11 @@ impl ViolationReport {
     #[must_use]
     pub fn rejected_by_maelstrom(violations: &[ViolationReport]) -> Vec<&str> {
         let rejected = ViolationKind::REJECTED_BY_MAELSTROM.map(ViolationKind::as_str);
-        let kinds = violations.iter().map(|violation| &*violation.kind);
-        let mut kinds: Vec<&str> = kinds.filter(|kind| rejected.contains(kind)).collect();
+        let mut kinds: Vec<&str> = violations
+            .iter()
+            .map(|violation| &*violation.kind)
+            .filter(|kind| rejected.contains(kind))
+            .collect();
         kinds.dedup();
         kinds
     }
@@ -269,6 +288,7 @@ impl Report {
     pub fn in_progress(plan: PlanSummary, run: RunInfo) -> Report {
         Report {
             version: VERSION,
+            in_progress: true,
             validity: Validity::Unknown,
             headline: "the run has not finished: it is in progress, or Swelkie was killed"
                 .to_owned(),
@@ -294,23 +314,20 @@ impl Report {
     /// # Errors
     /// Returns an error if the input is not a report, or if its version is not [`VERSION`].
     pub fn from_json(json: &[u8]) -> Result<Report, ParseError> {
-        #[derive(Deserialize)]
-        struct Versioned {
-            version: u32,
-        }
         let json = str::from_utf8(json)?;
-        let parsed = serde_json::from_str::<Report>(json);
-        // A report of another version may not parse, but its version is the more useful error.
-        let version = match &parsed {
-            Ok(report) => Some(report.version),
-            Err(_) => serde_json::from_str(json)
-                .ok()
-                .map(|Versioned { version }| version),
+        let mut report: Report = match serde_json::from_str(json) {
+            Ok(report) => report,
+            Err(error) => {
+                // A report of another version may not parse, but its version is the better error.
+                if let Ok(Versioned { version }) = serde_json::from_str(json) {
+                    check_version(version)?;
+                }
+                return Err(error.into());
+            }
         };
-        if let Some(version) = version.filter(|&version| version != VERSION) {
-            return Err(ParseError::UnsupportedVersion(version));
-        }
-        let mut report = parsed?;
+        check_version(report.version)?;
+
+        // JSON does not distinguish durations from other numbers.
         if let Ok(workload) =
             swelkie_workloads::registry::build(&report.plan.workload, &Default::default())
         {
@@ -328,14 +345,14 @@ impl Report {
         if self.exit_status == ExitStatus::Success {
             return;
         }
-        let causes = self
-            .causes
-            .iter()
-            .map(|cause| format!("\n  {}", cause.description(&self.anomalies)));
-        let location = self.run.report.as_ref().or(self.run.directory.as_ref());
-        let location = location.map(|path| format!("\n  report: {}", path.display()));
-        let details: String = causes.chain(location).collect();
-        panic!("{:?}: {}{details}", self.validity, self.headline);
+        let mut message = format!("{:?}: {}", self.validity, self.headline);
+        for cause in &self.causes {
+            let _ = write!(message, "\n  {}", cause.description(&self.anomalies));
+        }
+        if let Some(path) = self.run.report.as_ref().or(self.run.directory.as_ref()) {
+            let _ = write!(message, "\n  report: {}", path.display());
+        }
+        panic!("{message}");
     }
 
     /// Returns the causes that make the run invalid, most important first.
@@ -357,6 +374,6 @@ impl Report {
     /// Returns `true` if the run finished with any verdict, and `false` for a placeholder report.
     #[must_use]
     pub fn is_finished(&self) -> bool {
-        self.milestones.end != Time::ZERO || self.exit_status != ExitStatus::Inconclusive
+        !self.in_progress
     }
 }

@@ -23,6 +23,6 @@ pub use convergence::LateConvergence;
 pub(crate) use operations::{Operations, ReplyOutcome};
 pub(crate) use pacer::Pacer;
 pub(crate) use programs::{ClientPrograms, FinalStep, ProgramConfig};
-pub(crate) use progress::{ProgressConfig, ProgressPhase};
 pub use progress::{Excuse, ProgressRecord};
+pub(crate) use progress::{ProgressConfig, ProgressPhase};
 pub(crate) use recovery::RecoveryPhase;

@@ -176,7 +176,12 @@ impl Slots {
     }
 
     /// Marks an operation as in flight until `deadline`.
-    pub(super) fn start_operation(&mut self, slot: usize, pending: PendingOperation, deadline: Time) {
+    pub(super) fn start_operation(
+        &mut self,
+        slot: usize,
+        pending: PendingOperation,
+        deadline: Time,
+    ) {
         let op = pending.op;
         self.timeouts.push_back(Timeout { deadline, slot, op });
         if let Some(position) = self.free.iter().position(|&free| free == slot) {

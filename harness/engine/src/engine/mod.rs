@@ -192,7 +192,9 @@ impl Engine {
                 self.cluster
                     .observe_crash_point(now, node, point, &file, &self.cx);
             }
-            Input::ChangesUndone { node, undone } => self.cluster.nemesis.note_undone(node, &undone),
+            Input::ChangesUndone { node, undone } => {
+                self.cluster.nemesis.note_undone(node, &undone)
+            }
             Input::Suspended { duration } => {
                 diagnostics::log_suspension(now, duration);
                 self.cluster.last_suspension = Some(now);
@@ -246,7 +248,9 @@ impl Engine {
             _ if !fleet.is_current(node, incarnation) => {}
             Input::Started { .. } => fleet.on_started(now, node, cx),
             Input::SpawnFailed { error, .. } => fleet.on_spawn_failed(now, node, &error, cx),
-            Input::PartialLine { prefix, len, .. } => fleet.on_partial_line(now, node, &prefix, len),
+            Input::PartialLine { prefix, len, .. } => {
+                fleet.on_partial_line(now, node, &prefix, len)
+            }
             Input::DiscardedLine {
                 prefix,
                 len,

@@ -219,8 +219,7 @@ impl Engine {
         let cx = &mut self.cx;
         let names = (cx.directory.name(src), cx.directory.name(dest));
         let fault = self.cluster.nemesis.name(fault);
-        cx.journal
-            .record_fault_drop(now, id, names, reason.as_str(), fault);
+        cx.journal.record_fault_drop(now, id, names, reason, fault);
         cx.traffic.record_drop(reason);
     }
 

@@ -12,7 +12,9 @@ use swelkie_checkers::Phase;
 use swelkie_protocol::Time;
 
 use super::Engine;
-use crate::clients::{ClientPrograms, FinalStep, LateConvergence, ProgressConfig, ProgressPhase, RecoveryPhase};
+use crate::clients::{
+    ClientPrograms, FinalStep, LateConvergence, ProgressConfig, ProgressPhase, RecoveryPhase,
+};
 use crate::config::{Config, Recovery};
 use crate::diagnostics;
 use crate::io::Output;
@@ -274,7 +276,11 @@ impl Engine {
 
     /// Returns the time of the next step or invocation in the final phase of client programs.
     fn final_phase_deadline(&self) -> Time {
-        match self.programs.as_ref().and_then(ClientPrograms::next_final_step) {
+        match self
+            .programs
+            .as_ref()
+            .and_then(ClientPrograms::next_final_step)
+        {
             Some((time, FinalStep::Start)) => time,
             Some((time, FinalStep::End)) => time.min(self.invocation_deadline()),
             None => self.invocation_deadline(),

@@ -67,7 +67,13 @@ impl Fleet {
         cx.send(cx.control, Endpoint(node as u32), init);
     }
 
-    pub(crate) fn on_spawn_failed(&mut self, now: Time, node: usize, error: &str, cx: &mut Context) {
+    pub(crate) fn on_spawn_failed(
+        &mut self,
+        now: Time,
+        node: usize,
+        error: &str,
+        cx: &mut Context,
+    ) {
         let kind = ViolationKind::SpawnFailed;
         cx.record_violation(now, node, kind, || {
             format!(

@@ -95,7 +95,9 @@ impl Directory {
     /// Looks up an endpoint by name.
     #[must_use]
     pub fn find(&self, name: &str) -> Option<Endpoint> {
-        if self.default_names && let Some(number) = parse_number(name, b'n') {
+        if self.default_names
+            && let Some(number) = parse_number(name, b'n')
+        {
             return (number < self.node_count()).then_some(Endpoint(number as u32));
         }
         if let Some(endpoint) = self.by_name.get(name) {

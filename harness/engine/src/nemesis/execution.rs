@@ -3,7 +3,7 @@
 //! A step that was `due` at some time runs at `now`, which is later only in a live run. Durations
 //! count from `due`, so that lateness does not add up.
 
-use swelkie_faults::Action;
+use swelkie_faults::{Action, FaultEdge};
 use swelkie_network::{LinkFault, Links};
 use swelkie_protocol::Time;
 use tracing::info;
@@ -90,7 +90,7 @@ impl Nemesis {
         let record = &mut self.activations[index].record;
         record.start = Some(now);
         cx.journal
-            .record_fault(now, "begin", &record.name, &record.summary);
+            .record_fault(now, FaultEdge::Start, &record.name, &record.summary);
         info!(at = %now, fault = record.name, summary = record.summary, "fault started");
 
         let fault = &self.schedule.faults[record.index];
@@ -186,7 +186,7 @@ impl Nemesis {
 
         let record = &self.activations[index].record;
         cx.journal
-            .record_fault(now, "end", &record.name, &record.summary);
+            .record_fault(now, FaultEdge::End, &record.name, &record.summary);
         info!(at = %now, fault = record.name, "fault ended");
         self.note_ended(due, index);
     }

@@ -36,6 +36,7 @@ use swelkie_faults::{Action, Fault, Participants, Schedule};
 use swelkie_network::{Endpoint, EndpointSet, FaultId, LinkFault, Links};
 use swelkie_protocol::Time;
 
+use crate::journal::BASELINE_FAULT;
 use crate::lifecycle::Fleet;
 use crate::messaging::Payload;
 use targets::Senders;
@@ -151,7 +152,11 @@ pub(crate) struct Nemesis {
 impl Nemesis {
     /// Creates a nemesis whose clock has not started.
     #[must_use]
-    pub(crate) fn new(schedule: &Schedule, cluster: Participants, wipes_by_default: bool) -> Nemesis {
+    pub(crate) fn new(
+        schedule: &Schedule,
+        cluster: Participants,
+        wipes_by_default: bool,
+    ) -> Nemesis {
         let faults = &schedule.faults;
         let activations = faults
             .iter()
@@ -218,7 +223,7 @@ impl Nemesis {
     pub(crate) fn name(&self, fault: FaultId) -> &str {
         match self.activation_of(fault) {
             Some(index) => &self.activations[index].record.name,
-            None => "network",
+            None => BASELINE_FAULT,
         }
     }
 
@@ -320,16 +325,20 @@ impl Nemesis {
     /// Returns `true` if a fault on the node's links was active at any time since `since`. Faults
     /// that never affected a message are ignored, because they are unobservable.
     pub(crate) fn affected_links_since(&self, node: usize, since: Time, network: &Network) -> bool {
-        self.activations.iter().enumerate().any(|(index, activation)| {
-            let Action::Link { links, .. } = &activation.action else {
-                return false;
-            };
-            let record = &activation.record;
-            let was_active = record.start.is_some() && record.end.is_none_or(|end| end >= since);
-            was_active
-                && links.involves(Endpoint(node as u32))
-                && network.affected(self.fault_id(index)) > 0
-        })
+        self.activations
+            .iter()
+            .enumerate()
+            .any(|(index, activation)| {
+                let Action::Link { links, .. } = &activation.action else {
+                    return false;
+                };
+                let record = &activation.record;
+                let was_active =
+                    record.start.is_some() && record.end.is_none_or(|end| end >= since);
+                was_active
+                    && links.involves(Endpoint(node as u32))
+                    && network.affected(self.fault_id(index)) > 0
+            })
     }
 
     /// Returns the largest offset that clock faults have given any node's time of day.
@@ -357,12 +366,18 @@ impl Nemesis {
             records.push(record);
         }
 
-        let unfired = if is_healed { self.unfired() } else { Vec::new() };
+        let unfired = if is_healed {
+            self.unfired()
+        } else {
+            Vec::new()
+        };
         for fault in &unfired {
             // A failure to find targets was noted when it occurred.
             if self.states[fault.index].binding_error.is_none() {
                 let reason = fault.reason.clone();
-                records[fault.index].notes.push(FaultNote::Unfired { reason });
+                records[fault.index]
+                    .notes
+                    .push(FaultNote::Unfired { reason });
             }
         }
 

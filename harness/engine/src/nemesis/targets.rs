@@ -137,7 +137,11 @@ impl Nemesis {
         let endpoint = match reference {
             Reference::Sender => cause.map(|cause| cause.sender),
             Reference::Receiver => cause.and_then(|cause| cause.receiver),
-            Reference::Busiest => self.senders.activity.as_ref().and_then(|activity| activity.busiest(now)),
+            Reference::Busiest => self
+                .senders
+                .activity
+                .as_ref()
+                .and_then(|activity| activity.busiest(now)),
             Reference::LastSent { group, .. } => self.senders.groups[group].last_sender,
             Reference::Fault(name) => match self.targets.get(name) {
                 Some(targets) => return targets.clone(),

@@ -59,7 +59,8 @@ impl<'a> KeyOperation<'a> {
             other => return Err(unsupported(service, "read, write and cas", other)),
         };
 
-        let key = canonical(request.key(&kind)?).map_err(|error| malformed(format!("invalid `key`: {error}")))?;
+        let key = canonical(request.key(&kind)?)
+            .map_err(|error| malformed(format!("invalid `key`: {error}")))?;
         Ok(KeyOperation { key, action })
     }
 }

@@ -154,7 +154,7 @@ pub(super) fn render_history(
     let badge = Badge::for_validity(verdict.validity);
     let anomalies = Anomalies {
         all: &verdict.anomalies,
-        causes: &group_by_kind(Vec::new(), &verdict.anomalies, &verdict.metrics),
+        causes: &group_by_kind(&verdict.anomalies),
         cluster,
         has_diagram: false,
     };
@@ -384,7 +384,7 @@ impl<'a> Anomalies<'a> {
                 @if let Some(figure) = counterexample::figure(anomaly, self.cluster) {
                     (figure)
                 } @else {
-                    p { strong.kind { (safe_line(&anomaly.kind)) } " " (first_line(&anomaly.text)) }
+                    p { strong.kind { (safe_line(anomaly.kind.as_str())) } " " (first_line(&anomaly.text)) }
                     (further_lines(&anomaly.text))
                 }
                 @if self.has_diagram { (jump_button(anomaly)) }

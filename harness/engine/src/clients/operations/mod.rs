@@ -24,7 +24,7 @@ use super::slots::{PendingOperation, Slots};
 use crate::cluster::Cluster;
 use crate::config::Config;
 use crate::context::Context;
-use crate::journal::OpLine;
+use crate::journal::{EventType, OperationEvent};
 
 pub(crate) use replies::ReplyOutcome;
 
@@ -215,12 +215,19 @@ impl Operations {
 
         let pending = PendingOperation::new(op, invocation);
         self.journal(now, slot, &pending, None, cx);
-        self.slots.start_operation(slot, pending, now + self.timeout);
+        self.slots
+            .start_operation(slot, pending, now + self.timeout);
         op
     }
 
     /// Fails the slot's operation if its node is down. Returns `true` if it did.
-    fn fail_if_down(&mut self, now: Time, slot: usize, cluster: &Cluster, cx: &mut Context) -> bool {
+    fn fail_if_down(
+        &mut self,
+        now: Time,
+        slot: usize,
+        cluster: &Cluster,
+        cx: &mut Context,
+    ) -> bool {
         let node = self.slots.get(slot).node;
         if cluster.fleet.is_up(node) {
             return false;
@@ -432,26 +439,29 @@ impl Operations {
             _ => None,
         };
         let cause = operation.cause.as_deref();
+        let kind = match operation.outcome {
+            Outcome::Pending => EventType::Invoke,
+            Outcome::Ok => EventType::Ok,
+            Outcome::Fail => EventType::Fail,
+            Outcome::Info => EventType::Info,
+        };
+        let client = cx.directory.name(self.slots.get(slot).client);
 
-        cx.journal.record_operation(&OpLine {
-            time: now,
+        cx.journal.record_operation(OperationEvent {
+            time: now.nanos(),
             process: operation.process,
-            kind: match operation.outcome {
-                Outcome::Pending => "invoke",
-                Outcome::Ok => "ok",
-                Outcome::Fail => "fail",
-                Outcome::Info => "info",
-            },
-            f: operation.f,
+            kind,
+            f: operation.f.into(),
             value: &value,
             op: pending.op,
-            node: cx.directory.node_name(operation.node),
-            incarnation: operation.incarnation,
-            client: cx.directory.name(self.slots.get(slot).client),
-            error: cause.map(|cause| (cause.kind.as_str(), cause.text.as_str())),
+            node: cx.directory.node_name(operation.node).as_str().into(),
+            incarnation: (kind == EventType::Invoke).then_some(operation.incarnation),
+            client: client.as_str().into(),
+            error: cause.map(|cause| (cause.kind.as_str().into(), cause.text.as_str().into())),
             reply,
             recovery: operation.phase == Phase::Final,
             progress: operation.phase == Phase::Progress,
+            value_omitted: false,
         });
     }
 

@@ -266,12 +266,23 @@ fn error_failure(body: &Body) -> serde_json::Result<Failure> {
 }
 
 /// Records the violation of a malformed reply to an operation named `f`, and returns the failure.
-fn malformed(now: Time, reply: &AwaitedReply, f: &str, reason: String, cx: &mut Context) -> Failure {
+fn malformed(
+    now: Time,
+    reply: &AwaitedReply,
+    f: &str,
+    reason: String,
+    cx: &mut Context,
+) -> Failure {
     let packet = reply.packet;
-    cx.record_violation(now, packet.src.index(), ViolationKind::MalformedReply, || {
-        let snippet = excerpt(packet.payload.body.as_bytes(), 160);
-        format!("replied to {f} with `{snippet}`: {reason}")
-    });
+    cx.record_violation(
+        now,
+        packet.src.index(),
+        ViolationKind::MalformedReply,
+        || {
+            let snippet = excerpt(packet.payload.body.as_bytes(), 160);
+            format!("replied to {f} with `{snippet}`: {reason}")
+        },
+    );
     Failure {
         outcome: Outcome::Info,
         kind: CauseKind::MalformedReply,

@@ -244,7 +244,11 @@ impl ClientPrograms {
 
     fn send_init(&mut self, now: Time, slot: usize, cx: &mut Context) {
         let program = &self.programs[slot];
-        let seed = self.config.seed.child("client").child(program.name.as_str());
+        let seed = self
+            .config
+            .seed
+            .child("client")
+            .child(program.name.as_str());
         let init = json!({
             "type": "init",
             "msg_id": 1,
@@ -288,7 +292,12 @@ impl ClientPrograms {
     }
 
     /// Handles a client's reply to `init` or `final`. An error states what was expected.
-    fn on_acknowledgment(&mut self, slot: usize, body: Body, cx: &mut Context) -> Result<(), String> {
+    fn on_acknowledgment(
+        &mut self,
+        slot: usize,
+        body: Body,
+        cx: &mut Context,
+    ) -> Result<(), String> {
         let program = &mut self.programs[slot];
         let (expected, next_status) = match program.status {
             Status::Starting => ("init_ok", Status::Main),

@@ -1,0 +1,212 @@
+//! A driver whose nodes are functions, and which records the engine's commands.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use swelkie_engine::{
+    Config, Engine, EngineOptions, Exit, FinishedRun, Input, JournalConfig, NetworkConfig, Output,
+    Rate, Recovery, services,
+};
+use swelkie_faults::Participants;
+use swelkie_network::Latency;
+use swelkie_protocol::{NodeId, Seed, Time};
+use swelkie_workloads::registry;
+
+/// A message that a node receives.
+pub(crate) struct Delivery {
+    pub time: Time,
+    pub node: usize,
+    pub body: Value,
+}
+
+impl Delivery {
+    pub(crate) fn is(&self, kind: &str) -> bool {
+        self.body["type"] == kind
+    }
+}
+
+/// What a node does with a message.
+pub(crate) enum Reaction {
+    /// Replies with this body, to which the driver adds `in_reply_to`.
+    Reply(Value),
+    Ignore,
+    Exit,
+}
+
+/// The behavior of a correct `echo` node.
+pub(crate) fn echo(delivery: &Delivery) -> Reaction {
+    if delivery.is("init") {
+        return Reaction::Reply(json!({"type": "init_ok"}));
+    }
+    Reaction::Reply(json!({"type": "echo_ok", "echo": delivery.body["echo"]}))
+}
+
+pub(crate) fn seconds(seconds: u64) -> Time {
+    Time::ZERO + Duration::from_secs(seconds)
+}
+
+/// Returns the configuration of 10 s of `echo` at 100 operations per second, with one client per
+/// node, a timeout of 1 s and the faults of `schedule`.
+pub(crate) fn config(node_count: usize, schedule: &str) -> Config {
+    let participants = Participants {
+        nodes: (0..node_count)
+            .map(|index| NodeId::from(format!("n{index}")))
+            .collect(),
+        services: services::all()
+            .iter()
+            .map(|service| service.name().into())
+            .collect(),
+        time_limit: Duration::from_secs(10),
+    };
+    let schedule = swelkie_faults::parse("faults.toml", schedule).unwrap();
+    let plan = swelkie_faults::resolve(&schedule, &participants, Seed(1)).unwrap();
+
+    Config {
+        nodes: participants.nodes,
+        workload: registry::build("echo", &registry::Options::default()).unwrap(),
+        topology: None,
+        services: services::all(),
+        seed: Seed(1),
+        simulated: true,
+        time_limit: participants.time_limit,
+        rate: Rate::PerSecond(100.0),
+        concurrency: node_count,
+        client_programs: false,
+        init_timeout: Duration::from_secs(60),
+        rpc_timeout: Duration::from_secs(1),
+        recovery: Recovery {
+            timeout: Duration::from_secs(10),
+            fixed: false,
+        },
+        agreement: Duration::ZERO,
+        network: NetworkConfig {
+            latency: Latency::ZERO,
+            client_latency: Latency::ZERO,
+            permanent_faults: Vec::new(),
+        },
+        schedule: plan.schedule,
+        options: EngineOptions::default(),
+        journal: JournalConfig {
+            messages: false,
+            history: false,
+            body_limit: u64::MAX,
+        },
+    }
+}
+
+/// A finished run, and the commands that the driver received.
+pub(crate) struct Run {
+    pub outcome: FinishedRun,
+    pub commands: Vec<(Time, Output)>,
+}
+
+impl Run {
+    /// Returns the times of the commands that satisfy `predicate`.
+    pub(crate) fn times_of(&self, predicate: impl Fn(&Output) -> bool) -> Vec<Time> {
+        self.commands
+            .iter()
+            .filter(|(_, command)| predicate(command))
+            .map(|&(time, _)| time)
+            .collect()
+    }
+}
+
+/// Runs nodes that start, react and die instantly.
+pub(crate) fn run(config: Config, react: impl FnMut(&Delivery) -> Reaction) -> Run {
+    run_with_late_timers(config, Duration::ZERO, react)
+}
+
+/// Like [`run`], but each of the engine's deadlines is reported `timer_delay` late.
+pub(crate) fn run_with_late_timers(
+    config: Config,
+    timer_delay: Duration,
+    react: impl FnMut(&Delivery) -> Reaction,
+) -> Run {
+    let mut driver = Driver {
+        names: config.nodes.clone(),
+        incarnations: vec![0; config.nodes.len()],
+        inputs: VecDeque::from([Input::Deadline]),
+        now: Time::ZERO,
+        react,
+    };
+    let mut engine = Engine::new(config);
+    let mut commands = Vec::new();
+
+    while !engine.is_finished() {
+        let input = driver.inputs.pop_front().unwrap_or_else(|| {
+            let deadline = engine.next_deadline().expect("the run should not be stuck");
+            driver.now = deadline.max(driver.now) + timer_delay;
+            Input::Deadline
+        });
+        engine.handle(driver.now, input);
+
+        while let Some(output) = engine.poll_output() {
+            driver.execute(&output);
+            commands.push((driver.now, output));
+        }
+    }
+
+    Run {
+        outcome: engine.into_outcome(),
+        commands,
+    }
+}
+
+struct Driver<F> {
+    names: Vec<NodeId>,
+    incarnations: Vec<u32>,
+    inputs: VecDeque<Input>,
+    now: Time,
+    react: F,
+}
+
+impl<F: FnMut(&Delivery) -> Reaction> Driver<F> {
+    /// Executes a command. The nodes ignore SIGTERM.
+    fn execute(&mut self, command: &Output) {
+        match *command {
+            Output::Start {
+                node, incarnation, ..
+            } => {
+                self.incarnations[node] = incarnation;
+                self.inputs.push_back(Input::Started { node, incarnation });
+            }
+            Output::Kill { node, .. } => self.exit(node, Exit::Signal(9)),
+            Output::Deliver {
+                node,
+                ref src,
+                ref body,
+                ..
+            } => self.deliver(node, src, body.parse().unwrap()),
+            _ => {}
+        }
+    }
+
+    fn deliver(&mut self, node: usize, src: &NodeId, body: Value) {
+        let time = self.now;
+        let delivery = Delivery { time, node, body };
+
+        match (self.react)(&delivery) {
+            Reaction::Reply(mut reply) => {
+                reply["in_reply_to"] = delivery.body["msg_id"].clone();
+                let message = json!({"src": self.names[node], "dest": src, "body": reply});
+                self.inputs.push_back(Input::Line {
+                    node,
+                    incarnation: self.incarnations[node],
+                    line: message.to_string().into(),
+                });
+            }
+            Reaction::Ignore => {}
+            Reaction::Exit => self.exit(node, Exit::Code(1)),
+        }
+    }
+
+    fn exit(&mut self, node: usize, exit: Exit) {
+        self.inputs.push_back(Input::Exited {
+            node,
+            incarnation: self.incarnations[node],
+            exit,
+            stderr_tail: "last words".to_owned(),
+        });
+    }
+}
