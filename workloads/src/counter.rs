@@ -15,8 +15,8 @@ use swelkie_protocol::Body;
 
 use crate::progress::{Probe, ProbeKind};
 use crate::recorded::Schema;
-use crate::reply::ReplyFormat;
-use crate::workload::{GeneratorContext, Invocation, MalformedReply, Reply, ReplyValue, Workload};
+use crate::reply::{MalformedReply, ReplyFormat, ReplyValue};
+use crate::workload::{GeneratorContext, Invocation, Reply, Workload};
 
 const ADD_OK: ReplyFormat = ReplyFormat {
     kind: "add_ok",
@@ -28,6 +28,7 @@ const READ_OK: ReplyFormat = ReplyFormat {
     field: Some("value"),
     description: "a `read_ok` with an integer in `value`",
 };
+const ADD: &str = "add";
 const READ: Invocation = Invocation {
     f: "read",
     input: Value::Nothing,
@@ -55,6 +56,13 @@ pub(crate) fn positive_negative() -> Counter {
     }
 }
 
+fn add(delta: i64) -> Invocation {
+    Invocation {
+        f: ADD,
+        input: Value::Int(delta),
+    }
+}
+
 impl Workload for Counter {
     fn name(&self) -> &'static str {
         self.name
@@ -65,10 +73,7 @@ impl Workload for Counter {
             return Some(READ);
         }
         let delta = cx.rng.random_range(self.deltas.clone());
-        Some(Invocation {
-            f: "add",
-            input: Value::Int(delta),
-        })
+        Some(add(delta))
     }
 
     fn final_invocation(&self, _node: usize, step: usize) -> Option<Invocation> {
@@ -80,15 +85,12 @@ impl Workload for Counter {
     }
 
     fn probes(&self, _history: &History) -> Vec<Probe> {
-        vec![Probe::write("add", "an add"), Probe::read(READ.f, "a read")]
+        vec![Probe::write(ADD, "an add"), Probe::read(READ.f, "a read")]
     }
 
     fn probe(&mut self, kind: ProbeKind, _cx: &mut GeneratorContext) -> Invocation {
         match kind {
-            ProbeKind::Write => Invocation {
-                f: "add",
-                input: Value::Int(1),
-            },
+            ProbeKind::Write => add(1),
             ProbeKind::Read | ProbeKind::ReadKey(_) => READ,
         }
     }
@@ -98,9 +100,8 @@ impl Workload for Counter {
             return Some(Body::from_json(Bytes::from_static(br#"{"type":"read"}"#)));
         }
         let delta = invocation.json(values);
-        Some(Body::from_json(Bytes::from(format!(
-            r#"{{"type":"add","delta":{delta}}}"#
-        ))))
+        let json = format!(r#"{{"type":"add","delta":{delta}}}"#);
+        Some(Body::from_json(json.into()))
     }
 
     fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<ReplyValue<'b>, MalformedReply> {
@@ -115,7 +116,7 @@ impl Workload for Counter {
     }
 
     fn result_field(&self, f: &str) -> Option<&'static str> {
-        READ_OK.field.filter(|_| f == READ.f)
+        if f == READ.f { READ_OK.field } else { None }
     }
 
     fn is_read_only(&self, invocation: &Invocation) -> bool {
@@ -131,9 +132,10 @@ impl Workload for Counter {
     }
 
     fn role(&self, operation: &Operation) -> Role {
-        match operation.f == READ.f {
-            true => Role::Read,
-            false => Role::Write,
+        if operation.f == READ.f {
+            Role::Read
+        } else {
+            Role::Write
         }
     }
 
@@ -146,7 +148,7 @@ impl Workload for Counter {
     }
 
     fn register_metrics(&self, catalog: &mut MetricCatalog) {
-        stats::register_metrics(catalog, &["add", READ.f]);
+        stats::register_metrics(catalog, &[ADD, READ.f]);
         counter::register_metrics(catalog, self.name);
     }
 }

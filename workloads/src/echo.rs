@@ -2,7 +2,6 @@
 //!
 //! `echo {echo: any}` → `echo_ok {echo: same}`.
 
-use bytes::Bytes;
 use rand::RngExt;
 use swelkie_checkers::catalog::MetricCatalog;
 use swelkie_checkers::coverage::Role;
@@ -11,8 +10,8 @@ use swelkie_protocol::Body;
 
 use crate::progress::{Probe, ProbeKind};
 use crate::recorded::Schema;
-use crate::reply::ReplyFormat;
-use crate::workload::{GeneratorContext, Invocation, MalformedReply, Reply, ReplyValue, Workload};
+use crate::reply::{MalformedReply, ReplyFormat, ReplyValue};
+use crate::workload::{GeneratorContext, Invocation, Reply, Workload};
 
 const ECHO_OK: ReplyFormat = ReplyFormat {
     kind: "echo_ok",
@@ -20,11 +19,14 @@ const ECHO_OK: ReplyFormat = ReplyFormat {
     description: "an `echo_ok` with `echo`",
 };
 
+/// The number of distinct payloads.
+const PAYLOAD_COUNT: i32 = 128;
+
 /// A workload that sends `echo` requests.
 pub(crate) struct Echo;
 
 fn random_echo(cx: &mut GeneratorContext) -> Invocation {
-    let number = cx.rng.random_range(0..128);
+    let number = cx.rng.random_range(0..PAYLOAD_COUNT);
     Invocation {
         f: "echo",
         input: Value::Json(format!(r#""Please echo {number}""#).into()),
@@ -49,18 +51,14 @@ impl Workload for Echo {
     }
 
     fn request(&self, invocation: &Invocation, values: &ValueTable) -> Option<Body> {
-        let text = invocation.json(values);
-        Some(Body::from_json(Bytes::from(format!(
-            r#"{{"type":"echo","echo":{text}}}"#
-        ))))
+        let payload = invocation.json(values);
+        let json = format!(r#"{{"type":"echo","echo":{payload}}}"#);
+        Some(Body::from_json(json.into()))
     }
 
     fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<ReplyValue<'b>, MalformedReply> {
-        let text = ECHO_OK.canonical_field(reply.body)?;
-        Ok(ReplyValue {
-            value: Value::Json(text.as_ref().into()),
-            json: text,
-        })
+        let payload = ECHO_OK.canonical_field(reply.body)?;
+        Ok(ReplyValue::from_json(payload))
     }
 
     fn result_field(&self, _f: &str) -> Option<&'static str> {

@@ -5,7 +5,7 @@
 
 use swelkie_checkers::set::Rules;
 
-use crate::registry::Options;
+use crate::options::Options;
 use crate::reply::ReplyFormat;
 use crate::set::{SetProtocol, SetWorkload};
 

@@ -7,9 +7,12 @@
 pub(crate) fn items(json: &str) -> Option<impl Iterator<Item = &str>> {
     let mut rest = json.strip_prefix('[')?.strip_suffix(']')?;
     Some(std::iter::from_fn(move || {
+        if rest.is_empty() {
+            return None;
+        }
         let (item, tail) = rest.split_at(item_length(rest));
-        rest = tail.get(1..).unwrap_or_default();
-        (!item.is_empty()).then_some(item)
+        rest = tail.strip_prefix(',').unwrap_or(tail);
+        Some(item)
     }))
 }
 
@@ -30,11 +33,16 @@ pub(crate) fn null_as_empty(json: &str) -> &str {
 
 /// Returns the length of the first of some comma-separated values.
 fn item_length(values: &str) -> usize {
-    let (mut depth, mut in_string) = (0, false);
+    let mut depth = 0;
+    let mut in_string = false;
+
     let mut bytes = values.bytes().enumerate();
     while let Some((index, byte)) = bytes.next() {
         match byte {
-            b'\\' => _ = bytes.next(),
+            b'\\' => {
+                // Skip the escaped character, which may be a quote.
+                bytes.next();
+            }
             b'"' => in_string = !in_string,
             _ if in_string => {}
             b'[' | b'{' => depth += 1,

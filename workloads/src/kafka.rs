@@ -15,14 +15,12 @@
 //! In the final phase, a new client of each node reads every log from offset 0. It stops when it
 //! has seen all acknowledged messages, or when a poll returns nothing.
 
-use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use rand::RngExt;
 use rustc_hash::FxHashMap;
 use serde::Deserialize;
 use serde_json::json;
-use serde_json::value::RawValue;
 use swelkie_checkers::catalog::MetricCatalog;
 use swelkie_checkers::coverage::{NEVER_SUCCEEDED, Role};
 use swelkie_checkers::logs::{self, PollResult};
@@ -33,14 +31,19 @@ use swelkie_protocol::text::{counted, short};
 use crate::keys::{KeyConfig, KeyPool};
 use crate::progress::{Probe, ProbeKind};
 use crate::recorded::Schema;
-use crate::reply::{ReplyFields, ReplyFormat};
-use crate::workload::{GeneratorContext, Invocation, MalformedReply, Reply, ReplyValue, Workload};
+use crate::reply::{MalformedReply, ReplyFields, ReplyFormat, ReplyValue};
+use crate::workload::{GeneratorContext, Invocation, Reply, Workload};
 
-/// One in this many operations is a `crash`, and one in this many of the rest is an `assign`.
+/// One in this many operations is a `crash`.
 const CRASH_ONE_IN: u32 = 100;
+/// One in this many of the other operations is an `assign`.
 const ASSIGN_ONE_IN: u32 = 32;
 
-pub(crate) const OPERATIONS: [&str; 4] = ["send", "poll", "assign", "crash"];
+pub(crate) const SEND: &str = "send";
+pub(crate) const POLL: &str = "poll";
+pub(crate) const ASSIGN: &str = "assign";
+const CRASH: &str = "crash";
+pub(crate) const OPERATIONS: [&str; 4] = [SEND, POLL, ASSIGN, CRASH];
 
 const SEND_OK: ReplyFormat = ReplyFormat {
     kind: "send_ok",
@@ -66,8 +69,13 @@ const COMMIT_OFFSETS_OK: ReplyFormat = ReplyFormat {
 /// An offset for each key: the next one that a client reads, or the highest that it has read.
 type Offsets = BTreeMap<String, i64>;
 
-/// The value of a `send`: `[["send", key, message]]`, with `[offset, message]` once it completes.
-type SendValue<'a, T> = ((&'a str, &'a str, T),);
+/// The client that makes the final reads of one node.
+#[derive(Clone, Copy)]
+struct FinalReader {
+    process: u64,
+    /// `false` if its last poll returned no messages.
+    is_progressing: bool,
+}
 
 /// A workload that appends to logs and polls them.
 pub(crate) struct Kafka {
@@ -80,15 +88,16 @@ pub(crate) struct Kafka {
     unpolled: BTreeMap<String, BTreeSet<i64>>,
     /// Every key with an acknowledged message.
     written_keys: BTreeSet<String>,
+    /// The number of acknowledged messages.
     acknowledged: usize,
-    /// For each node, the process of its final reads, and `true` if its last poll made progress.
-    final_readers: FxHashMap<usize, (u64, bool)>,
+    /// The final reader of each node.
+    final_readers: FxHashMap<usize, FinalReader>,
 }
 
 impl Kafka {
-    pub(crate) fn new(range: KeyConfig) -> Kafka {
+    pub(crate) fn new(config: KeyConfig) -> Kafka {
         Kafka {
-            keys: KeyPool::new(range),
+            keys: KeyPool::new(config),
             clients: FxHashMap::default(),
             commits: Offsets::new(),
             unpolled: BTreeMap::new(),
@@ -106,29 +115,140 @@ impl Kafka {
         if cx.rng.random_bool(0.5) {
             keys.extend(self.unpolled.keys().cloned());
         }
-        invocation("assign", &json!(keys))
+        invocation(ASSIGN, &json!(keys))
     }
 
     /// Generates a `send` of a new message to a random key.
     fn send(&mut self, cx: &mut GeneratorContext) -> Invocation {
-        let (key, message) = self.keys.next_write(cx.rng);
-        invocation("send", &json!([["send", key.to_string(), message]]))
+        let write = self.keys.next_write(cx.rng);
+        invocation(SEND, &json!([[SEND, write.key.to_string(), write.value]]))
     }
 
     /// Returns `true` if some client has sent a commit for `key` at or above `offset`.
     fn is_committed(&self, key: &str, offset: i64) -> bool {
         self.commits.get(key).is_some_and(|&sent| sent >= offset)
     }
+
+    /// Returns the offsets at which a client resumes `keys`, given a node's `reported` commits.
+    fn resume_offsets(&self, keys: Vec<String>, reported: &Offsets) -> Offsets {
+        let mut offsets = Offsets::new();
+        for key in keys {
+            let next = match reported.get(&key) {
+                Some(&last) if self.is_committed(&key, last) => last.saturating_add(1).max(0),
+                _ => 0,
+            };
+            offsets.insert(key, next);
+        }
+        offsets
+    }
+
+    /// Returns `true` if a client at the offsets `next` has yet to reach an unpolled message.
+    fn is_behind(&self, next: &Offsets) -> bool {
+        self.unpolled.iter().any(|(key, unpolled)| {
+            let position = next.get(key).copied().unwrap_or(0);
+            unpolled.last().is_some_and(|&last| position <= last)
+        })
+    }
+
+    /// Replaces the keys of a client after a successful `assign`.
+    fn on_assigned(&mut self, assign: &Operation) {
+        let process = assign.process;
+
+        let next = if let Some(explicit) = parse::<Offsets>(&assign.input) {
+            explicit
+        } else {
+            // The client keeps its position in the keys that it already had.
+            let mut resumed: Offsets = parse(&assign.output).unwrap_or_default();
+            for (key, &position) in self.clients.get(&process).into_iter().flatten() {
+                if let Some(offset) = resumed.get_mut(key) {
+                    *offset = position;
+                }
+            }
+            resumed
+        };
+        self.clients.insert(process, next);
+
+        if assign.phase == Phase::Final {
+            let reader = FinalReader {
+                process,
+                is_progressing: true,
+            };
+            self.final_readers.insert(assign.node, reader);
+        }
+    }
+
+    /// Adds the keys of a failed `assign` to its client, at offset 0.
+    fn on_assign_failed(&mut self, assign: &Operation) {
+        // Drop no key: the checker tracks each position until an assign succeeds, so starting a key
+        // over would look like a skipped or nonmonotonic poll.
+        let next = self.clients.entry(assign.process).or_default();
+        for key in parse::<Vec<String>>(&assign.input).unwrap_or_default() {
+            next.entry(key).or_insert(0);
+        }
+    }
+
+    /// Records the message of a successful `send` as unpolled.
+    fn on_sent(&mut self, send: &Operation) {
+        let Some((key, (offset, _message))) = parse_send::<(i64, u64)>(&send.output) else {
+            return;
+        };
+        self.written_keys.insert(key.to_owned());
+        self.unpolled
+            .entry(key.to_owned())
+            .or_default()
+            .insert(offset);
+        self.acknowledged += 1;
+    }
+
+    /// Moves a client past the messages of a successful `poll`, and records them as polled.
+    fn on_polled(&mut self, poll: &Operation) {
+        let process = poll.process;
+        let polled = polled_offsets(&poll.output);
+
+        if let Some(reader) = self.final_readers.get_mut(&poll.node) {
+            *reader = FinalReader {
+                process,
+                is_progressing: !polled.is_empty(),
+            };
+            // After an indefinite error, a new process retries the final poll.
+            if let Some(start) = parse_poll::<Offsets>(&poll.input) {
+                self.clients.entry(process).or_insert(start);
+            }
+        }
+
+        for log in polled {
+            if let Some(client) = self.clients.get_mut(&process)
+                && let Some(next) = client.get_mut(&log.key)
+            {
+                *next = log.highest.saturating_add(1).max(*next);
+            }
+            self.mark_polled(&log);
+        }
+    }
+
+    fn mark_polled(&mut self, log: &PolledLog) {
+        let Some(unpolled) = self.unpolled.get_mut(&log.key) else {
+            return;
+        };
+        for offset in &log.offsets {
+            unpolled.remove(offset);
+        }
+        if unpolled.is_empty() {
+            self.unpolled.remove(&log.key);
+        }
+    }
 }
 
 /// Parses a reply to `list_committed_offsets`. A null offset is the same as an omitted key.
 fn reported_offsets(body: &ReplyFields) -> Result<Offsets, MalformedReply> {
-    let offsets: Option<BTreeMap<String, Option<i64>>> =
+    let reported: Option<BTreeMap<String, Option<i64>>> =
         LIST_COMMITTED_OFFSETS_OK.deserialize_field(body)?;
-    let offsets = offsets.into_iter().flatten();
-    Ok(offsets
+    let offsets = reported
+        .unwrap_or_default()
+        .into_iter()
         .filter_map(|(key, offset)| Some((key, offset?)))
-        .collect())
+        .collect();
+    Ok(offsets)
 }
 
 fn invocation(f: &'static str, input: &serde_json::Value) -> Invocation {
@@ -136,10 +256,9 @@ fn invocation(f: &'static str, input: &serde_json::Value) -> Invocation {
     Invocation { f, input }
 }
 
-fn offsets_to_json(offsets: impl Iterator<Item = (String, i64)>) -> serde_json::Value {
-    let mut object = json!({});
-    offsets.for_each(|(key, offset)| object[key] = offset.into());
-    object
+/// Returns a `poll` that starts each key at its entry in `offsets`.
+fn poll(offsets: &Offsets) -> Invocation {
+    invocation(POLL, &json!([[POLL, offsets]]))
 }
 
 /// Parses a value that this workload produced.
@@ -150,16 +269,46 @@ fn parse<'a, T: Deserialize<'a>>(value: &'a Value) -> Option<T> {
     }
 }
 
+/// Returns the key and argument of `[["send", key, argument]]`. The argument is the message in an
+/// invocation, and `[offset, message]` in a completion.
+fn parse_send<'a, T: Deserialize<'a>>(value: &'a Value) -> Option<(&'a str, T)> {
+    let [(_name, key, argument)]: [(&str, &str, T); 1] = parse(value)?;
+    Some((key, argument))
+}
+
+/// Returns the argument of `[["poll", argument]]`. The argument has the first offsets in an
+/// invocation, and the messages in a completion.
+fn parse_poll<'a, T: Deserialize<'a>>(value: &'a Value) -> Option<T> {
+    let [(_name, argument)]: [(&str, T); 1] = parse(value)?;
+    Some(argument)
+}
+
+/// The offsets of the messages that a poll returned for one key.
+struct PolledLog {
+    key: String,
+    offsets: Vec<i64>,
+    /// The highest of `offsets`.
+    highest: i64,
+}
+
 /// Returns the offsets in the result of a poll, by key. Omits keys without messages.
-fn polled_offsets(output: &Value) -> Vec<(String, Vec<i64>)> {
-    let polled: Option<((&str, Option<PollResult>),)> = parse(output);
-    let logs = polled.and_then(|((_, logs),)| logs).unwrap_or_default();
-    let offsets = |entries: Vec<(i64, &RawValue)>| entries.iter().map(|entry| entry.0).collect();
-    logs.into_iter()
-        .filter_map(|(key, entries)| Some((key, entries?)))
-        .filter(|(_, entries)| !entries.is_empty())
-        .map(|(key, entries)| (key, offsets(entries)))
-        .collect()
+fn polled_offsets(output: &Value) -> Vec<PolledLog> {
+    let mut polled = Vec::new();
+    for (key, entries) in parse_poll::<PollResult>(output).unwrap_or_default() {
+        let offsets: Vec<i64> = entries
+            .iter()
+            .flatten()
+            .map(|&(offset, _)| offset)
+            .collect();
+        if let Some(&highest) = offsets.iter().max() {
+            polled.push(PolledLog {
+                key,
+                offsets,
+                highest,
+            });
+        }
+    }
+    polled
 }
 
 /// Describes the first failure if `commit_offsets` was sent and never succeeded.
@@ -167,14 +316,23 @@ fn polled_offsets(output: &Value) -> Vec<(String, Vec<i64>)> {
 /// A commit is part of its poll, which is `ok` either way and records the commit's failure as its
 /// cause. Coverage by kind of operation therefore does not see it.
 fn failed_commits(history: &History) -> Option<String> {
-    let polls = history.operations.iter().filter(|poll| poll.f == "poll");
-    let commits = polls.filter(|poll| !polled_offsets(&poll.output).is_empty());
-    let failures: Option<Vec<_>> = commits.map(|poll| poll.cause.as_deref()).collect();
-    let failures = failures?;
+    let mut failures = Vec::new();
+    for operation in &history.operations {
+        let has_commit = operation.f == POLL && !polled_offsets(&operation.output).is_empty();
+        if !has_commit {
+            continue;
+        }
+        let Some(cause) = &operation.cause else {
+            return None; // this commit succeeded
+        };
+        failures.push(cause);
+    }
+
+    let first = failures.first()?;
     Some(format!(
         "commit_offsets was tried {} and never succeeded; the first attempt ended with {}",
         counted(failures.len() as u64, "time", "times"),
-        short(failures.first()?.kind.as_str()),
+        short(first.kind.as_str()),
     ))
 }
 
@@ -184,35 +342,44 @@ impl Workload for Kafka {
     }
 
     fn generate(&mut self, cx: &mut GeneratorContext) -> Option<Invocation> {
+        // A new client needs keys before it can poll.
         let Some(next) = self.clients.get(&cx.process) else {
             return Some(self.assignment(cx));
         };
-        if cx.rng.random_ratio(1, CRASH_ONE_IN) {
-            return Some(invocation("crash", &serde_json::Value::Null));
-        }
-        if cx.rng.random_ratio(1, ASSIGN_ONE_IN) {
-            return Some(self.assignment(cx));
-        }
-        if cx.rng.random_bool(0.5) {
-            return Some(invocation("poll", &json!([["poll", next]])));
-        }
-        Some(self.send(cx))
+
+        let generated = if cx.rng.random_ratio(1, CRASH_ONE_IN) {
+            invocation(CRASH, &serde_json::Value::Null)
+        } else if cx.rng.random_ratio(1, ASSIGN_ONE_IN) {
+            self.assignment(cx)
+        } else if cx.rng.random_bool(0.5) {
+            poll(next)
+        } else {
+            self.send(cx)
+        };
+        Some(generated)
     }
 
     fn final_invocation(&self, node: usize, step: usize) -> Option<Invocation> {
         if step == 0 {
-            let start = offsets_to_json(self.written_keys.iter().map(|key| (key.clone(), 0)));
-            return Some(invocation("assign", &start));
+            let start: Offsets = self
+                .written_keys
+                .iter()
+                .map(|key| (key.clone(), 0))
+                .collect();
+            return Some(invocation(ASSIGN, &json!(start)));
         }
-        let &(process, progress) = self.final_readers.get(&node)?;
-        let next = self.clients.get(&process)?;
-        let behind = |(key, offsets): (&String, &BTreeSet<i64>)| {
-            let next = next.get(key).copied().unwrap_or(0);
-            offsets.last().is_some_and(|&last| next <= last)
-        };
+
         // Bound the number of polls, in case a node keeps returning messages that were never sent.
-        let more = self.unpolled.iter().any(behind) && progress && step <= self.acknowledged + 1;
-        more.then(|| invocation("poll", &json!([["poll", next]])))
+        if step > self.acknowledged + 1 {
+            return None;
+        }
+
+        let reader = self.final_readers.get(&node)?;
+        let next = self.clients.get(&reader.process)?;
+        if !reader.is_progressing || !self.is_behind(next) {
+            return None;
+        }
+        Some(poll(next))
     }
 
     fn has_final_state(&self) -> bool {
@@ -220,10 +387,7 @@ impl Workload for Kafka {
     }
 
     fn probes(&self, _history: &History) -> Vec<Probe> {
-        vec![
-            Probe::write("send", "a send"),
-            Probe::read("poll", "a poll"),
-        ]
+        vec![Probe::write(SEND, "a send"), Probe::read(POLL, "a poll")]
     }
 
     fn probe(&mut self, kind: ProbeKind, cx: &mut GeneratorContext) -> Invocation {
@@ -231,22 +395,22 @@ impl Workload for Kafka {
             ProbeKind::Write => self.send(cx),
             ProbeKind::Read | ProbeKind::ReadKey(_) => {
                 let key = self.written_keys.first().map_or("0", String::as_str);
-                invocation("poll", &json!([["poll", { key: 0 }]]))
+                poll(&Offsets::from([(key.to_owned(), 0)]))
             }
         }
     }
 
     fn request(&self, invocation: &Invocation, _values: &ValueTable) -> Option<Body> {
         let body = match invocation.f {
-            "send" => {
-                let ((_, key, msg),): SendValue<u64> = parse(&invocation.input)?;
+            SEND => {
+                let (key, msg) = parse_send::<u64>(&invocation.input)?;
                 json!({"type": "send", "key": key, "msg": msg})
             }
-            "poll" => {
-                let ((_, offsets),): ((&str, Offsets),) = parse(&invocation.input)?;
+            POLL => {
+                let offsets: Offsets = parse_poll(&invocation.input)?;
                 json!({"type": "poll", "offsets": offsets})
             }
-            "assign" => {
+            ASSIGN => {
                 // An `assign` with explicit offsets is not a list, and needs no request.
                 let keys: Vec<String> = parse(&invocation.input)?;
                 json!({"type": "list_committed_offsets", "keys": keys})
@@ -257,22 +421,30 @@ impl Workload for Kafka {
     }
 
     fn resets_client(&self, f: &str) -> bool {
-        f == "crash"
+        f == CRASH
     }
 
+    /// Commits the highest offset of each key that a poll returned.
     fn follow_up(&mut self, invocation: &Invocation, output: &ReplyValue) -> Option<Body> {
-        let polled = (invocation.f == "poll").then(|| polled_offsets(&output.value))?;
-        let highest = polled
-            .iter()
-            .filter_map(|(key, offsets)| Some((key.clone(), *offsets.iter().max()?)));
-        let offsets: Offsets = highest.collect();
+        if invocation.f != POLL {
+            return None;
+        }
+        let offsets: Offsets = polled_offsets(&output.value)
+            .into_iter()
+            .map(|log| (log.key, log.highest))
+            .collect();
+        if offsets.is_empty() {
+            return None;
+        }
+
         for (key, &offset) in &offsets {
             if !self.is_committed(key, offset) {
                 self.commits.insert(key.clone(), offset);
             }
         }
-        (!polled.is_empty())
-            .then(|| Body::encode(&json!({"type": "commit_offsets", "offsets": offsets})))
+        Some(Body::encode(
+            &json!({"type": "commit_offsets", "offsets": offsets}),
+        ))
     }
 
     fn validate_follow_up(&self, body: &ReplyFields) -> Result<(), MalformedReply> {
@@ -280,48 +452,41 @@ impl Workload for Kafka {
     }
 
     fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<ReplyValue<'b>, MalformedReply> {
+        let input = &reply.invocation.input;
         let json = match reply.invocation.f {
-            "send" => {
+            SEND => {
                 let offset = SEND_OK.integer(SEND_OK.field(reply.body)?)?;
-                let sent: Option<SendValue<u64>> = parse(&reply.invocation.input);
-                let ((_, key, message),) =
-                    sent.expect("the input of a send has a key and a message");
-                json!([["send", key, [offset, message]]]).to_string()
+                let (key, message) =
+                    parse_send::<u64>(input).expect("the input has a key and a message");
+                json!([[SEND, key, [offset, message]]]).to_string()
             }
-            "poll" => {
+            POLL => {
+                // Check the shape of the messages, but record their text.
                 POLL_OK.deserialize_field::<Option<PollResult>>(reply.body)?;
-                let text = POLL_OK.canonical_field(reply.body)?;
-                format!(r#"[["poll",{text}]]"#)
+                let messages = POLL_OK.canonical_field(reply.body)?;
+                format!(r#"[["poll",{messages}]]"#)
             }
+            // An `assign`, because a `crash` sends no request.
             _ => {
-                let offsets = reported_offsets(reply.body)?;
-                let keys: Vec<String> =
-                    parse(&reply.invocation.input).expect("the input is a list of keys");
-                let next = keys.into_iter().map(|key| {
-                    let committed = offsets
-                        .get(&key)
-                        .filter(|&&last| self.is_committed(&key, last));
-                    let next = committed.map_or(0, |last| last.saturating_add(1).max(0));
-                    (key, next)
-                });
-                offsets_to_json(next).to_string()
+                let reported = reported_offsets(reply.body)?;
+                let keys = parse(input).expect("the input is a list of keys");
+                json!(self.resume_offsets(keys, &reported)).to_string()
             }
         };
-        let value = Value::Json(json.as_str().into());
-        Ok(ReplyValue {
-            value,
-            json: Cow::Owned(json),
-        })
+        Ok(ReplyValue::from_json(json))
     }
 
     fn inconsistency(&self, invocation: &Invocation, body: &ReplyFields) -> Option<String> {
-        if invocation.f != "assign" {
+        if invocation.f != ASSIGN {
             return None;
         }
+        let reported = reported_offsets(body).ok()?;
+
         // Many programs report their map's default, 0, for a key without a commit.
-        let mut reported = reported_offsets(body).ok()?.into_iter();
-        let (key, offset) =
-            reported.find(|(key, offset)| *offset != 0 && !self.is_committed(key, *offset))?;
+        let (key, offset) = reported
+            .into_iter()
+            .find(|(key, offset)| *offset != 0 && !self.is_committed(key, *offset))?;
+
         let expected = match self.commits.get(&key) {
             Some(sent) => format!("the highest offset that a client has committed is {sent}"),
             None => "no client has committed that key; omit the key or report 0".to_owned(),
@@ -333,95 +498,30 @@ impl Workload for Kafka {
     }
 
     fn completed(&mut self, operation: &Operation) {
-        let process = operation.process;
-        if operation.outcome == Outcome::Info || operation.f == "crash" {
-            self.clients.remove(&process);
-            return;
-        }
-        if operation.outcome != Outcome::Ok {
-            if operation.f == "assign" {
-                // Drop no key: the checker tracks each position until an assign succeeds, so
-                // starting a key over would look like a skipped or nonmonotonic poll.
-                let next = self.clients.entry(process).or_default();
-                for key in parse::<Vec<String>>(&operation.input).unwrap_or_default() {
-                    next.entry(key).or_insert(0);
-                }
+        match (operation.f, operation.outcome) {
+            // The client continues as a new process, without keys.
+            (CRASH, _) | (_, Outcome::Info) => {
+                self.clients.remove(&operation.process);
             }
-            return;
-        }
-        match operation.f {
-            "assign" => {
-                let start: Option<Offsets> = parse(&operation.input);
-                let has_explicit_offsets = start.is_some();
-                let mut next = start
-                    .or_else(|| parse(&operation.output))
-                    .unwrap_or_default();
-                if let Some(before) = self.clients.get(&process).filter(|_| !has_explicit_offsets) {
-                    for (key, offset) in &mut next {
-                        *offset = before.get(key).copied().unwrap_or(*offset);
-                    }
-                }
-                self.clients.insert(process, next);
-                if operation.phase == Phase::Final {
-                    self.final_readers.insert(operation.node, (process, true));
-                }
-            }
-            "send" => {
-                let sent: Option<SendValue<(i64, u64)>> = parse(&operation.output);
-                let Some(((_, key, (offset, _)),)) = sent else {
-                    return;
-                };
-                self.written_keys.insert(key.to_owned());
-                self.unpolled
-                    .entry(key.to_owned())
-                    .or_default()
-                    .insert(offset);
-                self.acknowledged += 1;
-            }
-            "poll" => {
-                let polled = polled_offsets(&operation.output);
-                if let Some(reader) = self.final_readers.get_mut(&operation.node) {
-                    *reader = (process, !polled.is_empty());
-                    // After an indefinite error, a new process retries the final poll.
-                    if let Some(((_, start),)) = parse::<((&str, Offsets),)>(&operation.input) {
-                        self.clients.entry(process).or_insert(start);
-                    }
-                }
-                for (key, offsets) in polled {
-                    let last = offsets.iter().max().copied().unwrap_or(0);
-                    if let Some(next) = self
-                        .clients
-                        .get_mut(&process)
-                        .and_then(|next| next.get_mut(&key))
-                    {
-                        *next = (*next).max(last.saturating_add(1));
-                    }
-                    let Some(unpolled) = self.unpolled.get_mut(&key) else {
-                        continue;
-                    };
-                    for offset in offsets {
-                        unpolled.remove(&offset);
-                    }
-                    if unpolled.is_empty() {
-                        self.unpolled.remove(&key);
-                    }
-                }
-            }
+            (ASSIGN, Outcome::Ok) => self.on_assigned(operation),
+            (ASSIGN, _) => self.on_assign_failed(operation),
+            (SEND, Outcome::Ok) => self.on_sent(operation),
+            (POLL, Outcome::Ok) => self.on_polled(operation),
             _ => {}
         }
     }
 
     fn result_field(&self, f: &str) -> Option<&'static str> {
         match f {
-            "send" => SEND_OK.field,
-            "poll" => POLL_OK.field,
+            SEND => SEND_OK.field,
+            POLL => POLL_OK.field,
             _ => LIST_COMMITTED_OFFSETS_OK.field,
         }
     }
 
     /// A poll is not read-only, because one that times out may have advanced the client's position.
     fn is_read_only(&self, invocation: &Invocation) -> bool {
-        invocation.f == "assign"
+        invocation.f == ASSIGN
     }
 
     fn recovered(&self, _history: &History) -> bool {
@@ -434,10 +534,10 @@ impl Workload for Kafka {
 
     fn role(&self, operation: &Operation) -> Role {
         match operation.f {
-            "send" => Role::Write,
-            "poll" => Role::Read,
+            SEND => Role::Write,
+            POLL => Role::Read,
             // An assignment with explicit offsets sends no request.
-            "assign" if parse::<Offsets>(&operation.input).is_none() => Role::Auxiliary,
+            ASSIGN if parse::<Offsets>(&operation.input).is_none() => Role::Auxiliary,
             _ => Role::Local,
         }
     }

@@ -29,9 +29,24 @@ impl Default for KeyConfig {
 #[derive(Clone, Debug)]
 pub(crate) struct KeyPool {
     config: KeyConfig,
-    /// For each slot, the key and its number of writes so far.
-    active: Vec<(u64, u64)>,
+    /// The active key of each slot.
+    active: Vec<ActiveKey>,
+    /// The first key that has never been active.
     next: u64,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct ActiveKey {
+    key: u64,
+    /// The number of writes so far, which is also the last value written.
+    writes: u64,
+}
+
+/// A write of a value that is unique for its key.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Write {
+    pub key: u64,
+    pub value: u64,
 }
 
 impl KeyPool {
@@ -41,27 +56,34 @@ impl KeyPool {
         let count = config.count.max(1) as u64;
         KeyPool {
             config,
-            active: (0..count).map(|key| (key, 0)).collect(),
+            active: (0..count).map(|key| ActiveKey { key, writes: 0 }).collect(),
             next: count,
         }
     }
 
     /// Returns a random active key.
     pub(crate) fn pick(&self, rng: &mut Rng) -> u64 {
-        self.active[self.random_slot(rng)].0
+        self.active[self.random_slot(rng)].key
     }
 
     /// Returns a random active key and the next value to write to it.
-    pub(crate) fn next_write(&mut self, rng: &mut Rng) -> (u64, u64) {
+    pub(crate) fn next_write(&mut self, rng: &mut Rng) -> Write {
         let slot = self.random_slot(rng);
-        let (key, writes) = &mut self.active[slot];
-        *writes += 1;
-        let written = (*key, *writes);
-        if *writes >= self.config.max_writes {
-            self.active[slot] = (self.next, 0);
+        let active = &mut self.active[slot];
+        active.writes += 1;
+        let write = Write {
+            key: active.key,
+            value: active.writes,
+        };
+
+        if active.writes >= self.config.max_writes {
+            *active = ActiveKey {
+                key: self.next,
+                writes: 0,
+            };
             self.next += 1;
         }
-        written
+        write
     }
 
     /// Returns the number of keys that have ever been active. The keys are `0..used()`.
@@ -73,6 +95,7 @@ impl KeyPool {
     /// Returns the last slot with probability 1/2, the previous one with 1/4, and so on.
     fn random_slot(&self, rng: &mut Rng) -> usize {
         let last = self.active.len() - 1;
+        // A random number has k trailing zeros with probability 2^-(k+1).
         let distance = rng.random::<u64>().trailing_zeros() as usize;
         if distance <= last {
             last - distance
@@ -93,13 +116,14 @@ mod tests {
             count: 3,
             max_writes: 4,
         };
-        let (mut keys, mut rng) = (KeyPool::new(config), swelkie_protocol::Seed(1).rng());
+        let mut keys = KeyPool::new(config);
+        let mut rng = swelkie_protocol::Seed(1).rng();
         let mut values: BTreeMap<u64, Vec<u64>> = BTreeMap::new();
         for _ in 0..400 {
-            let (key, value) = keys.next_write(&mut rng);
+            let Write { key, value } = keys.next_write(&mut rng);
             values.entry(key).or_default().push(value);
             let picked = keys.pick(&mut rng);
-            assert!(keys.active.iter().any(|(key, _)| *key == picked));
+            assert!(keys.active.iter().any(|active| active.key == picked));
         }
         let full = values
             .values()

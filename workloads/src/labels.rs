@@ -18,9 +18,8 @@
 //! to know the hierarchy. A node that computes a different audience either leaks values or loses
 //! them.
 
-use std::fmt::Write as _;
-
 use rand::RngExt;
+use serde::Serialize;
 use swelkie_checkers::set::Audiences;
 use swelkie_protocol::hierarchy::{Hierarchy, HierarchyShape, Unit};
 use swelkie_protocol::{NodeId, Peer, Priority, Sensitivity};
@@ -40,6 +39,18 @@ pub struct Labels {
     pub members: Vec<NodeId>,
 }
 
+/// The JSON form of a labeled value.
+#[derive(Serialize)]
+struct LabeledValue<'a> {
+    id: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    priority: Option<&'static str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    sensitivity: Option<serde_json::Value>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    audience: Option<&'a [NodeId]>,
+}
+
 impl Labels {
     /// Generates and interns the value with this `id`, and records its labels in `audiences`.
     pub(crate) fn generate_value(
@@ -50,14 +61,20 @@ impl Labels {
     ) -> u32 {
         let priority = sample(&self.priorities, cx);
         let sensitivity = sample(&self.sensitivities, cx);
-        let audience = sensitivity
-            .map(|sensitivity| self.audience(cx.node, sensitivity))
-            .filter(|unit| unit.range().len() < self.members.len());
-        let text = self.to_json(id, priority, sensitivity, audience);
+        let audience = sensitivity.and_then(|sensitivity| self.audience(cx.node, sensitivity));
+
+        let labeled = LabeledValue {
+            id,
+            priority: priority.map(Priority::as_str),
+            sensitivity: sensitivity.map(sensitivity_json),
+            audience: audience.map(|unit| &self.members[unit.first as usize..unit.end as usize]),
+        };
+        let json = serde_json::to_string(&labeled).expect("a labeled value serializes");
         let value = cx
             .values
-            .intern(&text)
+            .intern(&json)
             .expect("a labeled value is valid JSON");
+
         if let Some(priority) = priority {
             audiences.classify(value, priority.as_str());
         }
@@ -74,43 +91,16 @@ impl Labels {
             .iter()
             .map(|priority| priority.as_str())
             .collect();
-        names.sort_by(Ord::cmp);
+        names.sort_unstable();
         names.dedup();
         names
     }
 
-    fn audience(&self, origin: usize, sensitivity: Sensitivity) -> Unit {
+    /// Returns the nodes that may receive a value from `origin`, or `None` if that is all nodes.
+    fn audience(&self, origin: usize, sensitivity: Sensitivity) -> Option<Unit> {
         let hierarchy = Hierarchy::new(self.shape, self.members.len() as u32);
-        hierarchy.audience(Peer(origin as u32), sensitivity)
-    }
-
-    fn to_json(
-        &self,
-        id: u64,
-        priority: Option<Priority>,
-        sensitivity: Option<Sensitivity>,
-        audience: Option<Unit>,
-    ) -> String {
-        let mut text = format!("{{\"id\":{id}");
-        if let Some(priority) = priority {
-            let _ = write!(text, ",\"priority\":\"{}\"", priority.as_str());
-        }
-        match sensitivity {
-            None => {}
-            Some(Sensitivity::Level(level)) => {
-                let _ = write!(text, ",\"sensitivity\":{level}");
-            }
-            Some(named) => {
-                let _ = write!(text, ",\"sensitivity\":\"{named}\"");
-            }
-        }
-        if let Some(unit) = audience {
-            let names = &self.members[unit.first as usize..unit.end as usize];
-            let names = serde_json::to_string(names).expect("names are strings");
-            let _ = write!(text, ",\"audience\":{names}");
-        }
-        text.push('}');
-        text
+        let unit = hierarchy.audience(Peer(origin as u32), sensitivity);
+        (unit.range().len() < self.members.len()).then_some(unit)
     }
 }
 
@@ -121,10 +111,24 @@ pub fn audience_of(value: &str) -> Option<Vec<String>> {
         return None;
     }
     let mut fields: serde_json::Value = serde_json::from_str(value).ok()?;
+
+    // An object without a sensitivity is not a labeled value, even if it has an `audience`.
     fields.get("sensitivity")?;
     serde_json::from_value(fields["audience"].take()).ok()
 }
 
+/// Returns a level as a number, and any other sensitivity as its name.
+fn sensitivity_json(sensitivity: Sensitivity) -> serde_json::Value {
+    match sensitivity {
+        Sensitivity::Level(level) => level.into(),
+        named => named.to_string().into(),
+    }
+}
+
+/// Returns a random element of `choices`, or `None` if there is none.
 fn sample<T: Copy>(choices: &[T], cx: &mut GeneratorContext) -> Option<T> {
-    (!choices.is_empty()).then(|| choices[cx.rng.random_range(0..choices.len())])
+    if choices.is_empty() {
+        return None;
+    }
+    Some(choices[cx.rng.random_range(0..choices.len())])
 }

@@ -51,16 +51,20 @@ mod keys;
 pub mod labels;
 mod lin_kv;
 mod none;
+mod options;
 pub mod progress;
 pub mod recorded;
 pub mod registry;
 mod reply;
 mod set;
+mod steps;
+#[cfg(test)]
+mod testing;
 pub mod topology;
 mod transactions;
 mod unique_ids;
 mod workload;
 
 pub use keys::KeyConfig;
-pub use reply::ReplyFields;
-pub use workload::{GeneratorContext, Invocation, MalformedReply, Reply, ReplyValue, Workload};
+pub use reply::{MalformedReply, ReplyFields, ReplyValue};
+pub use workload::{GeneratorContext, Invocation, Reply, Workload};

@@ -17,25 +17,26 @@
 //!
 //! The progress phase reads every key, and then writes and reads one of them again.
 
-use std::borrow::Cow;
 use std::collections::BTreeSet;
+use std::fmt::Display;
 use std::time::Duration;
 
-use bytes::Bytes;
 use rand::RngExt;
 use rustc_hash::FxHashSet;
 use swelkie_checkers::catalog::MetricCatalog;
 use swelkie_checkers::coverage::Role;
 use swelkie_checkers::linearizable::keys;
-use swelkie_checkers::{History, Operation, Outcome, Phase, Value, ValueTable, Verdict, stats};
+use swelkie_checkers::{
+    CauseKind, History, Operation, Outcome, Phase, Value, ValueTable, Verdict, stats,
+};
 use swelkie_protocol::Body;
 
 use crate::json::tuple;
+use crate::options::Options;
 use crate::progress::{self, Probe, ProbeKind};
 use crate::recorded::Schema;
-use crate::registry::Options;
-use crate::reply::ReplyFormat;
-use crate::workload::{GeneratorContext, Invocation, MalformedReply, Reply, ReplyValue, Workload};
+use crate::reply::{MalformedReply, ReplyFormat, ReplyValue};
+use crate::workload::{GeneratorContext, Invocation, Reply, Workload};
 
 const READ: &str = "read";
 const WRITE: &str = "write";
@@ -61,6 +62,10 @@ const CAS_OK: ReplyFormat = ReplyFormat {
 const PROCESSES_PER_KEY: usize = 20;
 /// The number of distinct values, unless values are unique.
 const VALUE_COUNT: u64 = 5;
+/// One in this many operations of a writer is a write, and the others are cas.
+const WRITE_ONE_IN: i32 = 3;
+/// The number of clients that each key has per node: a reader and a writer.
+const CLIENTS_PER_NODE: usize = 2;
 
 /// The clients of one key.
 struct Group {
@@ -74,6 +79,7 @@ struct Group {
 /// A workload of reads, writes and cas.
 pub(crate) struct LinKv {
     groups: Vec<Group>,
+    /// The first key that has never been used.
     next_key: u64,
     /// The last value that was generated, or `None` unless values are unique.
     last_unique: Option<u64>,
@@ -95,20 +101,47 @@ impl LinKv {
 
     /// Returns the group of a client, after replacing its key if the key is used up.
     fn group(&mut self, cx: &GeneratorContext) -> &mut Group {
-        let size = (2 * cx.nodes).min(cx.slots);
+        let group_size = (CLIENTS_PER_NODE * cx.nodes).min(cx.slots);
+        let group_count = cx.slots / group_size;
         // Leftover clients join the last group.
-        let index = (cx.slot / size).min(cx.slots / size - 1);
+        let index = (cx.slot / group_size).min(group_count - 1);
         while self.groups.len() <= index {
             self.groups.push(new_group(&mut self.next_key));
         }
         let group = &mut self.groups[index];
-        let max_processes = PROCESSES_PER_KEY.max(2 * size);
-        let full = group.processes.len() >= max_processes && !group.processes.contains(&cx.process);
-        if full && self.last_unique.is_none() {
+
+        let max_processes = PROCESSES_PER_KEY.max(2 * group_size);
+        let is_used_up =
+            group.processes.len() >= max_processes && !group.processes.contains(&cx.process);
+        let has_unique_values = self.last_unique.is_some();
+        if is_used_up && !has_unique_values {
             *group = new_group(&mut self.next_key);
         }
+
         group.processes.insert(cx.process);
         group
+    }
+
+    /// Generates a write or a cas of `key`.
+    fn update(
+        &mut self,
+        key: u64,
+        last_observed: Option<String>,
+        cx: &mut GeneratorContext,
+    ) -> Invocation {
+        let prefers_write = cx.rng.random_range(0..WRITE_ONE_IN) == 0;
+        let expected = match self.last_unique {
+            Some(_) => last_observed,
+            None => Some(cx.rng.random_range(0..VALUE_COUNT).to_string()),
+        };
+        let value = self.next_value(cx);
+
+        match expected {
+            Some(expected) if self.uses_cas && !prefers_write => {
+                invocation(CAS, key, format_args!("[{expected},{value}]"))
+            }
+            _ => invocation(WRITE, key, value),
+        }
     }
 
     fn next_value(&mut self, cx: &mut GeneratorContext) -> u64 {
@@ -124,12 +157,33 @@ impl LinKv {
 
 /// Creates a group with the next unused key.
 fn new_group(next_key: &mut u64) -> Group {
+    let key = *next_key;
     *next_key += 1;
     Group {
-        key: *next_key - 1,
+        key,
         processes: FxHashSet::default(),
         last_observed: None,
     }
+}
+
+/// Returns `true` if the next operation of a client is a read.
+fn is_reader(cx: &mut GeneratorContext) -> bool {
+    if cx.slots < CLIENTS_PER_NODE * cx.nodes {
+        // There are too few clients to give each a fixed role.
+        return cx.rng.random_bool(0.5);
+    }
+    // Each run of one slot per node is alternately readers and writers.
+    (cx.slot / cx.nodes).is_multiple_of(2)
+}
+
+/// Returns an invocation whose input is `[key, argument]`. `argument` must display as JSON.
+fn invocation(f: &'static str, key: u64, argument: impl Display) -> Invocation {
+    let input = Value::Json(format!("[{key},{argument}]").into());
+    Invocation { f, input }
+}
+
+fn read(key: u64) -> Invocation {
+    invocation(READ, key, "null")
 }
 
 /// Splits the input of an invocation, `[key, value]` or `[key, [from, to]]`, into its two parts.
@@ -137,9 +191,8 @@ fn split_input(invocation: &Invocation) -> (&str, &str) {
     let Value::Json(text) = &invocation.input else {
         unreachable!("lin-kv inputs are JSON");
     };
-    tuple(text)
-        .expect("the input is a key and an argument")
-        .into()
+    let [key, argument] = tuple(text).expect("the input is a key and an argument");
+    (key, argument)
 }
 
 fn key_of(operation: &Operation) -> Option<u64> {
@@ -150,13 +203,31 @@ fn key_of(operation: &Operation) -> Option<u64> {
     key.parse().ok()
 }
 
+/// Returns the value that an `ok` operation found in its key or left there, as JSON.
+fn observed_value(operation: &Operation) -> Option<&str> {
+    let pair = match operation.f {
+        READ => &operation.output,
+        _ => &operation.input,
+    };
+    let Value::Json(text) = pair else {
+        return None;
+    };
+
+    let [_key, value] = tuple(text)?;
+    match operation.f {
+        CAS => tuple(value).map(|[_from, to]| to),
+        _ if value == "null" => None,
+        _ => Some(value),
+    }
+}
+
 impl Workload for LinKv {
     fn name(&self) -> &'static str {
         "lin-kv"
     }
 
     fn clients_per_node(&self) -> usize {
-        2
+        CLIENTS_PER_NODE
     }
 
     fn default_timeout(&self) -> Duration {
@@ -165,30 +236,13 @@ impl Workload for LinKv {
 
     fn generate(&mut self, cx: &mut GeneratorContext) -> Option<Invocation> {
         let group = self.group(cx);
-        let (key, last_observed) = (group.key, group.last_observed.clone());
-        let reads = if cx.slots < 2 * cx.nodes {
-            cx.rng.random_bool(0.5)
-        } else {
-            (cx.slot / cx.nodes).is_multiple_of(2)
-        };
-        let (f, input) = if reads {
-            (READ, format!("[{key},null]"))
-        } else {
-            let writes = cx.rng.random_range(0..3) == 0;
-            let from = match self.last_unique {
-                Some(_) => last_observed,
-                None => Some(cx.rng.random_range(0..VALUE_COUNT).to_string()),
-            };
-            let to = self.next_value(cx);
-            match from {
-                Some(from) if !writes && self.uses_cas => (CAS, format!("[{key},[{from},{to}]]")),
-                _ => (WRITE, format!("[{key},{to}]")),
-            }
-        };
-        Some(Invocation {
-            f,
-            input: Value::Json(input.into()),
-        })
+        let key = group.key;
+        if is_reader(cx) {
+            return Some(read(key));
+        }
+
+        let last_observed = group.last_observed.clone();
+        Some(self.update(key, last_observed, cx))
     }
 
     fn probes(&self, history: &History) -> Vec<Probe> {
@@ -201,14 +255,10 @@ impl Workload for LinKv {
 
     fn probe(&mut self, kind: ProbeKind, cx: &mut GeneratorContext) -> Invocation {
         let spare_key = self.probed_key.unwrap_or(self.next_key);
-        let (f, input) = match kind {
-            ProbeKind::ReadKey(key) => (READ, format!("[{key},null]")),
-            ProbeKind::Write => (WRITE, format!("[{spare_key},{}]", self.next_value(cx))),
-            ProbeKind::Read => (READ, format!("[{spare_key},null]")),
-        };
-        Invocation {
-            f,
-            input: Value::Json(input.into()),
+        match kind {
+            ProbeKind::ReadKey(key) => read(key),
+            ProbeKind::Write => invocation(WRITE, spare_key, self.next_value(cx)),
+            ProbeKind::Read => read(spare_key),
         }
     }
 
@@ -226,21 +276,19 @@ impl Workload for LinKv {
                 format!(r#"{{"type":"cas","key":{key},"from":{from},"to":{to}}}"#)
             }
         };
-        Some(Body::from_json(Bytes::from(body)))
+        Some(Body::from_json(body.into()))
     }
 
     fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<ReplyValue<'b>, MalformedReply> {
         match reply.invocation.f {
-            WRITE => return WRITE_OK.acknowledgment(reply.body),
-            CAS => return CAS_OK.acknowledgment(reply.body),
-            _ => {}
+            WRITE => WRITE_OK.acknowledgment(reply.body),
+            CAS => CAS_OK.acknowledgment(reply.body),
+            _ => {
+                let (key, _) = split_input(reply.invocation);
+                let value = READ_OK.canonical_field(reply.body)?;
+                Ok(ReplyValue::from_json(format!("[{key},{value}]")))
+            }
         }
-        let (key, _) = split_input(reply.invocation);
-        let result = format!("[{key},{}]", READ_OK.canonical_field(reply.body)?);
-        Ok(ReplyValue {
-            value: Value::Json(result.as_str().into()),
-            json: Cow::Owned(result),
-        })
     }
 
     /// Records the observed value of the key, for the next cas.
@@ -251,29 +299,19 @@ impl Workload for LinKv {
             }
             return;
         }
-        if self.last_unique.is_none() || operation.outcome != Outcome::Ok {
-            return;
-        }
-        let observed = match operation.f {
-            READ => &operation.output,
-            _ => &operation.input,
-        };
-        let Value::Json(text) = observed else { return };
-        let Some([key, value]) = tuple(text).filter(|[_, value]| *value != "null") else {
-            return;
-        };
-        let value = match operation.f {
-            CAS => tuple(value).map_or(value, |[_, to]| to),
-            _ => value,
-        };
-        let mut groups = self.groups.iter_mut();
-        if let Some(group) = groups.find(|group| group.key.to_string() == key) {
+
+        if self.last_unique.is_some()
+            && operation.outcome == Outcome::Ok
+            && let Some(key) = key_of(operation)
+            && let Some(value) = observed_value(operation)
+            && let Some(group) = self.groups.iter_mut().find(|group| group.key == key)
+        {
             group.last_observed = Some(value.to_owned());
         }
     }
 
     fn result_field(&self, f: &str) -> Option<&'static str> {
-        READ_OK.field.filter(|_| f == READ)
+        if f == READ { READ_OK.field } else { None }
     }
 
     fn is_read_only(&self, invocation: &Invocation) -> bool {
@@ -285,11 +323,10 @@ impl Workload for LinKv {
     }
 
     fn role(&self, operation: &Operation) -> Role {
-        let error = operation.cause.as_ref().map(|cause| &*cause.kind);
+        let error = operation.cause.as_ref().map(|cause| &cause.kind);
         match (operation.f, error) {
-            (READ | CAS, Some("key-does-not-exist")) | (CAS, Some("precondition-failed")) => {
-                Role::NegativeRead
-            }
+            (READ | CAS, Some(CauseKind::KeyDoesNotExist))
+            | (CAS, Some(CauseKind::PreconditionFailed)) => Role::NegativeRead,
             (READ, _) => Role::Read,
             (CAS, _) => Role::ReadWrite,
             _ => Role::Write,
@@ -342,8 +379,10 @@ mod tests {
 
     #[test]
     fn key_has_reader_and_writer_per_node() {
-        let (mut workload, mut rng, mut values) =
-            (lin_kv(false), Seed(1).rng(), ValueTable::default());
+        let mut workload = lin_kv(false);
+        let mut rng = Seed(1).rng();
+        let mut values = ValueTable::default();
+
         let mut counts: BTreeMap<(usize, String, &str), usize> = BTreeMap::new();
         for round in 0..3_000 {
             let slot = round % (4 * NODES);
@@ -365,7 +404,8 @@ mod tests {
 
     #[test]
     fn key_is_retired_after_twenty_processes() {
-        let (mut rng, mut values) = (Seed(1).rng(), ValueTable::default());
+        let mut rng = Seed(1).rng();
+        let mut values = ValueTable::default();
         for (unique, expected) in [(false, ["0", "0", "1", "1"]), (true, ["0"; 4])] {
             let mut workload = lin_kv(unique);
             let mut key = |process| {
@@ -395,13 +435,16 @@ mod tests {
     /// Simulates clients that are always busy, with steps interleaved uniformly at random.
     #[test]
     fn unique_value_cas_often_succeeds() {
-        let (mut workload, mut rng, mut values) =
-            (lin_kv(true), Seed(1).rng(), ValueTable::default());
+        let mut workload = lin_kv(true);
+        let mut rng = Seed(1).rng();
+        let mut values = ValueTable::default();
         let mut store = BTreeMap::new();
         // For each slot, the open invocation and its result once the store has applied it.
         let mut open: Vec<Option<Invocation>> = vec![None; 4 * NODES];
         let mut results: Vec<Option<(Outcome, Value)>> = vec![None; 4 * NODES];
-        let (mut tried, mut succeeded) = (0, 0);
+        let mut tried = 0;
+        let mut succeeded = 0;
+
         for _ in 0..60_000 {
             let slot = rng.random_range(0..open.len());
             let Some(invocation) = &open[slot] else {
@@ -413,6 +456,7 @@ mod tests {
                 results[slot] = Some(apply(&mut store, invocation));
                 continue;
             };
+
             if invocation.f == CAS {
                 tried += 1;
                 succeeded += usize::from(outcome == Outcome::Ok);
@@ -434,6 +478,7 @@ mod tests {
             });
             open[slot] = None;
         }
+
         assert!(
             5 * succeeded >= tried && tried > 1_000,
             "{succeeded} of {tried}"

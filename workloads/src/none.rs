@@ -9,7 +9,8 @@ use swelkie_protocol::Body;
 
 use crate::progress::{Probe, ProbeKind};
 use crate::recorded::Schema;
-use crate::workload::{GeneratorContext, Invocation, MalformedReply, Reply, ReplyValue, Workload};
+use crate::reply::{MalformedReply, ReplyValue};
+use crate::workload::{GeneratorContext, Invocation, Reply, Workload};
 
 /// A workload without operations.
 pub(crate) struct NoOperations;

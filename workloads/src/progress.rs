@@ -3,9 +3,9 @@
 //! The engine retries each [`Probe`] of a workload until it succeeds through some node.
 
 use swelkie_checkers::coverage::Role;
-use swelkie_checkers::{Anomaly, History, Operation, Outcome, Phase, Validity};
+use swelkie_checkers::{Anomaly, CauseKind, History, Operation, Outcome, Phase, Validity};
 
-use crate::Workload;
+use crate::workload::Workload;
 
 /// An operation that must succeed in the progress phase.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -111,8 +111,8 @@ pub fn is_success(operation: &Operation) -> bool {
     }
     operation.cause.as_ref().is_some_and(|cause| {
         matches!(
-            cause.kind.as_str(),
-            "key-does-not-exist" | "precondition-failed"
+            cause.kind,
+            CauseKind::KeyDoesNotExist | CauseKind::PreconditionFailed
         )
     })
 }

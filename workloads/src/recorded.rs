@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use compact_str::CompactString;
 use rustc_hash::FxHashSet;
+use serde_json::value::RawValue;
 use swelkie_checkers::logs::PollResult;
 use swelkie_checkers::set::Rules;
 use swelkie_checkers::transactions::DataType;
@@ -14,9 +15,9 @@ use swelkie_checkers::{Operation, ReadTracker, Value, ValueTable};
 use swelkie_protocol::text::short;
 
 use crate::json::{items, null_as_empty, tuple};
-use crate::{kafka, transactions};
+use crate::{kafka, steps};
 
-pub use transactions::{ReplyError, RequestError};
+pub use crate::steps::{ReplyError, RequestError};
 
 /// An error from decoding the value of an event.
 #[derive(Debug, thiserror::Error)]
@@ -125,8 +126,8 @@ impl Schema {
         match self {
             Schema::Echo | Schema::UniqueIds | Schema::Unchecked => false,
             Schema::Set(_) | Schema::Counter | Schema::Registers => operation.f != "read",
-            Schema::Logs => operation.f == "send",
-            Schema::Transactions(_) => transactions::has_write(argument(operation)),
+            Schema::Logs => operation.f == kafka::SEND,
+            Schema::Transactions(_) => steps::has_write(argument(operation)),
         }
     }
 }
@@ -143,14 +144,22 @@ pub struct Fields<'a> {
 }
 
 impl<'a> Fields<'a> {
+    /// Returns the value, or an error if the event has none.
     fn required(self) -> Result<&'a str, DecodeError> {
         self.value.ok_or(DecodeError::MissingValue)
     }
 
+    /// Returns the value, or null if the event has none.
     fn optional(self) -> &'a str {
         self.value.unwrap_or("null")
     }
 
+    /// Returns `true` if the value is null or missing.
+    fn is_null(self) -> bool {
+        self.optional() == "null"
+    }
+
+    /// Returns the error for a value that does not have this shape.
     fn expected(self, shape: &'static str) -> DecodeError {
         DecodeError::UnexpectedValue {
             found: short(self.optional()),
@@ -158,6 +167,7 @@ impl<'a> Fields<'a> {
         }
     }
 
+    /// Returns the error for a completion whose value differs from its invocation's.
     fn mismatch(self) -> DecodeError {
         self.expected("the value of its invocation")
     }
@@ -166,8 +176,11 @@ impl<'a> Fields<'a> {
 /// The way in which a register history names its keys. The first operation determines it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum KeyLayout {
+    /// The event has a `key` field.
     Field,
+    /// The value is `[key, argument]`.
     InValue,
+    /// There is only one register, which gets the key null.
     SingleRegister,
 }
 
@@ -199,7 +212,11 @@ impl Decoder {
     pub fn new(schema: Schema, initial: Option<&str>) -> Decoder {
         Decoder {
             schema,
-            initial: initial.filter(|_| schema.has_registers()).map(Into::into),
+            initial: if schema.has_registers() {
+                initial.map(Into::into)
+            } else {
+                None
+            },
             reads: ReadTracker::default(),
             layout: None,
             sent: FxHashSet::default(),
@@ -216,46 +233,21 @@ impl Decoder {
         fields: Fields,
         values: &mut ValueTable,
     ) -> Result<Value, DecodeError> {
+        if fields.key.is_some() && !matches!(self.schema, Schema::Registers) {
+            return Err(DecodeError::UnsupportedKey);
+        }
+
         match (self.schema, f) {
-            (Schema::Registers, _) => {
-                let [key, value] = self.register(f, fields)?;
-                if f == "read" && fields.key.is_some() && tuple(value) == Some([key, "null"]) {
-                    return Err(fields.expected("null, because `key` already names the key"));
-                }
-                Ok(pair(key, value))
-            }
-            _ if fields.key.is_some() => Err(DecodeError::UnsupportedKey),
             (Schema::Echo, _) => fields.required().map(json),
-            (Schema::UniqueIds, _) | (Schema::Set(_) | Schema::Counter, "read") => {
-                match tuple(fields.optional()) {
-                    Some([_, "null"]) => Err(fields.expected("null: this workload has no keys")),
-                    _ => Ok(Value::Nothing),
-                }
-            }
+            (Schema::UniqueIds, _) | (Schema::Set(_) | Schema::Counter, "read") => no_input(fields),
             (Schema::Set(_), _) => interned(fields, values),
             (Schema::Counter, _) => integer(fields),
-            (Schema::Logs, "send") => self.send(fields),
-            (Schema::Logs, "poll") => {
-                let step = tuple(fields.optional()).and_then(|[step]| items(step)?.next());
-                if step != Some(r#""poll""#) && fields.optional() != "null" {
-                    return Err(fields.expected(r#"[["poll"]]"#));
-                }
-                Ok(json(fields.optional()))
-            }
-            (Schema::Logs, "assign") => assignment(fields),
+            (Schema::Registers, _) => self.register_input(f, fields),
+            (Schema::Logs, kafka::SEND) => self.send_input(fields),
+            (Schema::Logs, kafka::POLL) => poll_input(fields),
+            (Schema::Logs, kafka::ASSIGN) => assignment(fields),
             (Schema::Logs | Schema::Unchecked, _) => Ok(Value::Nothing),
-            (Schema::Transactions(data), _) => {
-                let steps = null_as_empty(fields.required()?);
-                transactions::validate_request(data, steps)?;
-                if let Some(initial) = &self.initial
-                    && transactions::writes_value(steps, initial)
-                {
-                    return Err(fields.expected(
-                        "no write of the initial value: a read must identify its writer",
-                    ));
-                }
-                Ok(json(steps))
-            }
+            (Schema::Transactions(data), _) => self.transaction_input(data, fields),
         }
     }
 
@@ -272,72 +264,87 @@ impl Decoder {
         match (self.schema, operation.f) {
             (Schema::Echo, _) => Ok(echoed(argument(operation), fields.required()?)),
             (Schema::UniqueIds, _) => interned(fields, values),
-            (Schema::Set(_), "read") => {
-                let list = null_as_empty(fields.required()?);
-                if !list.starts_with('[') {
-                    return Err(fields.expected("a list"));
-                }
-                let list = values.intern_list(list)?;
-                Ok(Value::ReadDiff(self.reads.observe(operation.node, &list)))
-            }
+            (Schema::Set(_), "read") => self.set_read_output(operation.node, fields, values),
             (Schema::Counter, "read") => integer(fields),
-            (Schema::Registers, f) => {
-                let [key, invoked] = tuple(argument(operation)).expect("decoded as a pair");
-                if f != "read" && fields.optional() == "null" {
-                    return Ok(Value::Nothing);
-                }
-                fields.required()?;
-                // A completion need not repeat the `key` field.
-                let inherited = (self.layout == Some(KeyLayout::Field)).then_some(key);
-                let fields = Fields {
-                    key: fields.key.or(inherited),
-                    ..fields
-                };
-                match self.register(f, fields)? {
-                    [other, _] if other != key => Err(DecodeError::KeyMismatch {
-                        found: short(other),
-                        expected: short(key),
-                    }),
-                    [_, value] if f == "read" => Ok(pair(key, value)),
-                    [_, value] if value == invoked => Ok(Value::Nothing),
-                    _ => Err(fields.mismatch()),
-                }
-            }
-            (Schema::Set(_) | Schema::Counter, f) => {
-                if fields.optional() != "null" && self.input(f, fields, values)? != operation.input
-                {
-                    return Err(fields.mismatch());
-                }
-                Ok(Value::Nothing)
-            }
-            (Schema::Logs, "send") => {
-                let acknowledged = send_step(fields.required()?).and_then(|(key, entry)| {
-                    let [offset, message] = tuple(entry)?;
-                    offset.parse::<i64>().is_ok().then_some((key, message))
-                });
-                if acknowledged != send_step(argument(operation)) {
-                    return Err(fields.expected(
-                        r#"[["send", key, [offset, message]]] with the key and message of its invocation"#,
-                    ));
-                }
-                Ok(json(fields.optional()))
-            }
-            (Schema::Logs, "poll") => {
-                match serde_json::from_str::<[(&str, Option<PollResult>); 1]>(fields.required()?) {
-                    Ok([("poll", _)]) => Ok(json(fields.optional())),
-                    _ => Err(fields.expected(r#"[["poll", {key: [[offset, message], …]}]]"#)),
-                }
-            }
-            (Schema::Logs, "assign") if fields.optional() != "null" => assignment(fields),
+            (Schema::Set(_) | Schema::Counter, _) => self.add_output(operation, fields, values),
+            (Schema::Registers, _) => self.register_output(operation, fields),
+            (Schema::Logs, kafka::SEND) => send_output(operation, fields),
+            (Schema::Logs, kafka::POLL) => poll_output(fields),
+            (Schema::Logs, kafka::ASSIGN) if !fields.is_null() => assignment(fields),
             (Schema::Logs | Schema::Unchecked, _) => Ok(Value::Nothing),
-            (Schema::Transactions(data), _) => {
-                let steps = null_as_empty(fields.required()?);
-                transactions::validate_reply(data, argument(operation), steps)?;
-                Ok(match &self.initial {
-                    Some(initial) => json(&transactions::replace_with_null(steps, initial)),
-                    None => json(steps),
-                })
-            }
+            (Schema::Transactions(data), _) => self.transaction_output(data, operation, fields),
+        }
+    }
+
+    fn set_read_output(
+        &mut self,
+        node: usize,
+        fields: Fields,
+        values: &mut ValueTable,
+    ) -> Result<Value, DecodeError> {
+        let list = null_as_empty(fields.required()?);
+        if !list.starts_with('[') {
+            return Err(fields.expected("a list"));
+        }
+        let elements = values.intern_list(list)?;
+        Ok(Value::ReadDiff(self.reads.observe(node, &elements)))
+    }
+
+    /// Checks that the completion of an add has no value, or that of its invocation.
+    fn add_output(
+        &mut self,
+        add: &Operation,
+        fields: Fields,
+        values: &mut ValueTable,
+    ) -> Result<Value, DecodeError> {
+        if !fields.is_null() && self.input(add.f, fields, values)? != add.input {
+            return Err(fields.mismatch());
+        }
+        Ok(Value::Nothing)
+    }
+
+    fn register_input(&mut self, f: &str, fields: Fields) -> Result<Value, DecodeError> {
+        let [key, value] = self.register(f, fields)?;
+        if f == "read" && fields.key.is_some() && tuple(value) == Some([key, "null"]) {
+            return Err(fields.expected("null, because `key` already names the key"));
+        }
+        Ok(pair(key, value))
+    }
+
+    fn register_output<'a>(
+        &mut self,
+        operation: &'a Operation,
+        mut fields: Fields<'a>,
+    ) -> Result<Value, DecodeError> {
+        let [invoked_key, invoked_value] = tuple(argument(operation)).expect("decoded as a pair");
+        let is_read = operation.f == "read";
+
+        // The completion of a write or a cas need not repeat its value.
+        if !is_read && fields.is_null() {
+            return Ok(Value::Nothing);
+        }
+        if fields.value.is_none() {
+            return Err(DecodeError::MissingValue);
+        }
+
+        // No completion needs to repeat the `key` field.
+        if self.layout == Some(KeyLayout::Field) {
+            fields.key.get_or_insert(invoked_key);
+        }
+        let [key, value] = self.register(operation.f, fields)?;
+        if key != invoked_key {
+            return Err(DecodeError::KeyMismatch {
+                found: short(key),
+                expected: short(invoked_key),
+            });
+        }
+
+        if is_read {
+            Ok(pair(key, value))
+        } else if value == invoked_value {
+            Ok(Value::Nothing)
+        } else {
+            Err(fields.mismatch())
         }
     }
 
@@ -348,27 +355,60 @@ impl Decoder {
         } else {
             fields.required()?
         };
-        let keyed = tuple(raw).filter(|[_, value]| f != "cas" || value.starts_with('['));
-        let (layout, [key, value]) = match (fields.key, keyed) {
+        let is_cas = f == "cas";
+
+        let (layout, [key, value]) = match (fields.key, tuple(raw)) {
             (Some(key), _) => (KeyLayout::Field, [key, raw]),
-            (None, Some(keyed)) => (KeyLayout::InValue, keyed),
-            (None, None) => (KeyLayout::SingleRegister, ["null", raw]),
+            // The pair of a cas is `[from, to]`, unless its second item is a list.
+            (None, Some([key, value])) if !is_cas || value.starts_with('[') => {
+                (KeyLayout::InValue, [key, value])
+            }
+            (None, _) => (KeyLayout::SingleRegister, ["null", raw]),
         };
-        if f == "cas" && tuple::<2>(value).is_none() {
+        if is_cas && tuple::<2>(value).is_none() {
             return Err(fields.expected("[from, to] or [key, [from, to]]"));
         }
-        let first = *self.layout.get_or_insert(layout);
-        if layout != first {
+
+        let first_layout = *self.layout.get_or_insert(layout);
+        if layout != first_layout {
             return Err(DecodeError::MixedKeyLayouts {
                 value: short(raw),
                 layout: layout.describe(),
-                first: first.describe(),
+                first: first_layout.describe(),
             });
         }
         Ok([key, value])
     }
 
-    fn send(&mut self, fields: Fields) -> Result<Value, DecodeError> {
+    fn transaction_input(&self, data: DataType, fields: Fields) -> Result<Value, DecodeError> {
+        let requested = null_as_empty(fields.required()?);
+        steps::validate_request(data, requested)?;
+
+        if let Some(initial) = &self.initial
+            && steps::writes_value(requested, initial)
+        {
+            let shape = "no write of the initial value: a read must identify its writer";
+            return Err(fields.expected(shape));
+        }
+        Ok(json(requested))
+    }
+
+    fn transaction_output(
+        &self,
+        data: DataType,
+        operation: &Operation,
+        fields: Fields,
+    ) -> Result<Value, DecodeError> {
+        let returned = null_as_empty(fields.required()?);
+        steps::validate_reply(data, argument(operation), returned)?;
+
+        match &self.initial {
+            Some(initial) => Ok(json(&steps::replace_with_null(returned, initial))),
+            None => Ok(json(returned)),
+        }
+    }
+
+    fn send_input(&mut self, fields: Fields) -> Result<Value, DecodeError> {
         let Some((key, message)) = send_step(fields.required()?) else {
             return Err(fields.expected(r#"exactly one step, [["send", key, message]]"#));
         };
@@ -399,17 +439,25 @@ fn interned(fields: Fields, values: &mut ValueTable) -> Result<Value, DecodeErro
 }
 
 fn integer(fields: Fields) -> Result<Value, DecodeError> {
-    let integer = fields.required()?.parse();
-    integer
-        .map(Value::Int)
-        .map_err(|_| fields.expected("a 64-bit integer"))
+    match fields.required()?.parse() {
+        Ok(integer) => Ok(Value::Int(integer)),
+        Err(_) => Err(fields.expected("a 64-bit integer")),
+    }
+}
+
+/// Decodes the input of an operation without an argument. Any value is ignored, except for
+/// `[key, null]`, which suggests a history of several independent objects.
+fn no_input(fields: Fields) -> Result<Value, DecodeError> {
+    match tuple(fields.optional()) {
+        Some([_key, "null"]) => Err(fields.expected("null: this workload has no keys")),
+        _ => Ok(Value::Nothing),
+    }
 }
 
 /// Returns the echoed payload. Maelstrom records the whole `echo_ok` body as the result.
 fn echoed(request: &str, result: &str) -> Value {
     if request != result
-        && let Ok(body) =
-            serde_json::from_str::<BTreeMap<&str, &serde_json::value::RawValue>>(result)
+        && let Ok(body) = serde_json::from_str::<BTreeMap<&str, &RawValue>>(result)
         && body
             .get("type")
             .is_some_and(|kind| kind.get() == r#""echo_ok""#)
@@ -432,23 +480,62 @@ fn log_key(key: &str) -> Option<&str> {
 /// Returns the key and value of `[["send", key, value]]`.
 fn send_step(steps: &str) -> Option<(&str, &str)> {
     let [step] = tuple(steps)?;
-    let [name, key, value] = tuple(step)?;
-    (name == r#""send""#).then_some((log_key(key)?, value))
+    let [r#""send""#, key, value] = tuple(step)? else {
+        return None;
+    };
+    Some((log_key(key)?, value))
+}
+
+/// Returns the key and message of `[["send", key, [offset, message]]]`.
+fn acknowledged_send(steps: &str) -> Option<(&str, &str)> {
+    let (key, entry) = send_step(steps)?;
+    let [offset, message] = tuple(entry)?;
+    offset.parse::<i64>().is_ok().then_some((key, message))
+}
+
+fn send_output(send: &Operation, fields: Fields) -> Result<Value, DecodeError> {
+    let steps = fields.required()?;
+    if acknowledged_send(steps) != send_step(argument(send)) {
+        return Err(fields.expected(
+            r#"[["send", key, [offset, message]]] with the key and message of its invocation"#,
+        ));
+    }
+    Ok(json(steps))
+}
+
+fn poll_input(fields: Fields) -> Result<Value, DecodeError> {
+    let steps = fields.optional();
+    let step_name = tuple(steps).and_then(|[step]| items(step)?.next());
+    if !fields.is_null() && step_name != Some(r#""poll""#) {
+        return Err(fields.expected(r#"[["poll"]]"#));
+    }
+    Ok(json(steps))
+}
+
+fn poll_output(fields: Fields) -> Result<Value, DecodeError> {
+    let steps = fields.required()?;
+    match serde_json::from_str::<[(&str, Option<PollResult>); 1]>(steps) {
+        Ok([(kafka::POLL, _)]) => Ok(json(steps)),
+        _ => Err(fields.expected(r#"[["poll", {key: [[offset, message], …]}]]"#)),
+    }
 }
 
 /// Decodes a list of keys, or an object with the offset at which to start each key.
 fn assignment(fields: Fields) -> Result<Value, DecodeError> {
     let value = null_as_empty(fields.required()?);
     let keys: Option<Vec<&str>> = items(value).and_then(|keys| keys.map(log_key).collect());
+
     match keys {
-        Some(mut keys) if fields.rewind => {
-            keys.sort_unstable();
-            let offsets: Vec<String> = keys.iter().map(|key| format!("\"{key}\":0")).collect();
-            Ok(json(&format!("{{{}}}", offsets.join(","))))
-        }
-        None if serde_json::from_str::<BTreeMap<String, i64>>(value).is_err() => {
-            Err(fields.expected("a list of keys or an object of offsets"))
-        }
-        _ => Ok(json(value)),
+        Some(keys) if fields.rewind => Ok(json(&zero_offsets(keys))),
+        Some(_) => Ok(json(value)),
+        None if serde_json::from_str::<BTreeMap<String, i64>>(value).is_ok() => Ok(json(value)),
+        None => Err(fields.expected("a list of keys or an object of offsets")),
     }
+}
+
+/// Returns a canonical object with offset 0 for each key. The keys are already escaped.
+fn zero_offsets(mut keys: Vec<&str>) -> String {
+    keys.sort_unstable();
+    let entries: Vec<String> = keys.iter().map(|key| format!(r#""{key}":0"#)).collect();
+    format!("{{{}}}", entries.join(","))
 }

@@ -1,61 +1,11 @@
 //! Creates workloads by name.
 
-use swelkie_checkers::set::Duplicates;
-use swelkie_checkers::transactions::Model;
 use swelkie_protocol::text::{hint, short};
 
-use crate::keys::KeyConfig;
-use crate::labels::Labels;
 use crate::workload::Workload;
 use crate::{broadcast, counter, echo, g_set, kafka, lin_kv, none, transactions, unique_ids};
 
-/// Workload configuration. Each workload ignores the options that do not apply to it.
-#[derive(Clone, Debug)]
-pub struct Options {
-    /// The policy for a read of `broadcast` or `g-set` that lists a value more than once.
-    pub duplicates: Duplicates,
-    /// The labels for the values of `broadcast` or `g-set`, or `None` for plain integers.
-    pub labels: Option<Labels>,
-    /// The key distribution for `kafka` and the transaction workloads.
-    pub keys: KeyConfig,
-    /// Configuration for the transaction workloads.
-    pub transactions: TransactionOptions,
-    /// `true` if every write of `lin-kv` has a unique value.
-    pub unique_values: bool,
-    /// `true` if `lin-kv` issues only reads and writes.
-    pub no_cas: bool,
-}
-
-/// Configuration for `txn-list-append` and `txn-rw-register`.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TransactionOptions {
-    /// The maximum number of steps per transaction.
-    pub max_length: usize,
-    /// The consistency models to check.
-    pub models: Vec<Model>,
-}
-
-impl Default for TransactionOptions {
-    fn default() -> TransactionOptions {
-        TransactionOptions {
-            max_length: 4,
-            models: vec![Model::STRICT_SERIALIZABLE],
-        }
-    }
-}
-
-impl Default for Options {
-    fn default() -> Options {
-        Options {
-            duplicates: Duplicates::Forbid,
-            labels: None,
-            keys: KeyConfig::default(),
-            transactions: TransactionOptions::default(),
-            unique_values: false,
-            no_cas: false,
-        }
-    }
-}
+pub use crate::options::{Options, TransactionOptions};
 
 /// A workload that can be built by name.
 pub struct WorkloadEntry {
@@ -127,9 +77,11 @@ pub const WORKLOADS: &[WorkloadEntry] = &[
 
 /// Returns the names of the workloads that have operations and a checker for them.
 pub fn checked_names() -> impl Iterator<Item = &'static str> {
-    let is_checked =
-        |entry: &&WorkloadEntry| (entry.build)(&Options::default()).schema().is_checked();
-    WORKLOADS.iter().filter(is_checked).map(|entry| entry.name)
+    WORKLOADS
+        .iter()
+        .map(|entry| (entry.build)(&Options::default()))
+        .filter(|workload| workload.schema().is_checked())
+        .map(|workload| workload.name())
 }
 
 /// Creates the workload with this name.
@@ -137,12 +89,12 @@ pub fn checked_names() -> impl Iterator<Item = &'static str> {
 /// # Errors
 /// Returns an error that lists the known names if there is no such workload.
 pub fn build(name: &str, options: &Options) -> Result<Box<dyn Workload>, UnknownWorkload> {
-    let entry = WORKLOADS.iter().find(|entry| entry.name == name);
-    entry
-        .map(|entry| (entry.build)(options))
-        .ok_or_else(|| UnknownWorkload {
+    match WORKLOADS.iter().find(|entry| entry.name == name) {
+        Some(entry) => Ok((entry.build)(options)),
+        None => Err(UnknownWorkload {
             name: name.to_owned(),
-        })
+        }),
+    }
 }
 
 /// Returns `true` if the named workload exists and [propagates](Workload::propagates) values.

@@ -14,7 +14,33 @@ use swelkie_protocol::Body;
 use swelkie_protocol::json::Str;
 use swelkie_protocol::text::short;
 
-use crate::workload::{MalformedReply, ReplyValue};
+/// The result of an operation, parsed from its reply.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ReplyValue<'a> {
+    /// The result in the form that the checkers use.
+    pub value: Value,
+    /// The result as JSON text for `history.jsonl`, borrowed from the reply if possible.
+    pub json: Cow<'a, str>,
+}
+
+impl<'a> ReplyValue<'a> {
+    /// Creates a result that the checkers see as canonical JSON.
+    pub(crate) fn from_json(json: impl Into<Cow<'a, str>>) -> ReplyValue<'a> {
+        let json = json.into();
+        let value = Value::Json(json.as_ref().into());
+        ReplyValue { value, json }
+    }
+}
+
+/// A reply that does not have the format that the protocol requires.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("expected {expected}, but {found}")]
+pub struct MalformedReply {
+    /// A noun phrase for the expected reply, such as ``a `read_ok` with a list in `messages` ``.
+    pub expected: String,
+    /// A clause that describes the problem, such as `` `messages` is missing``.
+    pub found: String,
+}
 
 /// The top-level fields of a reply body, with unparsed values.
 ///
@@ -43,8 +69,11 @@ impl<'a> ReplyFields<'a> {
     /// Returns the `type`: an empty string if it is missing, or `None` if it is not a string.
     #[must_use]
     pub fn kind(&self) -> Option<Cow<'a, str>> {
-        let json = self.kind.map_or("\"\"", RawValue::get);
-        serde_json::from_str(json).map(|Str(kind)| kind).ok()
+        let Some(json) = self.kind else {
+            return Some(Cow::Borrowed(""));
+        };
+        let Str(kind) = serde_json::from_str(json.get()).ok()?;
+        Some(kind)
     }
 
     /// Returns `in_reply_to` if it is a non-negative integer.
@@ -87,12 +116,13 @@ pub(crate) struct ReplyFormat {
 impl ReplyFormat {
     /// Checks the type of a reply, and returns its result field.
     pub(crate) fn field<'a>(&self, body: &ReplyFields<'a>) -> Result<&'a RawValue, MalformedReply> {
-        let name = self.field.expect("a form with a field");
+        let name = self.field.expect("the format has a field");
         self.check_type(body)?;
-        let field = body.others.iter().rfind(|field| field.0 == name);
-        field
-            .map(|field| field.1)
-            .ok_or_else(|| self.malformed(format!("`{name}` is missing")))
+
+        match body.others.iter().rfind(|(other, _)| other == name) {
+            Some(&(_, value)) => Ok(value),
+            None => Err(self.malformed(format!("`{name}` is missing"))),
+        }
     }
 
     /// Returns the field as canonical JSON.
@@ -136,8 +166,9 @@ impl ReplyFormat {
         if !text.starts_with('[') {
             return Err(self.wrong_type(text));
         }
-        let list = values.intern_list(text);
-        list.map_err(|error| self.parse_error(&error))
+        values
+            .intern_list(text)
+            .map_err(|error| self.parse_error(&error))
     }
 
     /// Interns a field that may be any JSON value.
@@ -146,8 +177,9 @@ impl ReplyFormat {
         text: &RawValue,
         values: &mut ValueTable,
     ) -> Result<ValueId, MalformedReply> {
-        let id = values.intern(text.get());
-        id.map_err(|error| self.parse_error(&error))
+        values
+            .intern(text.get())
+            .map_err(|error| self.parse_error(&error))
     }
 
     /// Parses an integer field.
@@ -184,7 +216,8 @@ impl ReplyFormat {
         self.malformed(format!("`{name}` could not be parsed: {error}"))
     }
 
-    fn malformed(&self, found: String) -> MalformedReply {
+    /// Returns the error for a reply in which `found` is the problem.
+    pub(crate) fn malformed(&self, found: String) -> MalformedReply {
         MalformedReply {
             expected: self.description.to_owned(),
             found,
@@ -195,6 +228,7 @@ impl ReplyFormat {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::testing::test_size;
     use bytes::Bytes;
 
     const LIST: ReplyFormat = ReplyFormat {
@@ -213,7 +247,8 @@ mod tests {
 
     #[test]
     fn deeply_nested_list_is_malformed() {
-        let deep = format!("[{}{}]", "[".repeat(100_000), "]".repeat(100_000));
+        let depth = test_size(20_000, 100_000);
+        let deep = format!("[{}{}]", "[".repeat(depth), "]".repeat(depth));
         let error = LIST
             .list(&raw(&deep), &mut ValueTable::default())
             .unwrap_err();

@@ -20,11 +20,11 @@ use swelkie_checkers::{History, Operation, ReadTracker, Value, ValueTable, Verdi
 use swelkie_protocol::Body;
 
 use crate::labels::Labels;
+use crate::options::Options;
 use crate::progress::{Probe, ProbeKind};
 use crate::recorded::Schema;
-use crate::registry::Options;
-use crate::reply::ReplyFormat;
-use crate::workload::{GeneratorContext, Invocation, MalformedReply, Reply, ReplyValue, Workload};
+use crate::reply::{MalformedReply, ReplyFormat, ReplyValue};
+use crate::workload::{GeneratorContext, Invocation, Reply, Workload};
 
 /// The names and reply formats in which the two set workloads differ.
 pub(crate) struct SetProtocol {
@@ -156,10 +156,11 @@ impl Workload for SetWorkload {
     }
 
     fn result_field(&self, f: &str) -> Option<&'static str> {
-        self.protocol
-            .read_reply
-            .field
-            .filter(|_| f == self.rules.read)
+        if f == self.rules.read {
+            self.protocol.read_reply.field
+        } else {
+            None
+        }
     }
 
     fn is_read_only(&self, invocation: &Invocation) -> bool {
@@ -175,9 +176,10 @@ impl Workload for SetWorkload {
     }
 
     fn role(&self, operation: &Operation) -> Role {
-        match operation.f == self.rules.read {
-            true => Role::Read,
-            false => Role::Write,
+        if operation.f == self.rules.read {
+            Role::Read
+        } else {
+            Role::Write
         }
     }
 

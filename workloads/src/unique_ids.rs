@@ -12,8 +12,8 @@ use swelkie_protocol::Body;
 
 use crate::progress::{Probe, ProbeKind};
 use crate::recorded::Schema;
-use crate::reply::ReplyFormat;
-use crate::workload::{GeneratorContext, Invocation, MalformedReply, Reply, ReplyValue, Workload};
+use crate::reply::{MalformedReply, ReplyFormat, ReplyValue};
+use crate::workload::{GeneratorContext, Invocation, Reply, Workload};
 
 const GENERATE: Invocation = Invocation {
     f: "generate",

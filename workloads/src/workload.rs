@@ -10,6 +10,7 @@ use swelkie_protocol::{Body, Rng};
 
 use crate::progress::{Probe, ProbeKind};
 use crate::recorded::Schema;
+use crate::reply::{MalformedReply, ReplyFields, ReplyValue};
 
 /// An operation that a client is about to invoke.
 #[derive(Clone, Debug, PartialEq)]
@@ -63,28 +64,9 @@ pub struct Reply<'a, 'b> {
     /// The operation that the reply belongs to.
     pub invocation: &'a Invocation,
     /// The fields of the reply.
-    pub body: &'a crate::ReplyFields<'b>,
+    pub body: &'a ReplyFields<'b>,
     /// The interned values of the run.
     pub values: &'a mut ValueTable,
-}
-
-/// The result of an operation, parsed from its reply.
-#[derive(Clone, Debug, PartialEq)]
-pub struct ReplyValue<'a> {
-    /// The result in the form that the checkers use.
-    pub value: Value,
-    /// The result as JSON text for `history.jsonl`, borrowed from the reply if possible.
-    pub json: Cow<'a, str>,
-}
-
-/// A reply that does not have the format that the protocol requires.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("expected {expected}, but {found}")]
-pub struct MalformedReply {
-    /// A noun phrase for the expected reply, such as ``a `read_ok` with a list in `messages` ``.
-    pub expected: String,
-    /// A clause that describes the problem, such as `` `messages` is missing``.
-    pub found: String,
 }
 
 /// A generator of client operations, with the protocol and the checker for them.
@@ -174,7 +156,7 @@ pub trait Workload: Send {
     ///
     /// # Errors
     /// Returns an error if the reply has the wrong type.
-    fn validate_follow_up(&self, body: &crate::ReplyFields) -> Result<(), MalformedReply> {
+    fn validate_follow_up(&self, body: &ReplyFields) -> Result<(), MalformedReply> {
         let _ = body;
         Ok(())
     }
@@ -188,7 +170,7 @@ pub trait Workload: Send {
 
     /// Describes a claim in a well-formed reply that cannot be true, as a phrase that follows the
     /// node's name. This is a protocol violation, but the operation still succeeds.
-    fn inconsistency(&self, invocation: &Invocation, body: &crate::ReplyFields) -> Option<String> {
+    fn inconsistency(&self, invocation: &Invocation, body: &ReplyFields) -> Option<String> {
         let _ = (invocation, body);
         None
     }

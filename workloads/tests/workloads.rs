@@ -4,8 +4,8 @@
 use bytes::Bytes;
 use swelkie_checkers::catalog::MetricCatalog;
 use swelkie_checkers::{
-    Cause, History, NodeRecord, Operation, Outcome, Phase, ReadDiff, Validity, Value, ValueTable,
-    Verdict, stats,
+    AnomalyKind, Cause, History, NodeRecord, Operation, Outcome, Phase, ReadDiff, Validity, Value,
+    ValueTable, Verdict, stats,
 };
 use swelkie_protocol::hierarchy::HierarchyShape;
 use swelkie_protocol::{Body, Priority, Rng, Seed, Sensitivity};
@@ -146,11 +146,12 @@ fn counter_deltas_are_uniform() {
                 "{name}: {delta} occurred {count} times, expected about {fair}"
             );
         }
-        let (f, input) = ("add", Value::Int(-3));
-        assert_eq!(
-            fixture.request(&Invocation { f, input }),
-            r#"{"type":"add","delta":-3}"#
-        );
+
+        let decrement = Invocation {
+            f: "add",
+            input: Value::Int(-3),
+        };
+        assert_eq!(fixture.request(&decrement), r#"{"type":"add","delta":-3}"#);
         assert!(fixture.workload.final_invocation(0, 0).is_some());
     }
 }
@@ -256,7 +257,7 @@ fn final_transactions_read_every_key_once() {
 
 #[test]
 fn accepts_well_formed_replies() {
-    let number = |number| Value::Int(number);
+    let number = Value::Int;
     let json = |text: &str| Value::Json(text.into());
     for (name, f, reply, value, text) in [
         (
@@ -383,106 +384,109 @@ fn set_reads_are_stored_as_diffs() {
     }
 }
 
+/// Replies that a workload must reject: the workload, the operation, the reply and the error.
+const MALFORMED_REPLIES: &[(&str, &str, &str, &str)] = &[
+    (
+        "broadcast",
+        "broadcast",
+        r#"{"type":"read_ok","messages":[]}"#,
+        r#"expected a `broadcast_ok`, but `type` is "read_ok""#,
+    ),
+    (
+        "broadcast",
+        "broadcast",
+        r"{}",
+        "expected a `broadcast_ok`, but `type` is missing",
+    ),
+    (
+        "broadcast",
+        "broadcast",
+        r#"{"type":7}"#,
+        "expected a `broadcast_ok`, but `type` is 7",
+    ),
+    (
+        "broadcast",
+        "read",
+        r#"{"type":"read_ok"}"#,
+        "expected a `read_ok` with a list in `messages`, but `messages` is missing",
+    ),
+    (
+        "broadcast",
+        "read",
+        r#"{"type":"read_ok","messages":3}"#,
+        "expected a `read_ok` with a list in `messages`, but `messages` is 3",
+    ),
+    (
+        "broadcast",
+        "read",
+        r#"{"type":"read_ok","messages":{"0":1}}"#,
+        r#"expected a `read_ok` with a list in `messages`, but `messages` is {"0":1}"#,
+    ),
+    (
+        "broadcast",
+        "read",
+        r#"{"type":"read_ok","value":[1]}"#,
+        "expected a `read_ok` with a list in `messages`, but `messages` is missing",
+    ),
+    (
+        "g-set",
+        "add",
+        r#"{"type":"broadcast_ok"}"#,
+        r#"expected an `add_ok`, but `type` is "broadcast_ok""#,
+    ),
+    (
+        "g-set",
+        "read",
+        r#"{"type":"read_ok","value":"[1]"}"#,
+        r#"expected a `read_ok` with a list in `value`, but `value` is "[1]""#,
+    ),
+    (
+        "g-counter",
+        "read",
+        r#"{"type":"read_ok","value":null}"#,
+        "expected a `read_ok` with an integer in `value`, but `value` is null",
+    ),
+    (
+        "g-counter",
+        "read",
+        r#"{"type":"read_ok","value":1.5}"#,
+        "expected a `read_ok` with an integer in `value`, but `value` is 1.5",
+    ),
+    (
+        "g-counter",
+        "read",
+        r#"{"type":"read_ok","value":"5"}"#,
+        r#"expected a `read_ok` with an integer in `value`, but `value` is "5""#,
+    ),
+    (
+        "pn-counter",
+        "read",
+        r#"{"type":"read_ok","value":9223372036854775808}"#,
+        "expected a `read_ok` with an integer in `value`, but `value` is 9223372036854775808, which does not fit in 64 bits",
+    ),
+    (
+        "unique-ids",
+        "generate",
+        r#"{"type":"generate_ok","ID":5}"#,
+        "expected a `generate_ok` with `id`, but `id` is missing",
+    ),
+    (
+        "echo",
+        "echo",
+        r#"{"type":"echo","echo":"x"}"#,
+        r#"expected an `echo_ok` with `echo`, but `type` is "echo""#,
+    ),
+    (
+        "echo",
+        "echo",
+        "{\"type\":\"\u{9b}2Jx\"}",
+        "expected an `echo_ok` with `echo`, but `type` is \"\\u{9b}2Jx\"",
+    ),
+];
+
 #[test]
 fn describes_malformed_replies() {
-    for (name, f, reply, message) in [
-        (
-            "broadcast",
-            "broadcast",
-            r#"{"type":"read_ok","messages":[]}"#,
-            r#"expected a `broadcast_ok`, but `type` is "read_ok""#,
-        ),
-        (
-            "broadcast",
-            "broadcast",
-            r"{}",
-            "expected a `broadcast_ok`, but `type` is missing",
-        ),
-        (
-            "broadcast",
-            "broadcast",
-            r#"{"type":7}"#,
-            "expected a `broadcast_ok`, but `type` is 7",
-        ),
-        (
-            "broadcast",
-            "read",
-            r#"{"type":"read_ok"}"#,
-            "expected a `read_ok` with a list in `messages`, but `messages` is missing",
-        ),
-        (
-            "broadcast",
-            "read",
-            r#"{"type":"read_ok","messages":3}"#,
-            "expected a `read_ok` with a list in `messages`, but `messages` is 3",
-        ),
-        (
-            "broadcast",
-            "read",
-            r#"{"type":"read_ok","messages":{"0":1}}"#,
-            r#"expected a `read_ok` with a list in `messages`, but `messages` is {"0":1}"#,
-        ),
-        (
-            "broadcast",
-            "read",
-            r#"{"type":"read_ok","value":[1]}"#,
-            "expected a `read_ok` with a list in `messages`, but `messages` is missing",
-        ),
-        (
-            "g-set",
-            "add",
-            r#"{"type":"broadcast_ok"}"#,
-            r#"expected an `add_ok`, but `type` is "broadcast_ok""#,
-        ),
-        (
-            "g-set",
-            "read",
-            r#"{"type":"read_ok","value":"[1]"}"#,
-            r#"expected a `read_ok` with a list in `value`, but `value` is "[1]""#,
-        ),
-        (
-            "g-counter",
-            "read",
-            r#"{"type":"read_ok","value":null}"#,
-            "expected a `read_ok` with an integer in `value`, but `value` is null",
-        ),
-        (
-            "g-counter",
-            "read",
-            r#"{"type":"read_ok","value":1.5}"#,
-            "expected a `read_ok` with an integer in `value`, but `value` is 1.5",
-        ),
-        (
-            "g-counter",
-            "read",
-            r#"{"type":"read_ok","value":"5"}"#,
-            r#"expected a `read_ok` with an integer in `value`, but `value` is "5""#,
-        ),
-        (
-            "pn-counter",
-            "read",
-            r#"{"type":"read_ok","value":9223372036854775808}"#,
-            "expected a `read_ok` with an integer in `value`, but `value` is 9223372036854775808, which does not fit in 64 bits",
-        ),
-        (
-            "unique-ids",
-            "generate",
-            r#"{"type":"generate_ok","ID":5}"#,
-            "expected a `generate_ok` with `id`, but `id` is missing",
-        ),
-        (
-            "echo",
-            "echo",
-            r#"{"type":"echo","echo":"x"}"#,
-            r#"expected an `echo_ok` with `echo`, but `type` is "echo""#,
-        ),
-        (
-            "echo",
-            "echo",
-            "{\"type\":\"\u{9b}2Jx\"}",
-            "expected an `echo_ok` with `echo`, but `type` is \"\\u{9b}2Jx\"",
-        ),
-    ] {
+    for &(name, f, reply, message) in MALFORMED_REPLIES {
         let error = Fixture::new(name).interpret(f, reply).unwrap_err();
         assert_eq!(error.to_string(), message, "{name}: {reply}");
     }
@@ -532,108 +536,66 @@ fn check_replies(name: &str, replies: &[(&str, &str)]) -> (Verdict, History, Fix
     (fixture.workload.check(&history), history, fixture)
 }
 
-#[test]
-fn workloads_check_validity_and_recovery() {
-    let ack = r#"{"type":"broadcast_ok"}"#;
-    let present = r#"{"type":"read_ok","messages":[0]}"#;
-    let empty = r#"{"type":"read_ok","messages":[]}"#;
-    let twice = r#"{"type":"read_ok","messages":[0,0]}"#;
-    let id = r#"{"type":"generate_ok","id":"a"}"#;
-    let other = r#"{"type":"generate_ok","id":"b"}"#;
-    let added = r#"{"type":"add_ok"}"#;
-    let set = |value: &str| format!(r#"{{"type":"read_ok","value":{value}}}"#);
-    // With seed 7, the first delta of a g-counter is 1.
-    let (in_set, not_in_set, sum, too_large) = (set("[0]"), set("[]"), set("1"), set("5000"));
-    let (valid, invalid) = (Validity::Valid, Validity::Invalid);
-    for (name, replies, validity, recovered) in [
-        (
-            "broadcast",
-            vec![("broadcast", ack), ("read", present)],
-            valid,
-            true,
-        ),
-        (
-            "broadcast",
-            vec![("broadcast", ack), ("read", empty)],
-            invalid,
-            false,
-        ),
-        (
-            "broadcast",
-            vec![("broadcast", ack), ("read", twice)],
-            invalid,
-            true,
-        ),
-        (
-            "g-set",
-            vec![("add", added), ("read", &*in_set)],
-            valid,
-            true,
-        ),
-        (
-            "g-set",
-            vec![("add", added), ("read", &*not_in_set)],
-            invalid,
-            false,
-        ),
-        (
-            "unique-ids",
-            vec![("generate", id), ("generate", other)],
-            valid,
-            true,
-        ),
-        (
-            "unique-ids",
-            vec![("generate", id), ("generate", id)],
-            invalid,
-            true,
-        ),
-        (
-            "echo",
-            vec![("echo", r#"{"type":"echo_ok","echo":"no"}"#)],
-            invalid,
-            true,
-        ),
-        (
-            "g-counter",
-            vec![("add", added), ("read", &*too_large)],
-            invalid,
-            false,
-        ),
-        (
-            "pn-counter",
-            vec![("add", added), ("read", &*too_large)],
-            invalid,
-            false,
-        ),
-        (
-            "g-counter",
-            vec![("add", added), ("read", &*sum)],
-            valid,
-            true,
-        ),
-    ] {
-        let (verdict, history, fixture) = check_replies(name, &replies);
-        assert_eq!(
-            verdict.validity, validity,
-            "{name} {replies:?}: {verdict:?}"
-        );
-        assert_eq!(
-            fixture.workload.recovered(&history),
-            recovered,
-            "{name} {replies:?}"
-        );
+/// Asserts the verdict of [`check_replies`], and that its metrics are registered. Returns `true` if
+/// the workload considers the cluster recovered.
+#[track_caller]
+fn assert_verdict(name: &str, replies: &[(&str, &str)], expected: Validity) -> bool {
+    let (verdict, history, fixture) = check_replies(name, replies);
+    assert_eq!(verdict.validity, expected, "{verdict:?}");
 
-        let mut catalog = MetricCatalog::default();
-        fixture.workload.register_metrics(&mut catalog);
-        let statistics = stats::metrics(&history);
-        for metric in verdict.metrics.0.keys().chain(statistics.0.keys()) {
-            assert!(
-                catalog.find(metric).is_some(),
-                "{name}: {metric} is not in the catalog"
-            );
-        }
+    let mut catalog = MetricCatalog::default();
+    fixture.workload.register_metrics(&mut catalog);
+    let statistics = stats::metrics(&history);
+    for metric in verdict.metrics.0.keys().chain(statistics.0.keys()) {
+        assert!(
+            catalog.find(metric).is_some(),
+            "{metric} is not in the catalog"
+        );
     }
+
+    fixture.workload.recovered(&history)
+}
+
+#[test]
+fn workloads_check_validity_and_recovery_of_reads() {
+    // With seed 7, the first delta of a g-counter is 1.
+    for (name, write, result, validity, recovered) in [
+        ("broadcast", "broadcast", "[0]", Validity::Valid, true),
+        ("broadcast", "broadcast", "[]", Validity::Invalid, false),
+        ("broadcast", "broadcast", "[0,0]", Validity::Invalid, true),
+        ("g-set", "add", "[0]", Validity::Valid, true),
+        ("g-set", "add", "[]", Validity::Invalid, false),
+        ("g-counter", "add", "1", Validity::Valid, true),
+        ("g-counter", "add", "5000", Validity::Invalid, false),
+        ("pn-counter", "add", "5000", Validity::Invalid, false),
+    ] {
+        println!("{name} reads {result}");
+        let field = if name == "broadcast" {
+            "messages"
+        } else {
+            "value"
+        };
+        let write_ok = format!(r#"{{"type":"{write}_ok"}}"#);
+        let read_ok = format!(r#"{{"type":"read_ok","{field}":{result}}}"#);
+
+        let replies = [(write, write_ok.as_str()), ("read", read_ok.as_str())];
+        assert_eq!(assert_verdict(name, &replies, validity), recovered);
+    }
+}
+
+#[test]
+fn workloads_without_reads_are_checked_and_always_recovered() {
+    let id = ("generate", r#"{"type":"generate_ok","id":"a"}"#);
+    let other_id = ("generate", r#"{"type":"generate_ok","id":"b"}"#);
+    assert!(assert_verdict(
+        "unique-ids",
+        &[id, other_id],
+        Validity::Valid
+    ));
+    assert!(assert_verdict("unique-ids", &[id, id], Validity::Invalid));
+
+    let wrong_echo = ("echo", r#"{"type":"echo_ok","echo":"no"}"#);
+    assert!(assert_verdict("echo", &[wrong_echo], Validity::Invalid));
 }
 
 /// Generates labeled broadcasts on 25 nodes, in teams of 3 and departments of 9. Returns the
@@ -770,7 +732,7 @@ fn every_workload_detects_unresponsive_nodes() {
         let unresponsive = verdict
             .anomalies
             .iter()
-            .any(|anomaly| anomaly.kind == "unresponsive");
+            .any(|anomaly| anomaly.kind == AnomalyKind::Unresponsive);
         assert!(
             unresponsive && verdict.validity == Validity::Invalid,
             "{name}: {verdict:?}"

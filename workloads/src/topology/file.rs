@@ -8,34 +8,33 @@ use serde::de::{Deserializer, MapAccess, Visitor};
 use swelkie_protocol::NodeId;
 use swelkie_protocol::text::{counted, hint, short};
 
-use super::{TopologyError, UnknownNode};
+use super::{Edge, TopologyError, UnknownNode};
 
 /// Returns the `(node, neighbor)` pairs that a file lists.
-pub(super) fn parse_edges(
-    json: &str,
-    members: &[NodeId],
-) -> Result<Vec<(usize, usize)>, TopologyError> {
-    let lists: Lists = serde_json::from_str(json)
+pub(super) fn parse_edges(json: &str, members: &[NodeId]) -> Result<Vec<Edge>, TopologyError> {
+    let Lists(lists) = serde_json::from_str(json)
         .map_err(|error| TopologyError::InvalidJson(error.to_string()))?;
-    let names = MemberIndex::new(members);
-    let mut listed = vec![false; members.len()];
+    let member_index = MemberIndex::new(members);
+
+    let mut has_entry = vec![false; members.len()];
     let mut edges = Vec::new();
-    for (node, neighbors) in &lists.0 {
-        let index = names.index(node)?;
-        if std::mem::replace(&mut listed[index], true) {
-            return Err(TopologyError::DuplicateNode(node.clone()));
+    for (name, neighbor_names) in lists {
+        let node = member_index.index(&name)?;
+        if has_entry[node] {
+            return Err(TopologyError::DuplicateNode(name));
         }
-        names.add_edges(index, node, neighbors, &mut edges)?;
+        has_entry[node] = true;
+
+        for neighbor in member_index.neighbors(node, &neighbor_names)? {
+            edges.push((node, neighbor));
+        }
     }
-    let missing: Vec<_> = members
-        .iter()
-        .zip(&listed)
-        .filter(|(_, listed)| !**listed)
-        .collect();
-    if let Some((first, _)) = missing.first() {
+
+    let mut missing = (0..members.len()).filter(|&node| !has_entry[node]);
+    if let Some(first) = missing.next() {
         return Err(TopologyError::MissingNodes {
-            first: first.to_string(),
-            others: missing.len() - 1,
+            first: members[first].to_string(),
+            others: missing.count(),
         });
     }
     Ok(edges)
@@ -49,57 +48,58 @@ struct MemberIndex<'a> {
 
 impl<'a> MemberIndex<'a> {
     fn new(members: &'a [NodeId]) -> MemberIndex<'a> {
-        let indices = members.iter().enumerate();
-        let indices = indices
+        let indices = members
+            .iter()
+            .enumerate()
             .map(|(index, name)| (name.as_str(), index))
             .collect();
         MemberIndex { indices, members }
     }
 
     fn index(&self, name: &str) -> Result<usize, UnknownNode> {
-        self.indices.get(name).copied().ok_or_else(|| {
-            let count = counted(self.members.len() as u64, "node", "nodes");
-            UnknownNode {
-                name: short(name),
-                hint: hint(name, self.members.iter().map(NodeId::as_str)),
-                members: match self.members {
-                    [] => count,
-                    [only] => format!("{count}, {only}"),
-                    [first, .., last] => format!("{count}, {first} … {last}"),
-                },
-            }
+        self.indices.get(name).copied().ok_or_else(|| UnknownNode {
+            name: short(name),
+            hint: hint(name, self.members.iter().map(NodeId::as_str)),
+            members: self.summary(),
         })
     }
 
-    fn add_edges(
-        &self,
-        index: usize,
-        node: &str,
-        neighbors: &[String],
-        edges: &mut Vec<(usize, usize)>,
-    ) -> Result<(), TopologyError> {
-        let mut listed = Vec::with_capacity(neighbors.len());
-        for name in neighbors {
+    /// Describes the members for an error, as in `2 nodes, n0 … n1`.
+    fn summary(&self) -> String {
+        let count = counted(self.members.len() as u64, "node", "nodes");
+        match self.members {
+            [] => count,
+            [only] => format!("{count}, {only}"),
+            [first, .., last] => format!("{count}, {first} … {last}"),
+        }
+    }
+
+    /// Resolves the `names` that a file lists as the neighbors of `node`.
+    fn neighbors(&self, node: usize, names: &[String]) -> Result<Vec<usize>, TopologyError> {
+        let node_name = &self.members[node];
+
+        let mut neighbors = Vec::with_capacity(names.len());
+        for name in names {
             let neighbor = self
                 .index(name)
                 .map_err(|error| TopologyError::UnknownNeighbor {
-                    node: node.to_owned(),
+                    node: node_name.to_string(),
                     neighbor: error,
                 })?;
-            if neighbor == index {
-                return Err(TopologyError::SelfLoop(node.to_owned()));
+            if neighbor == node {
+                return Err(TopologyError::SelfLoop(node_name.to_string()));
             }
-            listed.push(neighbor);
+            neighbors.push(neighbor);
         }
-        listed.sort_unstable();
-        if let Some(pair) = listed.windows(2).find(|pair| pair[0] == pair[1]) {
+
+        neighbors.sort_unstable();
+        if let Some(pair) = neighbors.windows(2).find(|pair| pair[0] == pair[1]) {
             return Err(TopologyError::DuplicateNeighbor {
-                node: node.to_owned(),
+                node: node_name.to_string(),
                 neighbor: self.members[pair[0]].to_string(),
             });
         }
-        edges.extend(listed.into_iter().map(|neighbor| (index, neighbor)));
-        Ok(())
+        Ok(neighbors)
     }
 }
 

@@ -6,6 +6,7 @@
 
 mod error;
 mod file;
+mod lattice;
 mod random;
 mod shape;
 
@@ -27,6 +28,9 @@ pub struct Topology {
 /// A directed graph with an edge from each node to each of its neighbors, in ascending order.
 type Graph = Csr<(), (), Directed, usize>;
 
+/// A pair of node indices: a node and its neighbor, or the two ends of an undirected link.
+type Edge = (usize, usize);
+
 /// Returns `true` if a topology argument is the path of a file rather than a [`Shape`].
 #[must_use]
 pub fn is_file(text: &str) -> bool {
@@ -35,13 +39,13 @@ pub fn is_file(text: &str) -> bool {
 
 impl Topology {
     /// Creates a topology of `n` nodes from undirected links.
-    fn symmetric(n: usize, links: impl IntoIterator<Item = (usize, usize)>) -> Topology {
+    fn symmetric(n: usize, links: impl IntoIterator<Item = Edge>) -> Topology {
         let both = links.into_iter().flat_map(|(a, b)| [(a, b), (b, a)]);
         Topology::directed(n, both.collect())
     }
 
     /// Creates a topology of `n` nodes from `(node, neighbor)` pairs.
-    fn directed(n: usize, edges: Vec<(usize, usize)>) -> Topology {
+    fn directed(n: usize, edges: Vec<Edge>) -> Topology {
         let graph = directed_graph(n, edges);
         Topology { graph }
     }
@@ -67,17 +71,29 @@ impl Topology {
     /// Returns the number of hops from the first node to the farthest node that it can reach.
     #[must_use]
     pub fn eccentricity(&self) -> usize {
-        let mut seen = vec![false; self.len()];
-        let mut frontier: Vec<usize> = (0..self.len().min(1)).collect();
-        let mut hops = 0;
-        while !frontier.is_empty() {
-            frontier.iter().for_each(|&node| seen[node] = true);
-            let next = frontier.iter().flat_map(|&node| self.neighbors(node));
-            let is_new = |&node: &usize| !std::mem::replace(&mut seen[node], true);
-            frontier = next.copied().filter(is_new).collect();
-            hops += usize::from(!frontier.is_empty());
+        if self.is_empty() {
+            return 0;
         }
-        hops
+        let mut seen = vec![false; self.len()];
+        seen[0] = true;
+
+        // A breadth-first search, in which `frontier` has the nodes at a distance of `hops`.
+        let mut frontier = vec![0];
+        let mut hops = 0;
+        loop {
+            let mut next = Vec::new();
+            for &neighbor in frontier.iter().flat_map(|&node| self.neighbors(node)) {
+                if !seen[neighbor] {
+                    seen[neighbor] = true;
+                    next.push(neighbor);
+                }
+            }
+            if next.is_empty() {
+                return hops;
+            }
+            frontier = next;
+            hops += 1;
+        }
     }
 
     /// Returns `true` if there are no nodes.
@@ -98,11 +114,17 @@ impl Topology {
     /// Returns `true` if the topology is strongly connected, as every [`Shape`] is.
     #[must_use]
     pub fn is_connected(&self) -> bool {
-        let reversed = (0..self.len()).flat_map(|node| {
-            let neighbors = self.neighbors(node).iter();
-            neighbors.map(move |&neighbor| (neighbor, node))
-        });
-        let reversed = directed_graph(self.len(), reversed.collect());
+        let mut reversed_edges = Vec::with_capacity(self.graph.edge_count());
+        for node in 0..self.len() {
+            reversed_edges.extend(
+                self.neighbors(node)
+                    .iter()
+                    .map(|&neighbor| (neighbor, node)),
+            );
+        }
+        let reversed = directed_graph(self.len(), reversed_edges);
+
+        // The first node must reach every node, and every node must reach the first.
         reaches_all(&self.graph) && reaches_all(&reversed)
     }
 
@@ -126,10 +148,12 @@ impl Topology {
     }
 }
 
-fn directed_graph(n: usize, mut edges: Vec<(usize, usize)>) -> Graph {
+fn directed_graph(n: usize, mut edges: Vec<Edge>) -> Graph {
     edges.sort_unstable();
     edges.dedup();
     let mut graph = Graph::from_sorted_edges(&edges).expect("the edges are sorted");
+
+    // The graph has only the nodes up to the highest one with an edge.
     while graph.node_count() < n {
         graph.add_node(());
     }
@@ -154,11 +178,16 @@ struct NamedTopology<'a> {
 
 impl Serialize for NamedTopology<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let named = |&index: &usize| &self.members[index];
-        serializer.collect_map(self.members.iter().enumerate().map(|(index, name)| {
-            let neighbors = self.topology.neighbors(index).iter();
-            (name, neighbors.map(named).collect::<Vec<_>>())
-        }))
+        let entries = self.members.iter().enumerate().map(|(node, name)| {
+            let neighbors: Vec<&NodeId> = self
+                .topology
+                .neighbors(node)
+                .iter()
+                .map(|&neighbor| &self.members[neighbor])
+                .collect();
+            (name, neighbors)
+        });
+        serializer.collect_map(entries)
     }
 }
 

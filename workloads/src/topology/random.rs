@@ -6,13 +6,17 @@ use rand::RngExt;
 use rand::seq::SliceRandom;
 use swelkie_protocol::Rng;
 
-use super::shape::ring;
-use super::{Topology, reaches_all};
+use super::lattice::{clique, ring};
+use super::{Edge, Topology, reaches_all};
+
+/// The number of random links that [`Pairing::switch_in`] tries.
+const MAX_SWITCH_ATTEMPTS: usize = 1000;
 
 /// Undirected links, with the smaller endpoint first.
-type Links = BTreeSet<(usize, usize)>;
+type Links = BTreeSet<Edge>;
 
-fn link(a: usize, b: usize) -> (usize, usize) {
+/// Returns the link between two nodes, with the smaller endpoint first.
+fn link(a: usize, b: usize) -> Edge {
     (a.min(b), a.max(b))
 }
 
@@ -24,10 +28,12 @@ pub(super) fn regular(n: usize, degree: usize, rng: &mut Rng) -> Topology {
         order.shuffle(rng);
         return Topology::symmetric(n, ring(n, 1).map(|(a, b)| (order[a], order[b])));
     }
+
     loop {
-        let topology = match 2 * degree < n {
-            true => Topology::symmetric(n, pairing(n, degree, rng)),
-            false => dense(n, degree, rng),
+        let topology = if 2 * degree < n {
+            Topology::symmetric(n, sample_regular(n, degree, rng))
+        } else {
+            dense(n, degree, rng)
         };
         if reaches_all(&topology.graph) {
             return topology;
@@ -37,84 +43,99 @@ pub(super) fn regular(n: usize, degree: usize, rng: &mut Rng) -> Topology {
 
 /// Returns a dense regular graph as the complement of a sparse one, which is easier to sample.
 fn dense(n: usize, degree: usize, rng: &mut Rng) -> Topology {
-    let absent = pairing(n, n - 1 - degree, rng);
-    let all = (0..n).flat_map(|b| (0..b).map(move |a| (a, b)));
-    Topology::symmetric(n, all.filter(|pair| !absent.contains(pair)))
+    let absent = sample_regular(n, n - 1 - degree, rng);
+    Topology::symmetric(n, clique(n).filter(|pair| !absent.contains(pair)))
 }
 
 /// Samples a regular graph nearly uniformly.
 ///
 /// Pairs `degree` stubs per node at random (the configuration model), then removes each self-loop
 /// and duplicate link by switching it with a random link (McKay & Wormald, J. Algorithms 11, 1990).
-fn pairing(n: usize, degree: usize, rng: &mut Rng) -> Links {
+fn sample_regular(n: usize, degree: usize, rng: &mut Rng) -> Links {
     loop {
-        let mut stubs: Vec<usize> = (0..n * degree).map(|stub| stub / degree).collect();
-        stubs.shuffle(rng);
-        let mut links = Links::new();
-        let mut order = Vec::with_capacity(stubs.len() / 2);
-        let mut bad = Vec::new();
-        for pair in stubs.chunks_exact(2) {
-            let (a, b) = (pair[0], pair[1]);
-            match a != b && links.insert(link(a, b)) {
-                true => order.push((a, b)),
-                false => bad.push((a, b)),
-            }
-        }
-        if bad
-            .into_iter()
-            .all(|pair| switch(pair, &mut links, &mut order, rng))
-        {
-            return links;
+        if let Some(pairing) = Pairing::sample(n, degree, rng) {
+            return pairing.links;
         }
     }
 }
 
-/// Inserts the pair (a, b) by replacing a random link (c, d) with the links a–c and b–d. Returns
-/// `false` if no suitable link is found, which can happen in very small graphs.
-fn switch(
-    (a, b): (usize, usize),
-    links: &mut Links,
-    order: &mut Vec<(usize, usize)>,
-    rng: &mut Rng,
-) -> bool {
-    const MAX_ATTEMPTS: usize = 1000;
-    for _ in 0..MAX_ATTEMPTS {
-        if order.is_empty() {
+/// A graph without self-loops or duplicate links that is being sampled.
+#[derive(Default)]
+struct Pairing {
+    links: Links,
+    /// The same links in a list, from which a random one can be drawn.
+    list: Vec<Edge>,
+}
+
+impl Pairing {
+    /// Makes one attempt at sampling a regular graph. It can fail if the graph is very small.
+    fn sample(n: usize, degree: usize, rng: &mut Rng) -> Option<Pairing> {
+        let mut stubs: Vec<usize> = (0..n * degree).map(|stub| stub / degree).collect();
+        stubs.shuffle(rng);
+
+        let mut pairing = Pairing::default();
+        let mut rejected = Vec::new();
+        for &[a, b] in stubs.as_chunks().0 {
+            if pairing.can_link(a, b) {
+                pairing.links.insert(link(a, b));
+                pairing.list.push((a, b));
+            } else {
+                rejected.push((a, b));
+            }
+        }
+
+        for pair in rejected {
+            if !pairing.switch_in(pair, rng) {
+                return None;
+            }
+        }
+        Some(pairing)
+    }
+
+    /// Returns `true` if a link between two nodes would be neither a self-loop nor a duplicate.
+    fn can_link(&self, a: usize, b: usize) -> bool {
+        a != b && !self.links.contains(&link(a, b))
+    }
+
+    /// Adds the stubs of the pair (a, b) by replacing a random link (c, d) with the links a–c and
+    /// b–d. Returns `false` if no suitable link is found.
+    fn switch_in(&mut self, (a, b): Edge, rng: &mut Rng) -> bool {
+        if self.list.is_empty() {
             return false;
         }
-        let chosen = rng.random_range(0..order.len());
-        let (mut c, mut d) = order[chosen];
-        if rng.random_bool(0.5) {
-            (c, d) = (d, c);
+
+        for _ in 0..MAX_SWITCH_ATTEMPTS {
+            let chosen = rng.random_range(0..self.list.len());
+            let (mut c, mut d) = self.list[chosen];
+            if rng.random_bool(0.5) {
+                std::mem::swap(&mut c, &mut d);
+            }
+
+            if self.can_link(a, c) && self.can_link(b, d) && link(a, c) != link(b, d) {
+                self.links.remove(&link(c, d));
+                self.links.extend([link(a, c), link(b, d)]);
+                self.list[chosen] = link(a, c);
+                self.list.push(link(b, d));
+                return true;
+            }
         }
-        let (first, second) = (link(a, c), link(b, d));
-        let free = a != c
-            && b != d
-            && first != second
-            && !links.contains(&first)
-            && !links.contains(&second);
-        if free {
-            links.remove(&link(c, d));
-            links.extend([first, second]);
-            order[chosen] = first;
-            order.push(second);
-            return true;
-        }
+        false
     }
-    false
 }
 
 /// Returns a ring lattice of degree `nearest` with random shortcuts (Newman & Watts, 1999). No ring
 /// link is removed, so the graph is connected.
 pub(super) fn small_world(n: usize, nearest: usize, shortcuts: f64, rng: &mut Rng) -> Topology {
-    let ring_links: Vec<(usize, usize)> = ring(n, nearest / 2).collect();
+    let ring_links: Vec<Edge> = ring(n, nearest / 2).collect();
     let mut links: Links = ring_links.iter().map(|&(a, b)| link(a, b)).collect();
     let mut degrees = vec![nearest; n];
+
     for (node, _) in ring_links {
         // A node that is adjacent to all others cannot get a shortcut.
         if !rng.random_bool(shortcuts) || degrees[node] == n - 1 {
             continue;
         }
+
         let end = loop {
             let end = rng.random_range(0..n);
             if end != node && links.insert(link(node, end)) {
@@ -134,10 +155,9 @@ pub(super) fn small_world(n: usize, nearest: usize, shortcuts: f64, rng: &mut Rn
 /// (Batagelj & Brandes, Phys. Rev. E 71, 2005).
 pub(super) fn scale_free(n: usize, links: usize, rng: &mut Rng) -> Topology {
     let core = links + 1;
-    let mut edges: Vec<(usize, usize)> = (0..core)
-        .flat_map(|b| (0..b).map(move |a| (a, b)))
-        .collect();
+    let mut edges: Vec<Edge> = clique(core).collect();
     let mut endpoints: Vec<usize> = edges.iter().flat_map(|&(a, b)| [a, b]).collect();
+
     for node in core..n {
         let mut chosen = BTreeSet::new();
         while chosen.len() < links {

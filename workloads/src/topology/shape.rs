@@ -6,7 +6,7 @@ use std::str::FromStr;
 use swelkie_protocol::Rng;
 use swelkie_protocol::text::{hint, short};
 
-use super::{SizeError, Topology, TopologyError, random};
+use super::{SizeError, Topology, TopologyError, lattice, random};
 
 /// A family of connected, symmetric topologies. Written as `grid`, `tree3`,
 /// `random-regular(4)` or `random-regular:4`.
@@ -90,49 +90,29 @@ impl FromStr for Shape {
     fn from_str(text: &str) -> Result<Shape, TopologyError> {
         let text = text.trim();
         let (name, arguments) = split(text)?;
+
         if let Some(branching) = name.strip_prefix("tree") {
             arguments.expect_none(name)?;
-            return tree(text, branching);
+            return parse_tree(text, branching);
         }
+        if let Some(shape) = parse_fixed(name) {
+            arguments.expect_none(name)?;
+            return Ok(shape);
+        }
+
         match name {
             "random-regular" => {
                 let [degree] = arguments.expect_exactly(name)?;
                 let degree = positive_integer(name, degree)?;
                 Ok(Shape::RandomRegular { degree })
             }
-            "small-world" => {
-                let [nearest, shortcuts] = arguments.expect_exactly(name)?;
-                let (nearest, shortcuts) = (
-                    positive_integer(name, nearest)?,
-                    probability(name, shortcuts)?,
-                );
-                if nearest % 2 == 1 {
-                    return Err(invalid_argument(
-                        name,
-                        "an even number of ring neighbors",
-                        &nearest.to_string(),
-                    ));
-                }
-                Ok(Shape::SmallWorld { nearest, shortcuts })
-            }
+            "small-world" => parse_small_world(name, arguments),
             "scale-free" => {
                 let [links] = arguments.expect_exactly(name)?;
                 let links = positive_integer(name, links)?;
                 Ok(Shape::ScaleFree { links })
             }
-            _ => {
-                let fixed = [
-                    Shape::Line,
-                    Shape::Grid,
-                    Shape::Total,
-                    Shape::Ring,
-                    Shape::Star,
-                ];
-                let shape = fixed.into_iter().find(|shape| shape.to_string() == name);
-                let shape = shape.ok_or_else(|| unknown_shape(name))?;
-                arguments.expect_none(name)?;
-                Ok(shape)
-            }
+            _ => Err(unknown_shape(name)),
         }
     }
 }
@@ -178,25 +158,56 @@ fn split(text: &str) -> Result<(&str, Arguments<'_>), TopologyError> {
     Ok((name.trim(), Arguments(arguments)))
 }
 
-fn tree(text: &str, branching: &str) -> Result<Shape, TopologyError> {
-    if branching.is_empty() {
+/// Returns the shape with this name, if it has no parameters.
+fn parse_fixed(name: &str) -> Option<Shape> {
+    match name {
+        "line" => Some(Shape::Line),
+        "grid" => Some(Shape::Grid),
+        "total" => Some(Shape::Total),
+        "ring" => Some(Shape::Ring),
+        "star" => Some(Shape::Star),
+        _ => None,
+    }
+}
+
+/// Parses the `suffix` that follows `tree` in `text`.
+fn parse_tree(text: &str, suffix: &str) -> Result<Shape, TopologyError> {
+    if suffix.is_empty() {
         return Ok(Shape::Tree { branching: 2 });
     }
-    let digits = branching.bytes().all(|byte| byte.is_ascii_digit());
-    match branching.parse() {
-        Ok(branching) if digits && branching >= 2 => Ok(Shape::Tree { branching }),
+
+    // `parse` alone would accept a plus sign.
+    let is_digits = suffix.bytes().all(|byte| byte.is_ascii_digit());
+    match suffix.parse() {
+        Ok(branching @ 2..) if is_digits => Ok(Shape::Tree { branching }),
         _ => Err(unknown_shape(text)),
     }
 }
 
+fn parse_small_world(name: &str, arguments: Arguments) -> Result<Shape, TopologyError> {
+    let [nearest_text, shortcuts_text] = arguments.expect_exactly(name)?;
+    let nearest = positive_integer(name, nearest_text)?;
+    let shortcuts = probability(name, shortcuts_text)?;
+
+    if !nearest.is_multiple_of(2) {
+        let expected = "an even number of ring neighbors";
+        return Err(invalid_argument(name, expected, &nearest.to_string()));
+    }
+    Ok(Shape::SmallWorld { nearest, shortcuts })
+}
+
 fn positive_integer(name: &str, text: &str) -> Result<usize, TopologyError> {
-    let number = text.parse().ok().filter(|&number| number >= 1);
-    number.ok_or_else(|| invalid_argument(name, "a positive integer", text))
+    match text.parse() {
+        Ok(number @ 1..) => Ok(number),
+        _ => Err(invalid_argument(name, "a positive integer", text)),
+    }
 }
 
 fn probability(name: &str, text: &str) -> Result<f64, TopologyError> {
-    let number = text.parse().ok().filter(|p| (0.0..=1.0).contains(p));
-    number.ok_or_else(|| invalid_argument(name, "a probability from 0 to 1", text))
+    match text.parse() {
+        Ok(number @ 0.0..=1.0) => Ok(number),
+        _ => Err(invalid_argument(name, "a probability from 0 to 1", text)),
+    }
 }
 
 fn invalid_argument(name: &str, expected: &'static str, found: &str) -> TopologyError {
@@ -208,10 +219,12 @@ fn invalid_argument(name: &str, expected: &'static str, found: &str) -> Topology
 }
 
 fn unknown_shape(name: &str) -> TopologyError {
-    let stem = |example: &'static str| example.split('(').next().expect("split yields an item");
+    let known_names = EXAMPLES
+        .into_iter()
+        .map(|example| example.split_once('(').map_or(example, |(known, _)| known));
     TopologyError::UnknownShape {
         name: short(name),
-        hint: hint(name, EXAMPLES.into_iter().map(stem)),
+        hint: hint(name, known_names),
     }
 }
 
@@ -230,16 +243,13 @@ impl Shape {
                 nodes: n,
                 reason,
             })?;
+
         Ok(match self {
             Shape::Line => Topology::symmetric(n, (1..n).map(|node| (node - 1, node))),
-            Shape::Grid => grid(n),
-            Shape::Tree { branching } => {
-                Topology::symmetric(n, (1..n).map(|node| ((node - 1) / branching, node)))
-            }
-            Shape::Total => {
-                Topology::symmetric(n, (0..n).flat_map(|b| (0..b).map(move |a| (a, b))))
-            }
-            Shape::Ring => Topology::symmetric(n, ring(n, 1)),
+            Shape::Grid => Topology::symmetric(n, lattice::grid(n)),
+            Shape::Tree { branching } => Topology::symmetric(n, lattice::tree(n, branching)),
+            Shape::Total => Topology::symmetric(n, lattice::clique(n)),
+            Shape::Ring => Topology::symmetric(n, lattice::ring(n, 1)),
             Shape::Star => Topology::symmetric(n, (1..n).map(|node| (0, node))),
             Shape::RandomRegular { degree } => random::regular(n, degree, rng),
             Shape::SmallWorld { nearest, shortcuts } => {
@@ -251,43 +261,27 @@ impl Shape {
 
     /// Checks that the shape exists for `n` nodes.
     fn check_size(self, n: usize) -> Result<(), SizeError> {
-        let require = |minimum: usize| match n < minimum {
-            true => Err(SizeError::TooFewNodes(minimum)),
-            false => Ok(()),
+        let min_neighbors = match self {
+            Shape::RandomRegular { degree } => degree,
+            Shape::SmallWorld { nearest, .. } => nearest,
+            Shape::ScaleFree { links } => links,
+            Shape::Line
+            | Shape::Grid
+            | Shape::Tree { .. }
+            | Shape::Total
+            | Shape::Ring
+            | Shape::Star => return Ok(()),
         };
+        if n <= min_neighbors {
+            return Err(SizeError::TooFewNodes(min_neighbors.saturating_add(1)));
+        }
+
         match self {
-            Shape::RandomRegular { degree } => {
-                require(degree.saturating_add(1))?;
-                if degree == 1 && n > 2 {
-                    return Err(SizeError::Disconnected);
-                }
-                if n * degree % 2 == 1 {
-                    return Err(SizeError::OddDegreeSum { n, degree });
-                }
-                Ok(())
+            Shape::RandomRegular { degree: 1 } if n > 2 => Err(SizeError::Disconnected),
+            Shape::RandomRegular { degree } if n * degree % 2 == 1 => {
+                Err(SizeError::OddDegreeSum { n, degree })
             }
-            Shape::SmallWorld { nearest, .. } => require(nearest.saturating_add(1)),
-            Shape::ScaleFree { links } => require(links.saturating_add(1)),
             _ => Ok(()),
         }
     }
-}
-
-/// Returns the links of a ring in which each node is adjacent to `radius` nodes on each side.
-pub(super) fn ring(n: usize, radius: usize) -> impl Iterator<Item = (usize, usize)> {
-    let links =
-        (1..=radius).flat_map(move |step| (0..n).map(move |node| (node, (node + step) % n)));
-    links.filter(|(a, b)| a != b)
-}
-
-/// Builds a grid row by row, as Maelstrom does.
-fn grid(n: usize) -> Topology {
-    let side = (1..)
-        .find(|side| side * side >= n)
-        .expect("some square is at least n");
-    let horizontal = (1..n)
-        .filter(|node| node % side != 0)
-        .map(|node| (node - 1, node));
-    let vertical = (side..n).map(|node| (node - side, node));
-    Topology::symmetric(n, horizontal.chain(vertical))
 }

@@ -2,6 +2,7 @@ use proptest::prelude::*;
 use swelkie_protocol::{NodeId, Seed};
 
 use super::*;
+use crate::testing::test_size;
 
 fn members(n: usize) -> Vec<NodeId> {
     (0..n)
@@ -305,7 +306,7 @@ fn rejects_invalid_files() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(60))]
+    #![proptest_config(ProptestConfig::with_cases(test_size(20, 60)))]
 
     #[test]
     fn deterministic_shapes_have_bounded_degree(n in 1usize..=200) {

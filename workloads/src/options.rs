@@ -1,0 +1,55 @@
+//! The configuration of workloads.
+
+use swelkie_checkers::set::Duplicates;
+use swelkie_checkers::transactions::Model;
+
+use crate::keys::KeyConfig;
+use crate::labels::Labels;
+
+/// Workload configuration. Each workload ignores the options that do not apply to it.
+#[derive(Clone, Debug)]
+pub struct Options {
+    /// The policy for a read of `broadcast` or `g-set` that lists a value more than once.
+    pub duplicates: Duplicates,
+    /// The labels for the values of `broadcast` or `g-set`, or `None` for plain integers.
+    pub labels: Option<Labels>,
+    /// The key distribution for `kafka` and the transaction workloads.
+    pub keys: KeyConfig,
+    /// Configuration for the transaction workloads.
+    pub transactions: TransactionOptions,
+    /// `true` if every write of `lin-kv` has a unique value.
+    pub unique_values: bool,
+    /// `true` if `lin-kv` issues only reads and writes.
+    pub no_cas: bool,
+}
+
+/// Configuration for `txn-list-append` and `txn-rw-register`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TransactionOptions {
+    /// The maximum number of steps per transaction.
+    pub max_length: usize,
+    /// The consistency models to check.
+    pub models: Vec<Model>,
+}
+
+impl Default for TransactionOptions {
+    fn default() -> TransactionOptions {
+        TransactionOptions {
+            max_length: 4,
+            models: vec![Model::STRICT_SERIALIZABLE],
+        }
+    }
+}
+
+impl Default for Options {
+    fn default() -> Options {
+        Options {
+            duplicates: Duplicates::Forbid,
+            labels: None,
+            keys: KeyConfig::default(),
+            transactions: TransactionOptions::default(),
+            unique_values: false,
+            no_cas: false,
+        }
+    }
+}
