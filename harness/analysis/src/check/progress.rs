@@ -8,8 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use swelkie_checkers::coverage::Role;
-use swelkie_checkers::liveness::NO_PROGRESS;
-use swelkie_checkers::{Anomaly, MAX_EXAMPLES, Nanos, Operation, Validity};
+use swelkie_checkers::{Anomaly, AnomalyKind, CauseKind, MAX_EXAMPLES, Nanos, Operation, Validity};
 use swelkie_engine::{Excuse, FaultRecord, FinishedRun, ProgressRecord};
 use swelkie_protocol::Time;
 use swelkie_protocol::text::{counted, excerpt, list, short};
@@ -53,9 +52,11 @@ pub(super) fn check(run: &FinishedRun) -> Option<(Validity, Anomaly)> {
         Some(_) => Validity::Unknown,
         None => Validity::Invalid,
     };
-    lines.extend(doubt);
+    if let Some(doubt) = doubt {
+        lines.push(doubt);
+    }
 
-    let mut anomaly = Anomaly::new(NO_PROGRESS, lines.join("\n"));
+    let mut anomaly = Anomaly::new(AnomalyKind::NoProgress, lines.join("\n"));
     anomaly.time = Some(record.start.nanos());
     anomaly.operations = stall.evidence();
     Some((validity, anomaly))
@@ -65,7 +66,7 @@ pub(super) fn check(run: &FinishedRun) -> Option<(Validity, Anomaly)> {
 pub(super) fn was_silent(record: &ProgressRecord) -> bool {
     record.operations.iter().all(|operation| {
         let cause = operation.cause.as_ref();
-        cause.is_some_and(|cause| cause.kind == "timeout")
+        cause.is_some_and(|cause| cause.kind == CauseKind::Timeout)
     })
 }
 
@@ -397,7 +398,7 @@ fn describe_fault(fault: &FaultRecord) -> Option<String> {
 fn describe_error(operation: &Operation) -> String {
     match operation.cause.as_deref() {
         // The text of a timeout names the node, which would keep equal errors apart.
-        Some(cause) if cause.text.is_empty() || cause.kind == "timeout" => {
+        Some(cause) if cause.text.is_empty() || cause.kind == CauseKind::Timeout => {
             short(cause.kind.as_str())
         }
         Some(cause) => format!(

@@ -11,7 +11,7 @@
 
 mod bodies;
 mod faults;
-mod line;
+mod message_reader;
 mod messages;
 mod operations;
 mod runs;
@@ -25,12 +25,12 @@ use rustix::fs::FlockOperation;
 use swelkie_checkers::{Nanos, Validity};
 
 use crate::ExitStatus;
+use crate::layout::{HISTORY, MESSAGES, READ_BUFFER_SIZE, RESULTS};
 use crate::regular_file;
 use crate::report::{ParseError, Report};
 
 pub use bodies::Bodies;
 pub use faults::StartedFault;
-pub use line::HistoryLine;
 pub use messages::{MessageOutcome, Messages, NONE, Omissions, Role, Row, Window};
 pub use operations::{Completion, Operations, StoredOperation};
 pub use runs::{RunState, StoredRun, names};
@@ -78,38 +78,35 @@ impl Archive {
     /// # Errors
     /// Returns an error if `results.json` is missing, malformed or of another format version.
     pub fn open(directory: &Path) -> Result<Archive, Error> {
-        let path = directory.join("results.json");
-        let fail = |reason| Error {
-            path: path.clone(),
+        Archive::read(directory).map_err(|reason| Error {
+            path: directory.join(RESULTS),
             reason,
-        };
-        let json =
-            regular_file::read(&path).map_err(|error| fail(ErrorKind::Read(error.into())))?;
-        let report =
-            Report::from_json(&json).map_err(|error| fail(ErrorKind::Parse(error.into())))?;
+        })
+    }
+
+    fn read(directory: &Path) -> Result<Archive, ErrorKind> {
+        let json = regular_file::read(&directory.join(RESULTS))
+            .map_err(|error| ErrorKind::Read(error.into()))?;
+        let report = Report::from_json(&json).map_err(|error| ErrorKind::Parse(error.into()))?;
+
         // Resolve links now, so that the archive is unaffected when `latest` changes.
         let directory =
-            fs::canonicalize(directory).map_err(|error| fail(ErrorKind::Resolve(error.into())))?;
+            fs::canonicalize(directory).map_err(|error| ErrorKind::Resolve(error.into()))?;
         Ok(Archive::new(directory, report))
     }
 
     /// Creates an archive from a report that is already in memory.
     #[must_use]
     pub fn new(directory: PathBuf, mut report: Report) -> Archive {
-        let state = match (report.exit_status, report.validity) {
-            _ if !report.is_finished() && is_locked(&directory) => RunState::InProgress,
-            _ if !report.is_finished() => RunState::Killed,
-            (ExitStatus::Usage, _) => RunState::NotRun,
-            (_, Validity::Valid) => RunState::Valid,
-            (_, Validity::Invalid) => RunState::Invalid,
-            (_, Validity::Unknown) => RunState::Unknown,
+        let state = if report.is_finished() {
+            finished_state(&report)
+        } else if is_locked(&directory) {
+            report.headline = "the run is still in progress".to_owned();
+            RunState::InProgress
+        } else {
+            report.headline = "Swelkie was killed before the run finished".to_owned();
+            RunState::Killed
         };
-        let headline = match state {
-            RunState::InProgress => "the run is still in progress",
-            RunState::Killed => "Swelkie was killed before the run finished",
-            _ => &report.headline,
-        };
-        report.headline = headline.to_owned();
         Archive {
             directory,
             report,
@@ -123,11 +120,7 @@ impl Archive {
     /// # Errors
     /// Returns an error if the history cannot be read.
     pub fn faults(&self) -> io::Result<Vec<StartedFault>> {
-        match regular_file::read(&self.directory.join("history.jsonl")) {
-            Ok(history) => Ok(faults::from_history(&history)),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
-            Err(error) => Err(error),
-        }
+        Ok(faults::from_history(&self.history_text()?))
     }
 
     /// Reads the client operations. The result is empty if the run kept no history.
@@ -135,10 +128,14 @@ impl Archive {
     /// # Errors
     /// Returns an error if the history cannot be read.
     pub fn operations(&self) -> io::Result<Operations> {
-        match regular_file::read(&self.directory.join("history.jsonl")) {
-            Ok(text) => Ok(Operations::read(text)),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Operations::default()),
-            Err(error) => Err(error),
+        Ok(Operations::read(self.history_text()?))
+    }
+
+    /// Returns the contents of `history.jsonl`, which are empty if the run kept no history.
+    fn history_text(&self) -> io::Result<Vec<u8>> {
+        match regular_file::read(&self.directory.join(HISTORY)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
+            result => result,
         }
     }
 
@@ -148,7 +145,7 @@ impl Archive {
     /// Returns an error if the journal cannot be read.
     pub fn messages(&self, window: &Window) -> io::Result<Messages> {
         let nodes = &self.report.plan.nodes;
-        match regular_file::open(&self.directory.join("messages.jsonl")) {
+        match regular_file::open(&self.directory.join(MESSAGES)) {
             Ok(file) => Messages::read(file, nodes, window),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Messages::empty(nodes)),
             Err(error) => Err(error),
@@ -160,8 +157,8 @@ impl Archive {
     /// # Errors
     /// Returns an error if the journal is missing or cannot be opened.
     pub fn journal(&self) -> io::Result<Box<dyn BufRead>> {
-        let file = regular_file::open(&self.directory.join("messages.jsonl"))?;
-        Ok(Box::new(BufReader::with_capacity(1 << 18, file)))
+        let file = regular_file::open(&self.directory.join(MESSAGES))?;
+        Ok(Box::new(BufReader::with_capacity(READ_BUFFER_SIZE, file)))
     }
 
     /// Opens `history.jsonl`.
@@ -169,25 +166,41 @@ impl Archive {
     /// # Errors
     /// Returns an error if the history is missing or cannot be opened.
     pub fn history_file(&self) -> io::Result<File> {
-        regular_file::open(&self.directory.join("history.jsonl"))
+        regular_file::open(&self.directory.join(HISTORY))
     }
 
     /// Returns the time at which the run ended, or that of the last event of an unfinished run.
     #[must_use]
     pub fn end(&self, operations: &Operations, messages: &Messages) -> Nanos {
-        let operations = operations.all.iter();
-        let operations =
-            operations.map(|operation| operation.completed.unwrap_or(operation.invoked));
-        let messages = messages.rows.iter();
-        let messages = messages.map(|row| row.completed.unwrap_or(row.sent));
+        let operation_times = operations
+            .all
+            .iter()
+            .map(|operation| operation.completed.unwrap_or(operation.invoked));
+        let message_times = messages
+            .rows
+            .iter()
+            .map(|row| row.completed.unwrap_or(row.sent));
         let run_end = self.report.milestones.end.nanos();
-        operations.chain(messages).fold(run_end, Nanos::max)
+        operation_times
+            .chain(message_times)
+            .fold(run_end, Nanos::max)
+    }
+}
+
+fn finished_state(report: &Report) -> RunState {
+    if report.exit_status == ExitStatus::Usage {
+        return RunState::NotRun;
+    }
+    match report.validity {
+        Validity::Valid => RunState::Valid,
+        Validity::Invalid => RunState::Invalid,
+        Validity::Unknown => RunState::Unknown,
     }
 }
 
 /// Returns `true` if a process is still writing the run. See [`store`](crate::store).
 fn is_locked(directory: &Path) -> bool {
-    regular_file::open(&directory.join("history.jsonl")).is_ok_and(|history| {
+    regular_file::open(&directory.join(HISTORY)).is_ok_and(|history| {
         let locked = rustix::fs::flock(&history, FlockOperation::NonBlockingLockShared);
         locked == Err(rustix::io::Errno::WOULDBLOCK)
     })

@@ -9,9 +9,10 @@ use std::collections::BTreeMap;
 use std::io::{self, BufRead as _, BufReader, BufWriter, Write as _};
 
 use swelkie_checkers::{AnomalyKind, Metric, Validity};
+use swelkie_engine::journal::{EventType, FaultEvent, HistoryRecord, OperationEvent};
 use swelkie_faults::{FaultEdge, FaultKind};
 use swelkie_store::ExitStatus;
-use swelkie_store::archive::{Archive, HistoryLine};
+use swelkie_store::archive::Archive;
 use swelkie_store::regular_file;
 use swelkie_store::report::Report;
 
@@ -269,15 +270,14 @@ pub fn write_history(archive: &Archive) -> io::Result<()> {
     let mut out = BufWriter::new(file);
     let mut index = 0_u64;
     for_each_line(archive, |line| {
-        let common = Map::default()
-            .with(":index", index)
-            .with(":time", line.time)
-            .with(":type", keyword(&line.kind));
+        let common = Map::default().with(":index", index);
         index += 1;
 
-        let event = match &line.fault {
-            Some(name) => with_fault(common, line, fault_kinds.get(&**name).copied()),
-            None => {
+        let event = match line {
+            HistoryRecord::Fault(line) => {
+                with_fault(common, line, fault_kinds.get(&*line.name).copied())
+            }
+            HistoryRecord::Operation(line) => {
                 let is_final = final_reads.get(&*line.node) == Some(&line.op);
                 with_operation(common, line, is_final)
             }
@@ -289,10 +289,14 @@ pub fn write_history(archive: &Archive) -> io::Result<()> {
 
 /// Returns the operation of each node's last read in recovery. Recovery reads each node repeatedly,
 /// but Jepsen's checkers expect one final read.
-fn final_reads(archive: &Archive) -> io::Result<BTreeMap<String, Option<u64>>> {
+fn final_reads(archive: &Archive) -> io::Result<BTreeMap<String, usize>> {
     let mut final_reads = BTreeMap::new();
     for_each_line(archive, |line| {
-        if line.recovery && line.kind == "invoke" && line.f == "read" {
+        if let HistoryRecord::Operation(line) = line
+            && line.recovery
+            && line.kind == EventType::Invoke
+            && line.f == "read"
+        {
             final_reads.insert(line.node.to_string(), line.op);
         }
         Ok(())
@@ -302,12 +306,12 @@ fn final_reads(archive: &Archive) -> io::Result<BTreeMap<String, Option<u64>>> {
 
 fn for_each_line(
     archive: &Archive,
-    mut visit: impl FnMut(&HistoryLine) -> io::Result<()>,
+    mut visit: impl FnMut(&HistoryRecord) -> io::Result<()>,
 ) -> io::Result<()> {
-    let file = regular_file::open(&archive.directory.join("history.jsonl"))?;
+    let file = archive.history_file()?;
     for line in BufReader::new(file).split(b'\n') {
         // The last line is truncated if the disk filled up.
-        if let Some(line) = HistoryLine::parse(&line?) {
+        if let Some(line) = HistoryRecord::parse(&line?) {
             visit(&line)?;
         }
     }
@@ -315,16 +319,13 @@ fn for_each_line(
 }
 
 /// Adds the fields of the start or end of a fault.
-fn with_fault(event: Map, line: &HistoryLine, kind: Option<FaultKind>) -> Map {
-    let edge = if line.f == "begin" {
-        FaultEdge::Start
-    } else {
-        FaultEdge::End
-    };
+fn with_fault(event: Map, line: &FaultEvent, kind: Option<FaultKind>) -> Map {
     event
+        .with(":time", line.time)
+        .with(":type", ":info")
         .with(":process", ":nemesis")
-        .with(":f", keyword(&nemesis_function(kind, edge)))
-        .with(":value", edn::from_json(line.value.get()))
+        .with(":f", keyword(&nemesis_function(kind, line.edge)))
+        .with(":value", edn::string(&line.summary))
 }
 
 /// Returns Jepsen's name for the start or end of a fault, whose kind may be unknown.
@@ -345,10 +346,10 @@ fn nemesis_function(kind: Option<FaultKind>, edge: FaultEdge) -> String {
 }
 
 /// Adds the fields of a client's event. Those after `:final?` are for `swelkie check`.
-fn with_operation(event: Map, line: &HistoryLine, is_final: bool) -> Map {
+fn with_operation(event: Map, line: &OperationEvent, is_final: bool) -> Map {
     let value = match &*line.f {
-        "txn" | "send" | "poll" => edn::from_steps(line.value.get()),
-        _ => edn::from_json(line.value.get()),
+        "txn" | "send" | "poll" => edn::from_steps(line.value),
+        _ => edn::from_json(line.value),
     };
     let error = line
         .error
@@ -356,6 +357,8 @@ fn with_operation(event: Map, line: &HistoryLine, is_final: bool) -> Map {
         .map(|(kind, text)| format!("[{} {}]", keyword(kind), edn::string(text)));
 
     event
+        .with(":time", line.time)
+        .with(":type", keyword(line.kind.as_str()))
         .with(":process", line.process)
         .with(":f", keyword(&line.f))
         .with(":value", value)

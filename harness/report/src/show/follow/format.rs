@@ -16,8 +16,8 @@ pub(super) fn format_time(time: Nanos) -> String {
 pub(super) fn describe_drops(dropped: &DropGroup) -> String {
     let messages = counted(dropped.count, "message", "messages");
     let reason = match &dropped.fault {
-        Some(fault) => format!("{} by {}", safe(&dropped.reason), safe(fault)),
-        None => safe(&dropped.reason),
+        Some(fault) => format!("{} by {}", dropped.reason.as_str(), safe(fault)),
+        None => dropped.reason.as_str().to_owned(),
     };
     let which = if dropped.count > 1 { "the first " } else { "" };
     let sender = safe(dropped.from.as_str());
