@@ -13,9 +13,11 @@ mod cause;
 pub mod checker;
 mod exit_status;
 pub mod journal;
+mod layout;
 pub mod regular_file;
 pub mod report;
 pub mod store;
+mod tree;
 
 pub use catalog::metric_catalog;
 pub use exit_status::ExitStatus;

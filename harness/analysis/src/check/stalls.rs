@@ -3,11 +3,19 @@
 //! The list does not blame a fault. A node can stall long after the fault that confused it, or
 //! during one that has nothing to do with it.
 
-use swelkie_checkers::{Anomaly, History, liveness};
+use swelkie_checkers::{Anomaly, AnomalyKind, History, liveness};
 use swelkie_engine::FaultRecord;
 use swelkie_protocol::Time;
 
-use crate::propagation::format_faults;
+use crate::faults::format_faults;
+
+/// Returns `true` for the kinds of anomaly that report a node that does not answer.
+pub(super) fn is_stall(anomaly: &Anomaly) -> bool {
+    matches!(
+        anomaly.kind,
+        AnomalyKind::Unresponsive | AnomalyKind::Unavailable | AnomalyKind::NoFinalRead
+    )
+}
 
 /// Returns a sentence about the faults between the last reply of `node` and the unanswered requests
 /// of `anomaly`, or else about the last fault before them. Returns `None` if there is neither.

@@ -1,5 +1,7 @@
 //! Tests of the directory layout and of which files are kept.
 
+use std::time::SystemTime;
+
 use super::*;
 
 fn run_path(root: &Path) -> RunPath {
@@ -11,10 +13,10 @@ fn run_path(root: &Path) -> RunPath {
 }
 
 fn files(directory: &Path) -> Vec<String> {
-    let entries = fs::read_dir(directory).expect("a directory");
-    let name = |entry: io::Result<fs::DirEntry>| entry.expect("an entry").file_name();
-    let mut names: Vec<String> = entries
-        .map(|entry| name(entry).to_string_lossy().into_owned())
+    let mut names: Vec<String> = fs::read_dir(directory)
+        .expect("a directory")
+        .map(|entry| entry.expect("an entry").file_name())
+        .map(|name| name.to_string_lossy().into_owned())
         .collect();
     names.sort();
     names
