@@ -156,6 +156,4 @@ pub(crate) enum CiRule {
 pub(crate) enum TraceRule {
     /// Write a flame graph
     Flame,
-    /// Write trace events for ui.perfetto.dev
-    Chrome,
 }

@@ -220,7 +220,7 @@ fn remaining_flags_set_their_options() {
         "--nodes a,b,c --nemesis partition,kill --faults f.toml --strict --duplicates allow --wipe --store s \
          --no-messages --queue-limit 64MiB --line-limit 1MB --journal-limit 5000 --spawn-limit 4 --log-stderr \
          --log-net-send --log-net-recv --availability total --assert 'ops.ok > 3' --assert 'ops.fail < 1' --sim \
-         --storm-limit 77 --trace chrome",
+         --storm-limit 77 --trace flame",
     );
     assert_eq!(options.nodes, ["a", "b", "c"]);
     assert_eq!(options.nemesis, ["partition", "kill"]);
@@ -247,7 +247,7 @@ fn remaining_flags_set_their_options() {
     );
     assert_eq!(
         options.trace,
-        Some(swelkie_drivers::trace::TraceFormat::Chrome)
+        Some(swelkie_drivers::trace::TraceFormat::Flame)
     );
     assert!(options.log_stderr && options.log_net_send && options.log_net_recv);
     assert_eq!(options.availability, Some(Availability::Total));

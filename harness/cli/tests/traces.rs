@@ -1,6 +1,5 @@
 //! Tests of `--trace`, and of the `shared-file` node, whose file I/O makes a useful trace.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
@@ -128,42 +127,6 @@ fn flame_graph_covers_all_nodes() {
     for node in 0..5 {
         assert!(text(&run, &format!("trace/n{node}.1.folded")).contains("handle"));
     }
-}
-
-#[test]
-fn chrome_trace_covers_all_nodes() {
-    let run = with_faults(live("broadcast", "flood-retry"))
-        .with(|options| options.trace = Some(TraceFormat::Chrome));
-    let report = run.report();
-    let json: serde_json::Value = serde_json::from_slice(&run.bytes("trace.json")).expect("JSON");
-    let events = json["traceEvents"].as_array().expect("a list");
-    let is_span_start = |event: &&serde_json::Value| event["ph"] == "B";
-    let nodes: BTreeSet<u64> = (events.iter().filter(is_span_start))
-        .filter_map(|event| event["pid"].as_u64())
-        .collect();
-    assert_eq!(nodes, (1..=5).collect(), "{}", report_json(&report));
-    let names = events
-        .iter()
-        .filter(|event| event["name"] == "process_name");
-    let names: Vec<&str> = names
-        .filter_map(|event| event["args"]["name"].as_str())
-        .collect();
-    assert_eq!(names, ["n0", "n1", "n2", "n3", "n4"]);
-    let incarnations: BTreeSet<u64> = events
-        .iter()
-        .filter_map(|event| event["tid"].as_u64())
-        .collect();
-    assert!(
-        incarnations.contains(&2),
-        "a restarted node should be traced: {incarnations:?}"
-    );
-    let end = report.milestones.end.nanos() as f64 / 1e3;
-    let times: Vec<f64> = events
-        .iter()
-        .filter_map(|event| event["ts"].as_f64())
-        .collect();
-    assert!(times.iter().all(|&time| (0.0..end + 1e6).contains(&time)));
-    assert!(times.iter().any(|&time| time > end / 2.0));
 }
 
 #[test]

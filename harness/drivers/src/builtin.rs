@@ -25,20 +25,16 @@ fn run_node_if_requested() {
     let Some(spec) = std::env::var_os(SPEC_VARIABLE) else {
         return;
     };
-    let spec = spec.to_string_lossy();
-    let status = match registry::build(&spec) {
-        Ok(node) => match stdio::run(node) {
-            Ok(()) => 0,
-            Err(err) => report_failure(&err.to_string()),
-        },
-        Err(err) => report_failure(&err.to_string()),
-    };
-    std::process::exit(status);
+    if let Err(error) = run_node(&spec.to_string_lossy()) {
+        eprintln!("swelkie node: {error}");
+        std::process::exit(1);
+    }
+    std::process::exit(0);
 }
 
-fn report_failure(message: &str) -> i32 {
-    eprintln!("swelkie node: {message}");
-    1
+fn run_node(spec: &str) -> Result<(), Box<dyn std::error::Error>> {
+    stdio::run(registry::build(spec)?)?;
+    Ok(())
 }
 
 /// Returns the command that runs the built-in node described by `spec`.

@@ -54,7 +54,37 @@ impl Checker {
         let mut supervisor = Supervisor::start(None, None)?;
         let (stdout_pipe, child_stdout) = OutputPipe::open()?;
         let (stderr_pipe, child_stderr) = OutputPipe::open()?;
-        let spawn = Spawn {
+        let stdin = File::open("/dev/null")?.into();
+        supervisor.spawn(
+            self.spawn_request(run_dir)?,
+            [stdin, child_stdout, child_stderr],
+        )?;
+
+        let mut capture = Capture {
+            stdout_pipe,
+            stderr_pipe,
+            stdout: Vec::new(),
+            stderr: StderrLog::in_memory(),
+        };
+        let end = self.wait(&mut supervisor, &mut capture, stop)?;
+        supervisor.shut_down()?;
+
+        // Outside Linux, a descendant may have escaped and may keep writing.
+        for _ in 0..MAX_FINAL_READS {
+            if !capture.read()? {
+                break;
+            }
+        }
+        Ok(CheckerOutput {
+            name: self.name.clone(),
+            end,
+            stdout: String::from_utf8_lossy(&capture.stdout).into_owned(),
+            stderr_tail: capture.stderr.tail_excerpt(),
+        })
+    }
+
+    fn spawn_request(&self, run_dir: &Path) -> io::Result<Spawn> {
+        Ok(Spawn {
             incarnation_id: IncarnationId {
                 node: 0,
                 incarnation: 0,
@@ -64,52 +94,65 @@ impl Checker {
             args: vec![std::path::absolute(run_dir)?.into()],
             env: Vec::new(),
             cwd: std::env::current_dir()?,
-        };
-        let stdin = File::open("/dev/null")?.into();
-        supervisor.spawn(spawn, [stdin, child_stdout, child_stderr])?;
+        })
+    }
 
-        let mut pipes = [stdout_pipe, stderr_pipe];
-        let mut stdout = Vec::new();
-        let mut stderr = StderrLog::create(PathBuf::new(), false)?;
-        // Reads one chunk from each pipe. Returns `true` if there was any output.
-        let mut read_output =
-            |[stdout_pipe, stderr_pipe]: &mut [OutputPipe; 2]| -> io::Result<bool> {
-                let (out, err) = (stdout_pipe.read()?, stderr_pipe.read()?);
-                stdout.extend(out.iter().take(MAX_STDOUT_LEN - stdout.len()));
-                stderr.write(err)?;
-                Ok(!out.is_empty() || !err.is_empty())
-            };
+    /// Reads the program's output until it exits, times out or is interrupted.
+    fn wait(
+        &self,
+        supervisor: &mut Supervisor,
+        capture: &mut Capture,
+        stop: &mut dyn FnMut() -> Option<i32>,
+    ) -> io::Result<CheckerEnd> {
         let start = platform::uptime();
-        let end = loop {
+        loop {
             match supervisor.poll_event()? {
-                Some(ProcessEvent::Exited { exit, .. }) => break CheckerEnd::Exited(exit),
-                Some(ProcessEvent::SpawnFailed { error, .. }) => break CheckerEnd::NotRun(error),
+                Some(ProcessEvent::Exited { exit, .. }) => return Ok(CheckerEnd::Exited(exit)),
+                Some(ProcessEvent::SpawnFailed { error, .. }) => {
+                    return Ok(CheckerEnd::NotRun(error));
+                }
                 Some(ProcessEvent::Spawned { .. }) | None => {}
             }
             if let Some(signal) = stop() {
-                break CheckerEnd::Interrupted { signal };
+                return Ok(CheckerEnd::Interrupted { signal });
             }
             if platform::uptime() - start >= self.timeout {
-                break CheckerEnd::TimedOut(self.timeout);
+                return Ok(CheckerEnd::TimedOut(self.timeout));
             }
-            let open_pipes = pipes.iter().filter_map(|pipe| pipe.fd.as_ref());
-            let fds = open_pipes.map(|fd| PollFd::new(fd, PollFlags::IN));
-            supervisor.wait(fds.collect(), Some(POLL_INTERVAL))?;
-            read_output(&mut pipes)?;
-        };
-        supervisor.shut_down()?;
-        // Outside Linux, a descendant may have escaped and may keep writing.
-        for _ in 0..MAX_FINAL_READS {
-            if !read_output(&mut pipes)? {
-                break;
-            }
+
+            supervisor.wait(capture.poll_fds(), Some(POLL_INTERVAL))?;
+            capture.read()?;
         }
-        Ok(CheckerOutput {
-            name: self.name.clone(),
-            end,
-            stdout: String::from_utf8_lossy(&stdout).into_owned(),
-            stderr_tail: stderr.tail_excerpt(),
-        })
+    }
+}
+
+/// The output pipes of the program, and the part of its output that is kept.
+struct Capture {
+    stdout_pipe: OutputPipe,
+    stderr_pipe: OutputPipe,
+    stdout: Vec<u8>,
+    stderr: StderrLog,
+}
+
+impl Capture {
+    /// Returns a poll entry for each pipe that is still open.
+    fn poll_fds(&self) -> Vec<PollFd<'_>> {
+        [&self.stdout_pipe.fd, &self.stderr_pipe.fd]
+            .into_iter()
+            .flatten()
+            .map(|fd| PollFd::new(fd, PollFlags::IN))
+            .collect()
+    }
+
+    /// Reads one chunk from each pipe. Returns `true` if there was any output.
+    fn read(&mut self) -> io::Result<bool> {
+        let stdout = self.stdout_pipe.read()?;
+        let room = MAX_STDOUT_LEN - self.stdout.len();
+        self.stdout.extend(stdout.iter().take(room));
+
+        let stderr = self.stderr_pipe.read()?;
+        self.stderr.write(stderr)?;
+        Ok(!stdout.is_empty() || !stderr.is_empty())
     }
 }
 

@@ -35,9 +35,10 @@ pub(crate) fn is_enabled() -> bool {
 /// Returns a path that executes the current binary. With the hardening, the path remains valid if
 /// the file is replaced or deleted.
 pub(crate) fn current_exe() -> io::Result<PathBuf> {
-    match is_enabled() {
-        true => Ok("/proc/self/exe".into()),
-        false => std::env::current_exe(),
+    if is_enabled() {
+        Ok("/proc/self/exe".into())
+    } else {
+        std::env::current_exe()
     }
 }
 
@@ -122,14 +123,17 @@ pub(crate) mod namespaces {
         if unsafe { libc::unshare(flags) } == 0 {
             return Ok(());
         }
-        let (uid, gid) = (rustix::process::getuid(), rustix::process::getgid());
+
+        // Inside the user namespace, the IDs are unmapped at first.
+        let uid = rustix::process::getuid().as_raw();
+        let gid = rustix::process::getgid().as_raw();
         // SAFETY: the flags exclude `CLONE_FILES`, so all file descriptors remain valid.
         if unsafe { libc::unshare(flags | libc::CLONE_NEWUSER) } != 0 {
             return Err(io::Error::last_os_error());
         }
         fs::write("/proc/self/setgroups", "deny")?;
-        fs::write("/proc/self/uid_map", format!("{0} {0} 1", uid.as_raw()))?;
-        fs::write("/proc/self/gid_map", format!("{0} {0} 1", gid.as_raw()))
+        fs::write("/proc/self/uid_map", format!("{uid} {uid} 1"))?;
+        fs::write("/proc/self/gid_map", format!("{gid} {gid} 1"))
     }
 
     /// Mounts a procfs for the new PID namespace. Requires [`unshare`].
@@ -195,6 +199,10 @@ impl ProcessEntry {
     pub(crate) fn is_alive(&self) -> bool {
         !matches!(self.state, 'Z' | 'X')
     }
+
+    pub(crate) fn is_stopped(&self) -> bool {
+        self.state == 'T'
+    }
 }
 
 /// Returns all processes, sorted by PID. Returns none without the hardening.
@@ -205,9 +213,13 @@ pub(crate) fn processes() -> io::Result<Vec<ProcessEntry>> {
     }
     for entry in fs::read_dir("/proc")? {
         let name = entry?.file_name();
-        let pid = name.to_str().and_then(|name| name.parse().ok());
+        let Some(pid) = name.to_str().and_then(|name| name.parse().ok()) else {
+            continue;
+        };
         // A process may exit between listing the directory and reading its entry.
-        table.extend(pid.and_then(process));
+        if let Some(process) = process(pid) {
+            table.push(process);
+        }
     }
     table.sort_by_key(|entry| entry.pid);
     Ok(table)
@@ -259,7 +271,9 @@ mod tests {
     fn lists_current_process() {
         let pid = std::process::id() as i32;
         let table = processes().unwrap();
-        let is_listed = (table.iter()).any(|entry| entry.pid == pid && entry.is_alive());
+        let is_listed = table
+            .iter()
+            .any(|entry| entry.pid == pid && entry.is_alive());
         assert_eq!(is_listed, is_enabled());
     }
 }

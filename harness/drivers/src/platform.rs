@@ -101,6 +101,12 @@ pub(crate) fn signal_stream(signal: i32) -> io::Result<UnixStream> {
     Ok(reader)
 }
 
+/// Empties a socket from [`signal_stream`].
+pub(crate) fn drain_signals(stream: &UnixStream) -> io::Result<()> {
+    while read(stream, &mut [0; 256])?.is_some() {}
+    Ok(())
+}
+
 /// Installs a no-op handler for `signal`. Unlike `SIG_IGN`, a handler is reset by `execve`, so
 /// child processes get the default disposition.
 pub(crate) fn ignore_signal(signal: i32) -> io::Result<()> {
@@ -125,10 +131,11 @@ pub(crate) unsafe fn fork() -> io::Result<Option<Pid>> {
 pub(crate) fn user_name() -> Option<String> {
     let uid = rustix::process::geteuid().as_raw().to_string();
     let users = std::fs::read_to_string("/etc/passwd").ok()?;
-    let mut users = users.lines().map(|line| line.split(':'));
-    users.find_map(|mut user| {
-        let name = user.next()?;
-        (user.nth(1)? == uid).then(|| name.to_owned())
+    // Each line starts with `name:password:uid:`.
+    users.lines().find_map(|line| {
+        let mut fields = line.split(':');
+        let name = fields.next()?;
+        (fields.nth(1)? == uid).then(|| name.to_owned())
     })
 }
 
@@ -141,10 +148,11 @@ pub(crate) fn kill_group(pid: i32) {
 
 /// Returns `true` if process `pid` exists and is not a zombie.
 pub(crate) fn is_alive(pid: i32) -> bool {
-    match linux::is_enabled() {
-        true => linux::process(pid).is_some_and(|entry| entry.is_alive()),
+    if linux::is_enabled() {
+        linux::process(pid).is_some_and(|entry| entry.is_alive())
+    } else {
         // Unlike `kill`, `getpgid` fails for a zombie on macOS. On Linux, both succeed.
-        false => Pid::from_raw(pid).is_some_and(|pid| getpgid(Some(pid)).is_ok()),
+        Pid::from_raw(pid).is_some_and(|pid| getpgid(Some(pid)).is_ok())
     }
 }
 

@@ -28,6 +28,10 @@ use crate::programs::node_seed;
 /// The tick callback is invoked before any jump of virtual time that is longer than this.
 const IDLE_THRESHOLD: Duration = Duration::from_millis(1);
 
+/// The number of events per call of the tick callback. An event takes about 1 µs, so more calls
+/// would be costly.
+const EVENTS_PER_TICK: u64 = 16;
+
 /// A factory that creates a new incarnation of the node with the given index.
 pub(crate) type NodeFactory<'a> = dyn FnMut(usize) -> Box<dyn Node> + 'a;
 
@@ -67,8 +71,15 @@ struct SimulatedNode {
     deferred: VecDeque<Effect>,
 }
 
-/// A queued timer: `(deadline, sequence number, node, incarnation, token)`.
-type QueuedTimer = Reverse<(Time, u64, usize, u32, u64)>;
+/// A timer that a node has set. Timers are ordered by deadline, and then by when they were set.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct QueuedTimer {
+    deadline: Time,
+    sequence: u64,
+    node: usize,
+    incarnation: u32,
+    token: u64,
+}
 
 /// A simulated cluster.
 pub struct Simulation<'a> {
@@ -77,12 +88,14 @@ pub struct Simulation<'a> {
     seed: Seed,
     names: Vec<NodeId>,
     nodes: Vec<SimulatedNode>,
-    timers: BinaryHeap<QueuedTimer>,
+    timers: BinaryHeap<Reverse<QueuedTimer>>,
     timer_sequence: u64,
     /// The nodes that continue once the engine has no more outputs.
     halted: VecDeque<usize>,
     limits: Limits,
+    /// The number of inputs that nodes have handled at the current instant.
     inputs: u64,
+    /// The number of events so far, which paces the tick callback.
     events: u64,
 }
 
@@ -125,16 +138,19 @@ impl<'a> Simulation<'a> {
         self.engine.handle(now, Input::Deadline);
         loop {
             self.drain(now, tick);
-            self.tick(now, tick);
+            self.count_event(now, tick);
+
             let mut next = self.next_deadline();
             if next.is_some_and(|next| next - now > IDLE_THRESHOLD) {
                 tick(self.engine, now);
+                // The callback may have passed an input to the engine.
                 next = self.next_deadline();
             }
             if self.engine.is_finished() {
                 self.report_stored_data(now);
                 return;
             }
+
             let next = next.expect("an unfinished run has a pending deadline");
             if next > now {
                 self.inputs = 0;
@@ -152,16 +168,16 @@ impl<'a> Simulation<'a> {
         }
     }
 
-    /// Calls `tick` on every 16th event. An event takes about 1 µs, so more calls would be costly.
-    fn tick(&mut self, now: Time, tick: &mut dyn FnMut(&mut Engine, Time)) {
+    /// Counts an event, and calls `tick` if it is due.
+    fn count_event(&mut self, now: Time, tick: &mut dyn FnMut(&mut Engine, Time)) {
         self.events += 1;
-        if self.events.is_multiple_of(16) || self.engine.journal().should_flush() {
+        if self.events.is_multiple_of(EVENTS_PER_TICK) || self.engine.journal().should_flush() {
             tick(self.engine, now);
         }
     }
 
     fn next_deadline(&mut self) -> Option<Time> {
-        let queued = self.timers.peek().map(|queued| queued.0.0);
+        let queued = self.timers.peek().map(|Reverse(timer)| timer.deadline);
         let deadline = self.engine.next_deadline();
         queued.into_iter().chain(deadline).min()
     }
@@ -176,17 +192,21 @@ impl<'a> Simulation<'a> {
             self.engine.handle(now, Input::Deadline);
             return;
         }
-        let Some(Reverse((_, _, node, incarnation, token))) = self.timers.pop() else {
+
+        let Some(Reverse(queued)) = self.timers.pop() else {
             return;
         };
-        let state = &mut self.nodes[node];
-        if state.incarnation != incarnation || state.host.is_none() {
+        let state = &mut self.nodes[queued.node];
+        // Timers do not survive a kill.
+        if state.incarnation != queued.incarnation || state.host.is_none() {
             return;
         }
+
+        let timer = Timer(queued.token);
         if state.paused {
-            state.overdue.push(Timer(token));
+            state.overdue.push(timer);
         } else {
-            self.fire(now, node, Timer(token));
+            self.fire(now, queued.node, timer);
         }
     }
 
@@ -204,26 +224,23 @@ impl<'a> Simulation<'a> {
         }
     }
 
+    /// Executes outputs until the engine has none left.
     fn drain(&mut self, now: Time, tick: &mut dyn FnMut(&mut Engine, Time)) {
         while let Some(output) = self.next_output(now) {
             // Thousands of nodes can start at one virtual instant, which takes noticeable real
             // time.
-            self.tick(now, tick);
+            self.count_event(now, tick);
             if self.engine.is_finished() {
                 return;
             }
+
             self.inputs += 1;
             match output {
                 Output::Deliver {
                     node, src, body, ..
                 } => {
-                    let clock = now + self.nodes[node].clock_offset;
-                    let Some(host) = &mut self.nodes[node].host else {
-                        continue;
-                    };
                     let dest = self.names[node].clone();
-                    host.deliver(clock, &Message { src, dest, body });
-                    self.apply_effects(now, node);
+                    self.deliver(now, node, &Message { src, dest, body });
                 }
                 Output::Start {
                     node,
@@ -238,6 +255,14 @@ impl<'a> Simulation<'a> {
                 Output::Finished => return,
             }
             self.check_limits(now);
+        }
+    }
+
+    fn deliver(&mut self, now: Time, node: usize, message: &Message) {
+        let state = &mut self.nodes[node];
+        if let Some(host) = &mut state.host {
+            host.deliver(now + state.clock_offset, message);
+            self.apply_effects(now, node);
         }
     }
 
@@ -263,7 +288,7 @@ impl<'a> Simulation<'a> {
             let input = Input::Exited {
                 node,
                 incarnation: state.incarnation,
-                exit: Exit::Signal(9),
+                exit: Exit::Signal(libc::SIGKILL),
                 stderr_tail: String::new(),
             };
             self.engine.handle(now, input);
@@ -292,9 +317,9 @@ impl<'a> Simulation<'a> {
 
     /// Applies the effects that a node has requested, in order, until the node halts.
     fn apply_effects(&mut self, now: Time, node: usize) {
-        let clock_origin = Time::ZERO + self.nodes[node].clock_offset;
         let state = &mut self.nodes[node];
         let Some(host) = &mut state.host else { return };
+
         let mut requested = host.drain();
         while !state.halted
             && let Some(effect) = state.deferred.pop_front().or_else(|| requested.next())
@@ -307,20 +332,17 @@ impl<'a> Simulation<'a> {
                         self.halted.push_back(node);
                     }
                 }
-                Effect::SetTimer {
-                    timer,
-                    at: deadline,
-                } => {
-                    let deadline = Time::ZERO + (deadline - clock_origin);
+                Effect::SetTimer { timer, at } => {
+                    // `at` is a time on the node's clock.
+                    let clock_origin = Time::ZERO + state.clock_offset;
                     self.timer_sequence += 1;
-                    let queued = (
-                        deadline,
-                        self.timer_sequence,
+                    self.timers.push(Reverse(QueuedTimer {
+                        deadline: Time::ZERO + (at - clock_origin),
+                        sequence: self.timer_sequence,
                         node,
-                        state.incarnation,
-                        timer.0,
-                    );
-                    self.timers.push(Reverse(queued));
+                        incarnation: state.incarnation,
+                        token: timer.0,
+                    }));
                 }
                 Effect::Store(line) => state.store.extend_from_slice(&line),
                 // Stored data is always durable here.
@@ -333,10 +355,7 @@ impl<'a> Simulation<'a> {
     fn check_limits(&mut self, now: Time) {
         let bytes = self.engine.in_flight_bytes();
         let description = if bytes > self.limits.queue_bytes {
-            format!(
-                "{bytes} bytes are in flight, which exceeds --queue-limit: the nodes are sending \
-                 faster than the network delivers"
-            )
+            describe_full_network(bytes)
         } else if self.inputs > self.limits.inputs_per_instant {
             format!(
                 "{} messages and timers were handled at {now} without virtual time advancing: a \
@@ -349,4 +368,12 @@ impl<'a> Simulation<'a> {
         };
         self.engine.handle(now, Input::Overload { description });
     }
+}
+
+/// Describes the overload of a simulation in which `bytes` bytes are in flight.
+pub(crate) fn describe_full_network(bytes: u64) -> String {
+    format!(
+        "{bytes} bytes are in flight, which exceeds --queue-limit: the nodes are sending faster \
+         than the network delivers"
+    )
 }

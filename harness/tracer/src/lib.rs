@@ -29,7 +29,7 @@
 //!     let mut tracer = Tracer::new()?;
 //!     let node = tracer.attach(tracee)?;
 //!     let mut now = 0;
-//!     while tracer.run(node, now, now, &mut || true).0 == Halt::Idle {
+//!     while tracer.run(node, now, now, &mut || true).halt == Halt::Idle {
 //!         match tracer.next_wakeup(node) {
 //!             Some(wakeup) => now = now.max(wakeup),
 //!             None => break,
@@ -48,6 +48,7 @@ mod system;
 
 use std::fmt;
 use std::io;
+use std::net::Ipv4Addr;
 use std::os::fd::OwnedFd;
 use std::path::PathBuf;
 
@@ -167,6 +168,24 @@ pub struct Refusals {
     pub unresolved: Option<&'static str>,
 }
 
+/// The standard streams of a node whose other end no process has open anymore.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ClosedStreams {
+    /// `true` if a write has found stdin closed.
+    pub stdin: bool,
+    /// `true` if stdout has reached EOF.
+    pub stdout: bool,
+}
+
+/// The result of [`Tracer::run`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Stop {
+    /// The reason why the node stopped running.
+    pub halt: Halt,
+    /// The time that the node has reached, in nanoseconds since the start of the run.
+    pub time: u64,
+}
+
 /// The reason why [`Tracer::run`] returned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Halt {
@@ -209,12 +228,70 @@ pub enum Exit {
     Signal(i32),
 }
 
-/// The [source of nondeterminism](Tracer::nondeterminism) for nodes without their own PID
-/// namespace.
-pub const HOST_PIDS: &str = "programs see the host's PIDs";
-/// The source of nondeterminism for systems on which ASLR cannot be disabled.
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
-const ASLR_ENABLED: &str = "address space layout randomization cannot be disabled";
+/// An event that may make a run irreproducible. See [`Tracer::nondeterminism`].
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Nondeterminism {
+    /// A node does not have its own PID namespace.
+    HostPids,
+    /// The system does not allow ASLR to be disabled.
+    Aslr,
+    /// A timerfd could not be emulated, because `pidfd_getfd` is denied.
+    RealTimerfd,
+    /// A program made i386 or x32 system calls.
+    ForeignCalls,
+    /// A thread was preempted after a period of real time.
+    LongComputation,
+    /// A thread blocked in a system call that the tracer does not emulate.
+    BlockedInRealTime {
+        /// The name of the system call, if known.
+        call: Option<&'static str>,
+    },
+    /// A program connected to a network address.
+    Connection {
+        /// The address, or `None` if it is an IPv6 address.
+        ipv4: Option<Ipv4Addr>,
+        /// The port.
+        port: u16,
+    },
+    /// The contents of an emulated file in `/proc` could not be written.
+    EmulatedFile {
+        /// The message of the operating system.
+        error: String,
+    },
+}
+
+impl fmt::Display for Nondeterminism {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::HostPids => f.write_str("programs see the host's PIDs"),
+            Self::Aslr => f.write_str("address space layout randomization cannot be disabled"),
+            Self::RealTimerfd => f.write_str("a timerfd used the real clock"),
+            Self::ForeignCalls => f.write_str("a program made 32-bit system calls"),
+            Self::LongComputation => {
+                f.write_str("a thread ran for a long time without a system call")
+            }
+            Self::BlockedInRealTime { call } => {
+                write!(
+                    f,
+                    "{} blocked in real time",
+                    call.unwrap_or("a system call")
+                )
+            }
+            Self::Connection {
+                ipv4: Some(address),
+                port,
+            } => {
+                write!(f, "a program connected to {address}:{port}")
+            }
+            Self::Connection { ipv4: None, port } => {
+                write!(f, "a program connected to port {port}")
+            }
+            Self::EmulatedFile { error } => {
+                write!(f, "failed to fill an emulated /proc file: {error}")
+            }
+        }
+    }
+}
 
 /// The number of CPUs that programs see on every host. Runtimes size their thread pools by it.
 pub const CPU_COUNT: u32 = 4;

@@ -9,7 +9,9 @@ use std::process::Command;
 
 use swelkie_protocol::Rng;
 
-use crate::{DiskCall, Exit, Halt, Refusals, Tracee, UnmodeledStorage};
+use crate::{
+    ClosedStreams, DiskCall, Exit, Nondeterminism, Refusals, Stop, Tracee, UnmodeledStorage,
+};
 
 /// Does nothing on this platform.
 pub fn wait_for_tracer(
@@ -54,7 +56,7 @@ impl Tracer {
     pub fn take_syscall_log(&mut self, _: usize) -> Vec<String> {
         match self.0 {}
     }
-    pub fn closed_streams(&self, _: usize) -> (bool, bool) {
+    pub fn closed_streams(&self, _: usize) -> ClosedStreams {
         match self.0 {}
     }
     pub fn is_throttled(&self, _: usize) -> bool {
@@ -105,7 +107,7 @@ impl Tracer {
     pub fn lose_power(&mut self, _: &Path, _: &mut Rng) -> io::Result<Vec<String>> {
         match self.0 {}
     }
-    pub fn run(&mut self, _: usize, _: u64, _: u64, _: &mut dyn FnMut() -> bool) -> (Halt, u64) {
+    pub fn run(&mut self, _: usize, _: u64, _: u64, _: &mut dyn FnMut() -> bool) -> Stop {
         match self.0 {}
     }
     pub fn next_wakeup(&self, _: usize) -> Option<u64> {
@@ -117,7 +119,7 @@ impl Tracer {
     pub fn emulates_cpuid(&self) -> bool {
         match self.0 {}
     }
-    pub fn nondeterminism(&self) -> &BTreeMap<String, u64> {
+    pub fn nondeterminism(&self) -> &BTreeMap<Nondeterminism, u64> {
         match self.0 {}
     }
 }

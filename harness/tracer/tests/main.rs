@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use rustix::process::{Pid, PidfdFlags, pidfd_open};
-use swelkie_tracer::{Exit, HOST_PIDS, Halt, Tracee, Tracer};
+use swelkie_tracer::{Exit, Halt, Nondeterminism, Tracee, Tracer};
 
 /// Compiles the program `name` in `tests/programs` into `out_dir`.
 fn compile(name: &str, out_dir: &Path) -> PathBuf {
@@ -78,9 +78,10 @@ fn spawn(program: &Path) -> Tracee {
 fn trace(program: &Path) -> (Vec<(u64, Vec<u8>)>, u64) {
     let mut tracer = Tracer::new().unwrap();
     let node = tracer.attach(spawn(program)).unwrap();
-    let (mut now, mut chunks) = (0, Vec::new());
+    let mut now = 0;
+    let mut chunks = Vec::new();
     loop {
-        assert_eq!(tracer.run(node, now, now, &mut || true).0, Halt::Idle);
+        assert_eq!(tracer.run(node, now, now, &mut || true).halt, Halt::Idle);
         let stderr = tracer.take_stderr(node);
         assert!(stderr.is_empty(), "{}", String::from_utf8_lossy(&stderr));
         let output = tracer.take_stdout(node);
@@ -89,8 +90,8 @@ fn trace(program: &Path) -> (Vec<(u64, Vec<u8>)>, u64) {
         }
         if let Some(exit) = tracer.exit_status(node) {
             assert_eq!(exit, Exit::Code(9));
-            let sources: Vec<&String> = tracer.nondeterminism().keys().collect();
-            assert_eq!(sources, [HOST_PIDS]);
+            let sources: Vec<_> = tracer.nondeterminism().keys().collect();
+            assert_eq!(sources, [&Nondeterminism::HostPids]);
             return (chunks, now);
         }
         now = tracer

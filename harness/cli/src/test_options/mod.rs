@@ -297,7 +297,7 @@ pub(crate) struct TestOptions {
     #[arg(long, num_args = 0, default_missing_value = "true", help_heading = OUTPUT, hide_short_help = true)]
     pub no_messages: Option<bool>,
 
-    /// Profile built-in nodes: flame (flame.svg), or chrome (trace.json, for ui.perfetto.dev)
+    /// Profile built-in nodes: flame (flame.svg)
     #[arg(long, value_name = "FORMAT", hide_possible_values = true, help_heading = OUTPUT, hide_short_help = true)]
     pub trace: Option<TraceRule>,
 

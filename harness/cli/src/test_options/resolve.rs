@@ -106,7 +106,6 @@ impl TestOptions {
             queue_limit: value(&self.queue_limit).unwrap_or(default.queue_limit),
             trace: self.trace.map(|rule| match rule {
                 TraceRule::Flame => TraceFormat::Flame,
-                TraceRule::Chrome => TraceFormat::Chrome,
             }),
             log_stderr: is_set(self.log_stderr),
             log_net_send: is_set(self.log_net_send),

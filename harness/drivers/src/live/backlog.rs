@@ -9,12 +9,16 @@
 //! addition per message. Senders are throttled from when the backlog exceeds the limit until it has
 //! fallen to half of the limit.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use rustc_hash::FxHashMap;
 use swelkie_protocol::NodeId;
 use swelkie_protocol::units::short_size;
+
+/// The number of readers, and of senders per reader, that a description names.
+const MAX_LISTED: usize = 3;
 
 /// The number of bytes queued for the stdin of each node.
 pub(super) struct Backlog {
@@ -58,7 +62,9 @@ impl Backlog {
         self.total += bytes;
         let backlog = &mut self.nodes[node];
         backlog.bytes += bytes;
+
         if backlog.bytes > self.limit / 4 {
+            // The entry API would clone the name for every message.
             if let Some(sent) = backlog.senders.get_mut(src) {
                 *sent += bytes;
             } else {
@@ -98,8 +104,6 @@ impl Backlog {
 
     /// Describes an overload, naming the slowest readers and their largest senders.
     pub(super) fn describe_overload(&self, in_flight: u64, limit: u64) -> String {
-        let mut slowest: Vec<usize> = (0..self.nodes.len()).collect();
-        slowest.sort_by_key(|&node| std::cmp::Reverse(self.nodes[node].bytes));
         let mut text = format!(
             "{} queued for delivery, which exceeds the queue limit of {}",
             short_size(self.total + in_flight),
@@ -108,10 +112,8 @@ impl Backlog {
         if in_flight > 0 {
             let _ = write!(text, "; {} in flight in the network", short_size(in_flight));
         }
-        let readers = slowest
-            .iter()
-            .filter(|&&node| self.nodes[node].bytes > self.total / 20);
-        for &node in readers.take(3) {
+
+        for node in self.slowest_readers() {
             let backlog = &self.nodes[node];
             let _ = write!(
                 text,
@@ -125,19 +127,33 @@ impl Backlog {
         }
         text
     }
+
+    /// Returns the nodes with the largest backlogs, among those with more than 5% of the total.
+    fn slowest_readers(&self) -> Vec<usize> {
+        let mut readers: Vec<usize> = (0..self.nodes.len())
+            .filter(|&node| self.nodes[node].bytes > self.total / 20)
+            .collect();
+        readers.sort_by_key(|&node| Reverse(self.nodes[node].bytes));
+        readers.truncate(MAX_LISTED);
+        readers
+    }
 }
 
 impl NodeBacklog {
-    /// Formats the three largest senders, for example `n1 (3.0 GiB), n2 (1.0 MiB)`.
+    /// Formats the largest senders, for example `n1 (3.0 GiB), n2 (1.0 MiB)`.
     fn top_senders(&self) -> String {
         let mut senders: Vec<_> = self.senders.iter().collect();
-        senders.sort_by_key(|&(_, bytes)| std::cmp::Reverse(*bytes));
-        let entries = senders.iter().take(3).map(|(name, bytes)| {
-            format!("{} ({})", name.as_str().escape_debug(), short_size(**bytes))
-        });
-        let mut entries: Vec<String> = entries.collect();
-        if senders.len() > entries.len() {
-            entries.push(format!("{} more", senders.len() - entries.len()));
+        senders.sort_by_key(|&(_, &bytes)| Reverse(bytes));
+
+        let mut entries: Vec<String> = senders
+            .iter()
+            .take(MAX_LISTED)
+            .map(|&(name, &bytes)| {
+                format!("{} ({})", name.as_str().escape_debug(), short_size(bytes))
+            })
+            .collect();
+        if senders.len() > MAX_LISTED {
+            entries.push(format!("{} more", senders.len() - MAX_LISTED));
         }
         entries.join(", ")
     }

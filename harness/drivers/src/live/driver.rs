@@ -14,13 +14,11 @@ use tracing::debug;
 
 use super::backlog::Backlog;
 use super::clock::WallClock;
-use super::pipes::{self, Event};
+use super::pipes::{self, Event, Stream};
 use super::process::{LiveNode, LiveProcess};
 use super::writing::poll_writable;
 use super::{Core, LiveReport};
-use crate::programs::{
-    Error, Hooks, NodePaths, ProgramSettings, create_data_dir, create_node_files,
-};
+use crate::programs::{Error, Hooks, ProgramSettings, create_node_files};
 use crate::supervisor::{IncarnationId, ProcessEvent, Signal, Supervisor};
 
 /// The time spent polling once an event has been handled and its messages written. The next event
@@ -58,7 +56,7 @@ pub(super) struct Driver<'a, C> {
     pub(super) overloaded: bool,
     pub(super) finished: bool,
     /// The first error that occurred while writing a log.
-    pub(super) log_error: Option<String>,
+    pub(super) log_error: Option<Error>,
     /// The time until which the loop polls instead of sleeping, or `None` right after an event.
     spin_until: Option<Time>,
     /// The time of the most recently requested [`Event::Alarm`].
@@ -71,16 +69,16 @@ impl<'a, C: Core> Driver<'a, C> {
         settings: &'a ProgramSettings,
         hooks: Hooks<'a, C>,
     ) -> Result<Driver<'a, C>, Error> {
-        let temp_dir = settings.temporary.then_some(&*settings.run_dir);
-        let start_error = |error| Error::new("failed to start the node supervisor", error);
-        let supervisor = Supervisor::start(temp_dir, None).map_err(start_error)?;
-        // The supervisor starts first, so that it removes the temporary directory if this fails.
+        // The supervisor starts first, so that it removes the temporary directory if the rest fails.
+        let supervisor = Supervisor::start(settings.temp_dir(), None).map_err(start_error)?;
         let (node_files, shared_dir) = create_node_files(settings)?;
         let nodes: Vec<LiveNode> = node_files.into_iter().map(LiveNode::new).collect();
+        let names = nodes.iter().map(|node| node.files.name.clone()).collect();
+
         // There is room for one turn: an event from each pipe, the supervisor and the alarm.
         let (sender, events) = mpsc::channel(2 * nodes.len() + 2);
         pipes::watch_supervisor(supervisor.fd(), sender.clone()).map_err(start_error)?;
-        let names = nodes.iter().map(|node| node.files.name.clone()).collect();
+
         Ok(Driver {
             core,
             settings,
@@ -115,34 +113,52 @@ impl<'a, C: Core> Driver<'a, C> {
     }
 
     async fn main_loop(&mut self) -> Result<(), Error> {
-        let now = self.clock.now();
-        self.input(now, Input::Deadline)?;
-        let mut next_tick = now;
+        let start = self.clock.now();
+        self.input(start, Input::Deadline)?;
+
+        let mut next_tick = start;
         while !self.finished {
             let deadline = self.core.next_deadline().unwrap_or(Time::MAX);
             let now = self.turn(deadline, next_tick).await?;
+
             self.apply_backpressure(now)?;
             if self.core.next_deadline().is_some_and(|due| due <= now) {
                 self.input(now, Input::Deadline)?;
             }
             self.flush();
+
             if next_tick <= now {
-                let mut files = self.nodes.iter().map(|node| &node.files.antithesis);
-                next_tick = match files.any(|file| file.is_used()) {
-                    true => now + ANTITHESIS_INTERVAL,
-                    false => now + TICK_INTERVAL,
-                };
-                self.supervisor.resume_guard();
-                // A request can be held back while the socket is writable, so no event follows.
-                if self.supervisor.has_unsent() {
-                    self.handle_supervisor_events(now)?;
-                }
-                (0..self.nodes.len())
-                    .try_for_each(|node| self.read_antithesis(node, now, false))?;
+                next_tick = now + self.tick_interval();
+                self.poll_silent_sources(now)?;
                 self.tick(now)?;
             } else if self.core.wants_tick() {
                 self.tick(now)?;
             }
+        }
+        Ok(())
+    }
+
+    fn tick_interval(&self) -> Duration {
+        if self
+            .nodes
+            .iter()
+            .any(|node| node.files.antithesis.is_used())
+        {
+            ANTITHESIS_INTERVAL
+        } else {
+            TICK_INTERVAL
+        }
+    }
+
+    /// Attends to everything that does not cause an [`Event`].
+    fn poll_silent_sources(&mut self, now: Time) -> Result<(), Error> {
+        self.supervisor.resume_guard();
+        // A request can be held back while the socket is writable, so no event follows.
+        if self.supervisor.has_unsent() {
+            self.handle_supervisor_events(now)?;
+        }
+        for node in 0..self.nodes.len() {
+            self.read_antithesis(node, now)?;
         }
         Ok(())
     }
@@ -165,33 +181,47 @@ impl<'a, C: Core> Driver<'a, C> {
         Ok(now)
     }
 
+    /// Lets the tasks run, and sleeps if nothing is imminent. Returns the event that ended the sleep.
     async fn wait(&mut self, deadline: Time, timeout: Time) -> Option<Event> {
         let now = self.clock.now();
-        let mut remaining = deadline - now;
         let spin_until = *self.spin_until.get_or_insert(now + SPIN_DURATION);
-        if now >= spin_until && remaining > SLEEP_ERROR && !self.clock.is_paused() {
-            if remaining > TIMER_ERROR {
-                remaining -= TIMER_ERROR;
-            } else if deadline < self.alarm || self.alarm <= now + SLEEP_ERROR {
-                // A late timer would add to each latency.
-                self.alarm = deadline;
-                let sender = self.sender.clone();
-                spawn_blocking(move || {
-                    std::thread::sleep(remaining - SLEEP_ERROR);
-                    let _ = sender.try_send(Event::Alarm);
-                });
-            }
+        let may_sleep =
+            now >= spin_until && deadline - now > SLEEP_ERROR && !self.clock.is_paused();
+
+        if may_sleep {
+            let duration = self.plan_sleep(now, deadline).min(timeout - now);
             tokio::select! {
                 biased;
                 event = self.events.recv() => return event,
                 () = poll_fn(|cx| poll_writable(&self.nodes, &self.unflushed, cx)) => return None,
                 // Continue below, so that replies are read before timeouts expire.
-                () = sleep(remaining.min(timeout - now)) => {}
+                () = sleep(duration) => {}
             }
         }
+
         yield_now().await;
         self.clock.record_turn();
         None
+    }
+
+    /// Returns the duration for a tokio timer. A late timer would add to each latency, so the timer
+    /// ends early for a distant `deadline`, and a precise [`Event::Alarm`] is set for a near one.
+    fn plan_sleep(&mut self, now: Time, deadline: Time) -> Duration {
+        let remaining = deadline - now;
+        if remaining > TIMER_ERROR {
+            return remaining - TIMER_ERROR;
+        }
+
+        let has_timely_alarm = self.alarm > now + SLEEP_ERROR && self.alarm <= deadline;
+        if !has_timely_alarm {
+            self.alarm = deadline;
+            let sender = self.sender.clone();
+            spawn_blocking(move || {
+                std::thread::sleep(remaining - SLEEP_ERROR);
+                let _ = sender.try_send(Event::Alarm);
+            });
+        }
+        remaining
     }
 
     /// Sends an event to the main loop after a delay.
@@ -204,15 +234,15 @@ impl<'a, C: Core> Driver<'a, C> {
     }
 
     pub(super) fn tick(&mut self, now: Time) -> Result<(), Error> {
-        let result = (self.hooks.tick)(self.core, now);
-        result.map_err(|error| Error::new("failed to write the results", error))?;
+        (self.hooks.tick)(self.core, now).map_err(Error::from_tick)?;
         // The hook may have interrupted the core.
         if self.finished { Ok(()) } else { self.drain() }
     }
 
     fn handle_event(&mut self, event: Event, now: Time) -> Result<(), Error> {
         match event {
-            Event::Chunk(id, stream, chunk) => self.handle_chunk(id, stream, &chunk, now),
+            Event::Chunk(id, Stream::Stdout, chunk) => self.handle_stdout(id, &chunk, now),
+            Event::Chunk(id, Stream::Stderr, chunk) => self.handle_stderr(id.node, &chunk, now),
             Event::Idle(id) => self.report_stalled_line(id, now),
             Event::End(id, stream) => self.handle_end(id, stream, now),
             Event::Closed(id, input) => self.report_closed(id, input, now),
@@ -226,30 +256,36 @@ impl<'a, C: Core> Driver<'a, C> {
         self.supervisor.flush().map_err(supervisor_error)?;
         loop {
             match self.supervisor.poll_event() {
-                Ok(Some(ProcessEvent::Spawned {
-                    incarnation_id,
-                    pid,
-                })) => self.handle_spawned(incarnation_id, pid, now)?,
-                Ok(Some(ProcessEvent::SpawnFailed {
-                    error,
-                    is_exhausted: true,
-                    ..
-                })) => return Err(Error::exhausted(error)),
-                Ok(Some(ProcessEvent::SpawnFailed {
-                    incarnation_id,
-                    error,
-                    ..
-                })) => self.handle_spawn_failure(incarnation_id, error, now)?,
-                Ok(Some(ProcessEvent::Exited {
-                    incarnation_id,
-                    exit,
-                })) => self.handle_exit(incarnation_id, exit, now)?,
+                Ok(Some(event)) => self.handle_process_event(event, now)?,
                 Ok(None) => return Ok(()),
                 Err(error) if error.kind() == ErrorKind::BrokenPipe => {
                     return self.handle_supervisor_exit(now);
                 }
                 Err(error) => return Err(supervisor_error(error)),
             }
+        }
+    }
+
+    fn handle_process_event(&mut self, event: ProcessEvent, now: Time) -> Result<(), Error> {
+        match event {
+            ProcessEvent::Spawned {
+                incarnation_id,
+                pid,
+            } => self.handle_spawned(incarnation_id, pid, now),
+            ProcessEvent::SpawnFailed {
+                incarnation_id,
+                error,
+                is_exhausted,
+            } => {
+                if is_exhausted {
+                    return Err(Error::exhausted(error));
+                }
+                self.handle_spawn_failure(incarnation_id, error, now)
+            }
+            ProcessEvent::Exited {
+                incarnation_id,
+                exit,
+            } => self.handle_exit(incarnation_id, exit, now),
         }
     }
 
@@ -275,59 +311,54 @@ impl<'a, C: Core> Driver<'a, C> {
     /// Executes the core's outputs.
     fn drain(&mut self) -> Result<(), Error> {
         while let Some(output) = self.core.poll_output() {
-            match output {
-                Output::Deliver {
-                    node,
-                    id,
-                    src,
-                    body,
-                } => self.deliver(node, id, &src, &body),
-                other => self.execute(other)?,
-            }
+            self.execute(output)?;
         }
         Ok(())
     }
 
     fn execute(&mut self, output: Output) -> Result<(), Error> {
-        let node = match output {
+        match output {
             Output::Start { node, .. }
             | Output::Kill { node, .. }
             | Output::CloseStdin { node }
             | Output::Terminate { node }
             | Output::Pause { node }
             | Output::Resume { node }
-            | Output::Deliver { node, .. } => node,
-            // Live processes use the system clock, which cannot be skewed.
-            Output::SetClock { .. } => return Ok(()),
-            Output::Finished => {
-                self.finished = true;
-                return Ok(());
+                if self.must_defer(node, &output) =>
+            {
+                self.nodes[node].deferred.push(output);
             }
-        };
-        if self.must_defer(node, &output) {
-            self.nodes[node].deferred.push(output);
-            return Ok(());
-        }
-        let signal = match output {
+            Output::Deliver {
+                node,
+                id,
+                src,
+                body,
+            } => self.deliver(node, id, &src, &body),
             Output::Start {
-                incarnation, wipe, ..
+                node,
+                incarnation,
+                wipe,
             } => {
-                return self.start_node(IncarnationId { node, incarnation }, wipe);
+                self.start_node(IncarnationId { node, incarnation }, wipe)?;
             }
-            Output::CloseStdin { .. } => {
-                self.close_stdin(node);
-                return Ok(());
-            }
-            Output::Kill { .. } => Signal::Kill,
-            Output::Terminate { .. } => Signal::Terminate,
-            Output::Pause { .. } => Signal::Stop,
-            Output::Resume { .. } => Signal::Continue,
-            Output::Deliver { .. } | Output::SetClock { .. } | Output::Finished => return Ok(()),
-        };
+            Output::CloseStdin { node } => self.close_stdin(node),
+            Output::Kill { node, .. } => self.signal(node, Signal::Kill)?,
+            Output::Terminate { node } => self.signal(node, Signal::Terminate)?,
+            Output::Pause { node } => self.signal(node, Signal::Stop)?,
+            Output::Resume { node } => self.signal(node, Signal::Continue)?,
+            // Live processes use the system clock, which cannot be skewed.
+            Output::SetClock { .. } => {}
+            Output::Finished => self.finished = true,
+        }
+        Ok(())
+    }
+
+    fn signal(&mut self, node: usize, signal: Signal) -> Result<(), Error> {
         let LiveNode { process, files, .. } = &mut self.nodes[node];
         let Some(process) = process else {
             return Ok(());
         };
+
         debug!(node = files.name.as_str(), ?signal, "sending a signal");
         process.killed |= signal == Signal::Kill;
         process.signaled |= matches!(signal, Signal::Kill | Signal::Terminate);
@@ -353,29 +384,19 @@ impl<'a, C: Core> Driver<'a, C> {
     }
 
     fn start_node(&mut self, incarnation_id: IncarnationId, wipe: bool) -> Result<(), Error> {
-        let node = &mut self.nodes[incarnation_id.node];
-        node.files.start_incarnation();
-        let command = &self.settings.nodes[incarnation_id.node].command;
-        let paths = NodePaths {
-            data_dir: &node.files.data_dir,
-            shared_dir: &self.shared_dir,
-            antithesis_file: node.files.antithesis.path(),
-            trace: self.settings.trace.as_ref(),
-        };
-        let spawn =
-            command.spawn_request(incarnation_id, &node.files.name, paths, self.settings.seed);
         // A failure to create the directory or the pipes is a harness error, not a node failure.
-        let data_dir_error = |error| {
-            Error::with_path(
-                "failed to create the data directory",
-                &node.files.data_dir,
-                error,
-            )
-        };
-        create_data_dir(&node.files.data_dir, wipe).map_err(data_dir_error)?;
+        let node = &mut self.nodes[incarnation_id.node];
+        node.files.start_incarnation(wipe)?;
         let (process, stdio) = LiveProcess::with_pipes(incarnation_id, self.settings.line_limit)
             .map_err(|error| Error::exhausted(format!("failed to create pipes: {error}")))?;
         node.process = Some(process);
+
+        let command = &self.settings.nodes[incarnation_id.node].command;
+        let paths = node
+            .files
+            .paths(&self.shared_dir, self.settings.trace.as_ref());
+        let spawn =
+            command.spawn_request(incarnation_id, &node.files.name, paths, self.settings.seed);
         debug!(node = spawn.name, program = ?spawn.program, args = ?spawn.args, "spawning");
         if let Err(error) = self.supervisor.spawn(spawn, stdio) {
             let event = Event::SpawnFailed(incarnation_id, error.to_string());
@@ -425,13 +446,18 @@ impl<'a, C: Core> Driver<'a, C> {
         self.nodes[node].process = None;
         let deferred = std::mem::take(&mut self.nodes[node].deferred);
         self.input(now, input)?;
-        if self.finished {
-            return Ok(());
+
+        if !self.finished {
+            for output in deferred {
+                self.execute(output)?;
+            }
         }
-        deferred
-            .into_iter()
-            .try_for_each(|output| self.execute(output))
+        Ok(())
     }
+}
+
+fn start_error(error: std::io::Error) -> Error {
+    Error::new("failed to start the node supervisor", error)
 }
 
 /// Wraps an error on the supervisor's socket. It ends the run; closing the socket kills the nodes.

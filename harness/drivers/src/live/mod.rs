@@ -120,19 +120,21 @@ pub fn run<'a, C: Core + Send>(
     hooks: Hooks<'a, C>,
 ) -> Result<LiveReport, Error> {
     let run = async { driver::Driver::start(core, settings, hooks)?.run().await };
-    let run = run.in_current_span().with_current_subscriber();
-    let block_on = || {
-        runtime::Builder::new_current_thread()
-            .enable_all()
-            // Each turn of the runtime then runs every ready task, however large the cluster is.
-            .event_interval(u32::MAX)
-            .build()
-            .map_err(|error| Error::new("failed to start the runtime", error))?
-            .block_on(run)
-    };
+    let instrumented = run.in_current_span().with_current_subscriber();
     if runtime::Handle::try_current().is_err() {
-        return block_on();
+        return block_on(instrumented);
     }
-    thread::scope(|scope| scope.spawn(block_on).join())
+    thread::scope(|scope| scope.spawn(|| block_on(instrumented)).join())
         .unwrap_or_else(|payload| panic::resume_unwind(payload))
+}
+
+/// Executes a run on a new current-thread runtime.
+fn block_on(run: impl Future<Output = Result<LiveReport, Error>>) -> Result<LiveReport, Error> {
+    runtime::Builder::new_current_thread()
+        .enable_all()
+        // Each turn of the runtime then runs every ready task, however large the cluster is.
+        .event_interval(u32::MAX)
+        .build()
+        .map_err(|error| Error::new("failed to start the runtime", error))?
+        .block_on(run)
 }

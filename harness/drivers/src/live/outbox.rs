@@ -60,6 +60,8 @@ impl Outbox {
             if self.written < first.len() {
                 continue;
             }
+
+            // The last segment is reused, unless a large message has made it grow.
             self.written = 0;
             if is_last && first.capacity() <= 4 * SEGMENT_SIZE {
                 first.clear();
@@ -85,13 +87,14 @@ mod tests {
 
     /// Flushes to a writer that accepts 1,000 bytes at a time, and would block in between.
     fn drain(outbox: &mut Outbox) -> Vec<u8> {
-        let (mut output, mut is_full) = (Vec::new(), true);
+        let mut output = Vec::new();
+        let mut is_full = true;
         let mut write = |bytes: &[u8]| {
             is_full = !is_full;
-            match is_full {
-                true => Err(io::ErrorKind::WouldBlock.into()),
-                false => io::Write::write(&mut output, &bytes[..bytes.len().min(1000)]),
+            if is_full {
+                return Err(io::ErrorKind::WouldBlock.into());
             }
+            io::Write::write(&mut output, &bytes[..bytes.len().min(1000)])
         };
         while outbox.flush(&mut write).is_err() {}
         output

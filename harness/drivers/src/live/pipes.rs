@@ -86,18 +86,21 @@ pub(super) fn read(
     flow: &watch::Sender<Flow>,
     events: mpsc::Sender<Event>,
 ) {
-    let (mut exit, flow) = (flow.subscribe(), flow.subscribe());
     let reader = PipeReader {
         pipe,
         id,
         stream,
-        flow,
+        flow: flow.subscribe(),
         events,
     };
+
+    // A descendant may keep the pipe open after the process has exited.
+    let mut exit = flow.subscribe();
     let abandoned = async move {
         let _ = exit.wait_for(|&flow| flow == Flow::Exited).await;
         sleep(GRACE_PERIOD).await;
     };
+
     tokio::spawn(async move {
         tokio::select! {
             biased;
@@ -131,14 +134,19 @@ impl PipeReader {
                 self.events.send(Event::Idle(self.id)).await.ok()?;
                 is_mid_line = false;
             }
+
+            // Room in the channel is reserved first, so that no chunk is held across an await.
             self.pipe.readable().await.ok()?;
             let permit = self.events.reserve().await.ok()?;
             let chunk = match self.pipe.try_io(|| self.read_chunk()) {
                 Err(error) if error.kind() == ErrorKind::WouldBlock => continue,
                 result => result.ok()?,
             };
-            is_mid_line = *chunk.last()? != b'\n' && is_stdout;
+            // The chunk is empty at EOF.
+            let &last_byte = chunk.last()?;
+            is_mid_line = is_stdout && last_byte != b'\n';
             permit.send(Event::Chunk(self.id, self.stream, chunk));
+
             yield_now().await;
             if is_stdout && self.is_throttled() {
                 sleep(THROTTLE_INTERVAL).await;

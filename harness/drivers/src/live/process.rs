@@ -23,12 +23,23 @@ pub(super) struct LiveNode {
 
 impl LiveNode {
     pub(super) fn new(files: NodeFiles) -> LiveNode {
-        let (process, deferred) = (None, Vec::new());
         LiveNode {
             files,
-            process,
-            deferred,
+            process: None,
+            deferred: Vec::new(),
         }
+    }
+
+    /// Returns `true` if the node has a process that is not known to have exited.
+    pub(super) fn is_running(&self) -> bool {
+        self.process
+            .as_ref()
+            .is_some_and(|process| process.exit.is_none())
+    }
+
+    /// Returns the write end of the process's stdin, if it is open.
+    pub(super) fn stdin(&self) -> Option<&Sender> {
+        self.process.as_ref()?.stdin.as_ref()
     }
 }
 

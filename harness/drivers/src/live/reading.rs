@@ -5,16 +5,15 @@
 //!   EOF on stdout ─► incomplete line? ─► Fragment ─► 100 ms ─► still running? ─► report the EOF
 //! ```
 
-use bytes::Bytes;
 use swelkie_engine::{Exit, Input};
 use swelkie_protocol::Time;
 
 use super::Core;
 use super::driver::{Driver, supervisor_error};
 use super::pipes::{Event, Flow, GRACE_PERIOD, Stream};
-use super::process::{LiveNode, LiveProcess};
+use super::process::LiveProcess;
 use crate::platform;
-use crate::programs::{Error, Fragment, LogBatch};
+use crate::programs::{Error, LogBatch, line_input};
 use crate::supervisor::{IncarnationId, Signal};
 
 /// The outboxes are flushed after the first `FIRST_BURST` lines of a chunk, and then every `BURST`
@@ -30,31 +29,22 @@ impl<C: Core> Driver<'_, C> {
         process.filter(|process| process.incarnation_id == id)
     }
 
-    /// Reports the lines that a chunk completes. Also copies stderr to the node's log.
-    pub(super) fn handle_chunk(
+    /// Reports the lines that a chunk of stdout completes.
+    pub(super) fn handle_stdout(
         &mut self,
         id: IncarnationId,
-        stream: Stream,
         chunk: &[u8],
         now: Time,
     ) -> Result<(), Error> {
-        if stream == Stream::Stderr {
-            let log = &mut self.nodes[id.node].files.stderr;
-            let batch = log.lines(chunk);
-            if let Err(error) = log.write(chunk) {
-                let message = Error::with_path("failed to write", log.path(), error).to_string();
-                self.log_error.get_or_insert(message);
-            }
-            return self.report_stderr(id.node, batch, now);
+        if self.finished {
+            return Ok(());
         }
-        let finished = self.finished;
-        let Some(process) = self.process(id).filter(|_| !finished) else {
+        let Some(process) = self.process(id) else {
             return Ok(());
         };
-        let completed = process.lines.feed(chunk);
-        let lines = process.lines.split(completed.lines);
-        for (count, line) in (1..).zip(completed.overlong.map(Err).into_iter().chain(lines)) {
-            self.report_line(id, line, now)?;
+
+        for (count, line) in (1..).zip(process.lines.feed(chunk)) {
+            self.input(now, line_input(id, line))?;
             if count == FIRST_BURST || count % BURST == 0 {
                 self.flush();
             }
@@ -62,32 +52,20 @@ impl<C: Core> Driver<'_, C> {
         Ok(())
     }
 
-    fn report_line(
+    /// Copies a chunk of stderr to the node's log, and reports the lines that it completes.
+    pub(super) fn handle_stderr(
         &mut self,
-        incarnation_id: IncarnationId,
-        line: Result<Bytes, Fragment>,
+        node: usize,
+        chunk: &[u8],
         now: Time,
     ) -> Result<(), Error> {
-        let IncarnationId { node, incarnation } = incarnation_id;
-        let input = match line {
-            Ok(line) => Input::Line {
-                node,
-                incarnation,
-                line,
-            },
-            Err(Fragment {
-                prefix,
-                len,
-                too_long,
-            }) => Input::DiscardedLine {
-                node,
-                incarnation,
-                prefix,
-                len,
-                too_long,
-            },
-        };
-        self.input(now, input)
+        let log = &mut self.nodes[node].files.stderr;
+        let batch = log.lines(chunk);
+        if let Err(error) = log.write(chunk) {
+            self.log_error
+                .get_or_insert(Error::from_write(log.path(), error));
+        }
+        self.report_stderr(node, batch, now)
     }
 
     /// Reports the incomplete line of a node that has stopped writing.
@@ -96,18 +74,13 @@ impl<C: Core> Driver<'_, C> {
         id: IncarnationId,
         now: Time,
     ) -> Result<(), Error> {
-        let line = (self.process(id)).and_then(|process| process.lines.incomplete_line());
-        let Some(Fragment { prefix, len, .. }) = line else {
-            return Ok(());
-        };
-        let IncarnationId { node, incarnation } = id;
-        let input = Input::PartialLine {
-            node,
-            incarnation,
-            prefix,
-            len,
-        };
-        self.input(now, input)
+        match self
+            .process(id)
+            .and_then(|process| process.lines.incomplete_line())
+        {
+            Some(line) => self.input(now, line.into_stalled_input(id)),
+            None => Ok(()),
+        }
     }
 
     /// Handles the end of an output pipe.
@@ -121,10 +94,12 @@ impl<C: Core> Driver<'_, C> {
             return Ok(());
         };
         process.open_pipes -= 1;
+
         if stream == Stream::Stdout {
-            let fragment = process.lines.finish();
-            if let Some(fragment) = fragment.filter(|line| line.too_long || !process.signaled) {
-                self.report_line(id, Err(fragment), now)?;
+            if let Some(fragment) = process.lines.finish()
+                && (fragment.too_long || !process.signaled)
+            {
+                self.input(now, line_input(id, Err(fragment)))?;
             }
             let IncarnationId { node, incarnation } = id;
             let input = Input::StdoutClosed { node, incarnation };
@@ -140,15 +115,18 @@ impl<C: Core> Driver<'_, C> {
         input: Input,
         now: Time,
     ) -> Result<(), Error> {
-        let process = self
-            .process(id)
-            .filter(|process| process.exit.is_none() && !process.signaled);
-        // The process may have exited even though the supervisor has not reported that yet.
-        let pid = process.and_then(|process| process.pid);
-        match pid.is_some_and(platform::is_alive) {
-            true => self.input(now, input),
-            false => Ok(()),
+        let Some(process) = self.process(id) else {
+            return Ok(());
+        };
+        if process.exit.is_some() || process.signaled {
+            return Ok(());
         }
+
+        // The process may have exited even though the supervisor has not reported that yet.
+        if process.pid.is_some_and(platform::is_alive) {
+            self.input(now, input)?;
+        }
+        Ok(())
     }
 
     /// Handles the exit of a process, all of whose output is in its pipes by now.
@@ -176,12 +154,16 @@ impl<C: Core> Driver<'_, C> {
         else {
             return Ok(());
         };
+
         let IncarnationId { node, incarnation } = id;
         self.finish_logs(node, now)?;
         if !killed && !self.finished {
             // Kill any descendants that the process left behind.
-            (self.supervisor.signal(id, Signal::Kill)).map_err(supervisor_error)?;
+            self.supervisor
+                .signal(id, Signal::Kill)
+                .map_err(supervisor_error)?;
         }
+
         let input = Input::Exited {
             node,
             incarnation,
@@ -195,45 +177,43 @@ impl<C: Core> Driver<'_, C> {
     pub(super) fn finish_logs(&mut self, node: usize, now: Time) -> Result<(), Error> {
         let batch = self.nodes[node].files.stderr.last_line();
         self.report_stderr(node, batch, now)?;
-        self.read_antithesis(node, now, true)
+
+        let state = &mut self.nodes[node];
+        if let Some(process) = &state.process {
+            let inputs = state.files.antithesis.finish(process.incarnation_id);
+            self.report_logs(inputs, now)?;
+        }
+        Ok(())
     }
 
     fn report_stderr(&mut self, node: usize, batch: LogBatch, now: Time) -> Result<(), Error> {
         let Some(process) = &self.nodes[node].process else {
             return Ok(());
         };
-        if let Some(hook) = &mut self.hooks.stderr {
-            batch.lines().for_each(|line| hook(node, &line));
-        }
-        let mut inputs = batch.inputs(process.incarnation_id, self.core.needs_all_logs());
-        inputs.try_for_each(|input| self.report_log(now, input))
+        self.hooks.show_stderr(node, &batch);
+        let inputs = batch.inputs(process.incarnation_id, self.core.needs_all_logs());
+        self.report_logs(inputs, now)
     }
 
-    /// Reports the new records in a node's Antithesis file. `is_last` is `true` after an exit.
-    pub(super) fn read_antithesis(
-        &mut self,
-        node: usize,
-        now: Time,
-        is_last: bool,
-    ) -> Result<(), Error> {
-        let LiveNode {
-            files,
-            process: Some(process),
-            ..
-        } = &mut self.nodes[node]
-        else {
+    /// Reports the new records in a node's Antithesis file.
+    pub(super) fn read_antithesis(&mut self, node: usize, now: Time) -> Result<(), Error> {
+        let state = &mut self.nodes[node];
+        let Some(process) = &state.process else {
             return Ok(());
         };
-        let mut inputs = files.antithesis.read(process.incarnation_id, is_last);
-        inputs.try_for_each(|input| self.report_log(now, input))
+        let inputs = state.files.antithesis.read(process.incarnation_id);
+        self.report_logs(inputs, now)
     }
 
-    /// Passes an input to the core even if the core has finished, since assertions still count.
-    fn report_log(&mut self, now: Time, input: Input) -> Result<(), Error> {
-        if self.finished {
-            self.core.handle(now, input);
-            return Ok(());
+    /// Passes inputs to the core even if the core has finished, since assertions still count.
+    fn report_logs(&mut self, inputs: Vec<Input>, now: Time) -> Result<(), Error> {
+        for input in inputs {
+            if self.finished {
+                self.core.handle(now, input);
+            } else {
+                self.input(now, input)?;
+            }
         }
-        self.input(now, input)
+        Ok(())
     }
 }

@@ -15,15 +15,14 @@ use super::driver::Driver;
 use super::pipes::{Event, Flow, GRACE_PERIOD, THROTTLE_INTERVAL};
 use super::process::LiveNode;
 use crate::programs::Error;
-use crate::supervisor::IncarnationId;
 
 /// Returns `Ready` if the stdin of any of the `unflushed` nodes may be writable.
 pub(super) fn poll_writable(nodes: &[LiveNode], unflushed: &[usize], cx: &mut Context) -> Poll<()> {
-    let stdin = |&node: &usize| nodes[node].process.as_ref()?.stdin.as_ref();
-    let mut stdins = unflushed.iter().filter_map(stdin);
-    match stdins.any(|stdin| stdin.poll_write_ready(cx).is_ready()) {
-        true => Poll::Ready(()),
-        false => Poll::Pending,
+    let mut stdins = unflushed.iter().filter_map(|&node| nodes[node].stdin());
+    if stdins.any(|stdin| stdin.poll_write_ready(cx).is_ready()) {
+        Poll::Ready(())
+    } else {
+        Poll::Pending
     }
 }
 
@@ -45,29 +44,37 @@ impl<C: Core> Driver<'_, C> {
     /// costs no system call.
     pub(super) fn flush(&mut self) {
         let mut unflushed = std::mem::take(&mut self.unflushed);
-        unflushed.retain(|&node| {
-            let Some(process) = &mut self.nodes[node].process else {
-                return false;
-            };
-            let Some(stdin) = &process.stdin else {
-                return false;
-            };
-            let before = process.outbox.len();
-            let result = process.outbox.flush(|bytes| stdin.try_write(bytes));
-            self.backlog.remove(node, before - process.outbox.len());
-            match result {
-                Ok(()) => false,
-                Err(error) if error.kind() == ErrorKind::WouldBlock => true,
-                Err(_broken_pipe) => {
-                    let id @ IncarnationId { node, incarnation } = process.incarnation_id;
-                    self.close_stdin(node);
-                    let input = Input::StdinClosed { node, incarnation };
-                    self.send_after(GRACE_PERIOD, Event::Closed(id, input));
-                    false
-                }
-            }
-        });
+        unflushed.retain(|&node| self.flush_node(node));
         self.unflushed = unflushed;
+    }
+
+    /// Writes one node's outbox. Returns `true` if some of it is left for later.
+    fn flush_node(&mut self, node: usize) -> bool {
+        let Some(process) = &mut self.nodes[node].process else {
+            return false;
+        };
+        let Some(stdin) = &process.stdin else {
+            return false;
+        };
+
+        let before = process.outbox.len();
+        let result = process.outbox.flush(|bytes| stdin.try_write(bytes));
+        self.backlog.remove(node, before - process.outbox.len());
+
+        match result {
+            Ok(()) => false,
+            Err(error) if error.kind() == ErrorKind::WouldBlock => true,
+            Err(_broken_pipe) => {
+                let id = process.incarnation_id;
+                let input = Input::StdinClosed {
+                    node,
+                    incarnation: id.incarnation,
+                };
+                self.close_stdin(node);
+                self.send_after(GRACE_PERIOD, Event::Closed(id, input));
+                false
+            }
+        }
     }
 
     /// Closes a node's stdin and discards its outbox.
@@ -89,14 +96,18 @@ impl<C: Core> Driver<'_, C> {
         if !self.backlog.take_overflow() && !network_overflowed && now < self.next_throttle_update {
             return Ok(());
         }
+
         self.next_throttle_update = now + THROTTLE_INTERVAL;
         self.check_queue_limit(in_flight, now)?;
+
+        // As for a backlog, throttling starts at the limit and stops at half of it.
         let threshold = if self.network_full {
             self.settings.backlog_limit / 2
         } else {
             self.settings.backlog_limit
         };
         self.network_full = in_flight > threshold;
+
         let senders = self.backlog.senders_to_throttle();
         for node in 0..self.nodes.len() {
             self.set_throttled(node, self.network_full || senders.contains(&node));
@@ -116,15 +127,19 @@ impl<C: Core> Driver<'_, C> {
 
     pub(super) fn set_throttled(&self, node: usize, throttled: bool) {
         let LiveNode { process, files, .. } = &self.nodes[node];
-        let (from, to) = match throttled {
-            true => (Flow::Normal, Flow::Throttled),
-            false => (Flow::Throttled, Flow::Normal),
+        let Some(process) = process else {
+            return;
         };
-        if let Some(process) = process
-            && *process.flow.borrow() == from
-        {
+
+        let wanted = if throttled {
+            Flow::Throttled
+        } else {
+            Flow::Normal
+        };
+        let current = *process.flow.borrow();
+        if current != wanted && current != Flow::Exited {
             debug!(node = files.name.as_str(), throttled, "backpressure");
-            process.flow.send_replace(to);
+            process.flow.send_replace(wanted);
         }
     }
 }

@@ -61,16 +61,17 @@ impl AntithesisFile {
     pub(crate) fn start_incarnation(&mut self) {
         // If the file cannot be removed, its records are merely read again.
         let _ = fs::remove_file(&self.path);
-        *self = AntithesisFile::new(std::mem::take(&mut self.path));
+        self.rewind();
     }
 
-    /// Returns the records that were written since the previous call. `is_last` must be `true` if
-    /// the incarnation has exited, so that a record without a newline is returned too.
-    pub(crate) fn read(
-        &mut self,
-        id: IncarnationId,
-        is_last: bool,
-    ) -> impl Iterator<Item = Input> + use<> {
+    fn rewind(&mut self) {
+        self.lines = LogLines::new(Stream::Antithesis);
+        self.offset = 0;
+        self.released = 0;
+    }
+
+    /// Returns the records that were written since the previous call.
+    pub(crate) fn read(&mut self, id: IncarnationId) -> Vec<Input> {
         let mut chunk = Vec::new();
         let loss = match self.read_into(&mut chunk) {
             Ok(0) => None,
@@ -81,19 +82,29 @@ impl AntithesisFile {
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
             Err(error) => Some(format!("has an unreadable {FILE_NAME}: {error}")),
         };
-        if is_last || loss.is_some() {
-            chunk.push(b'\n');
+
+        let mut inputs = self.lines.feed(&chunk).inputs(id, false);
+        if let Some(reason) = loss {
+            // What is read next does not continue the current line.
+            inputs.extend(self.lines.finish().inputs(id, false));
+            inputs.push(Input::AssertionsLost {
+                node: id.node,
+                incarnation: id.incarnation,
+                reason,
+            });
         }
-        if is_last && self.released > 0 {
+        inputs
+    }
+
+    /// Returns the remaining records of an incarnation that has exited, even one without a newline.
+    pub(crate) fn finish(&mut self, id: IncarnationId) -> Vec<Input> {
+        let mut inputs = self.read(id);
+        inputs.extend(self.lines.finish().inputs(id, false));
+        if self.released > 0 {
             // A copy of the sparse file could be huge.
             let _ = fs::remove_file(&self.path);
         }
-        let loss = loss.map(|reason| Input::AssertionsLost {
-            node: id.node,
-            incarnation: id.incarnation,
-            reason,
-        });
-        self.lines.feed(&chunk).inputs(id, false).chain(loss)
+        inputs
     }
 
     /// Reads up to [`MAX_BYTES`] new bytes. Returns the number of further bytes, which are skipped.
@@ -103,14 +114,16 @@ impl AntithesisFile {
             // Records that are written to a FIFO or a device are lost.
             return Err(io::Error::other("not a regular file"));
         }
+
         let len = metadata.len();
         if len < self.offset {
             // Another process of the node has opened and truncated the file.
-            *self = AntithesisFile::new(std::mem::take(&mut self.path));
+            self.rewind();
         }
         if len == self.offset {
             return Ok(0);
         }
+
         let file = regular_file::open_with(File::options().read(true).write(true), &self.path)?;
         let unread = len - self.offset;
         chunk.resize(unread.min(MAX_BYTES) as usize, 0);
@@ -118,6 +131,7 @@ impl AntithesisFile {
             .read_at(chunk, self.offset)
             .inspect_err(|_| chunk.clear())?;
         chunk.truncate(read);
+
         let skipped = unread.saturating_sub(MAX_BYTES);
         self.offset += read as u64 + skipped;
         if self.offset - self.released > MAX_BYTES {
@@ -146,7 +160,12 @@ mod tests {
             Input::AssertionsLost { .. } => "lost".to_owned(),
             other => panic!("unexpected {other:?}"),
         };
-        reader.read(id, is_last).map(describe).collect()
+        let inputs = if is_last {
+            reader.finish(id)
+        } else {
+            reader.read(id)
+        };
+        inputs.into_iter().map(describe).collect()
     }
 
     #[test]

@@ -1,12 +1,8 @@
-//! The command line and environment of a node, and the lookup of its executable.
+//! The command line and environment of a node.
 
-use std::ffi::{OsStr, OsString};
-use std::fs;
-use std::io::{self, Read};
-use std::os::unix::ffi::OsStrExt;
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
-use rustix::fs::Access;
 use swelkie_protocol::{NodeId, Seed};
 
 use super::antithesis;
@@ -37,7 +33,7 @@ pub(crate) struct NodePaths<'a> {
 /// The command line, environment and working directory of a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NodeCommand {
-    /// The absolute path of the executable. See [`resolve_program`].
+    /// The absolute path of the executable. See [`resolve_program`](super::resolve_program).
     pub program: PathBuf,
     /// The arguments, excluding the program name.
     pub args: Vec<OsString>,
@@ -61,39 +57,35 @@ impl NodeCommand {
         paths: NodePaths,
         run_seed: Seed,
     ) -> Spawn {
-        let NodePaths {
-            data_dir,
-            shared_dir,
-            antithesis_file,
-            trace,
-        } = paths;
-        let argv = self.wrap.iter().cloned();
-        let argv = argv.chain([self.program.clone().into_os_string()]);
-        let mut argv = argv.chain(self.args.iter().cloned());
+        let mut argv = self.wrap.clone();
+        argv.push(self.program.clone().into());
+        argv.extend(self.args.iter().cloned());
+
         let seed = node_seed(run_seed, name, incarnation_id.incarnation);
         let mut env = vec![
             (SEED.into(), seed.0.to_string().into()),
-            (DATA.into(), data_dir.as_os_str().to_owned()),
-            (SHARED.into(), shared_dir.as_os_str().to_owned()),
+            (DATA.into(), paths.data_dir.into()),
+            (SHARED.into(), paths.shared_dir.into()),
         ];
-        env.extend(
-            trace.map(|trace| trace.variable(&name.file_name(), incarnation_id.incarnation)),
-        );
+        if let Some(trace) = paths.trace {
+            env.push(trace.variable(&name.file_name(), incarnation_id.incarnation));
+        }
         if !antithesis::is_overridden(self) {
-            env.push((antithesis::VARIABLE.into(), antithesis_file.into()));
+            env.push((antithesis::VARIABLE.into(), paths.antithesis_file.into()));
         }
         if self.home {
-            env.push(("HOME".into(), data_dir.as_os_str().to_owned()));
+            env.push(("HOME".into(), paths.data_dir.into()));
         }
         // The user's variables come last, so they override those set by the harness.
         env.extend(self.env.iter().cloned());
+
         Spawn {
             incarnation_id,
             name: name.as_str().to_owned(),
-            program: argv.next().expect("the command line contains the program"),
-            args: argv.collect(),
+            program: argv.remove(0),
+            args: argv,
             env,
-            cwd: self.cwd.clone().unwrap_or_else(|| data_dir.to_owned()),
+            cwd: self.cwd.as_deref().unwrap_or(paths.data_dir).to_owned(),
         }
     }
 }
@@ -107,294 +99,9 @@ pub fn node_seed(run_seed: Seed, name: &NodeId, incarnation: u32) -> Seed {
         .child(&incarnation.to_string())
 }
 
-/// The reason why a program cannot be found or executed.
-#[derive(Debug, thiserror::Error)]
-pub enum ProgramError {
-    /// The name is the empty string.
-    #[error("the program name is empty")]
-    EmptyName,
-    /// Nothing exists at the path.
-    #[error("{name} does not exist (relative to {directory})")]
-    NotFound {
-        /// The name as given.
-        name: PathBuf,
-        /// The directory against which the name was resolved.
-        directory: PathBuf,
-    },
-    /// The path names a directory.
-    #[error("{0} is a directory, expected a program")]
-    Directory(PathBuf),
-    /// The path names a device, FIFO or socket.
-    #[error("{0} is not a regular file, expected a program")]
-    NotRegularFile(PathBuf),
-    /// The name was not found, but it looks like a program followed by arguments.
-    #[error("{lookup}; pass arguments after `--`: --bin {program} -- {arguments}")]
-    ContainsArguments {
-        /// The error from looking up the entire name.
-        lookup: Box<ProgramError>,
-        /// The part before the first space.
-        program: String,
-        /// The part after the first space.
-        arguments: String,
-    },
-    /// A bare name was found neither in the caller's directory nor in `PATH`.
-    #[error("{0}, and no such program was found in PATH")]
-    NotInPath(Box<ProgramError>),
-    /// The file lacks execute permission.
-    #[error("{0} is not executable; run `chmod +x {0}`")]
-    NotExecutable(PathBuf),
-    /// The file is empty.
-    #[error("{0} is an empty file, expected a program")]
-    EmptyFile(PathBuf),
-    /// The file is not in the executable format of this system, and has no shebang line.
-    #[error(
-        "{0} is neither an executable for this operating system nor a script; a script must start \
-         with a shebang line such as #!/usr/bin/env python3"
-    )]
-    UnknownFormat(PathBuf),
-    /// The shebang line ends with a carriage return.
-    #[error(
-        "{0} has Windows line endings (CRLF), so its shebang line names an interpreter that \
-         does not exist; run `perl -pi -e 's/\\r$//' {0}`"
-    )]
-    CrlfShebang(PathBuf),
-    /// The interpreter named by the shebang line does not exist.
-    #[error("{script} starts with #!{interpreter}, but that interpreter does not exist")]
-    MissingInterpreter {
-        /// The path of the script.
-        script: PathBuf,
-        /// The path of the interpreter.
-        interpreter: PathBuf,
-    },
-    /// The file cannot be accessed.
-    #[error("{0}: {1}")]
-    Io(PathBuf, io::Error),
-}
-
-/// Resolves `name` to the absolute path of a program that the kernel can execute.
-///
-/// `name` is first resolved relative to `caller_dir`. A name without a slash is then searched for
-/// in `path`, the value of the `PATH` environment variable.
-///
-/// # Errors
-/// Returns an error if the program does not exist, is not a regular file, is not executable, or has
-/// a format that the kernel cannot execute.
-pub fn resolve_program(
-    name: &OsStr,
-    caller_dir: &Path,
-    path: Option<&OsStr>,
-) -> Result<PathBuf, ProgramError> {
-    let found = find(name, caller_dir, path)?;
-    if !is_executable(&found) {
-        return Err(ProgramError::NotExecutable(found));
-    }
-    check_format(&found)?;
-    Ok(found)
-}
-
-/// Resolves `name` like [`resolve_program`], but does not require the file to be executable. Use
-/// this for a program that is passed to a [wrapper](NodeCommand::wrap) such as `java -jar` or
-/// `python3`.
-///
-/// # Errors
-/// Returns an error if the program does not exist or is not a regular file.
-pub fn resolve_wrapped(
-    name: &OsStr,
-    caller_dir: &Path,
-    path: Option<&OsStr>,
-) -> Result<PathBuf, ProgramError> {
-    find(name, caller_dir, path)
-}
-
-/// Makes a node's argument absolute if it names a file relative to `caller_dir`, because nodes run
-/// in a different working directory.
-///
-/// An argument without `.` or `/`, such as `run`, is left unchanged, since it may be a subcommand.
-#[must_use]
-pub fn resolve_argument(argument: &OsStr, caller_dir: &Path) -> OsString {
-    let file = caller_dir.join(argument);
-    let is_path = argument.as_bytes().iter().any(|byte| b"./".contains(byte)) && file.is_file();
-    match is_path.then(|| std::path::absolute(file)) {
-        Some(Ok(file)) => file.into_os_string(),
-        _ => argument.to_owned(),
-    }
-}
-
-fn find(name: &OsStr, caller_dir: &Path, path: Option<&OsStr>) -> Result<PathBuf, ProgramError> {
-    if name.is_empty() {
-        return Err(ProgramError::EmptyName);
-    }
-    let local = caller_dir.join(name);
-    let lookup = match local.metadata() {
-        Ok(metadata) if metadata.is_file() => return absolute(&local),
-        Ok(metadata) if metadata.is_dir() => ProgramError::Directory(name.into()),
-        Ok(_) => ProgramError::NotRegularFile(name.into()),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => ProgramError::NotFound {
-            name: name.into(),
-            directory: caller_dir.to_owned(),
-        },
-        Err(error) => ProgramError::Io(local, error),
-    };
-    if let Some((program, arguments)) = name.to_str().and_then(|name| name.split_once(' '))
-        && find(program.as_ref(), caller_dir, path).is_ok()
-    {
-        return Err(ProgramError::ContainsArguments {
-            lookup: Box::new(lookup),
-            program: program.to_owned(),
-            arguments: arguments.to_owned(),
-        });
-    }
-    if name.as_bytes().contains(&b'/') {
-        return Err(lookup);
-    }
-    let directories = std::env::split_paths(path.unwrap_or_default());
-    let mut files = directories.map(|directory| caller_dir.join(directory).join(name));
-    match files.find(|file| file.is_file() && is_executable(file)) {
-        Some(file) => absolute(&file),
-        None => Err(ProgramError::NotInPath(Box::new(lookup))),
-    }
-}
-
-fn absolute(file: &Path) -> Result<PathBuf, ProgramError> {
-    let absolute = std::path::absolute(file);
-    absolute.map_err(|error| ProgramError::Io(file.to_owned(), error))
-}
-
-fn is_executable(file: &Path) -> bool {
-    rustix::fs::access(file, Access::EXEC_OK).is_ok()
-}
-
-/// Checks that `execve` can load the file, based on its first 256 bytes.
-fn check_format(file: &Path) -> Result<(), ProgramError> {
-    let mut header = Vec::new();
-    // A file can be executable without being readable. Its format then cannot be checked.
-    if let Ok(opened) = fs::File::open(file) {
-        let read = opened.take(256).read_to_end(&mut header);
-        read.map_err(|error| ProgramError::Io(file.to_owned(), error))?;
-    } else {
-        return Ok(());
-    }
-    if header.is_empty() {
-        return Err(ProgramError::EmptyFile(file.to_owned()));
-    }
-    let Some(rest) = header.strip_prefix(b"#!") else {
-        if is_native_executable(&header) || has_binfmt_misc_formats() {
-            return Ok(());
-        }
-        return Err(ProgramError::UnknownFormat(file.to_owned()));
-    };
-    let line = rest.split(|&byte| byte == b'\n').next().unwrap_or_default();
-    if line.ends_with(b"\r") {
-        return Err(ProgramError::CrlfShebang(file.to_owned()));
-    }
-    let mut words = line.split(|byte| b" \t".contains(byte));
-    let interpreter = words.find(|word| !word.is_empty()).unwrap_or_default();
-    let interpreter = Path::new(OsStr::from_bytes(interpreter));
-    if interpreter.is_absolute() && !interpreter.exists() {
-        return Err(ProgramError::MissingInterpreter {
-            script: file.to_owned(),
-            interpreter: interpreter.to_owned(),
-        });
-    }
-    Ok(())
-}
-
-/// Returns `true` if `header` starts with the magic number of this system's executables.
-fn is_native_executable(header: &[u8]) -> bool {
-    let magic_numbers: &[&[u8]] = match cfg!(target_vendor = "apple") {
-        // 64-bit Mach-O, and universal binaries with 32-bit or 64-bit offsets.
-        true => &[
-            b"\xcf\xfa\xed\xfe",
-            b"\xca\xfe\xba\xbe",
-            b"\xca\xfe\xba\xbf",
-        ],
-        false => &[b"\x7fELF"],
-    };
-    magic_numbers.iter().any(|magic| header.starts_with(magic))
-}
-
-/// Returns `true` if `binfmt_misc` has any executable formats registered, such as Java or Wine.
-fn has_binfmt_misc_formats() -> bool {
-    let Ok(entries) = fs::read_dir("/proc/sys/fs/binfmt_misc") else {
-        return false;
-    };
-    let mut names = entries.flatten().map(|entry| entry.file_name());
-    names.any(|name| name != "register" && name != "status")
-}
-
 #[cfg(test)]
 mod tests {
-    use std::os::unix::fs::PermissionsExt;
-
     use super::*;
-
-    fn write_file(dir: &Path, name: &str, text: &[u8], mode: u32) {
-        let path = dir.join(name);
-        fs::write(&path, text).unwrap();
-        fs::set_permissions(&path, fs::Permissions::from_mode(mode)).unwrap();
-    }
-
-    /// Resolves `name` in a directory that contains one file of each kind. Returns a relative path.
-    fn resolve(name: &str) -> Result<String, ProgramError> {
-        let dir = tempfile::tempdir().unwrap();
-        let root = dir.path();
-        fs::create_dir(root.join("bin")).unwrap();
-        fs::create_dir(root.join("folder")).unwrap();
-        write_file(root, "good", b"#!/bin/sh\n", 0o755);
-        write_file(root, "both", b"#!/bin/sh\n", 0o755);
-        write_file(&root.join("bin"), "both", b"#!/bin/sh\n", 0o755);
-        write_file(&root.join("bin"), "far", b"#! /usr/bin/env sh\n", 0o755);
-        write_file(&root.join("bin"), "folder", b"#!/bin/sh\n", 0o755);
-        write_file(root, "plain", b"#!/bin/sh\n", 0o644);
-        write_file(root, "empty", b"", 0o755);
-        write_file(root, "prose", b"print('hello')\n", 0o755);
-        write_file(root, "windows", b"#!/usr/bin/env python3\r\n", 0o755);
-        write_file(root, "lost", b"#!/opt/no/such/python\n", 0o755);
-        let path = root.join("bin").into_os_string();
-        let found = resolve_program(name.as_ref(), root, Some(&path))?;
-        Ok(found.strip_prefix(root).unwrap().display().to_string())
-    }
-
-    #[test]
-    fn prefers_caller_directory_over_path() {
-        assert_eq!(resolve("good").unwrap(), "good");
-        assert_eq!(resolve("./good").unwrap(), "good");
-        assert_eq!(resolve("both").unwrap(), "both");
-        assert_eq!(resolve("far").unwrap(), "bin/far");
-        assert_eq!(resolve("folder").unwrap(), "bin/folder");
-        assert!(resolve("./far").is_err());
-    }
-
-    #[test]
-    fn accepts_native_executables() {
-        check_format(&std::env::current_exe().unwrap()).unwrap();
-    }
-
-    #[test]
-    fn rejects_programs_that_cannot_be_executed() {
-        use ProgramError::*;
-        let error = |name| resolve(name).unwrap_err();
-        assert!(matches!(error("nope"), NotInPath(lookup) if matches!(*lookup, NotFound { .. })));
-        assert!(matches!(error("./nope"), NotFound { .. }));
-        assert!(matches!(error("./folder"), Directory(_)));
-        assert!(matches!(error("/dev/null"), NotRegularFile(_)));
-        assert!(matches!(
-            error("./good -v all"),
-            ContainsArguments { program, arguments, .. }
-                if program == "./good" && arguments == "-v all"
-        ));
-        assert!(matches!(error(""), EmptyName));
-        assert!(matches!(error("plain"), NotExecutable(_)));
-        assert!(matches!(error("empty"), EmptyFile(_)));
-        assert!(matches!(
-            error("lost"),
-            MissingInterpreter { interpreter, .. } if interpreter == Path::new("/opt/no/such/python")
-        ));
-        assert!(matches!(error("windows"), CrlfShebang(_)));
-        if !has_binfmt_misc_formats() {
-            assert!(matches!(error("prose"), UnknownFormat(_)));
-        }
-    }
 
     #[test]
     fn applies_wrapper_and_environment_overrides() {

@@ -29,57 +29,77 @@ const TRUNCATION_MARKER: &str = " … ";
 ///
 /// Go dumps every goroutine after some errors, so the message may be megabytes before the end.
 pub(super) fn truncate_log(log: &mut Vec<u8>, tail_len: usize) {
-    let line_lengths =
-        stack_trace_lines(log.rsplit(|&byte| byte == b'\n')).map(|line| line.len() + 1);
-    let start = log.len() + 1 - line_lengths.sum::<usize>();
-    let end = log.len() - tail_len;
-    if start + TRACE_HEAD_BYTES < end {
+    let trace_len: usize = stack_trace_lines(log.rsplit(|&byte| byte == b'\n'))
+        .map(|line| line.len() + 1)
+        .sum();
+    // The last line was counted with a newline that it lacks.
+    let trace_start = log.len() + 1 - trace_len;
+    let tail_start = log.len() - tail_len;
+
+    let head_end = trace_start + TRACE_HEAD_BYTES;
+    if head_end < tail_start {
         log.splice(
-            start + TRACE_HEAD_BYTES..end,
+            head_end..tail_start,
             format!("\n{TRUNCATION_MARKER}").into_bytes(),
         );
     }
-    log.drain(..start.min(end));
+    log.drain(..trace_start.min(tail_start));
 }
 
 /// Summarizes the end of `log` in a few lines. Omitted lines are replaced by `… 7 lines …`.
 pub(super) fn excerpt(log: &str) -> String {
-    let lines: Vec<&str> = log.trim_end().lines().collect();
-    let trace_len = stack_trace_lines(lines.iter().rev()).count();
-    let start = lines.len() - trace_len.max(MAX_LINES).min(lines.len());
-    let lines = lines[start..].iter().filter(|line| !line.trim().is_empty());
-    let lines: Vec<&str> = lines.copied().collect();
-    let is_inner_frame = |index: usize| {
-        let window = index
-            .checked_sub(CONTEXT_FRAMES)
-            .and_then(|from| lines.get(from..=index + CONTEXT_FRAMES));
-        window.is_some_and(|window| !window.iter().any(is_unindented))
-    };
+    let lines = last_lines(log);
     let mut selected: Vec<usize> = (0..lines.len())
-        .filter(|&index| !is_inner_frame(index))
+        .filter(|&index| !is_inner_frame(&lines, index))
         .collect();
     if selected.len() > MAX_LINES {
         selected.drain(MAX_LINES / 2..selected.len() - MAX_LINES / 2);
     }
+
     let mut text = Vec::new();
     let mut next = 0;
     for index in selected {
-        match &lines[next..index] {
-            [] => {}
-            [line] => text.push(elide_middle(line)),
-            omitted
-                if omitted
-                    .iter()
-                    .any(|line| line.starts_with(TRUNCATION_MARKER)) =>
-            {
-                text.push("…".to_owned())
-            }
-            omitted => text.push(format!("… {} lines …", omitted.len())),
+        if next < index {
+            text.push(summarize_omitted(&lines[next..index]));
         }
         text.push(elide_middle(lines[index]));
         next = index + 1;
     }
     text.join("\n")
+}
+
+/// Returns the lines of the final stack trace, or the last [`MAX_LINES`] if that is more. Blank
+/// lines are then removed.
+fn last_lines(log: &str) -> Vec<&str> {
+    let mut lines: Vec<&str> = log.trim_end().lines().collect();
+    let trace_len = stack_trace_lines(lines.iter().rev()).count();
+    lines.drain(..lines.len().saturating_sub(trace_len.max(MAX_LINES)));
+    lines.retain(|line| !line.trim().is_empty());
+    lines
+}
+
+/// Returns `true` if a line is indented, and so are the [`CONTEXT_FRAMES`] lines on both sides.
+fn is_inner_frame(lines: &[&str], index: usize) -> bool {
+    let Some(first) = index.checked_sub(CONTEXT_FRAMES) else {
+        return false;
+    };
+    let window = lines.get(first..=index + CONTEXT_FRAMES);
+    window.is_some_and(|window| !window.iter().any(is_unindented))
+}
+
+/// Returns the line that stands for consecutive omitted lines.
+fn summarize_omitted(omitted: &[&str]) -> String {
+    if let [line] = omitted {
+        elide_middle(line)
+    } else if omitted
+        .iter()
+        .any(|line| line.starts_with(TRUNCATION_MARKER))
+    {
+        // The number of lines that the log has lost is unknown.
+        "…".to_owned()
+    } else {
+        format!("… {} lines …", omitted.len())
+    }
 }
 
 /// Returns the lines that may belong to a stack trace. `lines` must be in reverse order.
@@ -102,16 +122,15 @@ fn is_unindented(line: impl AsRef<[u8]>) -> bool {
 
 /// Replaces the middle of a long line with an ellipsis.
 fn elide_middle(line: &str) -> String {
-    let byte_offset = |character: usize| line.char_indices().nth(character).map(|(index, _)| index);
-    let last = line.char_indices().rev().nth(MAX_LINE_WIDTH / 2 - 1);
-    match (
-        byte_offset(MAX_LINE_WIDTH),
-        byte_offset(MAX_LINE_WIDTH / 2),
-        last,
-    ) {
-        (Some(_), Some(first), Some((last, _))) => format!("{}…{}", &line[..first], &line[last..]),
-        _ => line.to_owned(),
+    let characters: Vec<char> = line.chars().collect();
+    if characters.len() <= MAX_LINE_WIDTH {
+        return line.to_owned();
     }
+    let head: String = characters[..MAX_LINE_WIDTH / 2].iter().collect();
+    let tail: String = characters[characters.len() - MAX_LINE_WIDTH / 2..]
+        .iter()
+        .collect();
+    format!("{head}…{tail}")
 }
 
 #[cfg(test)]

@@ -8,8 +8,10 @@ use swelkie_protocol::NodeId;
 use swelkie_store::store::{remove_tree, restore_access};
 
 use super::antithesis::{self, AntithesisFile};
+use super::command::NodePaths;
 use super::stderr::StderrLog;
-use super::{Error, NodeSettings, ProgramSettings};
+use super::{Error, ProgramSettings};
+use crate::trace::Trace;
 
 /// The files of a node, which persist across its incarnations.
 pub(crate) struct NodeFiles {
@@ -17,18 +19,59 @@ pub(crate) struct NodeFiles {
     pub(crate) data_dir: PathBuf,
     pub(crate) stderr: StderrLog,
     pub(crate) antithesis: AntithesisFile,
+    /// The log of a traced program's system calls, which exists only if they are logged.
+    pub(crate) syscall_log: PathBuf,
 }
 
 impl NodeFiles {
+    /// Creates the stderr log of the node `name` in `nodes_dir`.
+    fn create(name: &NodeId, nodes_dir: &Path, settings: &ProgramSettings) -> Result<Self, Error> {
+        let file_name = name.file_name();
+        let node_dir = nodes_dir.join(&file_name);
+
+        let log_path = nodes_dir.join(format!("{file_name}.stderr.log"));
+        let stderr = if settings.temporary {
+            StderrLog::in_memory()
+        } else {
+            StderrLog::create(log_path.clone())
+                .map_err(|error| Error::with_path("failed to create", &log_path, error))?
+        };
+
+        Ok(NodeFiles {
+            name: name.clone(),
+            data_dir: node_dir.join("data"),
+            stderr,
+            antithesis: AntithesisFile::new(node_dir.join(antithesis::FILE_NAME)),
+            syscall_log: nodes_dir.join(format!("{file_name}.calls.log")),
+        })
+    }
+
+    /// Returns the paths that are passed to the node.
+    pub(crate) fn paths<'a>(
+        &'a self,
+        shared_dir: &'a Path,
+        trace: Option<&'a Trace>,
+    ) -> NodePaths<'a> {
+        NodePaths {
+            data_dir: &self.data_dir,
+            shared_dir,
+            antithesis_file: self.antithesis.path(),
+            trace,
+        }
+    }
+
     /// Returns `true` if the node has left anything in its data directory.
     pub(crate) fn has_data(&self) -> bool {
         fs::read_dir(&self.data_dir).is_ok_and(|mut entries| entries.next().is_some())
     }
 
-    /// Discards what only applies to the previous incarnation.
-    pub(crate) fn start_incarnation(&mut self) {
+    /// Discards what only applies to the previous incarnation, and prepares the data directory.
+    pub(crate) fn start_incarnation(&mut self, wipe: bool) -> Result<(), Error> {
         self.stderr.start_incarnation();
         self.antithesis.start_incarnation();
+        create_data_dir(&self.data_dir, wipe).map_err(|error| {
+            Error::with_path("failed to create the data directory", &self.data_dir, error)
+        })
     }
 }
 
@@ -38,44 +81,45 @@ pub(crate) fn create_node_files(
 ) -> Result<(Vec<NodeFiles>, PathBuf), Error> {
     let run_dir = std::path::absolute(&settings.run_dir)
         .map_err(|error| Error::with_path("failed to resolve", &settings.run_dir, error))?;
-    let dir = run_dir.join("nodes");
-    fs::create_dir_all(&dir).map_err(|error| Error::with_path("failed to create", &dir, error))?;
-    let shared = run_dir.join("shared");
-    create_data_dir(&shared, true)
-        .map_err(|error| Error::with_path("failed to create", &shared, error))?;
-    let open = |node: &NodeSettings| {
-        let file = node.name.file_name();
-        let log = dir.join(format!("{file}.stderr.log"));
-        let stderr = StderrLog::create(log.clone(), !settings.temporary);
-        Ok(NodeFiles {
-            name: node.name.clone(),
-            data_dir: dir.join(&file).join("data"),
-            antithesis: AntithesisFile::new(dir.join(&file).join(antithesis::FILE_NAME)),
-            stderr: stderr.map_err(|error| Error::with_path("failed to create", &log, error))?,
-        })
-    };
-    let files: Result<_, Error> = settings.nodes.iter().map(open).collect();
-    Ok((files?, shared))
+
+    let nodes_dir = run_dir.join("nodes");
+    fs::create_dir_all(&nodes_dir)
+        .map_err(|error| Error::with_path("failed to create", &nodes_dir, error))?;
+    let shared_dir = run_dir.join("shared");
+    create_data_dir(&shared_dir, true)
+        .map_err(|error| Error::with_path("failed to create", &shared_dir, error))?;
+
+    let files = settings
+        .nodes
+        .iter()
+        .map(|node| NodeFiles::create(&node.name, &nodes_dir, settings))
+        .collect::<Result<_, _>>()?;
+    Ok((files, shared_dir))
 }
 
 /// Creates a node's data directory, emptied if `wipe`. An earlier incarnation may have deleted,
 /// replaced or write-protected the directory. Anything that cannot be deleted is moved aside.
 pub(crate) fn create_data_dir(data_dir: &Path, wipe: bool) -> io::Result<()> {
-    for directory in data_dir.parent().into_iter().chain([data_dir]) {
-        restore_access(directory);
+    if let Some(parent) = data_dir.parent() {
+        restore_access(parent);
     }
-    if wipe || !data_dir.is_dir() {
-        match remove_tree(data_dir) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                let mut candidates =
-                    (1..).map(|attempt| data_dir.with_extension(format!("wiped-{attempt}")));
-                let unused = candidates.find(|path| path.symlink_metadata().is_err());
-                fs::rename(data_dir, unused.expect("the range is unbounded"))?;
-            }
-            _ => {}
-        }
+    restore_access(data_dir);
+
+    if (wipe || !data_dir.is_dir())
+        && let Err(error) = remove_tree(data_dir)
+        && error.kind() != io::ErrorKind::NotFound
+    {
+        move_aside(data_dir)?;
     }
     fs::create_dir_all(data_dir)
+}
+
+fn move_aside(data_dir: &Path) -> io::Result<()> {
+    let unused = (1..)
+        .map(|attempt| data_dir.with_extension(format!("wiped-{attempt}")))
+        .find(|path| path.symlink_metadata().is_err())
+        .expect("the range is unbounded");
+    fs::rename(data_dir, unused)
 }
 
 #[cfg(test)]

@@ -11,6 +11,9 @@
 
 use bytes::Bytes;
 use memchr::{memchr, memrchr};
+use swelkie_engine::Input;
+
+use crate::supervisor::IncarnationId;
 
 /// The number of bytes kept of a fragment.
 const FRAGMENT_PREFIX_LEN: usize = 4096;
@@ -27,13 +30,43 @@ pub(crate) struct Fragment {
     pub(crate) too_long: bool,
 }
 
-/// The lines that a chunk completed. `overlong` precedes `lines` in the stream.
-#[derive(Debug)]
-pub(crate) struct Completed {
-    /// A line from an earlier chunk that exceeds the limit.
-    pub(crate) overlong: Option<Fragment>,
-    /// The complete lines, including the final newline. Empty if there are none.
-    pub(crate) lines: Bytes,
+impl Fragment {
+    fn new(bytes: &[u8], too_long: bool) -> Fragment {
+        Fragment {
+            prefix: Bytes::copy_from_slice(&bytes[..bytes.len().min(FRAGMENT_PREFIX_LEN)]),
+            len: bytes.len() as u64,
+            too_long,
+        }
+    }
+
+    /// Returns the input that reports a line which a running process has stopped writing.
+    pub(crate) fn into_stalled_input(self, id: IncarnationId) -> Input {
+        Input::PartialLine {
+            node: id.node,
+            incarnation: id.incarnation,
+            prefix: self.prefix,
+            len: self.len,
+        }
+    }
+}
+
+/// Returns the input that reports a line on a process's stdout.
+pub(crate) fn line_input(id: IncarnationId, line: Result<Bytes, Fragment>) -> Input {
+    let IncarnationId { node, incarnation } = id;
+    match line {
+        Ok(line) => Input::Line {
+            node,
+            incarnation,
+            line,
+        },
+        Err(fragment) => Input::DiscardedLine {
+            node,
+            incarnation,
+            prefix: fragment.prefix,
+            len: fragment.len,
+            too_long: fragment.too_long,
+        },
+    }
 }
 
 pub(crate) struct LineReader {
@@ -51,11 +84,14 @@ struct Overlong {
 }
 
 impl Overlong {
+    /// Returns the line as a fragment, unless it has been reported before.
     fn report(&mut self) -> Option<Fragment> {
-        let prefix = self.prefix.clone();
-        let is_first_report = !std::mem::replace(&mut self.reported, true);
-        is_first_report.then_some(Fragment {
-            prefix,
+        if self.reported {
+            return None;
+        }
+        self.reported = true;
+        Some(Fragment {
+            prefix: self.prefix.clone(),
             len: self.len,
             too_long: true,
         })
@@ -71,33 +107,45 @@ impl LineReader {
         }
     }
 
-    /// Consumes the next chunk of the stream.
-    pub(crate) fn feed(&mut self, mut chunk: &[u8]) -> Completed {
-        let mut overlong = None;
-        if let Some(line) = &mut self.overlong {
-            let end = memchr(b'\n', chunk);
-            line.len += end.unwrap_or(chunk.len()) as u64;
-            let Some(end) = end else {
-                let report_early = line.len > EARLY_REPORT_FACTOR * self.limit as u64;
-                let overlong = if report_early { line.report() } else { None };
-                return Completed {
-                    overlong,
-                    lines: Bytes::new(),
-                };
-            };
-            overlong = line.report();
-            self.overlong = None;
-            chunk = &chunk[end + 1..];
+    /// Consumes the next chunk of the stream, and returns the lines that it completes.
+    pub(crate) fn feed(&mut self, chunk: &[u8]) -> Lines {
+        let (overlong, rest) = self.skip_overlong(chunk);
+
+        let complete_len = memrchr(b'\n', rest).map_or(0, |last| last + 1);
+        let (complete, partial) = rest.split_at(complete_len);
+        let text = self.join_partial(complete);
+        self.buffer_partial(partial);
+
+        Lines {
+            overlong,
+            text,
+            limit: self.limit,
         }
-        let complete_len = memrchr(b'\n', chunk).map_or(0, |last| last + 1);
-        let lines = self.join_partial(&chunk[..complete_len]);
-        self.buffer_partial(&chunk[complete_len..]);
-        Completed { overlong, lines }
+    }
+
+    /// Skips the part of `chunk` that belongs to an overlong line. Returns that line if it is to be
+    /// reported now, and the rest of the chunk.
+    fn skip_overlong<'a>(&mut self, chunk: &'a [u8]) -> (Option<Fragment>, &'a [u8]) {
+        let Some(line) = &mut self.overlong else {
+            return (None, chunk);
+        };
+
+        if let Some(end) = memchr(b'\n', chunk) {
+            line.len += end as u64;
+            let fragment = line.report();
+            self.overlong = None;
+            return (fragment, &chunk[end + 1..]);
+        }
+
+        line.len += chunk.len() as u64;
+        let may_be_endless = line.len > EARLY_REPORT_FACTOR * self.limit as u64;
+        let fragment = if may_be_endless { line.report() } else { None };
+        (fragment, &[])
     }
 
     /// Returns the incomplete line, if there is one.
     pub(crate) fn incomplete_line(&self) -> Option<Fragment> {
-        (!self.partial.is_empty()).then(|| fragment(&self.partial, false))
+        (!self.partial.is_empty()).then(|| Fragment::new(&self.partial, false))
     }
 
     /// Returns `true` if the stream so far ends with an incomplete line of any length.
@@ -111,25 +159,21 @@ impl LineReader {
             return line.report();
         }
         let partial = std::mem::take(&mut self.partial);
-        (!partial.is_empty()).then(|| fragment(&partial, false))
+        (!partial.is_empty()).then(|| Fragment::new(&partial, false))
     }
 
-    /// Splits complete lines. A line that exceeds the limit is yielded as a [`Fragment`] error.
-    pub(crate) fn split(&self, lines: Bytes) -> Split {
-        Split {
-            rest: lines,
-            limit: self.limit,
-        }
-    }
-
+    /// Returns the buffered start of a line followed by `complete`, unless `complete` is empty.
     fn join_partial(&mut self, complete: &[u8]) -> Bytes {
         if self.partial.is_empty() || complete.is_empty() {
             return Bytes::copy_from_slice(complete);
         }
+
+        // Avoid copying a long line again.
         if self.partial.len() > complete.len() {
             self.partial.extend_from_slice(complete);
             return std::mem::take(&mut self.partial).into();
         }
+
         let mut lines = Vec::with_capacity(self.partial.len() + complete.len());
         lines.append(&mut self.partial);
         lines.extend_from_slice(complete);
@@ -139,7 +183,7 @@ impl LineReader {
     fn buffer_partial(&mut self, rest: &[u8]) {
         self.partial.extend_from_slice(rest);
         if self.partial.len() > self.limit {
-            let Fragment { prefix, len, .. } = fragment(&self.partial, true);
+            let Fragment { prefix, len, .. } = Fragment::new(&self.partial, true);
             self.overlong = Some(Overlong {
                 prefix,
                 len,
@@ -150,33 +194,44 @@ impl LineReader {
     }
 }
 
-fn fragment(bytes: &[u8], too_long: bool) -> Fragment {
-    Fragment {
-        prefix: Bytes::copy_from_slice(&bytes[..bytes.len().min(FRAGMENT_PREFIX_LEN)]),
-        len: bytes.len() as u64,
-        too_long,
-    }
-}
-
-/// An iterator over lines, without their newlines.
+/// An iterator over the lines that a chunk completed, without their newlines. A line that exceeds
+/// the limit is yielded as a [`Fragment`] error.
 #[derive(Clone)]
-pub(crate) struct Split {
-    rest: Bytes,
+pub(crate) struct Lines {
+    /// A line from an earlier chunk that exceeds the limit. It precedes `text` in the stream.
+    overlong: Option<Fragment>,
+    text: Bytes,
     limit: usize,
 }
 
-impl Iterator for Split {
+impl Lines {
+    /// Returns the remaining lines with their newlines, except for an overlong line from an earlier
+    /// chunk.
+    pub(crate) fn text(&self) -> &[u8] {
+        &self.text
+    }
+
+    /// Returns `true` if the first line began in an earlier chunk and exceeds the limit.
+    pub(crate) fn starts_with_overlong(&self) -> bool {
+        self.overlong.is_some()
+    }
+}
+
+impl Iterator for Lines {
     type Item = Result<Bytes, Fragment>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        let end = memchr(b'\n', &self.rest)?;
-        let mut line = self.rest.split_to(end + 1);
+        if let Some(fragment) = self.overlong.take() {
+            return Some(Err(fragment));
+        }
+
+        let end = memchr(b'\n', &self.text)?;
+        let mut line = self.text.split_to(end + 1);
         line.truncate(end);
-        Some(if end > self.limit {
-            Err(fragment(&line, true))
-        } else {
-            Ok(line)
-        })
+        if end > self.limit {
+            return Some(Err(Fragment::new(&line, true)));
+        }
+        Some(Ok(line))
     }
 }
 
@@ -187,11 +242,10 @@ mod tests {
     use super::*;
 
     fn read(reader: &mut LineReader, chunks: &[&[u8]]) -> (Vec<Vec<u8>>, Vec<Fragment>) {
-        let (mut lines, mut fragments) = (Vec::new(), Vec::new());
+        let mut lines = Vec::new();
+        let mut fragments = Vec::new();
         for chunk in chunks {
-            let completed = reader.feed(chunk);
-            fragments.extend(completed.overlong);
-            for line in reader.split(completed.lines) {
+            for line in reader.feed(chunk) {
                 match line {
                     Ok(line) => lines.push(line.to_vec()),
                     Err(fragment) => fragments.push(fragment),

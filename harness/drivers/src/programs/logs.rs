@@ -6,7 +6,7 @@ use bytes::Bytes;
 use memchr::memmem::Finder;
 use swelkie_engine::{ASSERTION_MARKER, Input};
 
-use super::lines::{Fragment, LineReader, Split};
+use super::lines::{Fragment, LineReader, Lines};
 use crate::supervisor::IncarnationId;
 
 /// The maximum length of a line in bytes. Only the start of a longer line is kept.
@@ -30,10 +30,7 @@ pub(super) struct LogLines {
 /// The lines that one chunk of a stream completed.
 pub(crate) struct LogBatch {
     stream: Stream,
-    overlong: Option<Fragment>,
-    lines: Split,
-    /// `false` if none of `lines` can be an assertion.
-    has_marker: bool,
+    lines: Lines,
 }
 
 impl LogLines {
@@ -44,12 +41,9 @@ impl LogLines {
 
     /// Consumes the next chunk of the stream.
     pub(super) fn feed(&mut self, chunk: &[u8]) -> LogBatch {
-        let completed = self.reader.feed(chunk);
         LogBatch {
             stream: self.stream,
-            overlong: completed.overlong,
-            has_marker: MARKER.find(&completed.lines).is_some(),
-            lines: self.reader.split(completed.lines),
+            lines: self.reader.feed(chunk),
         }
     }
 
@@ -61,50 +55,65 @@ impl LogLines {
 }
 
 impl LogBatch {
-    fn results(&self) -> impl Iterator<Item = Result<Bytes, Fragment>> + use<> {
-        let overlong = self.overlong.clone().map(Err);
-        overlong.into_iter().chain(self.lines.clone())
-    }
-
     /// Returns every line without its newline, or its start if it is too long.
     pub(crate) fn lines(&self) -> impl Iterator<Item = Bytes> {
-        (self.results()).map(|line| line.unwrap_or_else(|fragment| fragment.prefix))
+        self.lines
+            .clone()
+            .map(|line| line.unwrap_or_else(|fragment| fragment.prefix))
     }
 
     /// Returns the inputs for the lines that may be assertions, or for every line if `all` is set.
-    pub(crate) fn inputs(self, id: IncarnationId, all: bool) -> impl Iterator<Item = Input> {
-        let IncarnationId { node, incarnation } = id;
-        let is_needed = all || self.has_marker || self.overlong.is_some();
-        let results = is_needed.then(|| self.results()).into_iter().flatten();
-        results.filter_map(move |line| {
-            let line = match line {
-                Ok(line) => line,
-                // The `assert` key may be in the part of the line that was discarded. Colors
-                // or a logger's prefix may precede the object.
-                Err(Fragment { prefix, .. }) if prefix.contains(&b'{') => {
-                    let limit = MAX_LINE_LEN >> 20;
-                    return Some(Input::AssertionsLost {
-                        node,
-                        incarnation,
-                        reason: format!(
-                            "logged a JSON line of more than {limit} MiB, which may be an assertion"
-                        ),
-                    });
+    pub(crate) fn inputs(self, id: IncarnationId, all: bool) -> Vec<Input> {
+        // Most batches hold no assertion, and need not be split into lines.
+        if !all && !has_marker(self.lines.text()) && !self.lines.starts_with_overlong() {
+            return Vec::new();
+        }
+
+        let mut inputs = Vec::new();
+        for line in self.lines {
+            match line {
+                // The `assert` key may be in the part of the line that was discarded. Colors or a
+                // logger's prefix may precede the object.
+                Err(fragment) if fragment.prefix.contains(&b'{') => inputs.push(lost_line(id)),
+                Ok(text) | Err(Fragment { prefix: text, .. }) => {
+                    if all || has_marker(&text) {
+                        inputs.push(self.stream.input(id, text));
+                    }
                 }
-                Err(fragment) => fragment.prefix,
-            };
-            (all || MARKER.find(&line).is_some()).then(|| match self.stream {
-                Stream::Stderr => Input::Log {
-                    node,
-                    incarnation,
-                    line,
-                },
-                Stream::Antithesis => Input::AntithesisRecord {
-                    node,
-                    incarnation,
-                    line,
-                },
-            })
-        })
+            }
+        }
+        inputs
+    }
+}
+
+impl Stream {
+    fn input(self, id: IncarnationId, line: Bytes) -> Input {
+        let IncarnationId { node, incarnation } = id;
+        match self {
+            Stream::Stderr => Input::Log {
+                node,
+                incarnation,
+                line,
+            },
+            Stream::Antithesis => Input::AntithesisRecord {
+                node,
+                incarnation,
+                line,
+            },
+        }
+    }
+}
+
+fn has_marker(text: &[u8]) -> bool {
+    MARKER.find(text).is_some()
+}
+
+/// Returns the input that reports a JSON line which is too long to be checked.
+fn lost_line(id: IncarnationId) -> Input {
+    let limit = MAX_LINE_LEN >> 20;
+    Input::AssertionsLost {
+        node: id.node,
+        incarnation: id.incarnation,
+        reason: format!("logged a JSON line of more than {limit} MiB, which may be an assertion"),
     }
 }

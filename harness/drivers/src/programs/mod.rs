@@ -8,6 +8,7 @@ mod files;
 mod lines;
 mod logs;
 mod panics;
+mod resolve;
 mod stderr;
 mod wire;
 
@@ -19,14 +20,11 @@ use swelkie_protocol::{NodeId, Seed, Time};
 
 use crate::trace::Trace;
 
-pub(crate) use command::NodePaths;
-pub use command::{
-    DATA, NodeCommand, ProgramError, SEED, SHARED, node_seed, resolve_argument, resolve_program,
-    resolve_wrapped,
-};
+pub use command::{DATA, NodeCommand, SEED, SHARED, node_seed};
 pub(crate) use files::{NodeFiles, create_data_dir, create_node_files};
-pub(crate) use lines::{Fragment, LineReader};
+pub(crate) use lines::{LineReader, line_input};
 pub(crate) use logs::LogBatch;
+pub use resolve::{ProgramError, resolve_argument, resolve_program, resolve_wrapped};
 pub(crate) use stderr::StderrLog;
 pub(crate) use wire::push_line;
 
@@ -97,12 +95,20 @@ impl ProgramSettings {
         }
     }
 
+    /// Returns the directory to remove after the run, if there is one.
+    pub(crate) fn temp_dir(&self) -> Option<&Path> {
+        self.temporary.then_some(&self.run_dir)
+    }
+
     /// Returns a warning if the user has redirected the records of the Antithesis SDKs to a file
     /// of their own, which the drivers do not read.
     #[must_use]
     pub fn antithesis_warning(&self) -> Option<String> {
-        let mut commands = self.nodes.iter().map(|node| &node.command);
-        commands.any(antithesis::is_overridden).then(|| {
+        let is_overridden = self
+            .nodes
+            .iter()
+            .any(|node| antithesis::is_overridden(&node.command));
+        is_overridden.then(|| {
             format!(
                 "{} is set, so the assertions in that file were not checked; unset the variable to \
                  check them",
@@ -124,6 +130,17 @@ pub struct Hooks<'a, C> {
     pub stderr: Option<&'a mut StderrHook<'a>>,
 }
 
+impl<C> Hooks<'_, C> {
+    /// Passes the lines of a node's stderr to [`Hooks::stderr`].
+    pub(crate) fn show_stderr(&mut self, node: usize, batch: &LogBatch) {
+        if let Some(hook) = &mut self.stderr {
+            for line in batch.lines() {
+                hook(node, &line);
+            }
+        }
+    }
+}
+
 /// A failure of the harness or the operating system that aborts a run. Never a node's failure.
 #[derive(Debug, thiserror::Error)]
 #[error("{context}: {source}")]
@@ -143,6 +160,15 @@ impl Error {
         let help = "help: use fewer nodes or --jobs, or raise the limits that `ulimit -a` lists";
         let source = io::Error::other(format!("{reason}\n{help}"));
         Error::new("not enough system resources to start a node", source)
+    }
+
+    /// Wraps an error of [`Hooks::tick`].
+    pub(crate) fn from_tick(source: io::Error) -> Error {
+        Error::new("failed to write the results", source)
+    }
+
+    pub(crate) fn from_write(path: &Path, source: io::Error) -> Error {
+        Error::with_path("failed to write", path, source)
     }
 
     pub(crate) fn with_path(context: &str, path: &Path, source: io::Error) -> Error {

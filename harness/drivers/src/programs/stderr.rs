@@ -27,18 +27,25 @@ pub(crate) struct StderrLog {
 }
 
 impl StderrLog {
-    /// Creates an empty log. No file is written unless `persist` is `true`.
-    pub(crate) fn create(path: PathBuf, persist: bool) -> io::Result<StderrLog> {
-        if persist {
-            File::create(&path)?;
-        }
+    /// Creates an empty log file.
+    pub(crate) fn create(path: PathBuf) -> io::Result<StderrLog> {
+        File::create(&path)?;
         Ok(StderrLog {
             path,
-            remaining: if persist { MAX_LOG_SIZE } else { 0 },
+            remaining: MAX_LOG_SIZE,
+            ..StderrLog::in_memory()
+        })
+    }
+
+    /// Creates a log without a file.
+    pub(crate) fn in_memory() -> StderrLog {
+        StderrLog {
+            path: PathBuf::new(),
+            remaining: 0,
             tail: Vec::new(),
             panic: PanicFinder::default(),
             lines: LogLines::new(Stream::Stderr),
-        })
+        }
     }
 
     pub(crate) fn path(&self) -> &Path {
@@ -60,6 +67,7 @@ impl StderrLog {
         if self.tail.len() > 2 * TAIL_LEN {
             truncate_log(&mut self.tail, TAIL_LEN);
         }
+
         if self.remaining == 0 {
             return Ok(());
         }

@@ -117,8 +117,11 @@ impl<S: Serialize, R: DeserializeOwned> Channel<S, R> {
     pub(super) fn flush(&mut self) -> io::Result<()> {
         while let Some(frame) = self.unsent.front_mut() {
             match send_part(self.socket.as_fd(), frame) {
-                Ok(len) if len == frame.bytes.len() => drop(self.unsent.pop_front()),
+                Ok(len) if len == frame.bytes.len() => {
+                    self.unsent.pop_front();
+                }
                 Ok(len) => {
+                    // The descriptors were sent with the first byte.
                     frame.bytes.drain(..len);
                     frame.fds.clear();
                 }
@@ -149,10 +152,12 @@ impl<S: Serialize, R: DeserializeOwned> Channel<S, R> {
                 Err(error) => return Err(error.into()),
             }
         }
+
         let frame = std::mem::take(&mut self.incoming);
-        let fds = match std::mem::take(&mut self.lost_fds) {
-            true => Err(Errno::MFILE.into()),
-            false => Ok(frame.fds),
+        let fds = if std::mem::take(&mut self.lost_fds) {
+            Err(Errno::MFILE.into())
+        } else {
+            Ok(frame.fds)
         };
         let message = serde_json::from_slice(&frame.bytes[HEADER_LEN..])?;
         Ok(Received::Message(message, fds))
@@ -168,11 +173,13 @@ impl<S: Serialize, R: DeserializeOwned> Channel<S, R> {
             let slices = &mut [IoSliceMut::new(&mut buffer[..len])];
             recvmsg(&self.socket, slices, &mut ancillary, linux::recv_flags())
         })?;
+
         self.incoming.bytes.extend(&buffer[..received.bytes]);
         self.lost_fds |= received.flags.contains(ReturnFlags::CTRUNC);
         for control_message in ancillary.drain() {
             if let RecvAncillaryMessage::ScmRights(fds) = control_message {
                 for fd in fds {
+                    // Only Linux can set the flag atomically.
                     fcntl_setfd(&fd, FdFlags::CLOEXEC)?;
                     self.incoming.fds.push(fd);
                 }

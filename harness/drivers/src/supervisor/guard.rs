@@ -7,13 +7,14 @@
 use std::fs::File;
 use std::io;
 use std::os::fd::OwnedFd;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use rustix::io::retry_on_intr;
 use rustix::process::{Pid, Signal, WaitOptions, fchdir, kill_process, waitpid};
+use signal_hook::consts::{SIGCHLD, SIGHUP, SIGINT, SIGPIPE, SIGQUIT, SIGTERM};
 
 use super::channel::{Channel, Received};
-use super::message::{ProcessEvent, SupervisorRequest};
+use super::message::{Init, ProcessEvent, SupervisorRequest};
 use super::reaper::Reaper;
 use super::sandbox::Sandbox;
 use super::tree;
@@ -24,65 +25,76 @@ pub(super) const SIGNAL_EXIT_BASE: i32 = 128;
 
 /// Forks the reaper and runs the guard. Returns in both processes, with the exit status of each.
 pub(super) fn run(socket: OwnedFd) -> io::Result<i32> {
-    use signal_hook::consts::{SIGHUP, SIGINT, SIGPIPE, SIGQUIT, SIGTERM};
     // Only the harness should react to signals that a terminal or init system sends to all
     // processes. Use no-op handlers instead of `SIG_IGN`, which nodes would inherit.
     for signal in [SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGPIPE] {
         platform::ignore_signal(signal)?;
     }
     tree::become_subreaper()?;
+
     let mut channel = Channel::new(socket)?;
-    let Some((temp_dir, traced_run_dir)) = receive_init(&mut channel)? else {
+    let Some(init) = receive_init(&mut channel)? else {
         return Ok(0);
     };
-    let has_namespaces = traced_run_dir.is_some() && linux::namespaces::unshare().is_ok();
-    // The sandbox's mounts may hide the path of the temporary directory.
-    let temp_dir = temp_dir.and_then(|path| {
-        let parent = File::open(path.parent()?).ok()?;
-        Some((parent, PathBuf::from(path.file_name()?)))
-    });
+    platform::set_file_limit(init.file_limit);
+    let has_namespaces = init.traced_run_dir.is_some() && linux::namespaces::unshare().is_ok();
+    let temp_dir = init.temp_dir.as_deref().and_then(TempDir::open);
+
     if linux::is_multithreaded()? {
         return Err(io::Error::other("cannot fork a multithreaded process"));
     }
     // SAFETY: this runs before `main`, so only another constructor could have started a thread.
     let Some(reaper) = (unsafe { platform::fork() })? else {
-        let sandbox = traced_run_dir.map(|run_dir| Sandbox::new(run_dir, has_namespaces));
-        return Reaper::new(channel, sandbox)?.run().map(|()| 0);
+        let sandbox = init
+            .traced_run_dir
+            .map(|run_dir| Sandbox::new(run_dir, has_namespaces));
+        Reaper::new(channel, sandbox)?.run()?;
+        return Ok(0);
     };
+
     // The harness detects the reaper's exit by EOF on the socket, so close the guard's copy.
     drop(channel);
     let status = wait_for_reaper(reaper)?;
     if status > SIGNAL_EXIT_BASE {
-        let sigchld = platform::signal_stream(signal_hook::consts::SIGCHLD)?;
-        tree::kill_and_reap_all(&sigchld, Vec::new())?;
+        tree::kill_and_reap_all(&platform::signal_stream(SIGCHLD)?, Vec::new())?;
     }
-    if let Some((parent, name)) = temp_dir
-        && fchdir(parent).is_ok()
-    {
-        // A node may have made files undeletable. That should not fail the run.
-        let _ = swelkie_store::store::remove_tree(&name);
+
+    if let Some(temp_dir) = temp_dir {
+        temp_dir.remove();
     }
     Ok(status)
 }
 
-/// Waits for the `Init` request. Returns the temporary directory to remove and the run directory of
-/// a traced run, or `None` if the harness has already exited.
+/// A directory to remove after the run. The sandbox's mounts may hide its path, so it is reached
+/// through a handle for its parent.
+struct TempDir {
+    parent: File,
+    name: PathBuf,
+}
+
+impl TempDir {
+    fn open(path: &Path) -> Option<TempDir> {
+        Some(TempDir {
+            parent: File::open(path.parent()?).ok()?,
+            name: path.file_name()?.into(),
+        })
+    }
+
+    fn remove(self) {
+        if fchdir(self.parent).is_ok() {
+            // A node may have made files undeletable. That should not fail the run.
+            let _ = swelkie_store::store::remove_tree(&self.name);
+        }
+    }
+}
+
+/// Waits for the `Init` request. Returns `None` if the harness has already exited.
 fn receive_init(
     channel: &mut Channel<ProcessEvent, SupervisorRequest>,
-) -> io::Result<Option<(Option<PathBuf>, Option<PathBuf>)>> {
+) -> io::Result<Option<Init>> {
     loop {
         match channel.receive()? {
-            Received::Message(
-                SupervisorRequest::Init {
-                    file_limit,
-                    temp_dir,
-                    traced_run_dir,
-                },
-                _,
-            ) => {
-                platform::set_file_limit(file_limit);
-                return Ok(Some((temp_dir, traced_run_dir)));
-            }
+            Received::Message(SupervisorRequest::Init(init), _) => return Ok(Some(init)),
             Received::Message(..) => return Err(io::Error::other("expected an `Init` request")),
             Received::Closed => return Ok(None),
             Received::Empty => platform::poll(&mut [channel.poll_fd()], None)?,

@@ -9,7 +9,7 @@ use swelkie_engine::Exit;
 
 /// The identifier of one incarnation of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct IncarnationId {
+pub(crate) struct IncarnationId {
     /// The index of the node.
     pub node: usize,
     /// The incarnation number, starting at 0.
@@ -18,7 +18,7 @@ pub struct IncarnationId {
 
 /// A request to start a process.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Spawn {
+pub(crate) struct Spawn {
     /// The incarnation to start.
     pub incarnation_id: IncarnationId,
     /// The node's id, which is set in the environment to identify its descendants.
@@ -38,7 +38,7 @@ pub struct Spawn {
 
 /// A signal for the processes of a node. Outside Linux, a node's process tree is its process group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Signal {
+pub(crate) enum Signal {
     /// SIGKILL to the whole process tree, repeated until no process remains.
     Kill,
     /// SIGTERM to the node's process group.
@@ -49,18 +49,22 @@ pub enum Signal {
     Continue,
 }
 
+/// The configuration of the supervisor.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Init {
+    /// The `RLIMIT_NOFILE` of nodes. `None` means unlimited.
+    pub(super) file_limit: Option<u64>,
+    /// A directory to remove after the last process has exited.
+    pub(super) temp_dir: Option<PathBuf>,
+    /// The run directory, if the nodes are traced. It is mounted at the same path in every run.
+    pub(super) traced_run_dir: Option<PathBuf>,
+}
+
 /// A request from the harness to the supervisor.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum SupervisorRequest {
     /// Configures the supervisor. Must be the first request.
-    Init {
-        /// The `RLIMIT_NOFILE` of nodes. `None` means unlimited.
-        file_limit: Option<u64>,
-        /// A directory to remove after the last process has exited.
-        temp_dir: Option<PathBuf>,
-        /// The run directory, if the nodes are traced. It is mounted at the same path in every run.
-        traced_run_dir: Option<PathBuf>,
-    },
+    Init(Init),
     /// Starts a node. The message carries the child's ends of stdin, stdout and stderr.
     Spawn(Spawn),
     Signal(IncarnationId, Signal),
@@ -68,7 +72,7 @@ pub(super) enum SupervisorRequest {
 
 /// An event that the supervisor reports to the harness.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ProcessEvent {
+pub(crate) enum ProcessEvent {
     /// The process has started.
     Spawned {
         /// The incarnation that started.
@@ -122,9 +126,11 @@ impl From<EncodedOsString> for OsString {
 }
 
 mod os_string {
-    use serde::{Deserializer, Serializer};
+    use std::ffi::{OsStr, OsString};
 
-    use super::*;
+    use serde::{Deserialize as _, Deserializer, Serialize as _, Serializer};
+
+    use super::EncodedOsString;
 
     pub(super) fn serialize<S: Serializer>(
         string: &OsStr,
@@ -141,9 +147,11 @@ mod os_string {
 }
 
 mod os_strings {
-    use serde::{Deserializer, Serializer};
+    use std::ffi::OsString;
 
-    use super::*;
+    use serde::{Deserialize as _, Deserializer, Serializer};
+
+    use super::EncodedOsString;
 
     pub(super) fn serialize<S: Serializer>(
         strings: &[OsString],
@@ -165,29 +173,29 @@ mod os_strings {
 }
 
 mod os_string_pairs {
-    use serde::{Deserializer, Serializer};
+    use std::ffi::OsString;
 
-    use super::*;
+    use serde::{Deserialize as _, Deserializer, Serializer};
+
+    use super::EncodedOsString;
 
     pub(super) fn serialize<S: Serializer>(
         pairs: &[(OsString, OsString)],
         serializer: S,
     ) -> Result<S::Ok, S::Error> {
-        let pair = |(name, value): &(OsString, OsString)| {
-            (
-                EncodedOsString::from(name.as_os_str()),
-                EncodedOsString::from(value.as_os_str()),
-            )
-        };
-        serializer.collect_seq(pairs.iter().map(pair))
+        serializer.collect_seq(pairs.iter().map(|(name, value)| {
+            [name, value].map(|string| EncodedOsString::from(string.as_os_str()))
+        }))
     }
 
     pub(super) fn deserialize<'de, D: Deserializer<'de>>(
         deserializer: D,
     ) -> Result<Vec<(OsString, OsString)>, D::Error> {
         let encoded = Vec::<(EncodedOsString, EncodedOsString)>::deserialize(deserializer)?;
-        let pair = |(name, value): (EncodedOsString, EncodedOsString)| (name.into(), value.into());
-        Ok(encoded.into_iter().map(pair).collect())
+        Ok(encoded
+            .into_iter()
+            .map(|(name, value)| (name.into(), value.into()))
+            .collect())
     }
 }
 

@@ -30,7 +30,7 @@ use std::io::{self, ErrorKind::BrokenPipe};
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -41,13 +41,13 @@ use swelkie_engine::Exit;
 use crate::{linux, platform};
 use channel::{Channel, Received};
 use guard::SIGNAL_EXIT_BASE;
-use message::SupervisorRequest;
+use message::{Init, SupervisorRequest};
 
-pub use message::{IncarnationId, ProcessEvent, Signal, Spawn};
+pub(crate) use message::{IncarnationId, ProcessEvent, Signal, Spawn};
 
 /// The environment variable that makes a process run as the supervisor. Its value is the file
 /// descriptor of the socket, which is always 0.
-pub(crate) const ENVIRONMENT: &str = "SWELKIE_SUPERVISOR";
+const ENVIRONMENT: &str = "SWELKIE_SUPERVISOR";
 /// The environment variable that holds the node's id. The node's descendants inherit it.
 pub const NODE: &str = "SWELKIE_NODE";
 /// The environment variable that holds the node's incarnation number, starting at 0.
@@ -73,9 +73,7 @@ ctor::declarative::ctor! {
 }
 
 /// Runs the supervisor and exits if [`ENVIRONMENT`] is set, and does nothing otherwise.
-///
-/// This is called automatically before `main`. Calling it again at the start of `main` is harmless.
-pub(crate) fn run_supervisor_if_requested() {
+fn run_supervisor_if_requested() {
     let Some(socket_fd) = std::env::var_os(ENVIRONMENT) else {
         return;
     };
@@ -128,6 +126,7 @@ impl Supervisor {
                 "this binary was linked without Swelkie's pre-main constructor",
             ));
         }
+
         let file_limit = platform::raise_file_limit();
         let (local, remote) = channel::pair()?;
         let child = platform::with_spawn_lock(|| {
@@ -137,17 +136,18 @@ impl Supervisor {
                 .stdout(Stdio::null())
                 .spawn()
         })?;
-        let mut channel = Channel::new(local)?;
-        let temp_dir = temp_dir.map(Path::to_owned);
-        let traced_run_dir = traced_run_dir.map(Path::to_owned);
-        let init = SupervisorRequest::Init {
+
+        let init = Init {
             file_limit,
-            temp_dir,
-            traced_run_dir,
+            temp_dir: temp_dir.map(Path::to_owned),
+            traced_run_dir: traced_run_dir.map(Path::to_owned),
         };
-        channel.send(&init, Vec::new())?;
-        let channel = Some(channel);
-        Ok(Supervisor { child, channel })
+        let mut channel = Channel::new(local)?;
+        channel.send(&SupervisorRequest::Init(init), Vec::new())?;
+        Ok(Supervisor {
+            child,
+            channel: Some(channel),
+        })
     }
 
     /// Starts a node. `stdio` holds the child's ends of stdin, stdout and stderr. The result is
@@ -169,12 +169,8 @@ impl Supervisor {
         incarnation_id: IncarnationId,
         signal: Signal,
     ) -> io::Result<()> {
-        self.send_request(|channel| {
-            channel.send(
-                &SupervisorRequest::Signal(incarnation_id, signal),
-                Vec::new(),
-            )
-        })
+        let request = SupervisorRequest::Signal(incarnation_id, signal);
+        self.send_request(|channel| channel.send(&request, Vec::new()))
     }
 
     /// Returns the next event without blocking, or `None` if there is none.
@@ -194,10 +190,11 @@ impl Supervisor {
     pub(crate) fn poll_event_with_pidfd(
         &mut self,
     ) -> io::Result<Option<(ProcessEvent, Option<OwnedFd>)>> {
-        match self.channel.as_mut().map(Channel::receive).transpose()? {
-            Some(Received::Message(event, fds)) => Ok(Some((event, fds?.pop()))),
-            Some(Received::Empty) => Ok(None),
-            Some(Received::Closed) | None => Err(BrokenPipe.into()),
+        let channel = self.channel.as_mut().ok_or(BrokenPipe)?;
+        match channel.receive()? {
+            Received::Message(event, fds) => Ok(Some((event, fds?.pop()))),
+            Received::Empty => Ok(None),
+            Received::Closed => Err(BrokenPipe.into()),
         }
     }
 
@@ -224,7 +221,9 @@ impl Supervisor {
         timeout: Option<Duration>,
     ) -> io::Result<()> {
         let mut fds = others;
-        fds.extend(self.channel.as_ref().map(Channel::poll_fd));
+        if let Some(channel) = &self.channel {
+            fds.push(channel.poll_fd());
+        }
         platform::poll(&mut fds, timeout)?;
         self.flush()
     }
@@ -249,7 +248,31 @@ impl Supervisor {
     /// # Errors
     /// Returns an error if processes remain after 15 s, or if the supervisor failed.
     pub(crate) fn shut_down(&mut self) -> io::Result<Exit> {
-        self.close()
+        let Some(channel) = self.channel.take() else {
+            return Ok(Exit::Code(0));
+        };
+        // Shut down only the write side, so that the reaper can still send events.
+        let _ = rustix::net::shutdown(channel.fd(), rustix::net::Shutdown::Write);
+
+        for sweep in 0..SHUTDOWN_SWEEPS {
+            match self.child.try_wait() {
+                Ok(Some(status)) => return reaper_exit(status),
+                Ok(None) => {}
+                // Other code in this process may reap all children, in which case the guard has
+                // exited.
+                Err(_) => return Ok(Exit::Code(0)),
+            }
+
+            if sweep > OBSTRUCTED_SWEEPS {
+                // Spare the guard, which cleans up and reports the result in its exit status.
+                let _ = tree::kill_descendants(self.child.id().cast_signed());
+            }
+            self.resume_guard();
+            linux::wait_for_exit(&self.child, tree::SWEEP_INTERVAL);
+        }
+
+        let message = "some node processes are still running after SIGKILL";
+        Err(io::Error::new(io::ErrorKind::TimedOut, message))
     }
 
     /// Sends SIGCONT to the guard, in case a node has stopped it. The guard does the same for the
@@ -270,45 +293,21 @@ impl Supervisor {
             sent => sent,
         }
     }
+}
 
-    fn close(&mut self) -> io::Result<Exit> {
-        let Some(channel) = self.channel.take() else {
-            return Ok(Exit::Code(0));
-        };
-        // Shut down only the write side, so that the reaper can still send events.
-        let _ = rustix::net::shutdown(channel.fd(), rustix::net::Shutdown::Write);
-        let mut sweeps = 0..SHUTDOWN_SWEEPS;
-        let status = loop {
-            match self.child.try_wait() {
-                Ok(Some(status)) => break status,
-                Ok(None) => {}
-                // Other code in this process may reap all children, in which case the guard has
-                // exited.
-                Err(_) => return Ok(Exit::Code(0)),
-            }
-            let Some(sweep) = sweeps.next() else {
-                let message = "some node processes are still running after SIGKILL";
-                return Err(io::Error::new(io::ErrorKind::TimedOut, message));
-            };
-            if sweep > OBSTRUCTED_SWEEPS {
-                // Spare the guard, which cleans up and reports the result in its exit status.
-                let _ = tree::kill_descendants(self.child.id().cast_signed());
-            }
-            self.resume_guard();
-            linux::wait_for_exit(&self.child, tree::SWEEP_INTERVAL);
-        };
-        match (status.code(), status.signal()) {
-            (Some(FAILURE), _) => Err(io::Error::other("the node supervisor failed")),
-            (Some(code), _) if code > SIGNAL_EXIT_BASE => Ok(Exit::Signal(code - SIGNAL_EXIT_BASE)),
-            (Some(code), _) => Ok(Exit::Code(code)),
-            (None, signal) => Ok(Exit::Signal(signal.unwrap_or(0))),
-        }
+/// Decodes the exit status of the guard, which passes on that of the reaper.
+fn reaper_exit(status: ExitStatus) -> io::Result<Exit> {
+    match status.code() {
+        Some(FAILURE) => Err(io::Error::other("the node supervisor failed")),
+        Some(code) if code > SIGNAL_EXIT_BASE => Ok(Exit::Signal(code - SIGNAL_EXIT_BASE)),
+        Some(code) => Ok(Exit::Code(code)),
+        None => Ok(Exit::Signal(status.signal().unwrap_or(0))),
     }
 }
 
 impl Drop for Supervisor {
     fn drop(&mut self) {
         // A destructor has no way to report the error.
-        let _ = self.close();
+        let _ = self.shut_down();
     }
 }

@@ -30,10 +30,13 @@ use super::message::{IncarnationId, ProcessEvent, Signal, Spawn, SupervisorReque
 use super::sandbox::Sandbox;
 use super::tree::{Descendant, SWEEP_INTERVAL, become_subreaper, descendants, kill_and_reap_all};
 use super::{ENVIRONMENT, INCARNATION, NODE};
-use crate::{linux, platform};
+use crate::linux::{self, ProcessEntry};
+use crate::platform;
 
 /// The maximum number of scans for newly forked processes when a tree is stopped.
 const MAX_STOP_SCANS: usize = 5;
+/// The maximum number of times that a spawn is repeated while its executable is busy.
+const MAX_SPAWN_RETRIES: usize = 20;
 
 /// The state of the reaper process.
 pub(super) struct Reaper {
@@ -49,6 +52,7 @@ pub(super) struct Reaper {
     /// Process groups that have outlived their main process. They are probed in every sweep, and
     /// removed once they are empty, because their IDs can then be reused.
     leaderless: Vec<i32>,
+    /// The node id of each incarnation, by which its descendants can be recognized.
     names: Vec<(IncarnationId, String)>,
     /// Incarnations whose process trees are being killed.
     being_killed: Vec<IncarnationId>,
@@ -89,7 +93,7 @@ impl Reaper {
     fn serve(&mut self) -> io::Result<()> {
         loop {
             self.wait_for_events()?;
-            while platform::read(&self.sigchld, &mut [0; 256])?.is_some() {}
+            platform::drain_signals(&self.sigchld)?;
             self.reap()?;
             self.channel.flush()?;
             loop {
@@ -118,51 +122,58 @@ impl Reaper {
         fds: io::Result<Vec<OwnedFd>>,
     ) -> io::Result<()> {
         match request {
-            SupervisorRequest::Init { .. } => unreachable!("the guard consumes the `Init` request"),
-            SupervisorRequest::Spawn(spawn) => {
-                // Kill the descendants of the previous incarnation before starting the next one.
-                self.signal_descendants()?;
-                let incarnation_id = spawn.incarnation_id;
-                let event = match fds.and_then(|fds| self.spawn(spawn, fds)) {
-                    // A traced child sends `Spawned` itself, before `execve`.
-                    Ok(_) if self.sandbox.is_some() => return Ok(()),
-                    Ok(pid) => ProcessEvent::Spawned {
-                        incarnation_id,
-                        pid,
-                    },
-                    Err(error) => ProcessEvent::SpawnFailed {
-                        incarnation_id,
-                        error: error.to_string(),
-                        is_exhausted: matches!(
-                            Errno::from_io_error(&error),
-                            Some(Errno::AGAIN | Errno::NOMEM | Errno::MFILE | Errno::NFILE)
-                        ),
-                    },
-                };
-                self.channel.send(&event, Vec::new())?;
-            }
+            SupervisorRequest::Init(_) => unreachable!("the guard consumes the `Init` request"),
+            SupervisorRequest::Spawn(spawn) => self.handle_spawn(spawn, fds),
             SupervisorRequest::Signal(incarnation_id, signal) => {
-                self.signal_group(incarnation_id, signal);
-                match signal {
-                    Signal::Kill => {
-                        if !self.being_killed.contains(&incarnation_id) {
-                            self.being_killed.push(incarnation_id);
-                        }
-                    }
-                    Signal::Stop | Signal::Continue => {
-                        self.pending_signals.push((incarnation_id, signal))
-                    }
-                    Signal::Terminate => {}
-                }
+                self.handle_signal(incarnation_id, signal);
+                Ok(())
             }
         }
-        Ok(())
+    }
+
+    fn handle_spawn(&mut self, spawn: Spawn, fds: io::Result<Vec<OwnedFd>>) -> io::Result<()> {
+        // Kill the descendants of the previous incarnation before starting the next one.
+        self.signal_descendants()?;
+
+        let incarnation_id = spawn.incarnation_id;
+        let event = match fds.and_then(|fds| self.spawn(spawn, fds)) {
+            // A traced child sends `Spawned` itself, before `execve`.
+            Ok(_) if self.sandbox.is_some() => return Ok(()),
+            Ok(pid) => ProcessEvent::Spawned {
+                incarnation_id,
+                pid,
+            },
+            Err(error) => ProcessEvent::SpawnFailed {
+                incarnation_id,
+                error: error.to_string(),
+                is_exhausted: matches!(
+                    Errno::from_io_error(&error),
+                    Some(Errno::AGAIN | Errno::NOMEM | Errno::MFILE | Errno::NFILE)
+                ),
+            },
+        };
+        self.channel.send(&event, Vec::new())
+    }
+
+    /// Signals an incarnation's process group, and notes what its other descendants must receive.
+    fn handle_signal(&mut self, incarnation_id: IncarnationId, signal: Signal) {
+        self.signal_group(incarnation_id, signal);
+        match signal {
+            Signal::Kill => {
+                if !self.being_killed.contains(&incarnation_id) {
+                    self.being_killed.push(incarnation_id);
+                }
+            }
+            Signal::Stop | Signal::Continue => self.pending_signals.push((incarnation_id, signal)),
+            Signal::Terminate => {}
+        }
     }
 
     fn spawn(&mut self, mut spawn: Spawn, fds: Vec<OwnedFd>) -> io::Result<i32> {
         if let Some(sandbox) = &self.sandbox {
             sandbox.translate_paths(&mut spawn)?;
         }
+
         let [stdin, stdout, stderr] = fds.try_into().expect("a node has three standard streams");
         let mut command = Command::new(&spawn.program);
         command
@@ -179,6 +190,7 @@ impl Reaper {
         if let Some(sandbox) = &self.sandbox {
             sandbox.wait_for_tracer(&mut command, spawn.incarnation_id, self.channel.fd())?;
         }
+
         let child = spawn_with_retry(&mut command)?;
         let pid = child.id().cast_signed();
         self.main_processes.insert(pid, spawn.incarnation_id);
@@ -196,22 +208,19 @@ impl Reaper {
             };
             self.running.remove(index);
             self.leaderless.push(pid);
+
             let exit = match (status.exit_status(), status.terminating_signal()) {
                 (Some(code), _) => Exit::Code(code),
                 (None, signal) => Exit::Signal(signal.unwrap_or(0)),
             };
-            let incarnation_id = self.main_processes[&pid];
-            self.channel.send(
-                &ProcessEvent::Exited {
-                    incarnation_id,
-                    exit,
-                },
-                Vec::new(),
-            )?;
+            let event = ProcessEvent::Exited {
+                incarnation_id: self.main_processes[&pid],
+                exit,
+            };
+            self.channel.send(&event, Vec::new())?;
         }
-        let exists = |group| test_kill_process_group(group).is_ok();
-        self.leaderless
-            .retain(|&pid| Pid::from_raw(pid).is_some_and(exists));
+
+        self.leaderless.retain(|&group| group_exists(group));
         Ok(())
     }
 
@@ -234,31 +243,43 @@ impl Reaper {
         if self.pending_signals.is_empty() && self.being_killed.is_empty() {
             return Ok(());
         }
+
         let mut tree = self.scan_descendants()?;
         for (incarnation_id, signal) in std::mem::take(&mut self.pending_signals) {
-            if signal == Signal::Continue {
-                live_members(&tree, incarnation_id)
-                    .for_each(|process| send_signal(process, signal));
-                continue;
-            }
-            for _ in 0..MAX_STOP_SCANS {
-                let mut not_stopped = live_members(&tree, incarnation_id)
-                    .filter(|process| process.entry.state != 'T')
-                    .peekable();
-                if not_stopped.peek().is_none() {
-                    break;
-                }
-                not_stopped.for_each(|process| send_signal(process, signal));
-                tree = self.scan_descendants()?;
+            if signal == Signal::Stop {
+                self.stop_tree(&mut tree, incarnation_id)?;
+            } else {
+                send_signal(&live_members(&tree, incarnation_id), signal);
             }
         }
+
         for incarnation_id in self.being_killed.clone() {
-            let mut alive = live_members(&tree, incarnation_id).peekable();
-            if alive.peek().is_none() && self.group(incarnation_id).is_none() {
+            let alive = live_members(&tree, incarnation_id);
+            if alive.is_empty() && self.group(incarnation_id).is_none() {
                 self.forget(incarnation_id);
+            } else {
+                self.signal_group(incarnation_id, Signal::Kill);
+                send_signal(&alive, Signal::Kill);
             }
-            self.signal_group(incarnation_id, Signal::Kill);
-            alive.for_each(|process| send_signal(process, Signal::Kill));
+        }
+        Ok(())
+    }
+
+    /// Stops the processes of an incarnation, including those that are forked meanwhile. Updates
+    /// `tree` to the last scan.
+    fn stop_tree(
+        &self,
+        tree: &mut Vec<Descendant>,
+        incarnation_id: IncarnationId,
+    ) -> io::Result<()> {
+        for _ in 0..MAX_STOP_SCANS {
+            let mut running = live_members(tree, incarnation_id);
+            running.retain(|process| !process.is_stopped());
+            if running.is_empty() {
+                break;
+            }
+            send_signal(&running, Signal::Stop);
+            *tree = self.scan_descendants()?;
         }
         Ok(())
     }
@@ -273,23 +294,27 @@ impl Reaper {
     }
 
     fn scan_descendants(&self) -> io::Result<Vec<Descendant>> {
-        let owner_from_environment = |pid| {
-            let name = linux::environment_variable(pid, NODE)?;
-            let incarnation: u32 = linux::environment_variable(pid, INCARNATION)?
-                .parse()
-                .ok()?;
-            let mut names = self.names.iter();
-            let owner =
-                names.find(|(id, node_name)| *node_name == name && id.incarnation == incarnation);
-            owner.map(|(id, _)| *id)
-        };
+        let table = linux::processes()?;
         let reaper_pid = std::process::id().cast_signed();
         Ok(descendants(
-            &linux::processes()?,
+            &table,
             reaper_pid,
             &self.main_processes,
-            owner_from_environment,
+            |pid| self.owner_from_environment(pid),
         ))
+    }
+
+    /// Returns the incarnation whose environment variables process `pid` has inherited.
+    fn owner_from_environment(&self, pid: i32) -> Option<IncarnationId> {
+        let name = linux::environment_variable(pid, NODE)?;
+        let incarnation: u32 = linux::environment_variable(pid, INCARNATION)?
+            .parse()
+            .ok()?;
+        let (owner, _) = self
+            .names
+            .iter()
+            .find(|(id, node_name)| *node_name == name && id.incarnation == incarnation)?;
+        Some(*owner)
     }
 
     /// Kills and reaps all descendants.
@@ -305,31 +330,35 @@ impl Reaper {
 /// Spawns a process, retrying on `ETXTBSY`. That error occurs briefly after an executable is
 /// written, if a concurrently forked process has inherited the writable file descriptor.
 fn spawn_with_retry(command: &mut Command) -> io::Result<std::process::Child> {
-    let mut attempts = 0;
-    loop {
+    for _ in 0..MAX_SPAWN_RETRIES {
         match command.spawn() {
-            Err(error) if error.kind() == io::ErrorKind::ExecutableFileBusy && attempts < 20 => {
-                attempts += 1;
+            Err(error) if error.kind() == io::ErrorKind::ExecutableFileBusy => {
                 std::thread::sleep(SWEEP_INTERVAL);
             }
             result => return result,
         }
     }
+    command.spawn()
 }
 
-fn live_members(
-    tree: &[Descendant],
-    incarnation_id: IncarnationId,
-) -> impl Iterator<Item = &Descendant> {
-    let belongs_to_node =
-        move |process: &&Descendant| process.incarnation_id == Some(incarnation_id);
+fn group_exists(group: i32) -> bool {
+    Pid::from_raw(group).is_some_and(|group| test_kill_process_group(group).is_ok())
+}
+
+/// Returns the processes of an incarnation that are not zombies.
+fn live_members(tree: &[Descendant], incarnation_id: IncarnationId) -> Vec<ProcessEntry> {
     tree.iter()
-        .filter(belongs_to_node)
-        .filter(|process| process.entry.is_alive())
+        .filter(|process| process.incarnation_id == Some(incarnation_id))
+        .map(|process| process.entry)
+        .filter(ProcessEntry::is_alive)
+        .collect()
 }
 
-fn send_signal(process: &Descendant, signal: Signal) {
-    if let Some(pid) = Pid::from_raw(process.entry.pid) {
+fn send_signal(processes: &[ProcessEntry], signal: Signal) {
+    for pid in processes
+        .iter()
+        .filter_map(|process| Pid::from_raw(process.pid))
+    {
         // The process may have exited since `/proc` was read.
         let _ = kill_process(pid, to_os_signal(signal));
     }

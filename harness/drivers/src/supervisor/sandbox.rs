@@ -54,18 +54,17 @@ impl Sandbox {
                 )));
             }
         }
-        let translated = |path: &Path| {
-            let relative = path.strip_prefix(run_dir).ok()?;
-            Some(Path::new(MOUNT_POINT).join(relative))
-        };
-        if let Some(path) = translated(&spawn.cwd) {
+
+        if let Some(path) = path_in_sandbox(&spawn.cwd, run_dir) {
             spawn.cwd = path;
         }
         for (_, value) in &mut spawn.env {
-            if let Some(path) = translated(Path::new(value)) {
+            if let Some(path) = path_in_sandbox(Path::new(value), run_dir) {
                 *value = path.into_os_string();
             }
         }
+
+        // This comes first, so that the user can override it.
         spawn.env.insert(0, ("TMPDIR".into(), TEMP_DIR.into()));
         Ok(())
     }
@@ -80,14 +79,12 @@ impl Sandbox {
         let mut channel: Channel<ProcessEvent, SupervisorRequest> =
             Channel::new(socket.try_clone_to_owned()?)?;
         swelkie_tracer::wait_for_tracer(command, move |pidfd: OwnedFd| {
-            let pid = std::process::id().cast_signed();
-            channel.send(
-                &ProcessEvent::Spawned {
-                    incarnation_id,
-                    pid,
-                },
-                vec![pidfd],
-            )?;
+            let event = ProcessEvent::Spawned {
+                incarnation_id,
+                pid: std::process::id().cast_signed(),
+            };
+            channel.send(&event, vec![pidfd])?;
+
             // The reaper is blocked in `spawn`, and Linux does not split its short frames, so the
             // two processes cannot interleave their data.
             while channel.has_unsent() {
@@ -103,13 +100,21 @@ impl Sandbox {
     }
 }
 
+/// Returns the path at which programs see `path`, if it is in the run directory.
+fn path_in_sandbox(path: &Path, run_dir: &Path) -> Option<PathBuf> {
+    let relative = path.strip_prefix(run_dir).ok()?;
+    Some(Path::new(MOUNT_POINT).join(relative))
+}
+
+/// Mounts a tmpfs on [`MOUNT_POINT`] that holds the subdirectories of the run directory.
 fn mount_run_dir(run_dir: &Path) -> io::Result<()> {
     // The run directory may be below the mount point, which hides its path.
     let handle = fs::File::open(run_dir)?;
-    let run_dir = format!("/proc/self/fd/{}", handle.as_raw_fd());
+    let handle_path = format!("/proc/self/fd/{}", handle.as_raw_fd());
+
     namespaces::mount(OsStr::new("tmpfs"), Path::new(MOUNT_POINT))?;
     fs::create_dir(TEMP_DIR)?;
-    for entry in fs::read_dir(run_dir)? {
+    for entry in fs::read_dir(handle_path)? {
         let entry = entry?;
         if entry.file_type()?.is_dir() {
             let target = Path::new(MOUNT_POINT).join(entry.file_name());
@@ -117,6 +122,7 @@ fn mount_run_dir(run_dir: &Path) -> io::Result<()> {
             namespaces::bind_mount(&entry.path(), &target)?;
         }
     }
+
     // Best effort: without this, programs still run, but can observe other runs.
     let _ = isolate_jvm_perf_data();
     Ok(())

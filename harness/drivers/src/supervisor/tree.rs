@@ -53,6 +53,8 @@ pub(super) fn descendants(
     for &entry in table {
         children.entry(entry.parent).or_default().push(entry);
     }
+
+    // Search depth first, so that each process can inherit the owner of its parent.
     let mut found = Vec::new();
     let mut stack: Vec<(i32, Option<IncarnationId>)> = vec![(root, None)];
     while let Some((parent, owner)) = stack.pop() {
@@ -101,23 +103,19 @@ pub(super) fn kill_descendants(root: i32) -> io::Result<()> {
 pub(super) fn kill_and_reap_all(sigchld: &UnixStream, mut groups: Vec<Pid>) -> io::Result<()> {
     let own_pid = getpid().as_raw_nonzero().get();
     for sweep in 0..MAX_SWEEPS {
-        let has_children = loop {
-            match wait(WaitOptions::NOHANG) {
-                Ok(Some(_)) => {}
-                Ok(None) => break true,
-                Err(_no_child_left) => break false,
-            }
-        };
+        let has_children = reap_children();
         // The error is `ESRCH` for an empty group. macOS returns `EPERM` for a group of zombies.
         groups.retain(|&group| kill_process_group(group, Signal::KILL).is_ok());
         if !has_children && (groups.is_empty() || sweep >= MAX_GROUP_SWEEPS) {
             return Ok(());
         }
+
         kill_descendants(own_pid)?;
         let mut fds = [PollFd::new(sigchld, PollFlags::IN)];
         let _ = platform::poll(&mut fds, Some(SWEEP_INTERVAL));
-        while platform::read(sigchld, &mut [0; 256])?.is_some() {}
+        platform::drain_signals(sigchld)?;
     }
+
     let survivors: String = current_descendants(own_pid)?
         .iter()
         .map(|process| format!(" {}", process.entry.pid))
@@ -125,6 +123,17 @@ pub(super) fn kill_and_reap_all(sigchld: &UnixStream, mut groups: Vec<Pid>) -> i
     Err(io::Error::other(format!(
         "processes{survivors} are still running after SIGKILL"
     )))
+}
+
+/// Reaps the children that have exited. Returns `true` if any others remain.
+fn reap_children() -> bool {
+    loop {
+        match wait(WaitOptions::NOHANG) {
+            Ok(Some(_)) => {}
+            Ok(None) => return true,
+            Err(_no_child_left) => return false,
+        }
+    }
 }
 
 #[cfg(test)]

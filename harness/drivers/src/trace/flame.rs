@@ -8,19 +8,18 @@ use inferno::flamegraph;
 use swelkie_nodes::stdio::trace::IDLE;
 use swelkie_protocol::units::{percent, short_duration};
 
-use super::Recording;
-
 /// The frame that `tracing-flame` puts at the root of every stack.
 const ROOT: &str = "all-threads; ";
 
 /// Returns the flame graph as SVG, and a one-line summary of the most expensive spans.
-pub(super) fn render(recordings: &[Recording], nodes: usize) -> io::Result<(Vec<u8>, String)> {
+pub(super) fn render(recordings: &[String], nodes: usize) -> io::Result<(Vec<u8>, String)> {
     let mut stacks = sum_stacks(recordings);
     let idle = stacks.remove(IDLE).unwrap_or(0);
     if stacks.is_empty() {
         let message = "no node recorded any spans";
         return Err(io::Error::new(io::ErrorKind::UnexpectedEof, message));
     }
+
     let work: u64 = stacks.values().sum();
     let utilization = percent(work as f64 / (work + idle) as f64);
     let spent = short_duration(Duration::from_nanos(work));
@@ -46,11 +45,11 @@ fn render_svg(stacks: &BTreeMap<&str, u64>, title: String) -> io::Result<Vec<u8>
 }
 
 /// Returns the nanoseconds per stack, summed over all recordings.
-fn sum_stacks(recordings: &[Recording]) -> BTreeMap<&str, u64> {
+fn sum_stacks(recordings: &[String]) -> BTreeMap<&str, u64> {
     let mut stacks = BTreeMap::new();
     let lines = recordings
         .iter()
-        .flat_map(|recording| recording.text.split_inclusive('\n'));
+        .flat_map(|recording| recording.split_inclusive('\n'));
     for (stack, nanos) in lines.filter_map(parse_line) {
         *stacks.entry(stack).or_insert(0) += nanos;
     }
@@ -68,17 +67,21 @@ fn parse_line(line: &str) -> Option<(&str, u64)> {
 
 /// Formats the five spans with the most self time, for example `sync 61%, append 12%, …`.
 fn top_spans(stacks: &BTreeMap<&str, u64>, work: u64) -> String {
-    let mut spans: BTreeMap<&str, u64> = BTreeMap::new();
+    const MAX_LISTED: usize = 5;
+
+    let mut self_times: BTreeMap<&str, u64> = BTreeMap::new();
     for (stack, nanos) in stacks {
-        let span = stack.rsplit("; ").next().unwrap_or(stack);
-        *spans.entry(span).or_default() += nanos;
+        let innermost = stack.rsplit("; ").next().unwrap_or(stack);
+        *self_times.entry(innermost).or_default() += nanos;
     }
-    let mut spans: Vec<(&str, u64)> = spans.into_iter().collect();
-    spans.sort_by_key(|&(span, nanos)| (std::cmp::Reverse(nanos), span));
-    let format_span = |&(span, nanos): &(&str, u64)| {
-        format!("{span} {}", percent(nanos as f64 / work.max(1) as f64))
-    };
-    let entries: Vec<String> = spans.iter().take(5).map(format_span).collect();
+
+    let mut ranking: Vec<(&str, u64)> = self_times.into_iter().collect();
+    ranking.sort_by_key(|&(span, nanos)| (std::cmp::Reverse(nanos), span));
+    let entries: Vec<String> = ranking
+        .iter()
+        .take(MAX_LISTED)
+        .map(|&(span, nanos)| format!("{span} {}", percent(nanos as f64 / work.max(1) as f64)))
+        .collect();
     entries.join(", ")
 }
 
@@ -86,22 +89,17 @@ fn top_spans(stacks: &BTreeMap<&str, u64>, work: u64) -> String {
 mod tests {
     use super::*;
 
+    fn recording(text: &str) -> String {
+        text.split_inclusive('\n')
+            .map(|line| [ROOT, line].concat())
+            .collect()
+    }
+
     #[test]
     fn merges_recordings_and_excludes_idle_time() {
-        let recording = |node, text: &str| Recording {
-            node,
-            incarnation: 1,
-            text: text
-                .split_inclusive('\n')
-                .map(|line| [ROOT, line].concat())
-                .collect(),
-        };
         let recordings = [
-            recording(0, "idle 3000\nhandle; append 600\nhandle 100\n"),
-            recording(
-                1,
-                "handle; append 200\nidle 6000\nhandle; lock 100\nhandle 12",
-            ),
+            recording("idle 3000\nhandle; append 600\nhandle 100\n"),
+            recording("handle; append 200\nidle 6000\nhandle; lock 100\nhandle 12"),
         ];
         let (svg, summary) = render(&recordings, 2).expect("the graph renders");
         assert_eq!(
@@ -111,6 +109,6 @@ mod tests {
         let svg = String::from_utf8(svg).expect("the SVG is UTF-8");
         assert!(svg.contains("append (800 ns, 80.00%)"), "{svg}");
         assert!(!svg.contains("idle ("));
-        assert!(render(&[recording(0, "idle 1\n")], 1).is_err());
+        assert!(render(&[recording("idle 1\n")], 1).is_err());
     }
 }

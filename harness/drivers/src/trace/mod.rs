@@ -2,14 +2,12 @@
 //!
 //! ```text
 //!   n0, n1, … with SWELKIE_TRACE ─► trace/n0.1.folded, … ─► flame.svg
-//!                                   trace/n0.1.events, … ─► trace.json
 //! ```
 //!
 //! Each incarnation of a node writes its own file while it runs (see
 //! [`swelkie_nodes::stdio::trace`]). After the run, the files are merged into one file in the run
 //! directory. The incomplete last line of a killed node is skipped.
 
-mod chrome;
 mod flame;
 
 use std::ffi::OsString;
@@ -17,9 +15,8 @@ use std::fmt;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
-use swelkie_nodes::stdio::trace::{MAX_FILE_SIZE, VARIABLE, monotonic_time};
+use swelkie_nodes::stdio::trace::{MAX_FILE_SIZE, VARIABLE};
 use swelkie_protocol::NodeId;
 use swelkie_store::regular_file;
 use swelkie_store::report::MergedTrace;
@@ -29,16 +26,12 @@ use swelkie_store::report::MergedTrace;
 pub enum TraceFormat {
     /// `flame.svg`: a flame graph of the time spent by all nodes.
     Flame,
-    /// `trace.json`: every span in the Trace Event Format, for ui.perfetto.dev or
-    /// `chrome://tracing`.
-    Chrome,
 }
 
 impl fmt::Display for TraceFormat {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         f.write_str(match self {
             TraceFormat::Flame => "flame",
-            TraceFormat::Chrome => "chrome",
         })
     }
 }
@@ -49,18 +42,6 @@ pub struct Trace {
     format: TraceFormat,
     /// The directory in which the nodes write their recordings.
     directory: PathBuf,
-    /// The monotonic clock at the start of the run.
-    origin: Duration,
-}
-
-/// The spans that one incarnation of a node recorded.
-struct Recording {
-    /// The index of the node.
-    node: usize,
-    /// The incarnation number, starting at 1.
-    incarnation: u32,
-    /// The file's contents.
-    text: String,
 }
 
 impl Trace {
@@ -71,90 +52,60 @@ impl Trace {
     pub fn start(format: TraceFormat, run_dir: &Path) -> io::Result<Trace> {
         let directory = std::path::absolute(run_dir)?.join("trace");
         fs::create_dir_all(&directory).map_err(|error| with_path(&directory, &error))?;
-        Ok(Trace {
-            format,
-            directory,
-            origin: monotonic_time(),
-        })
+        Ok(Trace { format, directory })
     }
 
     /// Returns the environment variable that makes one incarnation of a node record its spans.
     pub(crate) fn variable(&self, node: &str, incarnation: u32) -> (OsString, OsString) {
         let mut value = OsString::from(format!("{},", self.format));
-        value.push(self.recording_path(node, incarnation + 1));
+        // File names count incarnations from 1.
+        value.push(
+            self.directory
+                .join(format!("{node}.{}.folded", incarnation + 1)),
+        );
         (VARIABLE.into(), value)
     }
 
-    fn recording_path(&self, node: &str, incarnation: u32) -> PathBuf {
-        let extension = match self.format {
-            TraceFormat::Flame => "folded",
-            TraceFormat::Chrome => "events",
-        };
-        self.directory
-            .join(format!("{node}.{incarnation}.{extension}"))
-    }
-
-    /// Merges the recordings into one file in `run_dir`. `names` lists the node ids by index.
+    /// Merges the recordings into one file in `run_dir`. `names` lists the ids of the nodes.
     ///
     /// # Errors
-    /// Returns an error if a file cannot be read or written, or if a flame graph would be empty.
+    /// Returns an error if a file cannot be read or written, or if the flame graph would be empty.
     pub fn finish(&self, names: &[NodeId], run_dir: &Path) -> io::Result<MergedTrace> {
         let recordings = self.read_recordings(names)?;
-        let (file, mut description) = match self.format {
-            TraceFormat::Flame => {
-                let (svg, description) = flame::render(&recordings, names.len())?;
-                (self.write(run_dir, "flame.svg", &svg)?, description)
-            }
-            TraceFormat::Chrome => {
-                let json = chrome::merge(&recordings, names, self.origin);
-                let description = "open it with ui.perfetto.dev".to_owned();
-                (self.write(run_dir, "trace.json", &json)?, description)
-            }
-        };
+        let (svg, mut description) = flame::render(&recordings, names.len())?;
         if recordings
             .iter()
-            .any(|recording| recording.text.len() >= MAX_FILE_SIZE)
+            .any(|recording| recording.len() >= MAX_FILE_SIZE)
         {
             description += &format!(" (truncated at {} MiB per node)", MAX_FILE_SIZE >> 20);
         }
+
+        let file = run_dir.join("flame.svg");
+        regular_file::write(&file, &svg).map_err(|error| with_path(&file, &error))?;
         Ok(MergedTrace { file, description })
     }
 
-    /// Reads all recordings, sorted by node and incarnation.
-    fn read_recordings(&self, names: &[NodeId]) -> io::Result<Vec<Recording>> {
+    /// Reads the recordings of all incarnations of the nodes `names`.
+    fn read_recordings(&self, names: &[NodeId]) -> io::Result<Vec<String>> {
         let mut recordings = Vec::new();
         for entry in fs::read_dir(&self.directory)? {
             let path = entry?.path();
-            let Some((node, incarnation)) = self.parse_file_name(&path, names) else {
-                continue;
-            };
-            let text =
-                regular_file::read_to_string(&path).map_err(|error| with_path(&path, &error))?;
-            recordings.push(Recording {
-                node,
-                incarnation,
-                text,
-            });
+            if is_recording(&path, names) {
+                let text = regular_file::read_to_string(&path);
+                recordings.push(text.map_err(|error| with_path(&path, &error))?);
+            }
         }
-        recordings.sort_by_key(|recording| (recording.node, recording.incarnation));
         Ok(recordings)
     }
+}
 
-    /// Parses the node index and incarnation number from the file name of a recording.
-    fn parse_file_name(&self, path: &Path, names: &[NodeId]) -> Option<(usize, u32)> {
-        let (node, incarnation) = path.file_stem()?.to_str()?.rsplit_once('.')?;
-        let has_file_name = |name: &NodeId| name.file_name() == node;
-        Some((
-            names.iter().position(has_file_name)?,
-            incarnation.parse().ok()?,
-        ))
-    }
-
-    fn write(&self, run_dir: &Path, name: &str, content: &[u8]) -> io::Result<PathBuf> {
-        let path = run_dir.join(name);
-        regular_file::write(&path, content).map_err(|error| with_path(&path, &error))?;
-        Ok(path)
-    }
+/// Returns `true` if the file is named after one of `names` and an incarnation number.
+fn is_recording(path: &Path, names: &[NodeId]) -> bool {
+    let stem = path.file_stem().and_then(|stem| stem.to_str());
+    let Some((node, incarnation)) = stem.and_then(|stem| stem.rsplit_once('.')) else {
+        return false;
+    };
+    incarnation.parse::<u32>().is_ok() && names.iter().any(|name| name.file_name() == node)
 }
 
 fn with_path(path: &Path, error: &io::Error) -> io::Error {

@@ -19,15 +19,18 @@ impl PinnedCpu {
     /// Pins the calling thread to the CPU with the fewest runs. Prefers the current CPU, because
     /// the kernel chose it with knowledge of other processes.
     pub(crate) fn acquire() -> PinnedCpu {
-        let (allowed, current) = (sys::allowed_cpus(), sys::current_cpu());
+        let allowed = sys::allowed_cpus();
+        let current = sys::current_cpu();
+
         let mut in_use = CPUS_IN_USE.lock().unwrap_or_else(PoisonError::into_inner);
-        let run_count = |cpu: usize| in_use.iter().filter(|&&used| used == cpu).count();
-        let best = allowed
-            .iter()
-            .min_by_key(|&&cpu| (run_count(cpu), cpu != current));
-        let cpu = best.copied().unwrap_or(current);
+        let least_used = allowed.iter().copied().min_by_key(|&cpu| {
+            let run_count = in_use.iter().filter(|&&used| used == cpu).count();
+            (run_count, cpu != current)
+        });
+        let cpu = least_used.unwrap_or(current);
         in_use.push(cpu);
-        sys::set_affinity(0, &[cpu]);
+
+        sys::set_affinity(sys::CALLING_THREAD, &[cpu]);
         PinnedCpu { cpu, allowed }
     }
 
@@ -43,7 +46,7 @@ impl Drop for PinnedCpu {
         if let Some(index) = in_use.iter().position(|&used| used == self.cpu) {
             in_use.swap_remove(index);
         }
-        sys::set_affinity(0, &self.allowed);
+        sys::set_affinity(sys::CALLING_THREAD, &self.allowed);
     }
 }
 

@@ -17,6 +17,12 @@
 //! A node that is [`Clock::MAX_LEAD`] ahead of the run must stop until the other nodes have caught
 //! up.
 
+/// Durations in nanoseconds.
+pub(crate) const MILLISECOND: u64 = 1_000_000;
+pub(crate) const SECOND: u64 = 1_000_000_000;
+/// The denominator of a drift.
+const PPM: i64 = 1_000_000;
+
 /// The clocks of one node. Times are in nanoseconds on the node's monotonic clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Clock {
@@ -26,8 +32,8 @@ pub(crate) struct Clock {
     pub(crate) reads: u64,
     /// The units of work since the node was last idle, minus the credit for client requests.
     work: i64,
-    /// The units of work that take no time.
-    free_work: i64,
+    /// `true` if the node has written to stdout.
+    has_started: bool,
     /// `true` if the node has ever done enough work to be throttled.
     pub(crate) is_throttled: bool,
     /// The time after which the node must yield to other nodes.
@@ -54,6 +60,27 @@ pub(crate) struct Deadline {
     pub(crate) time: u64,
     /// `true` for the wall clock, which may be stepped before the deadline is reached.
     pub(crate) is_wall: bool,
+}
+
+impl Deadline {
+    /// Returns the deadline at which `clock` reads `time`.
+    pub(crate) fn on_clock(clock: libc::clockid_t, time: u64) -> Deadline {
+        Deadline {
+            time,
+            is_wall: is_wall_clock(clock),
+        }
+    }
+}
+
+/// Returns `true` if `clock` measures wall-clock time.
+pub(crate) fn is_wall_clock(clock: libc::clockid_t) -> bool {
+    matches!(
+        clock,
+        libc::CLOCK_REALTIME
+            | libc::CLOCK_REALTIME_COARSE
+            | libc::CLOCK_REALTIME_ALARM
+            | libc::CLOCK_TAI
+    )
 }
 
 /// A deadline that is never reached.
@@ -94,7 +121,7 @@ impl Clock {
             base: Clock::START,
             reads: 0,
             work: 0,
-            free_work: Clock::FREE_STARTUP_WORK,
+            has_started: false,
             is_throttled: false,
             limit: 0,
             wall_offset: start_date.saturating_sub(Clock::START),
@@ -114,32 +141,52 @@ impl Clock {
         self.now()
     }
 
+    /// Like [`Clock::read`], but returns the wall-clock time.
+    pub(crate) fn read_wall(&mut self) -> u64 {
+        self.read() + self.wall_offset
+    }
+
     /// Charges for work that a program could repeat forever in an infinite loop.
     pub(crate) fn charge_work(&mut self, units: u64) {
+        const BASE_COST: u64 = 1_000;
+        const MAX_DOUBLINGS: i64 = 10;
+
         self.work += units as i64;
-        let excess = self.work - self.free_work;
+        let excess = self.work - self.free_work();
         if excess >= 0 {
-            let doublings = excess / (self.free_work / 10);
+            let doublings = excess / (self.free_work() / MAX_DOUBLINGS);
             self.is_throttled |= doublings >= Clock::THROTTLED_DOUBLINGS;
-            self.base += units * (1_000 << doublings.min(10));
+            self.base += units * (BASE_COST << doublings.min(MAX_DOUBLINGS));
+        }
+    }
+
+    /// Returns the units of work that take no time.
+    fn free_work(&self) -> i64 {
+        if self.has_started {
+            Clock::FREE_WORK
+        } else {
+            Clock::FREE_STARTUP_WORK
         }
     }
 
     /// Marks the end of startup, which is the node's first write to stdout.
     pub(crate) fn mark_started(&mut self) {
-        self.free_work = Clock::FREE_WORK;
+        self.has_started = true;
     }
 
     /// Returns `true` if the node has written to stdout.
     pub(crate) fn has_started(&self) -> bool {
-        self.free_work == Clock::FREE_WORK
+        self.has_started
     }
 
     /// Credits the work that a client request of `bytes` bytes to any node may cause.
     pub(crate) fn credit_request(&mut self, bytes: usize) {
-        let size_credit =
-            Clock::CREDIT_PER_BYTE * bytes.saturating_sub(Clock::TYPICAL_REQUEST_BYTES) as i64;
-        self.work = (self.work - Clock::CREDIT_PER_REQUEST).max(self.work.min(0)) - size_credit;
+        // The fixed credit only pays off work that was done. The credit for size can be saved up.
+        if self.work > 0 {
+            self.work = (self.work - Clock::CREDIT_PER_REQUEST).max(0);
+        }
+        let excess_bytes = bytes.saturating_sub(Clock::TYPICAL_REQUEST_BYTES);
+        self.work -= Clock::CREDIT_PER_BYTE * excess_bytes as i64;
     }
 
     /// Advances the clock by `duration` nanoseconds.
@@ -179,14 +226,9 @@ impl Clock {
     }
 
     fn node_time(&self, run: u64) -> u64 {
-        let Rate {
-            run: since,
-            node,
-            drift_ppm,
-        } = self.rate;
-        let elapsed = run.saturating_sub(since);
-        let drift = i128::from(elapsed) * i128::from(drift_ppm) / i128::from(MILLISECOND);
-        node + elapsed.saturating_add_signed(drift as i64)
+        let elapsed = run.saturating_sub(self.rate.run);
+        let drift = i128::from(elapsed) * i128::from(self.rate.drift_ppm) / i128::from(PPM);
+        self.rate.node + elapsed.saturating_add_signed(drift as i64)
     }
 
     /// Converts a run time to a deadline on the node's monotonic clock.
@@ -199,16 +241,19 @@ impl Clock {
 
     /// Converts a deadline to run time.
     pub(crate) fn run_time(&self, deadline: Deadline) -> u64 {
-        let Rate {
-            run,
-            node,
-            drift_ppm,
-        } = self.rate;
-        let elapsed =
-            u128::from(self.to_monotonic(deadline).saturating_sub(node)) * MILLISECOND as u128;
-        let elapsed = elapsed.div_ceil((MILLISECOND + drift_ppm) as u128);
+        let node_elapsed = self.to_monotonic(deadline).saturating_sub(self.rate.node);
+        let speed_ppm = (PPM + self.rate.drift_ppm) as u128;
+        let run_elapsed = (u128::from(node_elapsed) * PPM as u128).div_ceil(speed_ppm);
+
         // On a slow clock, a distant deadline may be beyond the range of run times.
-        run.saturating_add(u64::try_from(elapsed).unwrap_or(u64::MAX))
+        self.rate
+            .run
+            .saturating_add(u64::try_from(run_elapsed).unwrap_or(u64::MAX))
+    }
+
+    /// Returns the run time that corresponds to the node's current time.
+    pub(crate) fn current_run_time(&self) -> u64 {
+        self.run_time(self.after(0))
     }
 
     /// Converts a deadline to monotonic time.
@@ -232,9 +277,12 @@ impl Clock {
             is_wall: false,
         }
     }
-}
 
-const MILLISECOND: i64 = 1_000_000;
+    /// Like [`Clock::after`], but returns [`NEVER`] if there is no timeout.
+    pub(crate) fn after_timeout(&self, timeout: Option<u64>) -> Deadline {
+        timeout.map_or(NEVER, |timeout| self.after(timeout))
+    }
+}
 
 #[cfg(test)]
 mod tests {
@@ -312,13 +360,11 @@ mod tests {
     fn skew_and_drift_move_deadlines() {
         let mut clock = Clock::new(START_DATE);
         clock.catch_up(1_000, true);
-        let (monotonic, wall) = (
-            clock.after(2_000_000),
-            Deadline {
-                time: clock.now() + clock.wall_offset + 2_000_000,
-                is_wall: true,
-            },
-        );
+        let monotonic = clock.after(2_000_000);
+        let wall = Deadline {
+            time: clock.now() + clock.wall_offset + 2_000_000,
+            is_wall: true,
+        };
         assert_eq!(
             [monotonic, wall].map(|deadline| clock.run_time(deadline)),
             [2_001_000; 2]

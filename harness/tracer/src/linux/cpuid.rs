@@ -59,21 +59,27 @@ const DESCRIPTION: [Leaf; 17] = [
 pub(crate) fn emulate(leaf: u32, subleaf: u32) -> [u32; 4] {
     let has_subleaves = [4, 7, 0xd].contains(&leaf);
     let input = (leaf, if has_subleaves { subleaf } else { 0 });
-    let leaves = FEATURES.iter().chain(&DESCRIPTION);
-    let matching = leaves.filter(|(key, _)| *key == input);
-    matching.fold([0; 4], |merged, (_, outputs)| {
-        std::array::from_fn(|index| merged[index] | outputs[index])
-    })
+
+    let mut merged = [0; 4];
+    for (key, outputs) in FEATURES.iter().chain(&DESCRIPTION) {
+        if *key == input {
+            for (register, bits) in merged.iter_mut().zip(outputs) {
+                *register |= bits;
+            }
+        }
+    }
+    merged
 }
 
 /// Returns `true` if the host has all emulated features and supports CPUID faulting.
 pub(crate) fn is_supported() -> bool {
     static SUPPORTED: LazyLock<bool> = LazyLock::new(|| {
-        let host_supports = |&((leaf, subleaf), required): &Leaf| {
-            let host = sys::cpuid(leaf, subleaf);
-            (0..4).all(|index| host[index] & required[index] == required[index])
-        };
         FEATURES.iter().all(host_supports) && sys::allow_cpuid(false) && sys::allow_cpuid(true)
     });
     *SUPPORTED
+}
+
+fn host_supports(&((leaf, subleaf), required): &Leaf) -> bool {
+    let mut registers = sys::cpuid(leaf, subleaf).into_iter().zip(required);
+    registers.all(|(host, required)| host & required == required)
 }

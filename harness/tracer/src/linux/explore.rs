@@ -19,11 +19,13 @@ use crate::system::clock::Clock;
 
 pub(crate) struct Explorer {
     random: RandomSource,
-    /// The next stall occurs after this node time, plus `calls` further resumptions.
+    /// The node time after which the next stall occurs.
     next_stall: u64,
+    /// The number of resumptions that precede the stall, once its time has come.
     calls: u64,
-    /// The recorded instruction addresses. `steps` is the remaining budget of single steps.
+    /// The recorded instruction addresses.
     addresses: BTreeSet<u64>,
+    /// The remaining budget of single steps.
     steps: u64,
     breakpoint: Option<Breakpoint>,
 }
@@ -85,27 +87,32 @@ impl Explorer {
             self.calls -= 1;
             return None;
         }
+
         self.next_stall = now;
         self.schedule_next_stall();
         let delay = 1 + self.random_below(Explorer::MAX_DELAY);
-        if self.steps > 0 {
-            let instructions = self
-                .random_below(Explorer::MAX_STEPS_PER_STALL)
-                .min(self.steps);
-            return Some(Stall {
-                instructions,
+        if self.steps == 0 {
+            self.choose_breakpoint(delay);
+            return None;
+        }
+
+        let wanted = self.random_below(Explorer::MAX_STEPS_PER_STALL);
+        Some(Stall {
+            instructions: wanted.min(self.steps),
+            delay,
+        })
+    }
+
+    /// Moves the breakpoint to a random recorded address, if there is any.
+    fn choose_breakpoint(&mut self, delay: u64) {
+        let index = self.random_below(self.addresses.len().max(1) as u64);
+        if let Some(&address) = self.addresses.iter().nth(index as usize) {
+            self.breakpoint = Some(Breakpoint {
+                address,
+                skips: self.random_below(Explorer::MAX_SKIPS),
                 delay,
             });
         }
-        let index = self.random_below(self.addresses.len().max(1) as u64);
-        let address = self.addresses.iter().nth(index as usize).copied()?;
-        let skips = self.random_below(Explorer::MAX_SKIPS);
-        self.breakpoint = Some(Breakpoint {
-            address,
-            skips,
-            delay,
-        });
-        None
     }
 
     /// Records an address that a single step has reached.
@@ -114,19 +121,17 @@ impl Explorer {
         self.addresses.insert(address);
     }
 
-    /// Returns the address of the current breakpoint, or 0 if there is none.
-    pub(crate) fn breakpoint(&self) -> u64 {
-        self.breakpoint
-            .as_ref()
-            .map_or(0, |breakpoint| breakpoint.address)
+    /// Returns the address of the current breakpoint.
+    pub(crate) fn breakpoint(&self) -> Option<u64> {
+        Some(self.breakpoint.as_ref()?.address)
     }
 
     /// Handles a SIGTRAP at `address`. Returns the delay in nanoseconds if the thread should stall.
     pub(crate) fn handle_breakpoint(&mut self, address: u64) -> Option<u64> {
-        let breakpoint = self
-            .breakpoint
-            .as_mut()
-            .filter(|breakpoint| breakpoint.address == address)?;
+        let breakpoint = self.breakpoint.as_mut()?;
+        if breakpoint.address != address {
+            return None;
+        }
         if breakpoint.skips > 0 {
             breakpoint.skips -= 1;
             return None;

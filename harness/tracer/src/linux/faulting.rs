@@ -109,7 +109,8 @@ mod tests {
 
     #[test]
     fn faulting_instruction_runs_again() {
-        let (faulting, vendor) = (Faulting::new(), sys::cpuid(0, 0));
+        let faulting = Faulting::new();
+        let vendor = sys::cpuid(0, 0);
         faulting.set(true);
         assert!(is_enabled());
         // SAFETY: every x86-64 CPU supports `rdtsc`.

@@ -1,5 +1,5 @@
-//! The seccomp filter that sends the system calls in [`calls::TABLE`] to the tracer. All other
-//! calls run at full speed.
+//! The seccomp filter that sends the system calls in [`calls::intercepted`] to the tracer. All
+//! other calls run at full speed.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -19,21 +19,17 @@ use crate::system::{calls, sys};
 
 /// Compiles the filter.
 fn compile() -> Result<BpfProgram, BackendError> {
-    let argument = |index, operator, value: u32| {
-        let condition =
-            SeccompCondition::new(index, SeccompCmpArgLen::Dword, operator, value.into())?;
-        SeccompRule::new(vec![condition])
-    };
     // A call matches if any of its rules does, or if it has none.
-    let mut rules: BTreeMap<_, _> = calls::TABLE
-        .iter()
-        .map(|call| (call.number, Vec::new()))
+    let mut rules: BTreeMap<_, _> = calls::intercepted()
+        .map(|number| (number, Vec::new()))
         .collect();
-    let is_sigsegv = argument(0, SeccompCmpOp::Eq, libc::SIGSEGV as u32)?;
+
+    let is_sigsegv = argument_equals(0, libc::SIGSEGV as u32)?;
     rules.insert(libc::SYS_rt_sigaction, vec![is_sigsegv]);
+
     let sets_inode_flags = calls::INODE_FLAG_REQUESTS
         .into_iter()
-        .map(|request| argument(1, SeccompCmpOp::Eq, request))
+        .map(|request| argument_equals(1, request))
         .collect::<Result<_, _>>()?;
     rules.insert(libc::SYS_ioctl, sets_inode_flags);
 
@@ -48,6 +44,17 @@ fn compile() -> Result<BpfProgram, BackendError> {
     Ok(program)
 }
 
+/// Returns a rule that compares the low 32 bits of an argument.
+fn argument_equals(index: u8, value: u32) -> Result<SeccompRule, BackendError> {
+    let condition = SeccompCondition::new(
+        index,
+        SeccompCmpArgLen::Dword,
+        SeccompCmpOp::Eq,
+        value.into(),
+    )?;
+    SeccompRule::new(vec![condition])
+}
+
 /// Returns a prologue that traces every i386 and x32 call, so that the tracer can report them.
 ///
 /// seccompiler cannot express this: its programs kill on a foreign architecture, and its rules
@@ -55,21 +62,36 @@ fn compile() -> Result<BpfProgram, BackendError> {
 fn trace_32_bit_calls() -> BpfProgram {
     const AUDIT_ARCH_X86_64: u32 = 0xc000_003e;
     const X32_SYSCALL_BIT: u32 = 0x4000_0000;
-    // A jump skips `jt` instructions if its comparison with `k` is true, and `jf` otherwise.
-    let instruction = |code: u32, k, jt, jf| sock_filter {
-        code: code as u16,
-        jt,
-        jf,
-        k,
-    };
-    let load = |offset: usize| instruction(BPF_LD | BPF_W | BPF_ABS, offset as u32, 0, 0);
+
     vec![
         load(offset_of!(seccomp_data, arch)),
-        instruction(BPF_JMP | BPF_JEQ, AUDIT_ARCH_X86_64, 0, 2),
+        skip_unless(BPF_JEQ, AUDIT_ARCH_X86_64, 2),
         load(offset_of!(seccomp_data, nr)),
-        instruction(BPF_JMP | BPF_JGE, X32_SYSCALL_BIT, 0, 1),
-        instruction(BPF_RET, libc::SECCOMP_RET_TRACE, 0, 0),
+        skip_unless(BPF_JGE, X32_SYSCALL_BIT, 1),
+        instruction(BPF_RET, libc::SECCOMP_RET_TRACE),
     ]
+}
+
+fn instruction(code: u32, operand: u32) -> sock_filter {
+    sock_filter {
+        code: code as u16,
+        jt: 0,
+        jf: 0,
+        k: operand,
+    }
+}
+
+/// Loads the word at `offset` in `struct seccomp_data`.
+fn load(offset: usize) -> sock_filter {
+    instruction(BPF_LD | BPF_W | BPF_ABS, offset as u32)
+}
+
+/// Skips `count` instructions unless the comparison of the loaded word with `value` is true.
+fn skip_unless(comparison: u32, value: u32, count: u8) -> sock_filter {
+    sock_filter {
+        jf: count,
+        ..instruction(BPF_JMP | comparison, value)
+    }
 }
 
 /// Disables address randomization and installs the filter. Runs between `fork` and `exec`, so it

@@ -6,11 +6,18 @@ use std::collections::VecDeque;
 
 use rustc_hash::FxHashMap;
 
-/// The identity of a futex: `(address space, address)` if private, or `(inode, offset)` if shared.
+/// The identity of a futex.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum FutexKey {
-    Private(u64, u64),
-    Shared(u64, u64),
+    Private {
+        space: u64,
+        address: u64,
+    },
+    /// A futex in a shared mapping, which may have another address in each process.
+    Shared {
+        inode: u64,
+        offset: u64,
+    },
 }
 
 /// The bitset that matches every waiter (`FUTEX_BITSET_MATCH_ANY`).
@@ -19,6 +26,7 @@ pub(crate) const MATCH_ANY: u32 = u32::MAX;
 /// The wait queues of all futexes. `T` identifies a thread.
 #[derive(Debug)]
 pub(crate) struct Futexes<T> {
+    /// The waiters of each futex with their bitsets. No queue is empty.
     queues: FxHashMap<FutexKey, VecDeque<(T, u32)>>,
 }
 
@@ -41,6 +49,7 @@ impl<T: Copy + PartialEq> Futexes<T> {
         let Some(queue) = self.queues.get_mut(&key) else {
             return Vec::new();
         };
+
         let mut woken = Vec::new();
         queue.retain(|&(thread, bitset)| {
             let matches = woken.len() < count && bitset & mask != 0;
@@ -49,6 +58,7 @@ impl<T: Copy + PartialEq> Futexes<T> {
             }
             !matches
         });
+
         if queue.is_empty() {
             self.queues.remove(&key);
         }
@@ -77,8 +87,14 @@ impl<T: Copy + PartialEq> Futexes<T> {
 mod tests {
     use super::*;
 
-    const A: FutexKey = FutexKey::Private(1, 0x10);
-    const B: FutexKey = FutexKey::Private(1, 0x20);
+    const A: FutexKey = FutexKey::Private {
+        space: 1,
+        address: 0x10,
+    };
+    const B: FutexKey = FutexKey::Private {
+        space: 1,
+        address: 0x20,
+    };
 
     #[test]
     fn wakes_matching_waiters_in_fifo_order() {

@@ -1,6 +1,7 @@
 //! Processes that a signal such as SIGSTOP has stopped. None of their threads runs until SIGCONT.
 
-use crate::system::thread::{Resume, ThreadId};
+use crate::system::call::ThreadId;
+use crate::system::thread::{Resume, Thread};
 use crate::system::{Tracer, proc, sys};
 
 impl Tracer {
@@ -17,7 +18,7 @@ impl Tracer {
 
     /// Marks the process of the running thread as stopped and notifies its parent.
     pub(super) fn stop_process(&mut self, id: ThreadId) {
-        let (node, process) = (self.threads[&id].node, self.threads[&id].process);
+        let Thread { node, process, .. } = self.threads[id];
         self.nodes[node].stopped.entry(process).or_default();
         self.make_ready(id, Resume::Run);
         self.notify_parents(node);

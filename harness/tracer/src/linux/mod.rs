@@ -1,10 +1,12 @@
 //! The tracer for x86-64 Linux: its state and public API.
 
 mod affinity;
+mod call;
 mod calls;
 mod clock;
 mod cpuid;
 mod disk;
+mod elf;
 mod events;
 mod explore;
 mod faulting;
@@ -14,6 +16,7 @@ mod job_control;
 mod machine;
 mod node;
 mod output;
+mod pipes;
 mod proc;
 mod refusals;
 mod schedule;
@@ -25,6 +28,7 @@ mod thread;
 mod timers;
 mod vdso;
 mod wakeups;
+mod watchdog;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -32,30 +36,41 @@ use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
+use rustc_hash::{FxHashMap, FxHashSet};
+use swelkie_protocol::Rng;
+
+use crate::{
+    ClosedStreams, DiskCall, DiskSettings, Exit, Nondeterminism, Refusals, Tracee, UnmodeledStorage,
+};
 use affinity::PinnedCpu;
+use call::ThreadId;
 use disk::Disk;
 use faulting::Faulting;
 use futexes::Futexes;
 use node::VirtualHost;
-use rustc_hash::{FxHashMap, FxHashSet};
-use schedule::Stagnation;
-use swelkie_protocol::Rng;
+use pipes::Pipes;
+use space::SignalAction;
 use sys::{SharedPage, StopReason, Tid, Until, Watchdog};
-use thread::{Resume, Thread, ThreadId, ThreadState, Wait};
+use thread::{Resume, Thread, ThreadState, Threads, Wait};
+use timers::PosixTimer;
+use watchdog::Stagnation;
 
 pub use filter::wait_for_tracer;
-
-use crate::{
-    ASLR_ENABLED, DiskCall, DiskSettings, Exit, HOST_PIDS, Refusals, Tracee, UnmodeledStorage,
-};
 
 /// A traced process.
 struct Process {
     pidfd: Rc<OwnedFd>,
-    /// The POSIX timers by id, each as `(target thread, signal, clock)`.
-    timers: FxHashMap<i32, (Option<Tid>, i32, i32)>,
-    /// The `struct sigaction` for SIGSEGV, if the program has installed a handler.
-    segv_handler: Option<[u8; 32]>,
+    /// The POSIX timers by id.
+    timers: FxHashMap<i32, PosixTimer>,
+    /// The action for SIGSEGV, if the program has installed a handler.
+    segv_handler: Option<SignalAction>,
+}
+
+impl Process {
+    fn reset_after_exec(&mut self) {
+        self.timers.clear();
+        self.segv_handler = None;
+    }
 }
 
 /// A deterministic scheduler for the processes of all nodes of one run.
@@ -65,8 +80,9 @@ struct Process {
 /// nodes.
 pub struct Tracer {
     nodes: Vec<VirtualHost>,
-    threads: BTreeMap<ThreadId, Thread>,
+    threads: Threads,
     processes: BTreeMap<Tid, Process>,
+    /// The clock page of each address space.
     spaces: FxHashMap<u64, Rc<SharedPage>>,
     futexes: Futexes<ThreadId>,
     /// The simulated disks by data directory. They persist across the incarnations of a node.
@@ -74,7 +90,7 @@ pub struct Tracer {
     /// New threads whose first stop was reported before their parent's `clone` event.
     early_children: FxHashSet<Tid>,
     next_id: u64,
-    nondeterminism: BTreeMap<String, u64>,
+    nondeterminism: BTreeMap<Nondeterminism, u64>,
     /// The number of preemptions of threads that may have been busy-waiting.
     busy_waits: u32,
     /// The number of times that the running thread was found asleep in the kernel.
@@ -98,7 +114,7 @@ impl Tracer {
     pub fn new() -> io::Result<Tracer> {
         Ok(Tracer {
             nodes: Vec::new(),
-            threads: BTreeMap::new(),
+            threads: Threads::default(),
             processes: BTreeMap::new(),
             spaces: FxHashMap::default(),
             futexes: Futexes::new(),
@@ -128,55 +144,49 @@ impl Tracer {
         let process = proc::pid_from_pidfd(&tracee.pidfd)?;
         sys::seize(process)?;
         self.cpu.pin_process(process);
-        if let Some(DiskSettings {
-            directory,
-            is_wiped,
-            ..
-        }) = tracee.disk.as_ref().filter(|disk| disk.tracks_unsynced)
-            && (*is_wiped || !self.disks.contains_key(directory))
-        {
+        if let Some(settings) = &tracee.disk {
+            self.track_disk(settings)?;
+        }
+
+        let start_ns = tracee.start_ns;
+        let mut host = VirtualHost::new(process, tracee);
+        run_to_exec(process, &mut host.pipes)?;
+        let start = host.clock.deadline_at(start_ns);
+
+        let node = self.nodes.len();
+        self.nodes.push(host);
+        self.add_process(process)?;
+        self.probe_environment(process);
+
+        // The program stays stopped at `execve` until its start time.
+        let space = self.new_id();
+        let thread = self.add_thread(process, process, node, space);
+        let wait = Wait::Retry(Resume::Event(StopReason::Exec));
+        self.threads[thread].state = ThreadState::Waiting(wait, start);
+        Ok(node)
+    }
+
+    /// Starts to track the unsynced changes to a data directory, unless an earlier incarnation's
+    /// changes still apply.
+    fn track_disk(&mut self, settings: &DiskSettings) -> io::Result<()> {
+        let directory = &settings.directory;
+        if settings.tracks_unsynced && (settings.is_wiped || !self.disks.contains_key(directory)) {
             self.disks
                 .insert(directory.clone(), Disk::new(directory.clone())?);
         }
-        let start_ns = tracee.start_ns;
-        let mut node = VirtualHost::new(process, tracee);
-        node.allow_exec()?;
-        loop {
-            match sys::wait_for_thread(process) {
-                StopReason::Exec => break,
-                StopReason::Exited(exit) => {
-                    node.drain();
-                    let stderr = String::from_utf8_lossy(&node.stderr_buffer)
-                        .trim()
-                        .to_owned();
-                    return Err(io::Error::other(format!(
-                        "the process exited before `execve` ({exit:?}) {stderr}"
-                    )));
-                }
-                StopReason::Signal(signal) => sys::resume(process, Until::Event, signal),
-                _ => sys::resume(process, Until::Event, 0),
-            };
-        }
-        let index = self.nodes.len();
-        self.nodes.push(node);
-        self.add_process(process)?;
-        self.pidfd_getfd_denied = sys::duplicate_fd(&self.processes[&process].pidfd, 0).is_none();
+        Ok(())
+    }
+
+    /// Finds out from a new `process` which of the tracer's controls the system denies.
+    fn probe_environment(&mut self, process: Tid) {
+        let pidfd = &self.processes[&process].pidfd;
+        self.pidfd_getfd_denied = sys::duplicate_fd(pidfd, libc::STDIN_FILENO).is_none();
         if proc::namespace_tid(process) == process {
-            self.record_nondeterminism(HOST_PIDS);
+            self.record_nondeterminism(Nondeterminism::HostPids);
         }
         if proc::has_aslr(process) {
-            self.record_nondeterminism(ASLR_ENABLED);
+            self.record_nondeterminism(Nondeterminism::Aslr);
         }
-        let space = self.new_id();
-        let thread = self.add_thread(process, process, index, space);
-        let start_deadline = self.nodes[index].clock.deadline_at(start_ns);
-        let thread = self
-            .threads
-            .get_mut(&thread)
-            .expect("the thread was added above");
-        thread.state =
-            ThreadState::Waiting(Wait::Retry(Resume::Event(StopReason::Exec)), start_deadline);
-        Ok(index)
     }
 
     /// Returns `true` once every 10 ms of real time. The caller should then do its periodic work,
@@ -192,7 +202,7 @@ impl Tracer {
 
     /// Queues `bytes` for a node's stdin.
     pub fn write_stdin(&mut self, node: usize, bytes: &[u8]) {
-        self.nodes[node].stdin_buffer.extend(bytes);
+        self.nodes[node].pipes.queue_stdin(bytes);
     }
 
     /// Records a client request of `bytes` bytes. The request may cause work on any node, so all
@@ -205,18 +215,17 @@ impl Tracer {
 
     /// Closes a node's stdin.
     pub fn close_stdin(&mut self, node: usize) {
-        self.nodes[node].close_stdin();
+        self.nodes[node].pipes.close_stdin();
     }
 
     /// Returns the bytes that a node has written to stdout since the previous call.
     pub fn take_stdout(&mut self, node: usize) -> Vec<u8> {
-        std::mem::take(&mut self.nodes[node].stdout_buffer)
+        self.nodes[node].pipes.take_stdout()
     }
 
     /// Returns the bytes that a node has written to stderr since the previous call.
     pub fn take_stderr(&mut self, node: usize) -> Vec<u8> {
-        self.nodes[node].has_watched_text = false;
-        std::mem::take(&mut self.nodes[node].stderr_buffer)
+        self.nodes[node].pipes.take_stderr()
     }
 
     /// Returns `true` if a node has opened its [watched file](crate::Watch::file_name).
@@ -234,13 +243,10 @@ impl Tracer {
             .map_or_else(Vec::new, std::mem::take)
     }
 
-    /// Returns `(stdin_closed, stdout_closed)`. A stream is closed once no process has it open.
+    /// Returns the standard streams that a node has closed.
     #[must_use]
-    pub fn closed_streams(&self, node: usize) -> (bool, bool) {
-        (
-            self.nodes[node].stdin_closed,
-            self.nodes[node].stdout_closed,
-        )
+    pub fn closed_streams(&self, node: usize) -> ClosedStreams {
+        self.nodes[node].pipes.closed()
     }
 
     /// Returns `true` if the node has been throttled because it kept working without becoming idle.
@@ -269,41 +275,33 @@ impl Tracer {
 
     /// Kills all processes of a node, and waits until they have exited.
     pub fn kill(&mut self, node: usize) {
-        let threads = self.threads.values().filter(|thread| thread.node == node);
-        let processes: BTreeSet<Tid> = threads.map(|thread| thread.process).collect();
+        let processes: BTreeSet<Tid> = self
+            .threads
+            .of_node(node)
+            .map(|thread| thread.process)
+            .collect();
         for process in processes {
             sys::signal(process, None, libc::SIGKILL);
-            self.mark_exiting(process);
+            self.threads.mark_exiting(process);
         }
         self.reap_exiting(node);
-        self.nodes[node].drain();
+        self.nodes[node].pipes.drain();
     }
 
     /// Returns the time at which a node next becomes runnable, or `None` if it only waits for
     /// input.
     #[must_use]
     pub fn next_wakeup(&self, node: usize) -> Option<u64> {
-        let VirtualHost {
-            clock,
-            timers,
-            ready,
-            ..
-        } = &self.nodes[node];
-        if !ready.is_empty() {
-            return Some(clock.run_time(clock.after(0)));
+        let host = &self.nodes[node];
+        if !host.ready.is_empty() {
+            return Some(host.clock.current_run_time());
         }
-        let deadlines = self
-            .threads
-            .values()
-            .filter_map(|thread| match thread.state {
-                ThreadState::Waiting(_, deadline)
-                    if thread.node == node && deadline != clock::NEVER =>
-                {
-                    Some(clock.run_time(deadline))
-                }
-                _ => None,
-            });
-        deadlines.chain(timers.next_expiration(clock)).min()
+        self.threads
+            .blocked(node)
+            .filter(|blocked| blocked.deadline != clock::NEVER)
+            .map(|blocked| host.clock.run_time(blocked.deadline))
+            .chain(host.timers.next_expiration(&host.clock))
+            .min()
     }
 
     /// Skews a node's clocks from time `now` on. The wall clock is ahead by `offset_ns`
@@ -362,10 +360,10 @@ impl Tracer {
         Ok(undone)
     }
 
-    /// Returns the sources of nondeterminism observed so far, as descriptions with their counts. If
+    /// Returns the sources of nondeterminism observed so far, with their counts. If
     /// the map is empty, the run is reproducible.
     #[must_use]
-    pub fn nondeterminism(&self) -> &BTreeMap<String, u64> {
+    pub fn nondeterminism(&self) -> &BTreeMap<Nondeterminism, u64> {
         &self.nondeterminism
     }
 
@@ -375,47 +373,57 @@ impl Tracer {
         self.emulates_cpuid
     }
 
+    fn record_nondeterminism(&mut self, source: Nondeterminism) {
+        *self.nondeterminism.entry(source).or_default() += 1;
+    }
+
+    fn process_mut(&mut self, process: Tid) -> &mut Process {
+        self.processes
+            .get_mut(&process)
+            .expect("the process is traced")
+    }
+
     fn new_id(&mut self) -> u64 {
         self.next_id += 1;
         self.next_id
     }
 
     fn add_process(&mut self, process: Tid) -> io::Result<()> {
-        let pidfd = Rc::new(sys::pidfd(process)?);
-        self.processes.insert(
-            process,
-            Process {
-                pidfd,
-                timers: FxHashMap::default(),
-                segv_handler: None,
-            },
-        );
+        let state = Process {
+            pidfd: Rc::new(sys::pidfd(process)?),
+            timers: FxHashMap::default(),
+            segv_handler: None,
+        };
+        self.processes.insert(process, state);
         Ok(())
     }
 
     fn add_thread(&mut self, tid: Tid, process: Tid, node: usize, space: u64) -> ThreadId {
         let id = self.new_id();
-        let state = ThreadState::Running;
-        let thread = Thread {
-            tid,
-            process,
-            pidfd: Rc::clone(&self.processes[&process].pidfd),
-            node,
-            space,
-            state,
-            call: None,
-            clear_child_tid: 0,
-            written: 0,
-            slice_syscalls: 0,
-            preemptions: 0,
-            cpu_time: 0,
-            spin_loop: None,
-            spin_count: 0,
-            is_computing: false,
-            breakpoint: 0,
-        };
-        self.threads.insert(id, thread);
+        let pidfd = Rc::clone(&self.processes[&process].pidfd);
+        self.threads
+            .insert(id, Thread::new(tid, process, pidfd, node, space));
         id
+    }
+}
+
+/// Lets a process that waits for the tracer proceed, until it has loaded its program.
+fn run_to_exec(process: Tid, pipes: &mut Pipes) -> io::Result<()> {
+    pipes.allow_exec()?;
+    loop {
+        match sys::wait_for_thread(process) {
+            StopReason::Exec => return Ok(()),
+            StopReason::Exited(exit) => {
+                pipes.drain();
+                let stderr = pipes.take_stderr();
+                return Err(io::Error::other(format!(
+                    "the process exited before `execve` ({exit:?}) {}",
+                    String::from_utf8_lossy(&stderr).trim()
+                )));
+            }
+            StopReason::Signal(signal) => sys::resume_with_signal(process, signal),
+            _ => sys::resume(process, Until::Event),
+        }
     }
 }
 

@@ -3,11 +3,38 @@
 /// Number of writes after which an unterminated line counts as endless output.
 const MAX_WRITES_PER_LINE: u64 = 100_000;
 
+#[derive(Clone, Copy)]
+pub(crate) enum Stream {
+    Stdout,
+    Stderr,
+}
+
 /// The amount of output that one write is charged for.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Charge {
-    pub(crate) lines: u64,
-    pub(crate) kibibytes: u64,
+    lines: u64,
+    kibibytes: u64,
+}
+
+impl Charge {
+    /// Returns the virtual time that the write takes.
+    pub(crate) fn nanos(&self, stream: Stream) -> u64 {
+        const NANOS_PER_KIBIBYTE: u64 = 1_000;
+        let nanos_per_line = match stream {
+            Stream::Stdout => 50_000,
+            Stream::Stderr => 1_000,
+        };
+        self.lines * nanos_per_line + self.kibibytes * NANOS_PER_KIBIBYTE
+    }
+
+    /// Returns the [units of work](crate::system::clock) that the write counts as.
+    pub(crate) fn work(&self, stream: Stream) -> u64 {
+        let work_per_line = match stream {
+            Stream::Stdout => 6,
+            Stream::Stderr => 1,
+        };
+        self.lines * work_per_line + self.kibibytes
+    }
 }
 
 /// The cost meter of one output stream, which tracks its unterminated line.
@@ -29,8 +56,10 @@ impl OutputMeter {
             self.writes += 1;
             self.uncharged_bytes = bytes % 1024;
         }
+
+        let is_endless = self.writes > MAX_WRITES_PER_LINE;
         Charge {
-            lines: newlines + u64::from(self.writes > MAX_WRITES_PER_LINE),
+            lines: newlines + u64::from(is_endless),
             kibibytes: bytes / 1024,
         }
     }

@@ -11,41 +11,59 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::{Mode, OFlags};
 
-use crate::system::sys::Tid;
+use crate::system::sys::{PAGE_SIZE, Tid, signal_bit};
 
-/// Returns the state code of a thread: `R` runnable, `S` sleeping, `D` in uninterruptible sleep or
-/// `Z` zombie. Returns `X` if the thread does not exist.
-pub(crate) fn state(tid: Tid) -> char {
-    let line = fs::read_to_string(format!("/proc/{tid}/stat")).unwrap_or_default();
-    let rest = line.rsplit_once(") ").map_or("X", |(_, rest)| rest);
-    rest.chars().next().unwrap_or('X')
+/// Reads `/proc/<tid>/<name>`. The text is empty if the thread does not exist.
+fn read(tid: Tid, name: &str) -> String {
+    fs::read_to_string(format!("/proc/{tid}/{name}")).unwrap_or_default()
+}
+
+/// Returns the rest of the line that starts with `name`, without surrounding whitespace.
+fn named_field<'a>(text: &'a str, name: &str) -> Option<&'a str> {
+    let value = text.lines().find_map(|line| line.strip_prefix(name))?;
+    Some(value.trim())
+}
+
+/// Parses the column at `index` of a line of numbers.
+fn numeric_column(line: &str, index: usize) -> Option<u64> {
+    line.split(' ').nth(index)?.parse().ok()
+}
+
+/// Returns the state code of a thread, as `ps` shows it, or `None` if the thread does not exist.
+fn state(tid: Tid) -> Option<char> {
+    // The state follows the name of the program, which is in parentheses and may contain anything.
+    let line = read(tid, "stat");
+    let (_, rest) = line.rsplit_once(") ")?;
+    rest.chars().next()
+}
+
+/// Returns `true` if a thread is in an interruptible sleep in the kernel.
+pub(crate) fn is_asleep(tid: Tid) -> bool {
+    state(tid) == Some('S')
+}
+
+/// Returns `true` if a thread is a zombie or gone.
+pub(crate) fn has_exited(tid: Tid) -> bool {
+    matches!(state(tid), None | Some('Z' | 'X'))
 }
 
 /// Returns the CPU time of a thread in nanoseconds.
 pub(crate) fn cpu_time(tid: Tid) -> u64 {
-    let line = fs::read_to_string(format!("/proc/{tid}/schedstat")).unwrap_or_default();
-    line.split(' ')
-        .next()
-        .and_then(|field| field.parse().ok())
-        .unwrap_or(0)
+    numeric_column(&read(tid, "schedstat"), 0).unwrap_or(0)
 }
 
 /// Returns the resident set size of a thread's process in bytes.
 pub(crate) fn resident_bytes(tid: Tid) -> u64 {
-    const PAGE: u64 = 4096;
-    let line = fs::read_to_string(format!("/proc/{tid}/statm")).unwrap_or_default();
-    let resident = line.split(' ').nth(1).and_then(|field| field.parse().ok());
-    resident.unwrap_or(0) * PAGE
+    numeric_column(&read(tid, "statm"), 1).unwrap_or(0) * PAGE_SIZE
 }
 
 /// Returns the PID that a pidfd refers to, in the tracer's PID namespace.
 pub(crate) fn pid_from_pidfd(pidfd: &OwnedFd) -> io::Result<Tid> {
     let text = fs::read_to_string(format!("/proc/self/fdinfo/{}", pidfd.as_raw_fd()))?;
-    let line = text.lines().find_map(|line| line.strip_prefix("Pid:"));
-    let pid = line
-        .and_then(|field| field.trim().parse().ok())
-        .filter(|&pid| pid > 0);
-    pid.ok_or_else(|| io::Error::other("the process has exited"))
+    match named_field(&text, "Pid:").map(str::parse) {
+        Some(Ok(pid)) if pid > 0 => Ok(pid),
+        _ => Err(io::Error::other("the process has exited")),
+    }
 }
 
 /// The signal state of a thread. Bit `n - 1` of a mask represents signal `n`.
@@ -61,40 +79,40 @@ pub(crate) struct Signals {
     pub(crate) continued: bool,
 }
 
-/// The signals that are ignored by default: SIGCHLD, SIGCONT, SIGURG and SIGWINCH.
-const IGNORED_BY_DEFAULT: u64 = 1 << 16 | 1 << 17 | 1 << 22 | 1 << 27;
+const IGNORED_BY_DEFAULT: u64 = signal_bit(libc::SIGCHLD)
+    | signal_bit(libc::SIGCONT)
+    | signal_bit(libc::SIGURG)
+    | signal_bit(libc::SIGWINCH);
 
+/// Returns the signal state of a thread. `blocked_override` replaces the thread's signal mask.
 pub(crate) fn signals(tid: Tid, blocked_override: Option<u64>) -> Signals {
-    let text = fs::read_to_string(format!("/proc/{tid}/status")).unwrap_or_default();
-    let mask = |name: &str| {
-        let line = text.lines().find_map(|line| line.strip_prefix(name));
-        line.and_then(|field| u64::from_str_radix(field.trim(), 16).ok())
-            .unwrap_or(0)
-    };
-    let blocked = blocked_override.unwrap_or_else(|| mask("SigBlk:"));
-    let deliverable = !blocked & !mask("SigIgn:") & (mask("SigCgt:") | !IGNORED_BY_DEFAULT);
+    let status = read(tid, "status");
+    let [thread_pending, process_pending, blocked, ignored, caught] =
+        ["SigPnd:", "ShdPnd:", "SigBlk:", "SigIgn:", "SigCgt:"]
+            .map(|name| named_field(&status, name).and_then(parse_hex).unwrap_or(0));
+
+    let has_effect = !ignored & (caught | !IGNORED_BY_DEFAULT);
+    let deliverable = has_effect & !blocked_override.unwrap_or(blocked);
     Signals {
-        caught: mask("SigCgt:"),
-        continued: (mask("SigPnd:") | mask("ShdPnd:")) & 1 << (libc::SIGCONT - 1) != 0,
-        thread_pending: mask("SigPnd:") & deliverable,
-        process_pending: mask("ShdPnd:") & deliverable,
+        thread_pending: thread_pending & deliverable,
+        process_pending: process_pending & deliverable,
+        caught,
+        continued: (thread_pending | process_pending) & signal_bit(libc::SIGCONT) != 0,
     }
 }
 
 /// Returns the TID of a thread in its own PID namespace.
 pub(crate) fn namespace_tid(tid: Tid) -> Tid {
-    let text = fs::read_to_string(format!("/proc/{tid}/status")).unwrap_or_default();
-    let line = text.lines().find_map(|line| line.strip_prefix("NSpid:"));
-    let innermost = line.and_then(|line| line.split_whitespace().last());
-    innermost
-        .and_then(|field| field.parse().ok())
+    let status = read(tid, "status");
+    named_field(&status, "NSpid:")
+        .and_then(|tids| tids.split_whitespace().last()?.parse().ok())
         .unwrap_or(tid)
 }
 
 /// Returns `true` if address space layout randomization is enabled for a process.
 pub(crate) fn has_aslr(process: Tid) -> bool {
-    let text = fs::read_to_string(format!("/proc/{process}/personality")).unwrap_or_default();
-    i32::from_str_radix(text.trim(), 16).is_ok_and(|flags| flags & libc::ADDR_NO_RANDOMIZE == 0)
+    let personality = parse_hex(read(process, "personality").trim());
+    personality.is_some_and(|flags| flags & libc::ADDR_NO_RANDOMIZE as u64 == 0)
 }
 
 /// Returns a path through which the tracer can reach an absolute `path` of a thread.
@@ -197,35 +215,31 @@ pub(crate) fn mapped_library(tid: Tid, name: &str) -> Option<(u64, PathBuf)> {
     Some((first.range.start, first.path?))
 }
 
-/// Returns the inode and file offset of `address`, if it is in a shared mapping.
-pub(crate) fn shared_mapping(tid: Tid, address: u64) -> Option<(u64, u64)> {
-    let mapping = mappings(tid)
+/// Returns the mapping that contains `address`, if it is shared.
+pub(crate) fn shared_mapping(tid: Tid, address: u64) -> Option<Mapping> {
+    mappings(tid)
         .into_iter()
-        .find(|mapping| mapping.is_shared && mapping.range.contains(&address))?;
-    let offset = mapping.offset + address - mapping.range.start;
-    Some((mapping.inode, offset))
+        .find(|mapping| mapping.is_shared && mapping.range.contains(&address))
 }
 
 /// Returns a field of `/proc/<pid>/fdinfo/<fd>`.
 fn fdinfo_field(process: Tid, fd: i32, name: &str) -> Option<String> {
-    let text = fs::read_to_string(format!("/proc/{process}/fdinfo/{fd}")).ok()?;
-    let value = text.lines().find_map(|line| line.strip_prefix(name))?;
-    Some(value.trim().to_owned())
+    let info = read(process, &format!("fdinfo/{fd}"));
+    named_field(&info, name).map(str::to_owned)
 }
 
 /// Returns the clock id of a timerfd.
 pub(crate) fn timerfd_clock(process: Tid, fd: i32) -> i32 {
-    let clock = fdinfo_field(process, fd, "clockid:");
-    clock
+    fdinfo_field(process, fd, "clockid:")
         .and_then(|clock| clock.parse().ok())
         .unwrap_or(libc::CLOCK_MONOTONIC)
 }
 
 /// Returns `true` if a file descriptor has the given open(2) flag.
 pub(crate) fn has_flag(process: Tid, fd: i32, flag: i32) -> bool {
-    let flags = fdinfo_field(process, fd, "flags:");
-    let flags = flags.and_then(|flags| i32::from_str_radix(&flags, 8).ok());
-    flags.is_some_and(|flags| flags & flag != 0)
+    fdinfo_field(process, fd, "flags:")
+        .and_then(|octal| i32::from_str_radix(&octal, 8).ok())
+        .is_some_and(|flags| flags & flag != 0)
 }
 
 /// Returns the offset of a file descriptor.
@@ -244,8 +258,9 @@ pub(crate) fn fd_metadata(tid: Tid, fd: i32) -> Option<fs::Metadata> {
 
 /// Returns `true` if a file descriptor refers to `/dev/random` or `/dev/urandom`.
 pub(crate) fn is_random_device(process: Tid, fd: i32) -> bool {
-    let devices = [8, 9].map(|minor| libc::makedev(1, minor));
-    fd_metadata(process, fd).is_some_and(|file| devices.contains(&file.rdev()))
+    const RANDOM: libc::dev_t = libc::makedev(1, 8);
+    const URANDOM: libc::dev_t = libc::makedev(1, 9);
+    fd_metadata(process, fd).is_some_and(|file| matches!(file.rdev(), RANDOM | URANDOM))
 }
 
 /// Returns `true` if a file descriptor is a pipe or socket, so that a write may block on its

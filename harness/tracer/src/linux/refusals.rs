@@ -4,8 +4,7 @@
 //! a later exit only until the node shows that it has moved on.
 
 use crate::Refusals;
-use crate::system::calls::Call;
-use crate::system::thread::ThreadId;
+use crate::system::call::{Call, ThreadId};
 
 /// The refusals of one incarnation of a node.
 #[derive(Default)]
@@ -36,7 +35,7 @@ impl RefusalLog {
         let sends_message = call.is_write() && fd == libc::STDOUT_FILENO;
         // Other threads do these things regardless of whether the refused thread is failing.
         let resumes_work = call.thread == refused_thread
-            && match call.registers.syscall_number() {
+            && match call.number() {
                 libc::SYS_read | libc::SYS_readv => fd == libc::STDIN_FILENO,
                 libc::SYS_clone
                 | libc::SYS_clone3

@@ -68,8 +68,7 @@ impl Tracer {
     #[must_use]
     pub fn stalled_on_tcp(&self) -> Option<usize> {
         let mut sockets = Vec::new();
-        let leaders = self.threads.values();
-        for leader in leaders.filter(|thread| thread.tid == thread.process) {
+        for leader in self.threads.values().filter(|thread| thread.is_leader()) {
             for fd in proc::tcp_sockets(leader.process) {
                 match sys::duplicate_fd(&leader.pidfd, fd) {
                     Some(socket) => sockets.extend(TcpSocket::inspect(leader.node, &socket)),

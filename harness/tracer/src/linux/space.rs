@@ -12,56 +12,68 @@ use crate::system::proc;
 use crate::system::sys::{self, Registers, SharedPage, StopReason, Tid, Until};
 use crate::system::vdso;
 
+/// The bytes of the kernel's `struct sigaction`, which starts with the address of the handler.
+pub(crate) type SignalAction = [u8; 32];
+
 /// Patches a program that is stopped at `PTRACE_EVENT_EXEC`, and returns its clock page. `random`
 /// provides the bytes for `AT_RANDOM`.
 pub(crate) fn prepare(tid: Tid, random: &mut dyn FnMut(&mut [u8])) -> io::Result<Rc<SharedPage>> {
     // `execve` must return before other system calls can be injected.
-    sys::resume(tid, Until::SyscallExit, 0);
+    sys::resume(tid, Until::SyscallExit);
     if sys::wait_for_thread(tid) != StopReason::SyscallExit {
         return Err(exited_error());
     }
+
     let registers = sys::registers(tid);
     let auxv = read_auxv(tid, registers.stack_pointer())?;
-    let find = |kind| Some(auxv.get(&kind)?.0);
-    if let Some(address) = find(libc::AT_RANDOM) {
+    if let Some(entry) = auxv.get(&libc::AT_RANDOM) {
         let mut bytes = [0; 16];
         random(&mut bytes);
-        sys::write(tid, address, &bytes);
+        sys::write(tid, entry.value, &bytes);
     }
+
     let mut injector = Injector::new(tid, registers);
     // This comes first, because each stop is slow until the setting matches the tracer's.
-    injector.syscall(
-        libc::SYS_prctl,
-        [
-            libc::PR_SET_TSC as u64,
-            libc::PR_TSC_SIGSEGV as u64,
-            0,
-            0,
-            0,
-            0,
-        ],
-    )?;
-    if cpuid::is_supported() {
-        injector.syscall(libc::SYS_arch_prctl, [sys::ARCH_SET_CPUID, 0, 0, 0, 0, 0])?;
-        for (kind, value) in [
-            (libc::AT_HWCAP, cpuid::HWCAP.into()),
-            (libc::AT_HWCAP2, 0),
-            (libc::AT_MINSIGSTKSZ, cpuid::MIN_SIGNAL_STACK_SIZE),
-        ] {
-            if let Some(&(_, address)) = auxv.get(&kind) {
-                sys::write(tid, address, &u64::to_le_bytes(value));
-            }
-        }
-    }
+    emulate_cpu(&mut injector, &auxv)?;
     let page = map_clock(&mut injector)?;
+    map_code(&mut injector)?;
     drop(injector);
+
     sys::patch(tid, vdso::CODE_ADDRESS, vdso::code());
-    if let Some(vdso_base) = find(libc::AT_SYSINFO_EHDR) {
-        for (offset, jump) in vdso::patches() {
-            sys::patch(tid, vdso_base + offset, &jump);
-        }
+    if let Some(vdso_base) = auxv.get(&libc::AT_SYSINFO_EHDR) {
+        apply_patches(tid, vdso_base.value, &vdso::patches());
     }
     Ok(page)
+}
+
+/// Makes `rdtsc` and, if possible, `cpuid` fault, so that the tracer can emulate them.
+fn emulate_cpu(injector: &mut Injector, auxv: &AuxiliaryVector) -> io::Result<()> {
+    injector.syscall(
+        libc::SYS_prctl,
+        &[libc::PR_SET_TSC as u64, libc::PR_TSC_SIGSEGV as u64],
+    )?;
+    if !cpuid::is_supported() {
+        return Ok(());
+    }
+    injector.syscall(libc::SYS_arch_prctl, &[sys::ARCH_SET_CPUID, 0])?;
+
+    // The kernel also describes the CPU in the auxiliary vector.
+    for (kind, value) in [
+        (libc::AT_HWCAP, u64::from(cpuid::HWCAP)),
+        (libc::AT_HWCAP2, 0),
+        (libc::AT_MINSIGSTKSZ, cpuid::MIN_SIGNAL_STACK_SIZE),
+    ] {
+        if let Some(entry) = auxv.get(&kind) {
+            sys::write(injector.tid, entry.value_address, &value.to_le_bytes());
+        }
+    }
+    Ok(())
+}
+
+fn apply_patches(tid: Tid, library_base: u64, patches: &[vdso::Patch]) {
+    for patch in patches {
+        sys::patch(tid, library_base + patch.offset, &patch.code);
+    }
 }
 
 /// Patches `std::random_device` in libstdc++. Returns `false` if the library is not mapped yet.
@@ -69,9 +81,8 @@ pub(crate) fn patch_libstdcxx(tid: Tid) -> bool {
     let Some((base, path)) = proc::mapped_library(tid, vdso::LIBSTDCXX) else {
         return false;
     };
-    for (offset, jump) in vdso::libstdcxx_patches(&fs::read(path).unwrap_or_default()) {
-        sys::patch(tid, base + offset, &jump);
-    }
+    let library = fs::read(path).unwrap_or_default();
+    apply_patches(tid, base, &vdso::libstdcxx_patches(&library));
     true
 }
 
@@ -79,91 +90,117 @@ pub(crate) fn patch_libstdcxx(tid: Tid) -> bool {
 ///
 /// An emulated instruction first raises SIGSEGV. If the thread has blocked that signal, the kernel
 /// unblocks it and resets its disposition to the default.
-pub(crate) fn restore_segv_handler(tid: Tid, action: &[u8; 32]) {
-    let [segv, bus, trap] =
-        [libc::SIGSEGV, libc::SIGBUS, libc::SIGTRAP].map(|signal| 1 << (signal - 1));
-    let blocked = sys::signal_mask(tid);
+pub(crate) fn restore_segv_handler(tid: Tid, action: &SignalAction) {
+    const SEGV: u64 = sys::signal_bit(libc::SIGSEGV);
+    const MASK_SIZE: u64 = 8;
+
     // The kernel has already unblocked SIGSEGV. SIGBUS is a cheap indicator of whether it was
     // blocked.
-    if blocked & bus == 0 || proc::signals(tid, None).caught & segv != 0 {
+    let blocked = sys::signal_mask(tid);
+    let was_blocked = blocked & sys::signal_bit(libc::SIGBUS) != 0;
+    if !was_blocked || proc::signals(tid, None).caught & SEGV != 0 {
         return;
     }
-    sys::set_signal_mask(tid, !trap);
+
+    // Only the trap of the single step may arrive during the injected call.
+    sys::set_signal_mask(tid, !sys::signal_bit(libc::SIGTRAP));
     let mut injector = Injector::new(tid, sys::registers(tid));
     let address = injector.write_to_stack(action);
     // This fails only if the thread has died.
     let _ = injector.syscall(
         libc::SYS_rt_sigaction,
-        [libc::SIGSEGV as u64, address, 0, 8, 0, 0],
+        &[libc::SIGSEGV as u64, address, 0, MASK_SIZE],
     );
-    sys::set_signal_mask(tid, blocked | segv);
+    sys::set_signal_mask(tid, blocked | SEGV);
 }
 
-/// Maps the clock page and a code page into the tracee, and the clock page into the tracer.
+/// Maps the clock page into the tracee and into the tracer.
 fn map_clock(injector: &mut Injector) -> io::Result<Rc<SharedPage>> {
-    const SIZE: u64 = SharedPage::SIZE as u64;
-    const READ: u64 = libc::PROT_READ as u64;
+    const PROTECTION: u64 = (libc::PROT_READ | libc::PROT_WRITE) as u64;
+    const FLAGS: u64 = (libc::MAP_SHARED | libc::MAP_FIXED) as u64;
+
     let name = injector.write_to_stack(b"clock\0");
-    let fd = injector.syscall(libc::SYS_memfd_create, [name, 0, 0, 0, 0, 0])?;
+    let fd = injector.syscall(libc::SYS_memfd_create, &[name, 0])?;
+
     let path = proc::fd_path(injector.tid, fd as i32);
     let file = File::options().read(true).write(true).open(path)?;
     // The tracer sets the length, because `RLIMIT_FSIZE` may not permit the tracee to.
     file.set_len(vdso::DATA_LEN)?;
     let page = SharedPage::map(&file)?;
-    let (protection, flags) = (
-        READ | libc::PROT_WRITE as u64,
-        libc::MAP_SHARED | libc::MAP_FIXED,
-    );
-    injector.syscall(
-        libc::SYS_mmap,
-        [vdso::DATA_ADDRESS, SIZE, protection, flags as u64, fd, 0],
-    )?;
-    injector.syscall(libc::SYS_close, [fd, 0, 0, 0, 0, 0])?;
-    let (protection, flags) = (
-        READ | libc::PROT_EXEC as u64,
-        libc::MAP_PRIVATE | libc::MAP_FIXED | libc::MAP_ANONYMOUS,
-    );
-    injector.syscall(
-        libc::SYS_mmap,
-        [
-            vdso::CODE_ADDRESS,
-            SIZE,
-            protection,
-            flags as u64,
-            u64::MAX,
-            0,
-        ],
-    )?;
+
+    let arguments = [vdso::DATA_ADDRESS, sys::PAGE_SIZE, PROTECTION, FLAGS, fd, 0];
+    injector.syscall(libc::SYS_mmap, &arguments)?;
+    injector.syscall(libc::SYS_close, &[fd])?;
     Ok(Rc::new(page))
+}
+
+/// Maps an empty page for the replacements of the vDSO functions into the tracee.
+fn map_code(injector: &mut Injector) -> io::Result<()> {
+    const PROTECTION: u64 = (libc::PROT_READ | libc::PROT_EXEC) as u64;
+    const FLAGS: u64 = (libc::MAP_PRIVATE | libc::MAP_FIXED | libc::MAP_ANONYMOUS) as u64;
+    const NO_FD: u64 = u64::MAX;
+
+    let arguments = [
+        vdso::CODE_ADDRESS,
+        sys::PAGE_SIZE,
+        PROTECTION,
+        FLAGS,
+        NO_FD,
+        0,
+    ];
+    injector.syscall(libc::SYS_mmap, &arguments)?;
+    Ok(())
 }
 
 fn exited_error() -> io::Error {
     io::Error::other("the program exited during startup")
 }
 
-/// Reads the auxiliary vector, which follows the arguments and environment on the stack. Returns
-/// the value of each entry and the address of that value, by type.
-fn read_auxv(tid: Tid, stack: u64) -> io::Result<FxHashMap<u64, (u64, u64)>> {
+/// The entries of a program's auxiliary vector, by type. See getauxval(3).
+type AuxiliaryVector = FxHashMap<u64, AuxiliaryEntry>;
+
+struct AuxiliaryEntry {
+    value: u64,
+    /// The location of `value` on the stack.
+    value_address: u64,
+}
+
+/// Reads the auxiliary vector from the initial stack of a program:
+///
+/// ```text
+///   argc │ argv… │ NULL │ envp… │ NULL │ type │ value │ … │ AT_NULL
+/// ```
+fn read_auxv(tid: Tid, stack: u64) -> io::Result<AuxiliaryVector> {
     const WORD: u64 = 8;
-    let word = |index: u64| {
-        let mut bytes = [0; 8];
-        let read = sys::read(tid, stack + index * WORD, &mut bytes);
-        read.then(|| u64::from_le_bytes(bytes))
-            .ok_or_else(exited_error)
-    };
-    let mut index = word(0)? + 2;
-    while word(index)? != 0 {
-        index += 1;
+
+    let argc = read_word(tid, stack)?;
+    let mut address = stack + (argc + 2) * WORD;
+    while read_word(tid, address)? != 0 {
+        address += WORD;
     }
-    let mut entries = FxHashMap::default();
+    address += WORD;
+
+    let mut entries = AuxiliaryVector::default();
     loop {
-        let entry = (word(index + 1)?, word(index + 2)?);
-        if entry.0 == libc::AT_NULL {
+        let kind = read_word(tid, address)?;
+        if kind == libc::AT_NULL {
             return Ok(entries);
         }
-        entries.insert(entry.0, (entry.1, stack + (index + 2) * WORD));
-        index += 2;
+        let entry = AuxiliaryEntry {
+            value: read_word(tid, address + WORD)?,
+            value_address: address + WORD,
+        };
+        entries.insert(kind, entry);
+        address += 2 * WORD;
     }
+}
+
+fn read_word(tid: Tid, address: u64) -> io::Result<u64> {
+    let mut bytes = [0; 8];
+    if !sys::read(tid, address, &mut bytes) {
+        return Err(exited_error());
+    }
+    Ok(u64::from_le_bytes(bytes))
 }
 
 /// Injects system calls into a stopped thread. Restores its code and registers when dropped.
@@ -189,25 +226,31 @@ impl Injector {
 
     /// Copies a few bytes below the red zone of the thread's stack, and returns their address.
     fn write_to_stack(&self, bytes: &[u8]) -> u64 {
-        let address = self.registers.stack_pointer() - 256;
+        let address = self.registers.stack_pointer() - 2 * sys::RED_ZONE;
         sys::write(self.tid, address, bytes);
         address
     }
 
-    fn syscall(&mut self, number: libc::c_long, arguments: [u64; 6]) -> io::Result<u64> {
+    /// Makes a system call in the thread. Omitted arguments are zero.
+    fn syscall(&mut self, number: libc::c_long, arguments: &[u64]) -> io::Result<u64> {
+        let mut padded = [0; 6];
+        padded[..arguments.len()].copy_from_slice(arguments);
+
+        // The `syscall` instruction takes its number from the register that receives its result.
         let mut registers = self.registers;
-        registers.set_result(number);
-        registers.set_syscall_number(-1);
-        registers.set_arguments(arguments);
+        registers.skip_syscall(number);
+        registers.set_arguments(padded);
         sys::set_registers(self.tid, &registers);
+
         loop {
-            sys::resume(self.tid, Until::Step, 0);
-            match sys::wait_for_thread(self.tid) {
-                StopReason::SyscallEntry => {}
-                StopReason::Signal(libc::SIGTRAP) => break,
-                _ => return Err(exited_error()),
+            match sys::step(self.tid) {
+                Ok(()) => break,
+                // The seccomp filter applies to injected calls too.
+                Err(StopReason::SyscallEntry) => {}
+                Err(_) => return Err(exited_error()),
             }
         }
+
         match sys::registers(self.tid).result() {
             result @ ..0 => Err(io::Error::from_raw_os_error(-result as i32)),
             result => Ok(result.cast_unsigned()),

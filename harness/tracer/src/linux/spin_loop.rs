@@ -8,13 +8,14 @@
 //! A spinning thread does not need to run again until another thread of its node has run. Parking
 //! it costs no virtual time, so the run does not depend on when the loop was detected.
 
-use crate::system::sys::{self, FpRegisters, Registers, StopReason, Tid, Until};
+use crate::system::sys::{self, FpRegisters, Registers, StopReason, Tid};
 
 /// The maximum number of instructions in one iteration of a spin loop.
 const MAX_LOOP_LEN: u32 = 8_192;
 /// The number of stack bytes to compare, starting at the red zone below the stack pointer.
 const STACK_SNAPSHOT_LEN: usize = 4_096;
-const RED_ZONE: u64 = 128;
+/// The number of steps after which the search takes its second snapshot.
+const INITIAL_SEARCH_LEN: u32 = 64;
 
 /// A loop that a thread cannot leave unless another thread writes to memory.
 pub(crate) struct SpinLoop {
@@ -32,7 +33,7 @@ struct Snapshot {
 impl Snapshot {
     fn capture(tid: Tid, registers: Registers) -> Snapshot {
         let mut stack = vec![0; STACK_SNAPSHOT_LEN];
-        sys::read(tid, registers.stack_pointer() - RED_ZONE, &mut stack);
+        sys::read(tid, registers.stack_pointer() - sys::RED_ZONE, &mut stack);
         Snapshot {
             registers,
             fp_registers: sys::fp_registers(tid),
@@ -43,10 +44,11 @@ impl Snapshot {
     /// Returns `true` if the thread is in the same state again.
     fn matches(&self, tid: Tid) -> bool {
         let registers = sys::registers(tid);
-        registers == self.registers && {
-            let current = Snapshot::capture(tid, registers);
-            current.fp_registers == self.fp_registers && current.stack == self.stack
+        if registers != self.registers {
+            return false;
         }
+        let current = Snapshot::capture(tid, registers);
+        current.fp_registers == self.fp_registers && current.stack == self.stack
     }
 }
 
@@ -56,18 +58,16 @@ impl SpinLoop {
     /// # Errors
     /// Returns the stop reason if the thread stops for any reason other than a single step.
     pub(crate) fn detect(tid: Tid) -> Result<Option<SpinLoop>, StopReason> {
-        let mut snapshot = Snapshot::capture(tid, sys::registers(tid));
-        let (mut length, mut search_len) = (0, 64);
+        let mut search_len = INITIAL_SEARCH_LEN;
         while search_len <= MAX_LOOP_LEN {
-            step(tid)?;
-            length += 1;
-            if snapshot.matches(tid) {
-                return Ok(Some(SpinLoop { snapshot, length }));
+            let snapshot = Snapshot::capture(tid, sys::registers(tid));
+            for length in 1..=search_len {
+                sys::step(tid)?;
+                if snapshot.matches(tid) {
+                    return Ok(Some(SpinLoop { snapshot, length }));
+                }
             }
-            if length == search_len {
-                snapshot = Snapshot::capture(tid, sys::registers(tid));
-                (length, search_len) = (0, 2 * search_len);
-            }
+            search_len *= 2;
         }
         Ok(None)
     }
@@ -75,7 +75,7 @@ impl SpinLoop {
     /// Steps through one iteration. Returns `true` if the thread is still in the loop.
     pub(crate) fn is_still_spinning(&self, tid: Tid) -> Result<bool, StopReason> {
         for _ in 0..self.length {
-            step(tid)?;
+            sys::step(tid)?;
         }
         Ok(self.snapshot.matches(tid))
     }
@@ -88,15 +88,7 @@ pub(crate) fn makes_system_calls(tid: Tid) -> Result<bool, StopReason> {
         if sys::registers(tid).syscall_number() >= 0 {
             return Ok(true);
         }
-        step(tid)?;
+        sys::step(tid)?;
     }
     Ok(false)
-}
-
-fn step(tid: Tid) -> Result<(), StopReason> {
-    sys::resume(tid, Until::Step, 0);
-    match sys::wait_for_thread(tid) {
-        StopReason::Signal(libc::SIGTRAP) => Ok(()),
-        event => Err(event),
-    }
 }

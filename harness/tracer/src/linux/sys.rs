@@ -34,6 +34,29 @@ use crate::Exit;
 /// A thread ID in the tracer's PID namespace.
 pub(crate) type Tid = pid_t;
 
+/// The TID that stands for the calling thread.
+pub(crate) const CALLING_THREAD: Tid = 0;
+pub(crate) const PAGE_SIZE: u64 = 4096;
+/// The number of bytes below the stack pointer that a program may be using.
+pub(crate) const RED_ZONE: u64 = 128;
+/// The kernel's internal error for an interrupted system call that may be restarted.
+pub(crate) const ERESTARTSYS: i64 = 512;
+/// Like [`ERESTARTSYS`], but the call is restarted only if no signal handler runs.
+pub(crate) const ERESTARTNOHAND: i64 = 514;
+/// The period of the [`Watchdog`] in nanoseconds.
+pub(crate) const TICK_PERIOD: u64 = 10_000_000;
+
+/// Returns the bit that represents `signal` in a signal mask.
+pub(crate) const fn signal_bit(signal: c_int) -> u64 {
+    1 << (signal - 1)
+}
+
+/// Returns the name of an x86-64 system call.
+pub(crate) fn syscall_name(number: c_long) -> Option<&'static str> {
+    let call = syscalls::Sysno::new(number.try_into().ok()?)?;
+    Some(call.name())
+}
+
 /// The general-purpose registers of a thread.
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) struct Registers(libc::user_regs_struct);
@@ -48,32 +71,22 @@ impl Registers {
         self.0.orig_rax = number.cast_unsigned();
     }
 
+    pub(crate) fn arguments(&self) -> [u64; 6] {
+        let raw = &self.0;
+        [raw.rdi, raw.rsi, raw.rdx, raw.r10, raw.r8, raw.r9]
+    }
+
     pub(crate) fn argument(&self, index: usize) -> u64 {
-        let registers = &self.0;
-        [
-            registers.rdi,
-            registers.rsi,
-            registers.rdx,
-            registers.r10,
-            registers.r8,
-            registers.r9,
-        ][index]
+        self.arguments()[index]
     }
 
     pub(crate) fn set_arguments(&mut self, arguments: [u64; 6]) {
-        let registers = &mut self.0;
-        [
-            registers.rdi,
-            registers.rsi,
-            registers.rdx,
-            registers.r10,
-            registers.r8,
-            registers.r9,
-        ] = arguments;
+        let raw = &mut self.0;
+        [raw.rdi, raw.rsi, raw.rdx, raw.r10, raw.r8, raw.r9] = arguments;
     }
 
     pub(crate) fn set_argument(&mut self, index: usize, value: u64) {
-        let mut arguments = std::array::from_fn(|index| self.argument(index));
+        let mut arguments = self.arguments();
         arguments[index] = value;
         self.set_arguments(arguments);
     }
@@ -91,13 +104,21 @@ impl Registers {
         (self.0.rax as u32, self.0.rcx as u32)
     }
 
-    /// Sets `eax`, `ebx`, `ecx` and `edx`. `None` leaves a register unchanged.
-    pub(crate) fn set_outputs(&mut self, values: [Option<u32>; 4]) {
+    /// Sets the outputs of `cpuid`: `eax`, `ebx`, `ecx` and `edx`.
+    pub(crate) fn set_cpuid_outputs(&mut self, outputs: [u32; 4]) {
         let raw = &mut self.0;
-        let registers = [&mut raw.rax, &mut raw.rbx, &mut raw.rcx, &mut raw.rdx];
-        for (register, value) in registers.into_iter().zip(values) {
-            *register = value.map_or(*register, u64::from);
-        }
+        [raw.rax, raw.rbx, raw.rcx, raw.rdx] = outputs.map(u64::from);
+    }
+
+    /// Sets the output of `rdtsc`: `edx:eax`.
+    pub(crate) fn set_timestamp(&mut self, cycles: u64) {
+        self.0.rax = cycles & u64::from(u32::MAX);
+        self.0.rdx = cycles >> 32;
+    }
+
+    /// Sets the additional output of `rdtscp`: `ecx`.
+    pub(crate) fn set_processor_id(&mut self, id: u32) {
+        self.0.rcx = id.into();
     }
 
     /// Returns the address of the next instruction.
@@ -105,16 +126,21 @@ impl Registers {
         self.0.rip
     }
 
-    pub(crate) fn set_instruction_pointer(&mut self, address: u64) {
-        self.0.rip = address;
+    pub(crate) fn skip_instruction(&mut self, length: usize) {
+        self.0.rip += length as u64;
+    }
+
+    /// Makes the kernel skip the current system call, and leave `result` in `rax`.
+    pub(crate) fn skip_syscall(&mut self, result: i64) {
+        self.set_syscall_number(-1);
+        self.set_result(result);
     }
 
     /// Rewinds to the `syscall` instruction, so that the thread executes system call `number`
     /// again.
     pub(crate) fn rewind_syscall(&mut self, number: i64) {
         const SYSCALL_INSTRUCTION_LEN: u64 = 2;
-        self.set_syscall_number(-1);
-        self.set_result(number);
+        self.skip_syscall(number);
         self.0.rip -= SYSCALL_INSTRUCTION_LEN;
     }
 
@@ -152,19 +178,24 @@ pub(crate) enum StopReason {
 }
 
 fn decode(status: c_int) -> StopReason {
+    /// The signal of a syscall-stop with `PTRACE_O_TRACESYSGOOD`.
+    const SYSCALL_TRAP: c_int = libc::SIGTRAP | 0x80;
+
     if libc::WIFEXITED(status) {
         return StopReason::Exited(Exit::Code(libc::WEXITSTATUS(status)));
     }
     if libc::WIFSIGNALED(status) {
         return StopReason::Exited(Exit::Signal(libc::WTERMSIG(status)));
     }
-    match (status >> 16, libc::WSTOPSIG(status)) {
+
+    let ptrace_event = status >> 16;
+    match (ptrace_event, libc::WSTOPSIG(status)) {
         (libc::PTRACE_EVENT_SECCOMP, _) => StopReason::SyscallEntry,
         (libc::PTRACE_EVENT_CLONE | libc::PTRACE_EVENT_FORK, _) => StopReason::Clone,
         (libc::PTRACE_EVENT_VFORK, _) => StopReason::Vfork,
         (libc::PTRACE_EVENT_VFORK_DONE, _) => StopReason::VforkDone,
         (libc::PTRACE_EVENT_EXEC, _) => StopReason::Exec,
-        (0, signal) if signal == libc::SIGTRAP | 0x80 => StopReason::SyscallExit,
+        (0, SYSCALL_TRAP) => StopReason::SyscallExit,
         (0, signal) => StopReason::Signal(signal),
         (_, libc::SIGSTOP | libc::SIGTSTP | libc::SIGTTIN | libc::SIGTTOU) => StopReason::GroupStop,
         _ => StopReason::Interrupted,
@@ -208,14 +239,14 @@ fn waitpid(tid: Tid, flags: c_int) -> Option<(Tid, StopReason)> {
     (pid > 0).then(|| (pid, decode(status)))
 }
 
-/// Makes a ptrace request that nix does not cover. Returns `true` on success.
+/// Makes a ptrace request that nix does not cover. It has no effect if the thread has died.
 ///
 /// # Safety
 /// If `request` treats `address` or `data` as a pointer into this process, it must point to a
 /// buffer of the size that `request` needs.
-unsafe fn request(request: libc::c_uint, tid: Tid, address: usize, data: usize) -> bool {
+unsafe fn request(request: libc::c_uint, tid: Tid, address: usize, data: usize) {
     // SAFETY: the caller guarantees that any pointer is valid.
-    unsafe { libc::ptrace(request, tid, address, data) != -1 }
+    unsafe { libc::ptrace(request, tid, address, data) };
 }
 
 /// Attaches to a process with `PTRACE_SEIZE`. The kernel kills it when the calling thread exits.
@@ -242,33 +273,52 @@ pub(crate) enum Until {
     Step,
 }
 
-/// Resumes a stopped thread, and delivers `signal` unless it is 0. Returns `false` if it has died.
-pub(crate) fn resume(tid: Tid, until: Until, signal: i32) -> bool {
+/// Resumes a stopped thread. A signal at which the thread has stopped is discarded.
+pub(crate) fn resume(tid: Tid, until: Until) {
     let kind = match until {
         Until::Event => libc::PTRACE_CONT,
         Until::SyscallExit => libc::PTRACE_SYSCALL,
         Until::Step => libc::PTRACE_SINGLESTEP,
     };
     // SAFETY: these requests take no pointers.
-    unsafe { request(kind, tid, 0, signal as usize) }
+    unsafe { request(kind, tid, 0, 0) };
 }
 
-/// Sets a hardware breakpoint in a stopped thread, which raises SIGTRAP. Address 0 clears it.
-pub(crate) fn set_breakpoint(tid: Tid, address: u64) {
-    let set_debug_register = |index: usize, value: u64| {
-        let offset = offset_of!(libc::user, u_debugreg) + index * size_of::<c_long>();
-        _ = ptrace::write_user(
-            Pid::from_raw(tid),
-            offset as AddressType,
-            value.cast_signed(),
-        );
-    };
-    // DR0 holds the address of the breakpoint, and DR7 enables it.
-    set_debug_register(7, 0);
-    if address != 0 {
-        set_debug_register(0, address);
-        set_debug_register(7, 1);
+/// Delivers `signal` to a thread that has stopped at it, and resumes the thread.
+pub(crate) fn resume_with_signal(tid: Tid, signal: c_int) {
+    // SAFETY: the request takes no pointers.
+    unsafe { request(libc::PTRACE_CONT, tid, 0, signal as usize) };
+}
+
+/// Lets a stopped thread execute one instruction.
+///
+/// # Errors
+/// Returns the stop reason if the thread stops for any reason other than the single step.
+pub(crate) fn step(tid: Tid) -> Result<(), StopReason> {
+    resume(tid, Until::Step);
+    match wait_for_thread(tid) {
+        StopReason::Signal(libc::SIGTRAP) => Ok(()),
+        event => Err(event),
     }
+}
+
+/// Sets or clears the hardware breakpoint of a stopped thread, which raises SIGTRAP.
+pub(crate) fn set_breakpoint(tid: Tid, address: Option<u64>) {
+    // DR0 holds the address of the breakpoint, and DR7 enables it.
+    set_debug_register(tid, 7, 0);
+    if let Some(address) = address {
+        set_debug_register(tid, 0, address);
+        set_debug_register(tid, 7, 1);
+    }
+}
+
+fn set_debug_register(tid: Tid, index: usize, value: u64) {
+    let offset = offset_of!(libc::user, u_debugreg) + index * size_of::<c_long>();
+    _ = ptrace::write_user(
+        Pid::from_raw(tid),
+        offset as AddressType,
+        value.cast_signed(),
+    );
 }
 
 /// Stops a running or sleeping thread. [`wait`] then reports [`StopReason::Interrupted`].
@@ -301,9 +351,11 @@ pub(crate) fn fp_registers(tid: Tid) -> FpRegisters {
 
 /// Returns a thread's registers, or zeros if the thread has died.
 pub(crate) fn registers(tid: Tid) -> Registers {
-    // SAFETY: `user_regs_struct` contains only integers, so all-zero bytes are a valid value.
-    let zeros = |_| unsafe { std::mem::zeroed() };
-    Registers(ptrace::getregs(Pid::from_raw(tid)).unwrap_or_else(zeros))
+    match ptrace::getregs(Pid::from_raw(tid)) {
+        Ok(registers) => Registers(registers),
+        // SAFETY: `user_regs_struct` contains only integers, so all-zero bytes are a valid value.
+        Err(_) => Registers(unsafe { std::mem::zeroed() }),
+    }
 }
 
 pub(crate) fn set_registers(tid: Tid, registers: &Registers) {
@@ -312,8 +364,11 @@ pub(crate) fn set_registers(tid: Tid, registers: &Registers) {
 
 /// Reads a thread's memory. Returns `false` if part of the range is not mapped.
 pub(crate) fn read(tid: Tid, address: u64, buffer: &mut [u8]) -> bool {
-    let (base, len) = (address as usize, buffer.len());
-    let remote = [RemoteIoVec { base, len }];
+    let len = buffer.len();
+    let remote = [RemoteIoVec {
+        base: address as usize,
+        len,
+    }];
     let result = uio::process_vm_readv(Pid::from_raw(tid), &mut [IoSliceMut::new(buffer)], &remote);
     match result {
         Err(Errno::EPERM | Errno::ENOSYS) => open_memory(tid)
@@ -325,8 +380,11 @@ pub(crate) fn read(tid: Tid, address: u64, buffer: &mut [u8]) -> bool {
 
 /// Writes to a thread's memory. Returns `false` if part of the range is not writable.
 pub(crate) fn write(tid: Tid, address: u64, source: &[u8]) -> bool {
-    let (base, len) = (address as usize, source.len());
-    let remote = [RemoteIoVec { base, len }];
+    let len = source.len();
+    let remote = [RemoteIoVec {
+        base: address as usize,
+        len,
+    }];
     match uio::process_vm_writev(Pid::from_raw(tid), &[IoSlice::new(source)], &remote) {
         Err(Errno::EPERM | Errno::ENOSYS) => open_memory(tid)
             .and_then(|memory| memory.write_all_at(source, address))
@@ -344,17 +402,22 @@ fn open_memory(tid: Tid) -> io::Result<File> {
 
 /// Writes to a thread's memory with `PTRACE_POKEDATA`, which also works on read-only pages.
 pub(crate) fn patch(tid: Tid, address: u64, bytes: &[u8]) {
-    const WORD: u64 = size_of::<c_long>() as u64;
-    let start = address - address % WORD;
-    let mut words =
-        vec![0; ((address + bytes.len() as u64 - start).div_ceil(WORD) * WORD) as usize];
-    read(tid, start, &mut words);
-    let offset = (address - start) as usize;
-    words[offset..offset + bytes.len()].copy_from_slice(bytes);
-    for (index, word) in words.chunks_exact(WORD as usize).enumerate() {
-        let word = c_long::from_le_bytes(word.try_into().expect("the chunk is one word long"));
-        let address = start + index as u64 * WORD;
-        _ = ptrace::write(Pid::from_raw(tid), address as AddressType, word);
+    const WORD: usize = size_of::<c_long>();
+
+    // The request writes whole words, so the bytes around the patch must be read first.
+    let offset = address as usize % WORD;
+    let start = address - offset as u64;
+    let mut region = vec![0; (offset + bytes.len()).next_multiple_of(WORD)];
+    read(tid, start, &mut region);
+    region[offset..offset + bytes.len()].copy_from_slice(bytes);
+
+    let (words, _) = region.as_chunks::<WORD>();
+    for (target, &word) in (start..).step_by(WORD).zip(words) {
+        _ = ptrace::write(
+            Pid::from_raw(tid),
+            target as AddressType,
+            c_long::from_le_bytes(word),
+        );
     }
 }
 
@@ -436,26 +499,37 @@ pub(crate) fn unsent_bytes(socket: &OwnedFd) -> c_int {
 }
 
 /// Returns the next range of a sparse file that contains data.
-pub(crate) fn next_data(file: &File, source: u64) -> Option<std::ops::Range<u64>> {
-    let start = rustix::fs::seek(file, SeekFrom::Data(source)).ok()?;
+pub(crate) fn next_data(file: &File, offset: u64) -> Option<std::ops::Range<u64>> {
+    let start = rustix::fs::seek(file, SeekFrom::Data(offset)).ok()?;
     Some(start..rustix::fs::seek(file, SeekFrom::Hole(start)).ok()?)
 }
 
-/// Makes a timerfd expire immediately, or disarms it.
-pub(crate) fn set_timerfd_expired(timer: &OwnedFd, expired: bool) {
-    let nanos = |tv_nsec| Timespec { tv_sec: 0, tv_nsec };
-    let time = Itimerspec {
-        it_interval: nanos(0),
-        it_value: nanos(expired.into()),
+/// Disarms a timerfd, and discards its expirations.
+pub(crate) fn disarm_timerfd(timer: &OwnedFd) {
+    set_timerfd(timer, 0);
+}
+
+/// Makes a timerfd readable.
+pub(crate) fn expire_timerfd(timer: &OwnedFd) {
+    const TIMEOUT: Timespec = Timespec {
+        tv_sec: 0,
+        tv_nsec: 100_000_000,
     };
-    _ = rustix::time::timerfd_settime(timer, TimerfdTimerFlags::empty(), &time);
-    if expired {
-        // Wait until the kernel has actually expired the 1 ns timer.
-        _ = poll(
-            &mut [PollFd::new(timer, PollFlags::IN)],
-            Some(&nanos(100_000_000)),
-        );
-    }
+
+    // Even a timer of 1 ns expires only when the kernel gets to it.
+    set_timerfd(timer, 1);
+    _ = poll(&mut [PollFd::new(timer, PollFlags::IN)], Some(&TIMEOUT));
+}
+
+fn set_timerfd(timer: &OwnedFd, nanos: i64) {
+    let setting = Itimerspec {
+        it_interval: Timespec::default(),
+        it_value: Timespec {
+            tv_sec: 0,
+            tv_nsec: nanos,
+        },
+    };
+    _ = rustix::time::timerfd_settime(timer, TimerfdTimerFlags::empty(), &setting);
 }
 
 /// Sends a signal to a process, or to one of its threads.
@@ -469,7 +543,7 @@ pub(crate) fn signal(process: Tid, thread: Option<Tid>, signal: i32) {
     }
 }
 
-/// Sets the CPU affinity of a thread, which its future children inherit. TID 0 is the caller.
+/// Sets the CPU affinity of a thread, which its future children inherit.
 pub(crate) fn set_affinity(tid: Tid, cpus: &[usize]) {
     let mut set = CpuSet::new();
     if cpus.iter().try_for_each(|&cpu| set.set(cpu)).is_ok() {
@@ -484,7 +558,7 @@ pub(crate) fn current_cpu() -> usize {
 
 /// Returns the CPUs in the calling thread's affinity mask.
 pub(crate) fn allowed_cpus() -> Vec<usize> {
-    let set = sched::sched_getaffinity(Pid::from_raw(0)).unwrap_or_default();
+    let set = sched::sched_getaffinity(Pid::from_raw(CALLING_THREAD)).unwrap_or_default();
     (0..CpuSet::count())
         .filter(|&cpu| set.is_set(cpu) == Ok(true))
         .collect()
@@ -500,42 +574,56 @@ pub(crate) struct Watchdog(libc::timer_t);
 
 impl Watchdog {
     pub(crate) fn new() -> io::Result<Watchdog> {
-        extern "C" fn record_tick(_signal: c_int) {
-            HAS_TICKED.with(|flag| flag.store(true, Ordering::Relaxed));
-        }
         const PERIOD: libc::timespec = libc::timespec {
             tv_sec: 0,
-            tv_nsec: 10_000_000,
+            tv_nsec: TICK_PERIOD as i64,
         };
-        // SAFETY: all-zero bytes are valid for `sigaction` and `sigevent`, and every pointer is
-        // null where permitted or refers to a live local. The handler only sets an atomic flag,
-        // and no other code uses `SIGRTMAX`.
-        unsafe {
-            let signal = libc::SIGRTMAX();
-            let mut action: libc::sigaction = std::mem::zeroed();
-            action.sa_sigaction = record_tick as extern "C" fn(c_int) as usize;
-            libc::sigaction(signal, &raw const action, std::ptr::null_mut());
+        const SETTING: libc::itimerspec = libc::itimerspec {
+            it_interval: PERIOD,
+            it_value: PERIOD,
+        };
+
+        let signal = libc::SIGRTMAX();
+        install_tick_handler(signal);
+
+        // SAFETY: all-zero bytes are valid for `sigevent`, and `gettid` has no preconditions.
+        let mut event = unsafe {
             let mut event: libc::sigevent = std::mem::zeroed();
-            event.sigev_notify = libc::SIGEV_THREAD_ID;
-            event.sigev_signo = signal;
             event.sigev_notify_thread_id = libc::gettid();
-            let mut timer: libc::timer_t = std::ptr::null_mut();
-            let clock = libc::CLOCK_MONOTONIC;
-            if libc::timer_create(clock, &raw mut event, &raw mut timer) != 0 {
-                return Err(io::Error::last_os_error());
-            }
-            let time = libc::itimerspec {
-                it_interval: PERIOD,
-                it_value: PERIOD,
-            };
-            libc::timer_settime(timer, 0, &raw const time, std::ptr::null_mut());
-            Ok(Watchdog(timer))
+            event
+        };
+        event.sigev_notify = libc::SIGEV_THREAD_ID;
+        event.sigev_signo = signal;
+
+        let mut timer: libc::timer_t = std::ptr::null_mut();
+        // SAFETY: both pointers refer to live locals.
+        if unsafe { libc::timer_create(libc::CLOCK_MONOTONIC, &raw mut event, &raw mut timer) } != 0
+        {
+            return Err(io::Error::last_os_error());
         }
+        // SAFETY: the timer exists, and the pointer for the old setting may be null.
+        unsafe { libc::timer_settime(timer, 0, &SETTING, std::ptr::null_mut()) };
+        Ok(Watchdog(timer))
     }
 
     /// Returns `true` if the timer has expired since the previous call.
     pub(crate) fn take_tick(&self) -> bool {
         HAS_TICKED.with(|flag| flag.swap(false, Ordering::Relaxed))
+    }
+}
+
+/// Installs a handler without `SA_RESTART`, so that `signal` makes `waitpid` fail with `EINTR`.
+fn install_tick_handler(signal: c_int) {
+    extern "C" fn record_tick(_signal: c_int) {
+        HAS_TICKED.with(|flag| flag.store(true, Ordering::Relaxed));
+    }
+
+    // SAFETY: all-zero bytes are valid for `sigaction`, and the pointer for the old action may be
+    // null. The handler only sets an atomic flag, and no other code uses the signal.
+    unsafe {
+        let mut action: libc::sigaction = std::mem::zeroed();
+        action.sa_sigaction = record_tick as extern "C" fn(c_int) as usize;
+        libc::sigaction(signal, &raw const action, std::ptr::null_mut());
     }
 }
 
@@ -567,7 +655,7 @@ pub(crate) fn cpuid(leaf: u32, subleaf: u32) -> [u32; 4] {
 pub(crate) struct SharedPage(*mut AtomicU64);
 
 impl SharedPage {
-    pub(crate) const SIZE: usize = 4096;
+    pub(crate) const SIZE: usize = PAGE_SIZE as usize;
 
     /// Maps the first page of `file`.
     pub(crate) fn map(file: &impl AsRawFd) -> io::Result<SharedPage> {

@@ -7,16 +7,21 @@
 //!     └──────────────── wakeup ───────────────┘
 //! ```
 
+use std::cell::OnceCell;
+use std::collections::BTreeMap;
+use std::num::NonZeroU64;
+use std::ops::{Index, IndexMut};
 use std::os::fd::OwnedFd;
 use std::rc::Rc;
 
-use crate::system::calls::{Call, DiskEffect};
-use crate::system::clock::Deadline;
+use crate::system::call::{Call, ThreadId};
+use crate::system::clock::{Deadline, MILLISECOND};
+use crate::system::disk::DiskEffect;
 use crate::system::spin_loop::SpinLoop;
-use crate::system::sys::{Registers, StopReason, Tid};
+use crate::system::sys::{self, Registers, StopReason, Tid};
 
-/// A thread identifier that is assigned in creation order. Unlike a TID, it is deterministic.
-pub(crate) type ThreadId = u64;
+/// The retry interval in nanoseconds for conditions of which the tracer is not notified.
+pub(crate) const RETRY_INTERVAL: u64 = MILLISECOND;
 
 pub(crate) struct Thread {
     pub(crate) tid: Tid,
@@ -27,25 +32,208 @@ pub(crate) struct Thread {
     /// The identifier of the thread's address space.
     pub(crate) space: u64,
     pub(crate) state: ThreadState,
-    /// The most recent system call, and the work to do when it returns.
-    pub(crate) call: Option<(Call, Option<Continuation>)>,
-    /// The `CLONE_CHILD_CLEARTID` address, on which a joining thread waits. 0 if there is none.
-    pub(crate) clear_child_tid: u64,
+    /// The `CLONE_CHILD_CLEARTID` address, on which a joining thread waits.
+    pub(crate) clear_child_tid: Option<NonZeroU64>,
+    /// The address of the [explorer](crate::system::explore)'s breakpoint in this thread.
+    pub(crate) breakpoint: Option<u64>,
+
+    /// The most recent system call.
+    pub(crate) call: Option<Call>,
+    /// The work to do when `call` returns.
+    pub(crate) continuation: Option<Continuation>,
     /// The number of bytes written so far of a write that was split into chunks.
     pub(crate) written: u64,
     /// The number of system calls in the current time slice.
     pub(crate) slice_syscalls: u32,
-    /// The address of the [explorer](crate::system::explore)'s breakpoint in this thread, or 0.
-    pub(crate) breakpoint: u64,
+
     /// The number of consecutive preemptions without any other ptrace stop.
     pub(crate) preemptions: u32,
     /// CPU time in nanoseconds at the watchdog's last sample.
     pub(crate) cpu_time: u64,
-    /// The spin loop in which the thread is parked. `spin_count` is the number detected so far.
+    /// The spin loop in which the thread is parked.
     pub(crate) spin_loop: Option<SpinLoop>,
+    /// The number of spin loops that were detected so far.
     pub(crate) spin_count: u32,
     /// `true` if spin loop detection has found no loop since the last ptrace stop.
     pub(crate) is_computing: bool,
+}
+
+impl Thread {
+    pub(crate) fn new(tid: Tid, process: Tid, pidfd: Rc<OwnedFd>, node: usize, space: u64) -> Self {
+        Thread {
+            tid,
+            process,
+            pidfd,
+            node,
+            space,
+            state: ThreadState::Running,
+            clear_child_tid: None,
+            breakpoint: None,
+            call: None,
+            continuation: None,
+            written: 0,
+            slice_syscalls: 0,
+            preemptions: 0,
+            cpu_time: 0,
+            spin_loop: None,
+            spin_count: 0,
+            is_computing: false,
+        }
+    }
+
+    /// Returns `true` for the thread group leader, whose TID is the PID of its process.
+    pub(crate) fn is_leader(&self) -> bool {
+        self.tid == self.process
+    }
+
+    pub(crate) fn is_exiting(&self) -> bool {
+        matches!(self.state, ThreadState::Exiting)
+    }
+
+    /// Records the system call in which the thread is stopped, without a continuation.
+    pub(crate) fn enter_call(&mut self, call: Call) {
+        self.call = Some(call);
+        self.continuation = None;
+    }
+
+    /// Returns the system call of a thread that is stopped in one.
+    pub(crate) fn current_call(&self) -> &Call {
+        self.call.as_ref().expect("the thread is in a system call")
+    }
+
+    /// Records the `result` of one chunk of a write of `length` bytes. Returns the result of the
+    /// whole write, or `None` if another chunk must follow.
+    pub(crate) fn record_chunk(&mut self, result: i64, length: u64) -> Option<i64> {
+        if result > 0 {
+            self.written += result.cast_unsigned();
+            if self.written < length {
+                return None;
+            }
+        }
+
+        // An error is reported only if nothing was written before it.
+        let written = std::mem::take(&mut self.written).cast_signed();
+        Some(if written > 0 { written } else { result })
+    }
+
+    /// Discards what referred to the previous program.
+    pub(crate) fn reset_after_exec(&mut self, space: u64) {
+        self.space = space;
+        self.clear_child_tid = None;
+        self.breakpoint = None;
+        self.call = None;
+        self.continuation = None;
+    }
+}
+
+/// The threads of all nodes, in creation order. Indexing panics for a thread that has exited.
+#[derive(Default)]
+pub(crate) struct Threads(BTreeMap<ThreadId, Thread>);
+
+/// A thread in the state [`ThreadState::Waiting`].
+pub(crate) struct BlockedThread<'a> {
+    pub(crate) id: ThreadId,
+    pub(crate) thread: &'a Thread,
+    pub(crate) wait: &'a Wait,
+    pub(crate) deadline: Deadline,
+}
+
+impl Threads {
+    pub(crate) fn get(&self, id: ThreadId) -> Option<&Thread> {
+        self.0.get(&id)
+    }
+
+    pub(crate) fn get_mut(&mut self, id: ThreadId) -> Option<&mut Thread> {
+        self.0.get_mut(&id)
+    }
+
+    pub(crate) fn insert(&mut self, id: ThreadId, thread: Thread) {
+        self.0.insert(id, thread);
+    }
+
+    pub(crate) fn remove(&mut self, id: ThreadId) -> Thread {
+        self.0.remove(&id).expect("the thread is traced")
+    }
+
+    pub(crate) fn retain(&mut self, keep: impl Fn(ThreadId, &Thread) -> bool) {
+        self.0.retain(|&id, thread| keep(id, thread));
+    }
+
+    pub(crate) fn find(&self, matches: impl Fn(&Thread) -> bool) -> Option<ThreadId> {
+        let (&id, _) = self.0.iter().find(|(_, thread)| matches(thread))?;
+        Some(id)
+    }
+
+    pub(crate) fn values(&self) -> impl Iterator<Item = &Thread> {
+        self.0.values()
+    }
+
+    pub(crate) fn of_node(&self, node: usize) -> impl Iterator<Item = &Thread> {
+        self.values().filter(move |thread| thread.node == node)
+    }
+
+    /// Iterates over the blocked threads of a node.
+    pub(crate) fn blocked(&self, node: usize) -> impl Iterator<Item = BlockedThread<'_>> {
+        self.0
+            .iter()
+            .filter_map(move |(&id, thread)| match &thread.state {
+                ThreadState::Waiting(wait, deadline) if thread.node == node => {
+                    Some(BlockedThread {
+                        id,
+                        thread,
+                        wait,
+                        deadline: *deadline,
+                    })
+                }
+                _ => None,
+            })
+    }
+
+    /// Marks all threads of a process as exiting. The scheduler waits for them before it continues.
+    pub(crate) fn mark_exiting(&mut self, process: Tid) {
+        for thread in self.0.values_mut() {
+            if thread.process == process {
+                thread.state = ThreadState::Exiting;
+            }
+        }
+    }
+
+    /// Returns the system call at whose entry a thread is stopped.
+    pub(crate) fn read_call(&self, id: ThreadId) -> Call {
+        let thread = &self[id];
+        Call {
+            thread: id,
+            tid: thread.tid,
+            process: thread.process,
+            node: thread.node,
+            registers: sys::registers(thread.tid),
+            pidfd: Rc::clone(&thread.pidfd),
+            disk_handling: OnceCell::new(),
+        }
+    }
+}
+
+impl Index<ThreadId> for Threads {
+    type Output = Thread;
+
+    fn index(&self, id: ThreadId) -> &Thread {
+        self.get(id).expect("the thread is traced")
+    }
+}
+
+impl IndexMut<ThreadId> for Threads {
+    fn index_mut(&mut self, id: ThreadId) -> &mut Thread {
+        self.get_mut(id).expect("the thread is traced")
+    }
+}
+
+/// The state of the running thread after the tracer has handled one of its stops.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Flow {
+    /// The thread was resumed, and the tracer must wait for its next stop.
+    Running,
+    /// The thread has blocked, yielded or exited.
+    Descheduled,
 }
 
 pub(crate) enum ThreadState {
@@ -78,13 +266,23 @@ pub(crate) enum Resume {
     Event(StopReason),
 }
 
+impl Resume {
+    /// Skips the system call, which fails with `errno`.
+    pub(crate) fn fail(errno: i32) -> Resume {
+        Resume::Return(-i64::from(errno))
+    }
+}
+
 /// The event for which a blocked thread waits.
 pub(crate) enum Wait {
     Time,
     Futex,
     Files(PolledFiles),
-    /// A signal that is not blocked by the given mask, or by the thread's own mask if `None`.
-    Signal(Option<u64>),
+    /// A signal that is not blocked.
+    Signal {
+        /// The signal mask during the wait, or `None` for the thread's own mask.
+        blocked: Option<u64>,
+    },
     Child,
     /// The latency of a disk call. A signal does not interrupt it.
     Disk(DiskEffect),
@@ -94,12 +292,46 @@ pub(crate) enum Wait {
     Retry(Resume),
 }
 
+/// A file descriptor of a thread, and the `POLL*` events for which the thread waits on it.
+#[derive(Clone, Copy)]
+pub(crate) struct Interest {
+    pub(crate) fd: i32,
+    pub(crate) events: i16,
+}
+
+impl Interest {
+    pub(crate) fn readable(fd: i32) -> Interest {
+        Interest {
+            fd,
+            events: libc::POLLIN,
+        }
+    }
+
+    pub(crate) fn writable(fd: i32) -> Interest {
+        Interest {
+            fd,
+            events: libc::POLLOUT,
+        }
+    }
+}
+
 /// The file descriptors on which a thread waits, and the buffers to clear on a timeout.
 pub(crate) struct PolledFiles {
-    pub(crate) interests: Vec<(i32, i16)>,
-    /// The tracer's duplicates. `None` if `pidfd_getfd` is denied or a file descriptor is invalid.
-    pub(crate) duplicates: Option<Vec<(OwnedFd, i16)>>,
+    pub(crate) interests: Vec<Interest>,
+    /// The tracer's duplicate for each interest. `None` if `pidfd_getfd` is denied or a file
+    /// descriptor is invalid.
+    pub(crate) duplicates: Option<Vec<OwnedFd>>,
     pub(crate) results: ReadinessBuffers,
+}
+
+impl PolledFiles {
+    /// Returns `revents` for each interest without blocking, or `None` if there are no duplicates.
+    pub(crate) fn poll(&self) -> Option<Vec<u16>> {
+        let events = self.interests.iter().map(|interest| interest.events);
+        Some(sys::poll_ready(
+            self.duplicates.as_ref()?.iter().zip(events),
+        ))
+    }
 }
 
 /// The buffers in which a system call reports ready file descriptors.
@@ -112,7 +344,8 @@ pub(crate) enum ReadinessBuffers {
         count: usize,
     },
     Select {
-        sets: [u64; 3],
+        /// The addresses of the sets for reading, writing and exceptions.
+        sets: [Option<u64>; 3],
         count: usize,
     },
 }
@@ -133,6 +366,13 @@ pub(crate) enum CallAction {
     Yield,
     /// Lets a thread group leader exit, which `waitpid` will not report.
     ExitLeader,
+}
+
+impl CallAction {
+    /// Skips the system call, which fails with `errno`.
+    pub(crate) fn fail(errno: i32) -> CallAction {
+        CallAction::Return(-i64::from(errno))
+    }
 }
 
 /// The work to do when a system call returns.

@@ -1,6 +1,42 @@
 //! The armed timers of a node's processes.
 
+use std::os::fd::OwnedFd;
+
 use crate::system::clock::{Clock, Deadline};
+use crate::system::sys::Tid;
+
+/// The effect of a timer's expiration.
+pub(crate) enum TimerAction {
+    /// Makes a timerfd readable.
+    Timerfd(OwnedFd),
+    Signal(Notification),
+    /// Has no effect. The program polls the timer.
+    Nothing,
+}
+
+/// A signal for a timer's process.
+#[derive(Clone, Copy)]
+pub(crate) struct Notification {
+    /// The thread that receives the signal, or `None` for any thread.
+    pub(crate) thread: Option<Tid>,
+    pub(crate) signal: i32,
+}
+
+impl Notification {
+    pub(crate) fn to_process(signal: i32) -> Notification {
+        Notification {
+            thread: None,
+            signal,
+        }
+    }
+}
+
+/// The arguments of `timer_create`, which apply whenever the timer is armed.
+#[derive(Clone, Copy)]
+pub(crate) struct PosixTimer {
+    pub(crate) clock: libc::clockid_t,
+    pub(crate) notification: Option<Notification>,
+}
 
 /// The identity of a timer: its process, and its id within that process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,6 +73,10 @@ impl<A> Timers<A> {
         Timers(Vec::new())
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     pub(crate) fn get(&self, key: TimerKey) -> Option<&KernelTimer<A>> {
         self.0.iter().find(|timer| timer.key == key)
     }
@@ -60,6 +100,7 @@ impl<A> Timers<A> {
         self.0.retain(|timer| timer.key.process != process);
     }
 
+    /// Returns the run time at which the first timer expires.
     pub(crate) fn next_expiration(&self, clock: &Clock) -> Option<u64> {
         self.0
             .iter()
@@ -77,9 +118,13 @@ impl<A> Timers<A> {
                 return true;
             };
             fire(timer.key, &timer.action);
-            let periods = overdue.checked_div(timer.interval);
-            timer.deadline.time += periods.map_or(0, |missed| (missed + 1) * timer.interval);
-            timer.interval > 0
+
+            let Some(missed_periods) = overdue.checked_div(timer.interval) else {
+                // A one-shot timer.
+                return false;
+            };
+            timer.deadline.time += (missed_periods + 1) * timer.interval;
+            true
         });
     }
 }

@@ -7,11 +7,12 @@
 
 use std::arch::global_asm;
 
-use crate::system::sys::vdso;
+use crate::system::elf::dynamic_symbols;
+use crate::system::sys::{PAGE_SIZE, vdso};
 
 /// The address of the clock page in every tracee. The code page follows it.
 pub(crate) const DATA_ADDRESS: u64 = 0x6f00_0000_0000;
-pub(crate) const CODE_ADDRESS: u64 = DATA_ADDRESS + 0x1000;
+pub(crate) const CODE_ADDRESS: u64 = DATA_ADDRESS + PAGE_SIZE;
 
 /// The indices of the 64-bit words in the clock page.
 pub(crate) const BASE: usize = 0;
@@ -138,14 +139,21 @@ type Function = extern "C" fn();
 
 /// Returns the machine code of the replacement functions.
 pub(crate) fn code() -> &'static [u8] {
-    let [start, end] =
-        [swelkie_clock_begin, swelkie_clock_end].map(|function: Function| function as usize);
+    let start = swelkie_clock_begin as Function as usize;
+    let end = swelkie_clock_end as Function as usize;
     // SAFETY: the labels enclose one `global_asm!` block, which is readable and never changes.
     unsafe { std::slice::from_raw_parts(start as *const u8, end - start) }
 }
 
-/// Returns the jumps that redirect the vDSO functions to their replacements, as `(offset, code)`.
-pub(crate) fn patches() -> Vec<(u64, Vec<u8>)> {
+/// Machine code to write over the start of a function in a library.
+pub(crate) struct Patch {
+    /// The offset of the function from the library's base address.
+    pub(crate) offset: u64,
+    pub(crate) code: Vec<u8>,
+}
+
+/// Returns the jumps that redirect the vDSO functions to their replacements.
+pub(crate) fn patches() -> Vec<Patch> {
     redirect(
         vdso(),
         &[
@@ -164,73 +172,36 @@ pub(crate) fn patches() -> Vec<(u64, Vec<u8>)> {
 pub(crate) const LIBSTDCXX: &str = "/libstdc++.so";
 
 /// Like [`patches`], but for the given contents of libstdc++.
-pub(crate) fn libstdcxx_patches(library: &[u8]) -> Vec<(u64, Vec<u8>)> {
+pub(crate) fn libstdcxx_patches(library: &[u8]) -> Vec<Patch> {
     let function = "_ZNSt13random_device9_M_getvalEv";
     redirect(library, &[(function, swelkie_random_device)])
 }
 
-fn redirect(library: &[u8], replacements: &[(&str, Function)]) -> Vec<(u64, Vec<u8>)> {
-    let start = swelkie_clock_begin as Function as usize;
-    let patch = |(name, offset): (&[u8], u64)| {
-        let (_, function) = replacements
+fn redirect(library: &[u8], replacements: &[(&str, Function)]) -> Vec<Patch> {
+    let mut patches = Vec::new();
+    for symbol in dynamic_symbols(library) {
+        let replacement = replacements
             .iter()
-            .find(|(symbol, _)| symbol.as_bytes() == name)?;
-        let target = CODE_ADDRESS + (*function as usize - start) as u64;
-        let mut jump = vec![0x48, 0xb8]; // movabs rax, target
-        jump.extend(target.to_le_bytes());
-        jump.extend([0xff, 0xe0]); // jmp rax
-        Some((offset, jump))
-    };
-    dynamic_symbols(library)
-        .into_iter()
-        .filter_map(patch)
-        .collect()
-}
-
-/// Returns the names and offsets of the dynamic symbols that an ELF library defines. Assumes that
-/// file offsets equal load offsets.
-fn dynamic_symbols(elf: &[u8]) -> Vec<(&[u8], u64)> {
-    let read_int = |offset: usize, bytes: usize| {
-        let mut word = [0; 8];
-        word[..bytes].copy_from_slice(&elf[offset..offset + bytes]);
-        u64::from_le_bytes(word) as usize
-    };
-    if elf.is_empty() {
-        return Vec::new();
-    }
-    let (mut load, mut dynamic) = (None, 0);
-    for header in 0..read_int(56, 2) {
-        let offset = read_int(32, 8) + header * 56;
-        match read_int(offset, 4) {
-            1 => drop(load.get_or_insert(read_int(offset + 16, 8))),
-            2 => dynamic = read_int(offset + 8, 8),
-            _ => {}
+            .find(|(name, _)| name.as_bytes() == symbol.name);
+        if let Some(&(_, function)) = replacement {
+            patches.push(Patch {
+                offset: symbol.offset,
+                code: jump_to(function),
+            });
         }
     }
-    let load = load.unwrap_or(0);
-    let entry = |tag| {
-        let mut entries = (dynamic..)
-            .step_by(16)
-            .take_while(|&offset| read_int(offset, 8) != 0);
-        entries
-            .find(|&offset| read_int(offset, 8) == tag)
-            .map(|offset| read_int(offset + 8, 8) - load)
-    };
-    let (Some(string_table), Some(symbol_table)) = (entry(5), entry(6)) else {
-        return Vec::new();
-    };
-    // The string table directly follows the symbol table.
-    let symbol = |offset| {
-        let name = &elf[string_table + read_int(offset, 4)..];
-        let name = name.split(|&byte| byte == 0).next().unwrap_or_default();
-        (name, (read_int(offset + 8, 8) - load) as u64)
-    };
-    let defined = |offset: &usize| read_int(offset + 6, 2) != 0;
-    (symbol_table..string_table)
-        .step_by(24)
-        .filter(defined)
-        .map(symbol)
-        .collect()
+    patches
+}
+
+/// Returns machine code that jumps to a tracee's copy of a replacement function.
+fn jump_to(function: Function) -> Vec<u8> {
+    let offset = function as usize - swelkie_clock_begin as Function as usize;
+    let target = CODE_ADDRESS + offset as u64;
+
+    let mut jump = vec![0x48, 0xb8]; // movabs rax, target
+    jump.extend(target.to_le_bytes());
+    jump.extend([0xff, 0xe0]); // jmp rax
+    jump
 }
 
 #[cfg(test)]
@@ -241,7 +212,7 @@ mod tests {
     fn finds_and_patches_host_vdso() {
         let names: Vec<String> = dynamic_symbols(vdso())
             .into_iter()
-            .map(|(name, _)| String::from_utf8_lossy(name).into_owned())
+            .map(|symbol| String::from_utf8_lossy(symbol.name).into_owned())
             .collect();
         for name in ["__vdso_clock_gettime", "__vdso_gettimeofday", "__vdso_time"] {
             assert!(

@@ -1,73 +1,68 @@
 //! Wakes blocked threads on timeouts, signals and ready file descriptors.
 
-use crate::system::Tracer;
-use crate::system::calls::{self, TimerAction};
-use crate::system::node::VirtualHost;
-use crate::system::proc;
+use std::collections::BTreeMap;
+use std::mem::offset_of;
+
+use crate::system::call::ThreadId;
 use crate::system::sys::{self, StopReason, Tid};
-use crate::system::thread::{Continuation, ReadinessBuffers, Resume, ThreadId, ThreadState, Wait};
+use crate::system::thread::{Continuation, ReadinessBuffers, Resume, ThreadState, Wait};
+use crate::system::timers::TimerAction;
+use crate::system::{Tracer, calls, proc};
 
 impl Tracer {
     /// Handles the timeouts and timers of a node that have expired.
     pub(super) fn expire_deadlines(&mut self, node: usize) {
         let clock = &self.nodes[node].clock;
-        let mut expired: Vec<(u64, ThreadId)> = Vec::new();
-        for (&id, thread) in &self.threads {
-            if let ThreadState::Waiting(_, deadline) = thread.state
-                && thread.node == node
-                && clock.to_monotonic(deadline) <= clock.now()
-            {
-                expired.push((clock.to_monotonic(deadline), id));
-            }
-        }
+        let mut expired: Vec<(u64, ThreadId)> = self
+            .threads
+            .blocked(node)
+            .map(|blocked| (clock.to_monotonic(blocked.deadline), blocked.id))
+            .filter(|&(deadline, _)| deadline <= clock.now())
+            .collect();
         expired.sort_unstable();
         for (_, id) in expired {
             self.time_out(id);
         }
-        let VirtualHost {
-            clock,
-            timers,
-            signal_pending,
-            ..
-        } = &mut self.nodes[node];
-        timers.expire(clock, |key, action| match action {
-            TimerAction::Timerfd(timer) => sys::set_timerfd_expired(timer, true),
-            &TimerAction::Signal(thread, signal) => {
-                sys::signal(key.process, thread, signal);
-                *signal_pending = true;
+
+        let host = &mut self.nodes[node];
+        host.timers.expire(&host.clock, |key, action| match action {
+            TimerAction::Timerfd(timer) => sys::expire_timerfd(timer),
+            TimerAction::Signal(notification) => {
+                sys::signal(key.process, notification.thread, notification.signal);
+                host.signal_pending = true;
             }
+            TimerAction::Nothing => {}
         });
     }
 
     /// Wakes a thread whose deadline has been reached.
     fn time_out(&mut self, id: ThreadId) {
-        // The kernel's default timer slack, by which native timeouts are late.
+        /// The kernel's default timer slack in nanoseconds, by which native timeouts are late.
         const TIMER_SLACK: u64 = 50_000;
-        let thread = self.threads.get_mut(&id).expect("the thread is traced");
-        let ThreadState::Waiting(wait, _) =
-            std::mem::replace(&mut thread.state, ThreadState::Running)
-        else {
+
+        let thread = &mut self.threads[id];
+        let state = std::mem::replace(&mut thread.state, ThreadState::Running);
+        let ThreadState::Waiting(wait, _) = state else {
             unreachable!("only a blocked thread can time out");
         };
         if !matches!(wait, Wait::Disk(_)) {
             self.nodes[thread.node].clock.advance(TIMER_SLACK);
         }
+
         let resume = match wait {
             Wait::Disk(effect) => Resume::Disk(effect),
             Wait::Time => Resume::Return(0),
             Wait::Futex => {
                 self.futexes.remove(id);
-                Resume::Return(-i64::from(libc::ETIMEDOUT))
+                Resume::fail(libc::ETIMEDOUT)
             }
-            Wait::Signal(_) => Resume::Return(-i64::from(libc::EAGAIN)),
+            Wait::Signal { .. } => Resume::fail(libc::EAGAIN),
             Wait::Files(files) if matches!(files.results, ReadinessBuffers::Read) => {
-                Resume::Return(-i64::from(libc::EAGAIN))
+                Resume::fail(libc::EAGAIN)
             }
             Wait::Files(files) => {
                 clear_results(thread.tid, &files.results);
-                if let Some((call, _)) = &thread.call {
-                    calls::write_remaining_time(call, 0);
-                }
+                calls::write_remaining_time(thread.current_call(), 0);
                 Resume::Return(0)
             }
             Wait::Child | Wait::Memory => Resume::Run,
@@ -81,47 +76,55 @@ impl Tracer {
         if !std::mem::take(&mut self.nodes[node].signal_pending) {
             return false;
         }
-        let continued = self.wake_continued(node);
-        // A process-directed signal wakes only one thread.
-        let mut assigned: Vec<(Tid, u64)> = Vec::new();
-        let mut to_wake = Vec::new();
-        for (&id, thread) in &self.threads {
-            let ThreadState::Waiting(wait, _) = &thread.state else {
+
+        let has_continued = self.wake_continued(node);
+        let signaled = self.signaled_threads(node);
+        let has_signaled = !signaled.is_empty();
+        for (id, resume) in signaled {
+            self.futexes.remove(id);
+            let thread = &mut self.threads[id];
+            if let ThreadState::Waiting(_, deadline) = thread.state
+                && thread
+                    .call
+                    .as_ref()
+                    .is_some_and(calls::reports_remaining_time)
+            {
+                thread.continuation = Some(Continuation::RemainingTime(deadline));
+            }
+            self.make_ready(id, resume);
+        }
+        has_continued || has_signaled
+    }
+
+    /// Returns the blocked threads that a pending signal interrupts, and how each one resumes.
+    fn signaled_threads(&self, node: usize) -> Vec<(ThreadId, Resume)> {
+        // A process-directed signal wakes only one thread. These have been assigned, by process.
+        let mut assigned: BTreeMap<Tid, u64> = BTreeMap::new();
+        let mut signaled = Vec::new();
+
+        for blocked in self.threads.blocked(node) {
+            let thread = blocked.thread;
+            if self.nodes[node].stopped.contains_key(&thread.process) {
                 continue;
-            };
-            let (blocked, resume) = match wait {
-                Wait::Signal(blocked) => (*blocked, Resume::Run),
+            }
+            let (mask, resume) = match blocked.wait {
+                Wait::Signal { blocked } => (*blocked, Resume::Run),
                 // These threads are stopped at system call exit, and would restart the call.
                 Wait::Child | Wait::Retry(Resume::Restart) => (None, Resume::Interrupted),
                 Wait::Retry(_) | Wait::Disk(_) => continue,
                 // The kernel executes the call, and the pending signal interrupts it.
-                _ => (None, Resume::Run),
+                Wait::Time | Wait::Futex | Wait::Files(_) | Wait::Memory => (None, Resume::Run),
             };
-            if thread.node != node || self.nodes[node].stopped.contains_key(&thread.process) {
-                continue;
-            }
-            let signals = proc::signals(thread.tid, blocked);
-            let same_process = assigned.iter().filter(|entry| entry.0 == thread.process);
-            let shared =
-                signals.process_pending & !same_process.fold(0, |mask, entry| mask | entry.1);
-            if signals.thread_pending | shared != 0 {
-                assigned.push((thread.process, shared));
-                to_wake.push((id, resume));
+
+            let signals = proc::signals(thread.tid, mask);
+            let already_assigned = assigned.entry(thread.process).or_default();
+            let unassigned = signals.process_pending & !*already_assigned;
+            if signals.thread_pending != 0 || unassigned != 0 {
+                *already_assigned |= unassigned;
+                signaled.push((blocked.id, resume));
             }
         }
-        let woke_any = continued || !to_wake.is_empty();
-        for (id, resume) in to_wake {
-            self.futexes.remove(id);
-            let thread = self.threads.get_mut(&id).expect("the thread is traced");
-            if let (ThreadState::Waiting(_, deadline), Some((call, continuation))) =
-                (&thread.state, &mut thread.call)
-                && calls::reports_remaining_time(call)
-            {
-                *continuation = Some(Continuation::RemainingTime(*deadline));
-            }
-            self.make_ready(id, resume);
-        }
-        woke_any
+        signaled
     }
 
     /// Handles a nonblocking poll or a yield. First checks whether other threads have become
@@ -137,27 +140,23 @@ impl Tracer {
     pub(super) fn wake_ready_files(&mut self, node: usize) -> bool {
         /// The resolution of a `timeval` in nanoseconds. A timeout of 0 would count as idling.
         const MIN_TIMEOUT: u64 = 1_000;
-        let waiting = self
-            .threads
-            .iter()
-            .filter_map(|(&id, thread)| match &thread.state {
-                ThreadState::Waiting(Wait::Files(files), _) if thread.node == node => {
-                    let stopped = self.nodes[node].stopped.contains_key(&thread.process);
-                    (!stopped).then_some((id, thread.tid, files))
-                }
-                _ => None,
-            });
-        let ready = waiting.filter(|(_, tid, files)| self.is_ready(*tid, files));
-        let ready: Vec<ThreadId> = ready.map(|(id, ..)| id).collect();
-        for &id in &ready {
-            // The call starts over, so its timeout must be the time that is left.
-            let thread = &self.threads[&id];
-            if let (ThreadState::Waiting(_, deadline), Some((call, _))) =
-                (&thread.state, &thread.call)
+
+        let host = &self.nodes[node];
+        let mut ready = Vec::new();
+        for blocked in self.threads.blocked(node) {
+            let thread = blocked.thread;
+            if let Wait::Files(files) = blocked.wait
+                && !host.stopped.contains_key(&thread.process)
+                && self.is_ready(thread.tid, files)
             {
-                let remaining = self.nodes[node].clock.remaining(*deadline);
-                calls::write_remaining_time(call, remaining.max(MIN_TIMEOUT));
+                // The call starts over, so its timeout must be the time that is left.
+                let remaining = host.clock.remaining(blocked.deadline).max(MIN_TIMEOUT);
+                calls::write_remaining_time(thread.current_call(), remaining);
+                ready.push(blocked.id);
             }
+        }
+
+        for &id in &ready {
             self.make_ready(id, Resume::Event(StopReason::SyscallEntry));
         }
         !ready.is_empty()
@@ -169,14 +168,16 @@ fn clear_results(tid: Tid, results: &ReadinessBuffers) {
     match *results {
         ReadinessBuffers::None | ReadinessBuffers::Read => {}
         ReadinessBuffers::Poll { address, count } => {
-            const SIZE: u64 = size_of::<libc::pollfd>() as u64;
-            for entry in 0..count as u64 {
-                sys::write(tid, address + entry * SIZE + 6, &[0; 2]);
+            for index in 0..count {
+                let offset = index * size_of::<libc::pollfd>() + offset_of!(libc::pollfd, revents);
+                sys::write(tid, address + offset as u64, &0_i16.to_le_bytes());
             }
         }
         ReadinessBuffers::Select { sets, count } => {
-            for set in sets.into_iter().filter(|&set| set != 0) {
-                sys::write(tid, set, &vec![0; count.div_ceil(64) * 8]);
+            // The kernel writes whole 64-bit words.
+            let empty_set = vec![0; count.div_ceil(64) * 8];
+            for address in sets.into_iter().flatten() {
+                sys::write(tid, address, &empty_set);
             }
         }
     }

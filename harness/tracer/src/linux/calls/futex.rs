@@ -1,171 +1,247 @@
 //! Emulation of futex(2).
 
-use super::*;
+use super::refused;
+use crate::system::call::{Call, ThreadId};
+use crate::system::clock::{Deadline, NEVER};
 use crate::system::futexes::{FutexKey, MATCH_ANY};
-use crate::system::proc;
-use crate::system::thread::Wait;
+use crate::system::thread::{CallAction, Resume, Wait};
+use crate::system::{Tracer, proc};
 
+// The parts of a priority-inheritance futex word.
 const WAITERS_BIT: u32 = 0x8000_0000;
 const OWNER_MASK: u32 = 0x3fff_ffff;
 
-pub(super) fn futex(tracer: &mut Tracer, call: &Call) -> CallAction {
-    let operation = call.int_argument(1);
-    let private = operation & FUTEX_PRIVATE_FLAG != 0;
-    let wall = operation & FUTEX_CLOCK_REALTIME != 0 || operation & FUTEX_CMD_MASK == FUTEX_LOCK_PI;
-    let clock = if wall {
-        CLOCK_REALTIME
-    } else {
-        CLOCK_MONOTONIC
-    };
-    let address = call.argument(0);
-    let key = tracer.futex_key(call.thread, address, private);
-    let count = call.argument(2) as i32 as usize;
-    // The deadline, for operations that take a timeout.
-    let deadline =
-        |tracer: &Tracer, relative: bool| match (call.argument(3), &tracer.nodes[call.node]) {
-            (0, _) => NEVER,
-            (time, node) if relative => node.clock.after(call.read_timespec(time)),
-            (time, _) => absolute_deadline(clock, call.read_timespec(time)),
+/// The arguments of a `futex` call. The accessors have the names of the man page.
+struct FutexCall<'a> {
+    call: &'a Call,
+    command: i32,
+    /// The futex at [`FutexCall::uaddr`].
+    key: FutexKey,
+}
+
+impl FutexCall<'_> {
+    fn uaddr(&self) -> u64 {
+        self.call.argument(0)
+    }
+
+    fn uaddr2(&self) -> u64 {
+        self.call.argument(4)
+    }
+
+    fn val(&self) -> u32 {
+        self.call.argument(2) as u32
+    }
+
+    fn val3(&self) -> u32 {
+        self.call.argument(5) as u32
+    }
+
+    /// Returns `val` as a number of waiters. A negative number means all of them.
+    fn count(&self) -> usize {
+        self.call.int_argument(2) as usize
+    }
+
+    /// Like [`FutexCall::count`], but for `val2`, which takes the place of the timeout.
+    fn second_count(&self) -> usize {
+        self.call.int_argument(3) as usize
+    }
+
+    fn read_word(&self) -> Option<u32> {
+        self.call.read_u32(self.uaddr())
+    }
+
+    fn write_word(&self, word: u32) {
+        self.call.write(self.uaddr(), &word.to_le_bytes());
+    }
+
+    /// Returns the deadline of an operation that takes a timeout.
+    fn deadline(&self, tracer: &Tracer) -> Deadline {
+        let Some(address) = self.call.pointer_argument(3) else {
+            return NEVER;
         };
-    let result = match operation & FUTEX_CMD_MASK {
-        command @ (FUTEX_WAIT | FUTEX_WAIT_BITSET) => {
-            match call.read_u32(address) {
-                None => return fail(EFAULT),
-                Some(word) if word != call.argument(2) as u32 => return fail(EAGAIN),
-                Some(_) => {}
-            }
-            let is_plain_wait = command == FUTEX_WAIT;
-            let deadline = deadline(tracer, is_plain_wait);
-            let mask = if is_plain_wait {
-                MATCH_ANY
-            } else {
-                call.argument(5) as u32
-            };
-            tracer.futexes.wait(key, call.thread, mask);
-            return CallAction::Wait(Wait::Futex, deadline);
+
+        // Only `FUTEX_WAIT` takes a relative time.
+        let time = self.call.read_timespec(address);
+        if self.command == libc::FUTEX_WAIT {
+            return tracer.nodes[self.call.node].clock.after(time);
         }
-        FUTEX_WAKE => tracer.wake_futex(key, count, MATCH_ANY),
-        FUTEX_WAKE_BITSET => tracer.wake_futex(key, count, call.argument(5) as u32),
-        command @ (FUTEX_REQUEUE | FUTEX_CMP_REQUEUE) => {
-            if command == FUTEX_CMP_REQUEUE
-                && call.read_u32(address) != Some(call.argument(5) as u32)
-            {
-                return fail(EAGAIN);
-            }
-            let target = tracer.futex_key(call.thread, call.argument(4), private);
-            let woken = tracer.wake_futex(key, count, MATCH_ANY);
-            let moved = tracer
-                .futexes
-                .requeue(key, target, call.argument(3) as i32 as usize);
-            woken + if command == FUTEX_REQUEUE { 0 } else { moved }
+        let has_realtime_flag = self.call.int_argument(1) & libc::FUTEX_CLOCK_REALTIME != 0;
+        Deadline {
+            time,
+            is_wall: has_realtime_flag || self.command == libc::FUTEX_LOCK_PI,
         }
-        FUTEX_WAKE_OP => {
-            let target = call.argument(4);
-            let Some(old) = call.read_u32(target) else {
-                return fail(EFAULT);
-            };
-            let (new, matches) = wake_op(call.argument(5) as u32, old);
-            call.write(target, &new.to_le_bytes());
-            let woken = tracer.wake_futex(key, count, MATCH_ANY);
-            let target = tracer.futex_key(call.thread, target, private);
-            let count = call.argument(3) as i32 as usize;
-            woken
-                + if matches {
-                    tracer.wake_futex(target, count, MATCH_ANY)
-                } else {
-                    0
-                }
-        }
-        command @ (FUTEX_LOCK_PI | FUTEX_LOCK_PI2 | FUTEX_TRYLOCK_PI) => {
-            let Some(word) = call.read_u32(address) else {
-                return fail(EFAULT);
-            };
-            let caller_tid = proc::namespace_tid(call.tid).cast_unsigned();
-            match word & OWNER_MASK {
-                0 => call.write(address, &(word | caller_tid).to_le_bytes()),
-                owner if owner == caller_tid => return fail(EDEADLK),
-                _ if command == FUTEX_TRYLOCK_PI => return fail(EAGAIN),
-                _ => {
-                    call.write(address, &(word | WAITERS_BIT).to_le_bytes());
-                    let deadline = deadline(tracer, false);
-                    tracer.futexes.wait(key, call.thread, MATCH_ANY);
-                    return CallAction::Wait(Wait::Futex, deadline);
-                }
-            }
-            0
-        }
-        FUTEX_UNLOCK_PI => {
-            // Transfer ownership to the longest waiter before that thread runs.
-            let next = tracer.futexes.wake(key, 1, MATCH_ANY).first().copied();
-            let owner = next.map_or(0, |next| {
-                proc::namespace_tid(tracer.threads[&next].tid).cast_unsigned() | WAITERS_BIT
-            });
-            call.write(address, &owner.to_le_bytes());
-            if let Some(next) = next {
-                tracer.complete_syscall(next, 0);
-            }
-            0
-        }
-        // Only old versions of glibc use the other operations, and they have fallbacks.
-        _ => return refused::refuse(tracer, call),
+    }
+}
+
+pub(super) fn futex(tracer: &mut Tracer, call: &Call) -> CallAction {
+    let futex = FutexCall {
+        call,
+        command: call.int_argument(1) & libc::FUTEX_CMD_MASK,
+        key: futex_key(tracer, call, call.argument(0)),
     };
+    match futex.command {
+        libc::FUTEX_WAIT => wait(tracer, &futex, MATCH_ANY),
+        libc::FUTEX_WAIT_BITSET => wait(tracer, &futex, futex.val3()),
+        libc::FUTEX_WAKE => wake(tracer, &futex, MATCH_ANY),
+        libc::FUTEX_WAKE_BITSET => wake(tracer, &futex, futex.val3()),
+        libc::FUTEX_REQUEUE | libc::FUTEX_CMP_REQUEUE => requeue(tracer, &futex),
+        libc::FUTEX_WAKE_OP => wake_op(tracer, &futex),
+        libc::FUTEX_LOCK_PI | libc::FUTEX_LOCK_PI2 | libc::FUTEX_TRYLOCK_PI => lock(tracer, &futex),
+        libc::FUTEX_UNLOCK_PI => unlock(tracer, &futex),
+        // Only old versions of glibc use the other operations, and they have fallbacks.
+        _ => refused::refuse(tracer, call),
+    }
+}
+
+/// Returns the key that identifies the futex at `address`.
+fn futex_key(tracer: &Tracer, call: &Call, address: u64) -> FutexKey {
+    let is_private = call.int_argument(1) & libc::FUTEX_PRIVATE_FLAG != 0;
+    if !is_private && let Some(mapping) = proc::shared_mapping(call.tid, address) {
+        return FutexKey::Shared {
+            inode: mapping.inode,
+            offset: mapping.offset + address - mapping.range.start,
+        };
+    }
+    FutexKey::Private {
+        space: tracer.threads[call.thread].space,
+        address,
+    }
+}
+
+fn wait(tracer: &mut Tracer, futex: &FutexCall, bitset: u32) -> CallAction {
+    match futex.read_word() {
+        None => CallAction::fail(libc::EFAULT),
+        Some(word) if word != futex.val() => CallAction::fail(libc::EAGAIN),
+        Some(_) => block(tracer, futex, bitset),
+    }
+}
+
+fn block(tracer: &mut Tracer, futex: &FutexCall, bitset: u32) -> CallAction {
+    tracer.futexes.wait(futex.key, futex.call.thread, bitset);
+    CallAction::Wait(Wait::Futex, futex.deadline(tracer))
+}
+
+fn wake(tracer: &mut Tracer, futex: &FutexCall, bitset: u32) -> CallAction {
+    let woken = tracer.wake_futex(futex.key, futex.count(), bitset);
+    CallAction::Return(woken as i64)
+}
+
+fn requeue(tracer: &mut Tracer, futex: &FutexCall) -> CallAction {
+    let compares = futex.command == libc::FUTEX_CMP_REQUEUE;
+    if compares && futex.read_word() != Some(futex.val3()) {
+        return CallAction::fail(libc::EAGAIN);
+    }
+
+    let target = futex_key(tracer, futex.call, futex.uaddr2());
+    let woken = tracer.wake_futex(futex.key, futex.count(), MATCH_ANY);
+    let moved = tracer
+        .futexes
+        .requeue(futex.key, target, futex.second_count());
+    let result = if compares { woken + moved } else { woken };
     CallAction::Return(result as i64)
 }
 
-fn fail(error: i32) -> CallAction {
-    CallAction::Return(-i64::from(error))
+fn wake_op(tracer: &mut Tracer, futex: &FutexCall) -> CallAction {
+    let Some(old) = futex.call.read_u32(futex.uaddr2()) else {
+        return CallAction::fail(libc::EFAULT);
+    };
+    let operation = WakeOperation(futex.val3());
+    futex
+        .call
+        .write(futex.uaddr2(), &operation.apply(old).to_le_bytes());
+
+    let mut woken = tracer.wake_futex(futex.key, futex.count(), MATCH_ANY);
+    if operation.matches(old) {
+        let target = futex_key(tracer, futex.call, futex.uaddr2());
+        woken += tracer.wake_futex(target, futex.second_count(), MATCH_ANY);
+    }
+    CallAction::Return(woken as i64)
 }
 
-/// Evaluates a `FUTEX_WAKE_OP` operation. Returns the new value and the comparison's result.
-fn wake_op(operation: u32, old: u32) -> (u32, bool) {
-    // `oparg` and `cmparg` are signed 12-bit fields.
-    let [argument, comparand] =
-        [operation << 8, operation << 20].map(|bits| bits.cast_signed() >> 20);
-    let shifted = operation >> 31 != 0;
-    let argument = if shifted {
-        1 << (argument & 31)
+/// Locks a priority-inheritance futex, whose word holds the TID of its owner.
+fn lock(tracer: &mut Tracer, futex: &FutexCall) -> CallAction {
+    let Some(word) = futex.read_word() else {
+        return CallAction::fail(libc::EFAULT);
+    };
+    let owner = word & OWNER_MASK;
+    let caller = proc::namespace_tid(futex.call.tid).cast_unsigned();
+
+    if owner == 0 {
+        futex.write_word(word | caller);
+        CallAction::Return(0)
+    } else if owner == caller {
+        CallAction::fail(libc::EDEADLK)
+    } else if futex.command == libc::FUTEX_TRYLOCK_PI {
+        CallAction::fail(libc::EAGAIN)
     } else {
-        argument.cast_unsigned()
-    };
-    let new = match operation >> 28 & 7 {
-        0 => argument,
-        1 => old.wrapping_add(argument),
-        2 => old | argument,
-        3 => old & !argument,
-        _ => old ^ argument,
-    };
-    let old = old.cast_signed();
-    let matches = match operation >> 24 & 15 {
-        0 => old == comparand,
-        1 => old != comparand,
-        2 => old < comparand,
-        3 => old <= comparand,
-        4 => old > comparand,
-        _ => old >= comparand,
-    };
-    (new, matches)
+        futex.write_word(word | WAITERS_BIT);
+        block(tracer, futex, MATCH_ANY)
+    }
 }
 
-impl Tracer {
-    /// Returns the key that identifies the futex at `address`.
-    pub(crate) fn futex_key(&self, thread: ThreadId, address: u64, private: bool) -> FutexKey {
-        let thread = &self.threads[&thread];
-        let shared = if private {
-            None
+/// Unlocks a priority-inheritance futex. The longest waiter becomes its owner before it runs.
+fn unlock(tracer: &mut Tracer, futex: &FutexCall) -> CallAction {
+    let next: Option<ThreadId> = tracer.futexes.wake(futex.key, 1, MATCH_ANY).pop();
+    match next {
+        Some(next) => {
+            let owner = proc::namespace_tid(tracer.threads[next].tid).cast_unsigned();
+            futex.write_word(owner | WAITERS_BIT);
+            tracer.make_ready(next, Resume::Return(0));
+        }
+        None => futex.write_word(0),
+    }
+    CallAction::Return(0)
+}
+
+/// The operation and comparison of `FUTEX_WAKE_OP`, in their encoding:
+///
+/// ```text
+///   │ shift: 1 │ op: 3 │ cmp: 4 │ oparg: 12, signed │ cmparg: 12, signed │
+/// ```
+#[derive(Clone, Copy)]
+struct WakeOperation(u32);
+
+impl WakeOperation {
+    /// Returns the new value of a word.
+    fn apply(self, old: u32) -> u32 {
+        let oparg = (self.0 << 8).cast_signed() >> 20;
+        let is_shift = self.0 >> 31 != 0;
+        let operand = if is_shift {
+            1 << (oparg & 31)
         } else {
-            proc::shared_mapping(thread.tid, address)
+            oparg.cast_unsigned()
         };
-        match shared {
-            Some((inode, offset)) => FutexKey::Shared(inode, offset),
-            None => FutexKey::Private(thread.space, address),
+
+        match ((self.0 >> 28) & 0x7).cast_signed() {
+            libc::FUTEX_OP_SET => operand,
+            libc::FUTEX_OP_ADD => old.wrapping_add(operand),
+            libc::FUTEX_OP_OR => old | operand,
+            libc::FUTEX_OP_ANDN => old & !operand,
+            _ => old ^ operand,
         }
     }
 
+    /// Returns `true` if the old value of a word satisfies the comparison.
+    fn matches(self, old: u32) -> bool {
+        let old = old.cast_signed();
+        let cmparg = (self.0 << 20).cast_signed() >> 20;
+        match ((self.0 >> 24) & 0xf).cast_signed() {
+            libc::FUTEX_OP_CMP_EQ => old == cmparg,
+            libc::FUTEX_OP_CMP_NE => old != cmparg,
+            libc::FUTEX_OP_CMP_LT => old < cmparg,
+            libc::FUTEX_OP_CMP_LE => old <= cmparg,
+            libc::FUTEX_OP_CMP_GT => old > cmparg,
+            _ => old >= cmparg,
+        }
+    }
+}
+
+impl Tracer {
     /// Wakes up to `count` waiters of a futex and returns the number of threads woken.
-    pub(crate) fn wake_futex(&mut self, key: FutexKey, count: usize, mask: u32) -> usize {
-        let woken = self.futexes.wake(key, count, mask);
+    pub(crate) fn wake_futex(&mut self, key: FutexKey, count: usize, bitset: u32) -> usize {
+        let woken = self.futexes.wake(key, count, bitset);
         for &thread in &woken {
-            self.complete_syscall(thread, 0);
+            self.make_ready(thread, Resume::Return(0));
         }
         woken.len()
     }
@@ -175,13 +251,19 @@ impl Tracer {
 mod tests {
     use super::*;
 
+    fn evaluate(encoded: u32, old: u32) -> (u32, bool) {
+        let operation = WakeOperation(encoded);
+        (operation.apply(old), operation.matches(old))
+    }
+
     #[test]
     fn wake_op_matches_man_page() {
         // Add 3, and test whether the old value is less than -1.
         let operation = 1 << 28 | 2 << 24 | 3 << 12 | 0xfff;
-        assert_eq!(wake_op(operation, (-2_i32).cast_unsigned()), (1, true));
-        assert_eq!(wake_op(operation, 0), (3, false));
+        assert_eq!(evaluate(operation, (-2_i32).cast_unsigned()), (1, true));
+        assert_eq!(evaluate(operation, 0), (3, false));
+
         // Set bit 4, and test whether the old value equals 0.
-        assert_eq!(wake_op(0xa000_4000, 0), (16, true));
+        assert_eq!(evaluate(0xa000_4000, 0), (16, true));
     }
 }

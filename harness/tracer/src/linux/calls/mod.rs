@@ -7,6 +7,7 @@
 mod disk;
 mod files;
 mod futex;
+mod polling;
 mod process;
 mod refused;
 mod sleep;
@@ -14,312 +15,162 @@ mod sockets;
 mod time;
 mod timer;
 
-use std::cell::OnceCell;
-use std::fs::{File, Metadata};
-use std::os::fd::OwnedFd;
-use std::rc::Rc;
-
-use libc::*;
+use libc::c_long;
 
 use crate::system::Tracer;
-use crate::system::clock::{Clock, Deadline, NEVER};
-use crate::system::sys::{self, Registers, Tid};
-use crate::system::thread::{CallAction, Thread, ThreadId};
-use crate::system::{machine, proc};
+use crate::system::call::Call;
+use crate::system::thread::CallAction;
 
-pub(crate) use disk::DiskEffect;
-pub(crate) use process::{clone_arguments, found_child, write_hostname};
+pub(crate) use process::{CloneArguments, found_child, write_hostname};
 pub(crate) use sleep::{reports_remaining_time, write_remaining_time};
-pub(crate) use timer::{TimerAction, register_timer};
+pub(crate) use timer::register_timer;
 
-/// A system call at which a thread is stopped.
-pub(crate) struct Call {
-    pub(crate) thread: ThreadId,
-    pub(crate) tid: Tid,
-    pub(crate) process: Tid,
-    pub(crate) node: usize,
-    pub(crate) registers: Registers,
-    pidfd: Rc<OwnedFd>,
-    /// The effect on the data directory, which is expensive to determine.
-    disk_handling: OnceCell<Option<disk::Handling>>,
-}
+/// A function that decides how a thread continues from the entry of a system call.
+pub(crate) type Handler = fn(&mut Tracer, &Call) -> CallAction;
 
-/// An entry of [`TABLE`].
-pub(crate) struct Syscall {
-    pub(crate) number: c_long,
-    pub(crate) name: &'static str,
-    pub(crate) handler: fn(&mut Tracer, &Call) -> CallAction,
-}
+/// The system calls that the scheduler sees.
+const HANDLERS: &[(c_long, Handler)] = &[
+    // Clocks
+    (libc::SYS_clock_gettime, time::clock_gettime),
+    (libc::SYS_clock_getres, time::clock_getres),
+    (libc::SYS_gettimeofday, time::gettimeofday),
+    (libc::SYS_time, time::time),
+    (libc::SYS_times, time::times),
+    (libc::SYS_getrusage, time::getrusage),
+    (libc::SYS_sysinfo, time::sysinfo),
+    // Sleeping
+    (libc::SYS_nanosleep, sleep::nanosleep),
+    (libc::SYS_clock_nanosleep, sleep::clock_nanosleep),
+    (libc::SYS_sched_yield, sleep::sched_yield),
+    (libc::SYS_pause, sleep::pause),
+    (libc::SYS_rt_sigsuspend, sleep::rt_sigsuspend),
+    (libc::SYS_rt_sigtimedwait, sleep::rt_sigtimedwait),
+    (libc::SYS_restart_syscall, sleep::restart_syscall),
+    // Waiting for file descriptors
+    (libc::SYS_poll, polling::poll),
+    (libc::SYS_ppoll, polling::ppoll),
+    (libc::SYS_select, polling::select),
+    (libc::SYS_pselect6, polling::pselect6),
+    (libc::SYS_epoll_wait, polling::epoll_wait),
+    (libc::SYS_epoll_pwait, polling::epoll_wait),
+    (libc::SYS_epoll_pwait2, polling::epoll_pwait2),
+    // Reading and writing
+    (libc::SYS_read, files::read),
+    (libc::SYS_readv, files::wait_until_readable),
+    (libc::SYS_write, files::write),
+    (libc::SYS_writev, files::writev),
+    (libc::SYS_open, files::open),
+    (libc::SYS_openat, files::openat),
+    (libc::SYS_getrandom, files::getrandom),
+    // Sockets
+    (libc::SYS_recvfrom, files::recvfrom),
+    (libc::SYS_recvmsg, files::recvmsg),
+    (libc::SYS_recvmmsg, files::recvfrom),
+    (libc::SYS_accept, files::wait_until_readable),
+    (libc::SYS_accept4, files::wait_until_readable),
+    (libc::SYS_bind, sockets::bind),
+    (libc::SYS_listen, sockets::listen),
+    (libc::SYS_connect, sockets::connect),
+    // The disk
+    (libc::SYS_fsync, disk::fsync),
+    (libc::SYS_fdatasync, disk::fsync),
+    (libc::SYS_sync, disk::sync),
+    (libc::SYS_syncfs, disk::sync),
+    (libc::SYS_msync, disk::delay),
+    (libc::SYS_pwrite64, disk::delay),
+    (libc::SYS_pwritev, disk::delay),
+    (libc::SYS_pwritev2, disk::delay),
+    (libc::SYS_sendfile, disk::delay),
+    (libc::SYS_copy_file_range, disk::delay),
+    // Futexes, and calls that are not modeled
+    (libc::SYS_futex, futex::futex),
+    (libc::SYS_futex_waitv, refused::refuse),
+    (libc::SYS_io_setup, refused::refuse),
+    (libc::SYS_io_submit, refused::submit),
+    (libc::SYS_io_uring_setup, refused::refuse),
+    (libc::SYS_io_uring_enter, refused::submit),
+    (libc::SYS_rseq, refused::rseq),
+    // Timers
+    (libc::SYS_timerfd_settime, timer::timerfd_settime),
+    (libc::SYS_timerfd_gettime, timer::timerfd_gettime),
+    (libc::SYS_timer_create, timer::timer_create),
+    (libc::SYS_timer_settime, timer::timer_settime),
+    (libc::SYS_timer_gettime, timer::timer_gettime),
+    (libc::SYS_timer_delete, timer::timer_delete),
+    (libc::SYS_setitimer, timer::setitimer),
+    (libc::SYS_getitimer, timer::getitimer),
+    (libc::SYS_alarm, timer::alarm),
+    // Processes and threads
+    (libc::SYS_clone, process::clone),
+    (libc::SYS_clone3, process::clone),
+    (libc::SYS_fork, process::clone),
+    (libc::SYS_vfork, process::clone),
+    (libc::SYS_kill, process::kill),
+    (libc::SYS_tkill, process::kill),
+    (libc::SYS_tgkill, process::kill),
+    (libc::SYS_rt_sigqueueinfo, process::kill),
+    (libc::SYS_rt_tgsigqueueinfo, process::kill),
+    (libc::SYS_rt_sigaction, process::rt_sigaction),
+    (libc::SYS_flock, process::flock),
+    (libc::SYS_fcntl, process::fcntl),
+    (libc::SYS_wait4, process::wait4),
+    (libc::SYS_waitid, process::waitid),
+    (libc::SYS_exit, process::exit),
+    (libc::SYS_exit_group, process::exit_group),
+    (libc::SYS_set_tid_address, process::set_tid_address),
+    (libc::SYS_uname, process::uname),
+    (libc::SYS_getcpu, process::getcpu),
+    (libc::SYS_sched_getaffinity, process::sched_getaffinity),
+    (libc::SYS_sched_setaffinity, process::sched_setaffinity),
+];
 
-macro_rules! table {
-    ($($number:ident $handler:path,)* ; $($disk_only:ident)*) => {
-        table!($($number $handler,)* $($disk_only disk::delay,)*);
-        /// The system calls that are intercepted only because they may affect the data directory.
-        const DISK_ONLY: &[c_long] = &[$($disk_only),*];
-    };
-    ($($number:ident $handler:path,)*) => {
-        /// The intercepted system calls.
-        pub(crate) const TABLE: &[Syscall] = &[$(Syscall {
-            number: $number,
-            // Strip the `SYS_` prefix.
-            name: stringify!($number).split_at(4).1,
-            handler: $handler,
-        }),*];
-    };
-}
-
-table! {
-    SYS_clock_gettime time::clock_gettime,
-    SYS_clock_getres time::clock_getres,
-    SYS_gettimeofday time::gettimeofday,
-    SYS_time time::time,
-    SYS_times time::times,
-    SYS_getrusage time::getrusage,
-    SYS_sysinfo time::sysinfo,
-
-    SYS_nanosleep sleep::nanosleep,
-    SYS_clock_nanosleep sleep::clock_nanosleep,
-    SYS_sched_yield sleep::sched_yield,
-    SYS_pause sleep::pause,
-    SYS_rt_sigsuspend sleep::rt_sigsuspend,
-    SYS_rt_sigtimedwait sleep::rt_sigtimedwait,
-    SYS_restart_syscall sleep::restart_syscall,
-
-    SYS_poll files::poll,
-    SYS_ppoll files::ppoll,
-    SYS_select files::select,
-    SYS_pselect6 files::pselect6,
-    SYS_epoll_wait files::epoll_wait,
-    SYS_epoll_pwait files::epoll_wait,
-    SYS_epoll_pwait2 files::epoll_pwait2,
-    SYS_read files::read,
-    SYS_readv files::readv,
-    SYS_recvfrom files::recvfrom,
-    SYS_recvmsg files::recvmsg,
-    SYS_recvmmsg files::recvfrom,
-    SYS_accept files::accept,
-    SYS_accept4 files::accept,
-    SYS_bind sockets::bind,
-    SYS_listen sockets::listen,
-    SYS_connect sockets::connect,
-    SYS_write files::write,
-    SYS_writev files::writev,
-    SYS_open files::open,
-    SYS_openat files::openat,
-    SYS_getrandom files::getrandom,
-
-    SYS_fsync disk::fsync,
-    SYS_fdatasync disk::fsync,
-    SYS_sync disk::sync,
-    SYS_syncfs disk::sync,
-    SYS_msync disk::delay,
-    SYS_pwrite64 disk::delay,
-    SYS_pwritev disk::delay,
-    SYS_pwritev2 disk::delay,
-    SYS_sendfile disk::delay,
-    SYS_copy_file_range disk::delay,
-
-    SYS_futex futex::futex,
-    SYS_futex_waitv refused::refuse,
-    SYS_io_setup refused::refuse,
-    SYS_io_submit refused::submit,
-    SYS_io_uring_setup refused::refuse,
-    SYS_io_uring_enter refused::submit,
-    SYS_rseq refused::rseq,
-
-    SYS_timerfd_settime timer::timerfd_settime,
-    SYS_timerfd_gettime timer::timerfd_gettime,
-    SYS_timer_create timer::timer_create,
-    SYS_timer_settime timer::timer_settime,
-    SYS_timer_gettime timer::timer_gettime,
-    SYS_timer_delete timer::timer_delete,
-    SYS_setitimer timer::setitimer,
-    SYS_getitimer timer::getitimer,
-    SYS_alarm timer::alarm,
-
-    SYS_clone process::clone,
-    SYS_clone3 process::clone,
-    SYS_fork process::clone,
-    SYS_vfork process::clone,
-    SYS_kill process::kill,
-    SYS_tkill process::kill,
-    SYS_tgkill process::kill,
-    SYS_rt_sigqueueinfo process::kill,
-    SYS_rt_tgsigqueueinfo process::kill,
-    SYS_rt_sigaction process::rt_sigaction,
-    SYS_flock process::flock,
-    SYS_fcntl process::fcntl,
-    SYS_wait4 process::wait4,
-    SYS_waitid process::waitid,
-    SYS_exit process::exit,
-    SYS_exit_group process::exit_group,
-    SYS_set_tid_address process::set_tid_address,
-    SYS_uname process::uname,
-    SYS_getcpu process::getcpu,
-    SYS_sched_getaffinity process::sched_getaffinity,
-    SYS_sched_setaffinity process::sched_setaffinity,
-    ;
-    SYS_creat SYS_openat2 SYS_truncate SYS_ftruncate SYS_fallocate SYS_splice
-    SYS_mkdir SYS_mkdirat SYS_link SYS_linkat SYS_symlink SYS_symlinkat
-    SYS_unlink SYS_unlinkat SYS_rmdir SYS_rename SYS_renameat SYS_renameat2
-    SYS_mknod SYS_mknodat SYS_ioctl
-    SYS_chmod SYS_fchmod SYS_fchmodat SYS_chown SYS_fchown SYS_lchown SYS_fchownat
-    SYS_setxattr SYS_fsetxattr SYS_lsetxattr SYS_removexattr SYS_fremovexattr SYS_lremovexattr
-}
+/// The system calls that are intercepted only because they may affect the data directory.
+const DISK_ONLY: &[c_long] = &[
+    libc::SYS_creat,
+    libc::SYS_openat2,
+    libc::SYS_truncate,
+    libc::SYS_ftruncate,
+    libc::SYS_fallocate,
+    libc::SYS_splice,
+    libc::SYS_mkdir,
+    libc::SYS_mkdirat,
+    libc::SYS_mknod,
+    libc::SYS_mknodat,
+    libc::SYS_link,
+    libc::SYS_linkat,
+    libc::SYS_symlink,
+    libc::SYS_symlinkat,
+    libc::SYS_unlink,
+    libc::SYS_unlinkat,
+    libc::SYS_rmdir,
+    libc::SYS_rename,
+    libc::SYS_renameat,
+    libc::SYS_renameat2,
+    libc::SYS_ioctl,
+];
 
 /// The only `ioctl` requests that are intercepted: `FS_IOC_SETFLAGS`, `FS_IOC_SETVERSION` and
 /// `FS_IOC_FSSETXATTR`. An inode flag can make every write to a file synchronous.
 pub(crate) const INODE_FLAG_REQUESTS: [u32; 3] = [0x4008_6602, 0x4008_7602, 0x401c_5820];
 
-/// Looks up a system call. Returns `None` if it is not in the table, as for an i386 or x32 call.
-pub(crate) fn lookup(number: i64) -> Option<&'static Syscall> {
-    TABLE.iter().find(|entry| entry.number == number)
+/// Iterates over the numbers of all intercepted system calls.
+pub(crate) fn intercepted() -> impl Iterator<Item = c_long> {
+    HANDLERS
+        .iter()
+        .map(|&(number, _)| number)
+        .chain(DISK_ONLY.iter().copied())
+        .chain(disk::ATTRIBUTE_CALLS)
 }
 
-const SECOND: u64 = 1_000_000_000;
-
-impl Call {
-    pub(crate) fn new(id: ThreadId, thread: &Thread, registers: Registers) -> Call {
-        Call {
-            thread: id,
-            tid: thread.tid,
-            process: thread.process,
-            node: thread.node,
-            registers,
-            pidfd: Rc::clone(&thread.pidfd),
-            disk_handling: OnceCell::new(),
-        }
-    }
-
-    pub(crate) fn argument(&self, index: usize) -> u64 {
-        self.registers.argument(index)
-    }
-
-    /// Returns `true` if the call is `write` or `writev`.
-    pub(crate) fn is_write(&self) -> bool {
-        [SYS_write, SYS_writev].contains(&self.registers.syscall_number())
-    }
-
-    /// Returns `true` if the only purpose of the call is to sync.
-    fn is_sync(&self) -> bool {
-        [SYS_fsync, SYS_fdatasync, SYS_msync, SYS_sync, SYS_syncfs]
-            .contains(&self.registers.syscall_number())
-    }
-
-    /// Returns the name of a call that is in [`TABLE`].
-    fn name(&self) -> &'static str {
-        let entry = lookup(self.registers.syscall_number());
-        entry.expect("only calls in the table have a handler").name
-    }
-
-    /// Returns `true` if the call writes to a standard stream. Such output is charged by the line.
-    pub(crate) fn is_output(&self) -> bool {
-        self.is_write() && self.int_argument(0) <= STDERR_FILENO
-    }
-
-    /// Formats the call for the system call log, for example `openat("/etc/hosts", 0x0)`.
-    pub(crate) fn describe(&self, name: &str) -> String {
-        let [first, second, third] = [0, 1, 2].map(|index| self.argument(index));
-        let path = |address, flags| format!("{name}({:?}, {flags:#x})", self.read_string(address));
-        match name {
-            "open" => path(first, second),
-            "openat" => path(second, third),
-            _ => format!("{name}({first:#x}, {second:#x}, {third:#x})"),
-        }
-    }
-
-    /// Returns the metadata of an open file. Duplicating `fd` is faster than a lookup in procfs.
-    fn fd_metadata(&self, fd: i32) -> Option<Metadata> {
-        match sys::duplicate_fd(&self.pidfd, fd) {
-            Some(duplicate) => File::from(duplicate).metadata().ok(),
-            None => proc::fd_metadata(self.tid, fd),
-        }
-    }
-
-    fn read_string(&self, address: u64) -> String {
-        String::from_utf8_lossy(&self.read_c_string(address)).into_owned()
-    }
-
-    /// Reads a NUL-terminated string from the tracee's memory.
-    fn read_c_string(&self, address: u64) -> Vec<u8> {
-        const PAGE: u64 = 4096;
-        let mut bytes = Vec::new();
-        // Read page by page, as the next page may be unmapped. A path spans at most two pages.
-        for _ in 0..2 {
-            let position = address + bytes.len() as u64;
-            let mut chunk = vec![0; (PAGE - position % PAGE) as usize];
-            let end = match sys::read(self.tid, position, &mut chunk) {
-                true => chunk.iter().position(|&byte| byte == 0),
-                false => Some(0),
-            };
-            bytes.extend_from_slice(&chunk[..end.unwrap_or(chunk.len())]);
-            if end.is_some() {
-                break;
-            }
-        }
-        bytes
-    }
-
-    /// Returns an argument of type `int`.
-    pub(crate) fn int_argument(&self, index: usize) -> i32 {
-        self.argument(index) as i32
-    }
-
-    fn read<const N: usize>(&self, address: u64) -> Option<[u8; N]> {
-        let mut bytes = [0; N];
-        sys::read(self.tid, address, &mut bytes).then_some(bytes)
-    }
-
-    fn read_u32(&self, address: u64) -> Option<u32> {
-        self.read(address).map(u32::from_le_bytes)
-    }
-
-    /// Reads a `timespec` or `timeval` as nanoseconds. `unit` is the number of nanoseconds per unit
-    /// of the second field.
-    fn read_time(&self, address: u64, unit: u64) -> u64 {
-        let bytes: [u8; 16] = self.read(address).unwrap_or([0; 16]);
-        let [seconds, fraction] = [0, 8].map(|offset| {
-            i64::from_le_bytes(bytes[offset..offset + 8].try_into().expect("8 bytes"))
-        });
-        let nanos = (seconds.max(0) as u64).saturating_mul(SECOND);
-        nanos.saturating_add(fraction.max(0) as u64 * unit)
-    }
-
-    fn read_timespec(&self, address: u64) -> u64 {
-        self.read_time(address, 1)
-    }
-
-    fn read_timeval(&self, address: u64) -> u64 {
-        self.read_time(address, 1_000)
-    }
-
-    fn write(&self, address: u64, bytes: &[u8]) {
-        if address != 0 {
-            sys::write(self.tid, address, bytes);
-        }
-    }
+fn is_disk_only(number: c_long) -> bool {
+    DISK_ONLY.contains(&number) || disk::ATTRIBUTE_CALLS.contains(&number)
 }
 
-/// Encodes nanoseconds as a `timespec` (if `unit` is 1) or a `timeval` (if `unit` is 1,000).
-fn encode_time(time: u64, unit: u64) -> [u8; 16] {
-    let mut bytes = [0; 16];
-    bytes[..8].copy_from_slice(&(time / SECOND).to_le_bytes());
-    bytes[8..].copy_from_slice(&(time % SECOND / unit).to_le_bytes());
-    bytes
-}
-
-/// Returns `true` if `clock` measures wall-clock time.
-fn is_wall_clock(clock: i32) -> bool {
-    matches!(
-        clock,
-        CLOCK_REALTIME | CLOCK_REALTIME_COARSE | CLOCK_REALTIME_ALARM | CLOCK_TAI
-    )
-}
-
-/// Returns the deadline at which `clock` reads `time`.
-fn absolute_deadline(clock: i32, time: u64) -> Deadline {
-    Deadline {
-        time,
-        is_wall: is_wall_clock(clock),
+/// Returns the handler of a system call, or `None` if it has none, as for an i386 or x32 call.
+pub(crate) fn handler(number: c_long) -> Option<Handler> {
+    match HANDLERS.iter().find(|entry| entry.0 == number) {
+        Some(&(_, handler)) => Some(handler),
+        None if is_disk_only(number) => Some(disk::delay),
+        None => None,
     }
 }

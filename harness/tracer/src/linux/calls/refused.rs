@@ -1,27 +1,24 @@
 //! System calls that the tracer does not model. They fail as on a kernel that lacks them.
 
-use super::Call;
 use crate::Halt;
 use crate::system::Tracer;
+use crate::system::call::Call;
 use crate::system::thread::CallAction;
-
-const NOT_IMPLEMENTED: CallAction = CallAction::Return(-(libc::ENOSYS as i64));
 
 /// Fails with `ENOSYS`. Most programs have a fallback.
 pub(super) fn refuse(tracer: &mut Tracer, call: &Call) -> CallAction {
     let refusals = &mut tracer.nodes[call.node].refusals;
     refusals.record(call.thread, call.name());
-    NOT_IMPLEMENTED
+    CallAction::fail(libc::ENOSYS)
 }
 
 /// Refuses `rseq`. The attempt that glibc makes at the start of every program is not recorded.
 pub(super) fn rseq(tracer: &mut Tracer, call: &Call) -> CallAction {
-    let follows_thread_setup = matches!(
-        &tracer.threads[&call.thread].call,
-        Some((previous, _)) if previous.registers.syscall_number() == libc::SYS_set_tid_address
-    );
+    let previous = tracer.threads[call.thread].call.as_ref();
+    let follows_thread_setup =
+        previous.is_some_and(|call| call.number() == libc::SYS_set_tid_address);
     if follows_thread_setup {
-        NOT_IMPLEMENTED
+        CallAction::fail(libc::ENOSYS)
     } else {
         refuse(tracer, call)
     }
@@ -32,7 +29,7 @@ pub(super) fn rseq(tracer: &mut Tracer, call: &Call) -> CallAction {
 pub(super) fn submit(tracer: &mut Tracer, call: &Call) -> CallAction {
     let request_count = call.int_argument(1);
     if request_count > 0 {
-        tracer.nodes[call.node].halt_with(Halt::NoFallback { call: call.name() });
+        tracer.nodes[call.node].pending_halt = Some(Halt::NoFallback { call: call.name() });
         return CallAction::Yield;
     }
     refuse(tracer, call)

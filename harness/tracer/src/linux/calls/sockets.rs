@@ -1,9 +1,10 @@
 //! System calls that give a socket an address or a peer. They run natively.
 
-use std::net::{Ipv4Addr, Ipv6Addr};
+use std::net::IpAddr;
 
-use super::Call;
+use crate::Nondeterminism;
 use crate::system::Tracer;
+use crate::system::call::Call;
 use crate::system::thread::CallAction;
 
 /// Notes that a socket can be reached from outside its node.
@@ -30,22 +31,26 @@ pub(super) fn connect(tracer: &mut Tracer, call: &Call) -> CallAction {
 
     let sockaddr = call.argument(1);
     let port = call.read(sockaddr + PORT).map_or(0, u16::from_be_bytes);
-    let (peer, is_loopback) = match address_family(call) {
-        libc::AF_INET => {
-            let address = Ipv4Addr::from(call.read(sockaddr + IPV4_ADDRESS).unwrap_or([0; 4]));
-            (format!("{address}:{port}"), address.is_loopback())
-        }
-        libc::AF_INET6 => {
-            let octets = call.read(sockaddr + IPV6_ADDRESS).unwrap_or([0_u8; 16]);
-            let address = Ipv6Addr::from(octets).to_canonical();
-            (format!("port {port}"), address.is_loopback())
-        }
+    let address: IpAddr = match address_family(call) {
+        libc::AF_INET => call
+            .read(sockaddr + IPV4_ADDRESS)
+            .unwrap_or([0_u8; 4])
+            .into(),
+        libc::AF_INET6 => call
+            .read(sockaddr + IPV6_ADDRESS)
+            .unwrap_or([0_u8; 16])
+            .into(),
         _ => return CallAction::Native,
     };
 
     // Connecting to port 0 only looks up the route.
     if port != 0 {
-        tracer.record_nondeterminism(&format!("a program connected to {peer}"));
+        let is_loopback = address.to_canonical().is_loopback();
+        let ipv4 = match address {
+            IpAddr::V4(address) => Some(address),
+            IpAddr::V6(_) => None,
+        };
+        tracer.record_nondeterminism(Nondeterminism::Connection { ipv4, port });
         tracer.uses_sockets = true;
         tracer.nodes[call.node].has_connected_locally |= is_loopback && port != DNS_PORT;
     }

@@ -1,72 +1,97 @@
 //! System calls that read clocks and resource usage. All results are derived from virtual time.
 
-use super::*;
-use crate::system::machine::CLOCK_TICK;
+use std::mem::offset_of;
+
+use crate::system::Tracer;
+use crate::system::call::{Call, TimeFormat};
+use crate::system::clock::{Clock, SECOND, is_wall_clock};
+use crate::system::machine::{self, CLOCK_TICK};
+use crate::system::thread::CallAction;
 
 pub(super) fn clock_gettime(tracer: &mut Tracer, call: &Call) -> CallAction {
-    let now = tracer.nodes[call.node].clock.read();
+    let clock = &mut tracer.nodes[call.node].clock;
     let time = match call.int_argument(0) {
-        clock if is_wall_clock(clock) => now + tracer.nodes[call.node].clock.wall_offset,
-        CLOCK_MONOTONIC
-        | CLOCK_MONOTONIC_RAW
-        | CLOCK_MONOTONIC_COARSE
-        | CLOCK_BOOTTIME
-        | CLOCK_BOOTTIME_ALARM => now,
+        id if is_wall_clock(id) => clock.read_wall(),
+        libc::CLOCK_MONOTONIC
+        | libc::CLOCK_MONOTONIC_RAW
+        | libc::CLOCK_MONOTONIC_COARSE
+        | libc::CLOCK_BOOTTIME
+        | libc::CLOCK_BOOTTIME_ALARM => clock.read(),
         // A CPU-time clock of a process or thread.
-        _ => now - Clock::START,
+        _ => clock.read() - Clock::START,
     };
-    call.write(call.argument(1), &encode_time(time, 1));
+    call.write(call.argument(1), &TimeFormat::Timespec.encode(time));
     CallAction::Return(0)
 }
 
 pub(super) fn clock_getres(_: &mut Tracer, call: &Call) -> CallAction {
-    call.write(call.argument(1), &encode_time(1, 1));
+    call.write(call.argument(1), &TimeFormat::Timespec.encode(1));
     CallAction::Return(0)
 }
 
 pub(super) fn gettimeofday(tracer: &mut Tracer, call: &Call) -> CallAction {
-    let clock = &mut tracer.nodes[call.node].clock;
-    let time = clock.read() + clock.wall_offset;
-    call.write(call.argument(0), &encode_time(time, 1_000));
+    let time = tracer.nodes[call.node].clock.read_wall();
+    call.write(call.argument(0), &TimeFormat::Timeval.encode(time));
     CallAction::Return(0)
 }
 
 pub(super) fn time(tracer: &mut Tracer, call: &Call) -> CallAction {
-    let clock = &mut tracer.nodes[call.node].clock;
-    let seconds = (clock.read() + clock.wall_offset) / SECOND;
+    let seconds = tracer.nodes[call.node].clock.read_wall() / SECOND;
     call.write(call.argument(0), &seconds.to_le_bytes());
     CallAction::Return(seconds.cast_signed())
 }
 
 pub(super) fn times(tracer: &mut Tracer, call: &Call) -> CallAction {
     let now = tracer.nodes[call.node].clock.read();
-    let mut usage = [0; 32];
-    usage[..8].copy_from_slice(&((now - Clock::START) / CLOCK_TICK).to_le_bytes());
+    let user_ticks = (now - Clock::START) / CLOCK_TICK;
+
+    let mut usage = [0; size_of::<libc::tms>()];
+    set_field(&mut usage, offset_of!(libc::tms, tms_utime), user_ticks);
     call.write(call.argument(0), &usage);
     CallAction::Return((now / CLOCK_TICK).cast_signed())
 }
 
 pub(super) fn getrusage(tracer: &mut Tracer, call: &Call) -> CallAction {
-    const RU_MAXRSS: std::ops::Range<usize> = 32..40;
-    let now = tracer.nodes[call.node].clock.read();
-    let mut usage = [0; 144];
-    usage[..16].copy_from_slice(&encode_time(now - Clock::START, 1_000));
-    usage[RU_MAXRSS].copy_from_slice(&20_000_u64.to_le_bytes());
+    /// The size of the kernel's `struct rusage`. Some C libraries pad theirs.
+    const SIZE: usize = 144;
+    const MAX_RESIDENT_KIB: u64 = 20_000;
+
+    let user_time = tracer.nodes[call.node].clock.read() - Clock::START;
+
+    let mut usage = [0; SIZE];
+    usage[..TimeFormat::SIZE].copy_from_slice(&TimeFormat::Timeval.encode(user_time));
+    set_field(
+        &mut usage,
+        offset_of!(libc::rusage, ru_maxrss),
+        MAX_RESIDENT_KIB,
+    );
     call.write(call.argument(1), &usage);
     CallAction::Return(0)
 }
 
 /// Reports the same values on every host, because runtimes size their heaps from them.
 pub(super) fn sysinfo(tracer: &mut Tracer, call: &Call) -> CallAction {
-    let now = tracer.nodes[call.node].clock.read();
-    let mut info = [0; 112];
-    let mut set =
-        |offset: usize, value: u64| info[offset..offset + 8].copy_from_slice(&value.to_le_bytes());
-    set(0, now / SECOND);
-    set(32, machine::TOTAL_MEMORY);
-    set(40, machine::FREE_MEMORY);
-    set(80, 100); // procs
-    set(104, 1); // mem_unit
+    /// The size of the kernel's `struct sysinfo`. Some C libraries pad theirs.
+    const SIZE: usize = 112;
+    const PROCESS_COUNT: u64 = 100;
+
+    let uptime = tracer.nodes[call.node].clock.read() / SECOND;
+
+    let mut info = [0; SIZE];
+    for (offset, value) in [
+        (offset_of!(libc::sysinfo, uptime), uptime),
+        (offset_of!(libc::sysinfo, totalram), machine::TOTAL_MEMORY),
+        (offset_of!(libc::sysinfo, freeram), machine::FREE_MEMORY),
+        (offset_of!(libc::sysinfo, procs), PROCESS_COUNT),
+        (offset_of!(libc::sysinfo, mem_unit), 1),
+    ] {
+        set_field(&mut info, offset, value);
+    }
     call.write(call.argument(0), &info);
     CallAction::Return(0)
+}
+
+/// Sets a field of a C struct that is 8 bytes long, including any padding after it.
+fn set_field(bytes: &mut [u8], offset: usize, value: u64) {
+    bytes[offset..offset + 8].copy_from_slice(&value.to_le_bytes());
 }

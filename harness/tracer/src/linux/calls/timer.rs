@@ -1,37 +1,69 @@
 //! Emulation of timerfds, POSIX timers and interval timers.
 
-use super::*;
-use crate::system::proc;
-use crate::system::thread::Continuation;
-use crate::system::timers::{TimerId, TimerKey};
+use crate::Nondeterminism;
+use crate::system::call::{Call, TimeFormat, field};
+use crate::system::clock::{Deadline, SECOND};
+use crate::system::node::VirtualHost;
+use crate::system::thread::{CallAction, Continuation};
+use crate::system::timers::{Notification, PosixTimer, TimerAction, TimerId, TimerKey};
+use crate::system::{Tracer, proc, sys};
 
-/// The notification that a timer delivers when it expires.
-pub(crate) enum TimerAction {
-    /// Makes a timerfd readable.
-    Timerfd(std::os::fd::OwnedFd),
-    /// Sends a signal to the process, or to one of its threads.
-    Signal(Option<Tid>, i32),
+/// An `itimerspec` or `itimerval`, in nanoseconds.
+#[derive(Clone, Copy, Default)]
+struct Setting {
+    /// The period, or 0 for a one-shot timer.
+    interval: u64,
+    /// The first expiration, or 0 for a disarmed timer.
+    value: u64,
 }
 
-/// Reads an `itimerspec` or `itimerval`. Returns `(it_interval, it_value)` in nanoseconds.
-fn read_setting(call: &Call, address: u64, unit: u64) -> (u64, u64) {
-    (
-        call.read_time(address, unit),
-        call.read_time(address + 16, unit),
-    )
+impl Setting {
+    fn read(call: &Call, address: u64, format: TimeFormat) -> Setting {
+        Setting {
+            interval: call.read_time(address, format),
+            value: call.read_time(address + TimeFormat::SIZE as u64, format),
+        }
+    }
 }
 
 /// Writes a timer's interval and remaining time to `address`.
-fn write_setting(tracer: &Tracer, call: &Call, key: TimerKey, address: u64, unit: u64) {
-    let node = &tracer.nodes[call.node];
-    let (interval, remaining) = node.timers.get(key).map_or((0, 0), |timer| {
-        let remaining = node.clock.remaining(timer.deadline);
-        (timer.interval, remaining.max(unit))
-    });
-    call.write(
-        address,
-        &[encode_time(interval, unit), encode_time(remaining, unit)].concat(),
-    );
+fn write_setting(node: &VirtualHost, call: &Call, id: TimerId, address: u64, format: TimeFormat) {
+    let setting = match node.timers.get(timer_key(call, id)) {
+        Some(timer) => Setting {
+            interval: timer.interval,
+            // An armed timer must not look disarmed.
+            value: node
+                .clock
+                .remaining(timer.deadline)
+                .max(format.resolution()),
+        },
+        None => Setting::default(),
+    };
+    let bytes = [
+        format.encode(setting.interval),
+        format.encode(setting.value),
+    ];
+    call.write(address, bytes.as_flattened());
+}
+
+/// Arms or disarms a timer. The first expiration is an absolute time on `absolute_clock` if that is
+/// given, and relative to now otherwise.
+fn apply_setting(
+    node: &mut VirtualHost,
+    key: TimerKey,
+    setting: Setting,
+    absolute_clock: Option<libc::clockid_t>,
+    action: TimerAction,
+) {
+    if setting.value == 0 {
+        node.timers.disarm(key);
+        return;
+    }
+    let deadline = match absolute_clock {
+        Some(clock) => Deadline::on_clock(clock, setting.value),
+        None => node.clock.after(setting.value),
+    };
+    node.timers.arm(key, deadline, setting.interval, action);
 }
 
 fn timer_key(call: &Call, id: TimerId) -> TimerKey {
@@ -43,39 +75,49 @@ fn timer_key(call: &Call, id: TimerId) -> TimerKey {
 
 pub(super) fn timerfd_settime(tracer: &mut Tracer, call: &Call) -> CallAction {
     let fd = call.int_argument(0);
-    let pidfd = &tracer.processes[&call.process].pidfd;
-    let Some(timer) = sys::duplicate_fd(pidfd, fd) else {
+    let Some(timer) = sys::duplicate_fd(&call.pidfd, fd) else {
         if tracer.pidfd_getfd_denied {
-            tracer.record_nondeterminism("a timerfd used the real clock");
+            tracer.record_nondeterminism(Nondeterminism::RealTimerfd);
         }
         return CallAction::Native;
     };
-    let key = timer_key(call, TimerId::Timerfd(fd));
-    let (interval, time) = read_setting(call, call.argument(2), 1);
-    write_setting(tracer, call, key, call.argument(3), 1);
-    sys::set_timerfd_expired(&timer, false);
+
     let node = &mut tracer.nodes[call.node];
-    let deadline = match call.int_argument(1) & TFD_TIMER_ABSTIME {
-        0 => node.clock.after(time),
-        _ => absolute_deadline(proc::timerfd_clock(call.process, fd), time),
-    };
-    match time {
-        0 => node.timers.disarm(key),
-        _ => node
-            .timers
-            .arm(key, deadline, interval, TimerAction::Timerfd(timer)),
-    }
+    let id = TimerId::Timerfd(fd);
+    let setting = Setting::read(call, call.argument(2), TimeFormat::Timespec);
+    write_setting(node, call, id, call.argument(3), TimeFormat::Timespec);
+
+    // Setting a timerfd also discards the expirations that have not been read.
+    sys::disarm_timerfd(&timer);
+    let is_absolute = call.int_argument(1) & libc::TFD_TIMER_ABSTIME != 0;
+    let clock = is_absolute.then(|| proc::timerfd_clock(call.process, fd));
+    apply_setting(
+        node,
+        timer_key(call, id),
+        setting,
+        clock,
+        TimerAction::Timerfd(timer),
+    );
     CallAction::Return(0)
 }
 
 pub(super) fn timerfd_gettime(tracer: &mut Tracer, call: &Call) -> CallAction {
-    write_setting(
-        tracer,
-        call,
-        timer_key(call, TimerId::Timerfd(call.int_argument(0))),
-        call.argument(1),
-        1,
-    );
+    let id = TimerId::Timerfd(call.int_argument(0));
+    get_setting(tracer, call, id, TimeFormat::Timespec)
+}
+
+pub(super) fn timer_gettime(tracer: &mut Tracer, call: &Call) -> CallAction {
+    let id = TimerId::Posix(call.int_argument(0));
+    get_setting(tracer, call, id, TimeFormat::Timespec)
+}
+
+pub(super) fn getitimer(tracer: &mut Tracer, call: &Call) -> CallAction {
+    let id = TimerId::Interval(call.int_argument(0));
+    get_setting(tracer, call, id, TimeFormat::Timeval)
+}
+
+fn get_setting(tracer: &Tracer, call: &Call, id: TimerId, format: TimeFormat) -> CallAction {
+    write_setting(&tracer.nodes[call.node], call, id, call.argument(1), format);
     CallAction::Return(0)
 }
 
@@ -84,149 +126,119 @@ pub(super) fn timer_create(_: &mut Tracer, _: &Call) -> CallAction {
     CallAction::Then(Continuation::RegisterTimer)
 }
 
-/// Records the notification settings of a timer that `timer_create` has created.
+/// Records the settings of a timer that `timer_create` has created.
 pub(crate) fn register_timer(tracer: &mut Tracer, call: &Call) {
     let Some(id) = call.read_u32(call.argument(2)) else {
         return;
     };
-    // struct sigevent: sigev_value, sigev_signo, sigev_notify, sigev_notify_thread_id
-    let event: Option<[u8; 20]> = call.read(call.argument(1));
-    let action = event.map_or(TimerAction::Signal(None, SIGALRM), |event| {
-        let field = |offset: usize| {
-            i32::from_le_bytes(event[offset..offset + 4].try_into().expect("4 bytes"))
-        };
-        match field(12) {
-            SIGEV_NONE => TimerAction::Signal(None, 0),
-            SIGEV_THREAD_ID => {
-                // The TID is relative to the tracee's PID namespace.
-                let mut threads = tracer
-                    .threads
-                    .values()
-                    .filter(|thread| thread.process == call.process);
-                let thread = threads.find(|thread| proc::namespace_tid(thread.tid) == field(16));
-                TimerAction::Signal(thread.map(|thread| thread.tid), field(8))
-            }
-            _ => TimerAction::Signal(None, field(8)),
-        }
-    });
-    let TimerAction::Signal(thread, signal) = action else {
-        return;
+    let timer = PosixTimer {
+        clock: call.int_argument(0),
+        notification: read_notification(tracer, call, call.argument(1)),
     };
-    let process = tracer
-        .processes
-        .get_mut(&call.process)
-        .expect("the process is traced");
-    process
-        .timers
-        .insert(id.cast_signed(), (thread, signal, call.int_argument(0)));
+    let process = tracer.process_mut(call.process);
+    process.timers.insert(id.cast_signed(), timer);
+}
+
+/// Reads a `struct sigevent`. Returns `None` if it asks for no notification.
+fn read_notification(tracer: &Tracer, call: &Call, address: u64) -> Option<Notification> {
+    // The offsets of the 32-bit fields that follow `sigev_value`.
+    const SIGNAL: usize = 8;
+    const METHOD: usize = 12;
+    const THREAD_ID: usize = 16;
+
+    let Some(event) = call.read::<{ THREAD_ID + 4 }>(address) else {
+        return Some(Notification::to_process(libc::SIGALRM));
+    };
+    let signal = i32::from_le_bytes(field(&event, SIGNAL));
+
+    match i32::from_le_bytes(field(&event, METHOD)) {
+        libc::SIGEV_NONE => None,
+        libc::SIGEV_THREAD_ID => {
+            // The TID is relative to the tracee's PID namespace.
+            let target = i32::from_le_bytes(field(&event, THREAD_ID));
+            let thread = tracer
+                .threads
+                .values()
+                .filter(|thread| thread.process == call.process)
+                .map(|thread| thread.tid)
+                .find(|&tid| proc::namespace_tid(tid) == target);
+            Some(Notification { thread, signal })
+        }
+        _ => Some(Notification::to_process(signal)),
+    }
 }
 
 pub(super) fn timer_settime(tracer: &mut Tracer, call: &Call) -> CallAction {
-    let id = call.int_argument(0);
-    let Some(&(thread, signal, clock)) = tracer.processes[&call.process].timers.get(&id) else {
-        return CallAction::Return(-i64::from(EINVAL));
+    let number = call.int_argument(0);
+    let Some(&timer) = tracer.processes[&call.process].timers.get(&number) else {
+        return CallAction::fail(libc::EINVAL);
     };
-    let key = timer_key(call, TimerId::Posix(id));
-    let (interval, time) = read_setting(call, call.argument(2), 1);
-    write_setting(tracer, call, key, call.argument(3), 1);
-    let node = &mut tracer.nodes[call.node];
-    let deadline = if call.int_argument(1) & TIMER_ABSTIME != 0 {
-        absolute_deadline(clock, time)
-    } else {
-        node.clock.after(time)
-    };
-    match time {
-        0 => node.timers.disarm(key),
-        _ => node
-            .timers
-            .arm(key, deadline, interval, TimerAction::Signal(thread, signal)),
-    }
-    CallAction::Return(0)
-}
 
-pub(super) fn timer_gettime(tracer: &mut Tracer, call: &Call) -> CallAction {
-    write_setting(
-        tracer,
-        call,
-        timer_key(call, TimerId::Posix(call.int_argument(0))),
-        call.argument(1),
-        1,
-    );
+    let node = &mut tracer.nodes[call.node];
+    let id = TimerId::Posix(number);
+    let setting = Setting::read(call, call.argument(2), TimeFormat::Timespec);
+    write_setting(node, call, id, call.argument(3), TimeFormat::Timespec);
+
+    let is_absolute = call.int_argument(1) & libc::TIMER_ABSTIME != 0;
+    let clock = is_absolute.then_some(timer.clock);
+    let action = timer
+        .notification
+        .map_or(TimerAction::Nothing, TimerAction::Signal);
+    apply_setting(node, timer_key(call, id), setting, clock, action);
     CallAction::Return(0)
 }
 
 pub(super) fn timer_delete(tracer: &mut Tracer, call: &Call) -> CallAction {
-    let id = call.int_argument(0);
-    tracer.nodes[call.node]
-        .timers
-        .disarm(timer_key(call, TimerId::Posix(id)));
-    tracer
-        .processes
-        .get_mut(&call.process)
-        .expect("the process is traced")
-        .timers
-        .remove(&id);
+    let number = call.int_argument(0);
+    let key = timer_key(call, TimerId::Posix(number));
+    tracer.nodes[call.node].timers.disarm(key);
+    tracer.process_mut(call.process).timers.remove(&number);
     CallAction::Native
 }
 
 pub(super) fn setitimer(tracer: &mut Tracer, call: &Call) -> CallAction {
+    let node = &mut tracer.nodes[call.node];
     let which = call.int_argument(0);
-    let signal = match which {
-        0 => SIGALRM,
-        1 => SIGVTALRM,
-        _ => SIGPROF,
+    let setting = match call.pointer_argument(1) {
+        Some(address) => Setting::read(call, address, TimeFormat::Timeval),
+        None => Setting::default(),
     };
-    let key = timer_key(call, TimerId::Interval(which));
-    let (interval, delay) = match call.argument(1) {
-        0 => (0, 0),
-        address => read_setting(call, address, 1_000),
-    };
-    write_setting(tracer, call, key, call.argument(2), 1_000);
-    set_interval_timer(tracer, call, key, interval, delay, signal);
-    CallAction::Return(0)
-}
 
-pub(super) fn getitimer(tracer: &mut Tracer, call: &Call) -> CallAction {
     write_setting(
-        tracer,
+        node,
         call,
-        timer_key(call, TimerId::Interval(call.int_argument(0))),
-        call.argument(1),
-        1_000,
+        TimerId::Interval(which),
+        call.argument(2),
+        TimeFormat::Timeval,
     );
+    set_interval_timer(node, call, which, setting);
     CallAction::Return(0)
 }
 
 pub(super) fn alarm(tracer: &mut Tracer, call: &Call) -> CallAction {
-    let key = timer_key(call, TimerId::Interval(0));
-    let node = &tracer.nodes[call.node];
-    let timer = node.timers.get(key);
-    let remaining = timer.map_or(0, |timer| node.clock.remaining(timer.deadline));
-    set_interval_timer(
-        tracer,
-        call,
-        key,
-        0,
-        u64::from(call.argument(0) as u32) * SECOND,
-        SIGALRM,
-    );
+    let node = &mut tracer.nodes[call.node];
+    let previous = node
+        .timers
+        .get(timer_key(call, TimerId::Interval(libc::ITIMER_REAL)));
+    let remaining = previous.map_or(0, |timer| node.clock.remaining(timer.deadline));
+
+    let seconds = call.argument(0) as u32;
+    let setting = Setting {
+        interval: 0,
+        value: u64::from(seconds) * SECOND,
+    };
+    set_interval_timer(node, call, libc::ITIMER_REAL, setting);
     CallAction::Return(remaining.div_ceil(SECOND).cast_signed())
 }
 
-fn set_interval_timer(
-    tracer: &mut Tracer,
-    call: &Call,
-    key: TimerKey,
-    interval: u64,
-    delay: u64,
-    signal: i32,
-) {
-    let node = &mut tracer.nodes[call.node];
-    let deadline = node.clock.after(delay);
-    match delay {
-        0 => node.timers.disarm(key),
-        _ => node
-            .timers
-            .arm(key, deadline, interval, TimerAction::Signal(None, signal)),
-    }
+/// Sets the interval timer of type `which`, an `ITIMER_*` constant.
+fn set_interval_timer(node: &mut VirtualHost, call: &Call, which: i32, setting: Setting) {
+    let signal = match which {
+        libc::ITIMER_REAL => libc::SIGALRM,
+        libc::ITIMER_VIRTUAL => libc::SIGVTALRM,
+        _ => libc::SIGPROF,
+    };
+    let key = timer_key(call, TimerId::Interval(which));
+    let action = TimerAction::Signal(Notification::to_process(signal));
+    apply_setting(node, key, setting, None, action);
 }

@@ -31,10 +31,14 @@ impl Contents {
         while !bytes.is_empty() {
             let start = (offset % BLOCK) as usize;
             let (part, rest) = bytes.split_at(bytes.len().min(BLOCK as usize - start));
-            let block = self.blocks.entry(offset - start as u64);
-            let block = block.or_insert_with(|| vec![0; BLOCK as usize]);
+            let block = self
+                .blocks
+                .entry(offset - start as u64)
+                .or_insert_with(|| vec![0; BLOCK as usize]);
             block[start..start + part.len()].copy_from_slice(part);
-            (offset, bytes) = (offset + part.len() as u64, rest);
+
+            offset += part.len() as u64;
+            bytes = rest;
             self.length = self.length.max(offset);
         }
     }
@@ -50,7 +54,9 @@ impl Contents {
 
     /// Iterates over the offsets and bytes of everything except holes.
     pub(super) fn extents(&self) -> impl Iterator<Item = (u64, &[u8])> {
-        let blocks = self.blocks.iter();
-        blocks.map(|(&offset, block)| (offset, &block[..BLOCK.min(self.length - offset) as usize]))
+        self.blocks.iter().map(|(&offset, block)| {
+            let used = BLOCK.min(self.length - offset);
+            (offset, &block[..used as usize])
+        })
     }
 }

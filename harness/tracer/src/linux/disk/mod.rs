@@ -7,6 +7,7 @@
 
 mod contents;
 mod data_dir;
+mod effect;
 mod model;
 mod outside;
 mod tree;
@@ -30,6 +31,7 @@ use outside::OutsideFiles;
 use tree::{Inode, read_contents};
 
 pub(crate) use data_dir::DataDir;
+pub(crate) use effect::{DelayedCall, DiskEffect, Handling, OpenKind};
 pub(crate) use model::display;
 pub(crate) use tree::open;
 

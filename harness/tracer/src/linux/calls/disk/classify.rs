@@ -7,10 +7,9 @@ use std::path::{Path, PathBuf};
 
 use swelkie_protocol::CrashPoint;
 
-use super::{DelayedCall, DiskEffect, Handling, OpenKind};
 use crate::UnmodeledStorage;
-use crate::system::calls::Call;
-use crate::system::disk::{DataDir, Disk};
+use crate::system::call::Call;
+use crate::system::disk::{DataDir, DelayedCall, Disk, DiskEffect, Handling, OpenKind};
 use crate::system::proc::{self, Mapping};
 
 /// A system call, with the state that is needed to find its files.
@@ -28,7 +27,7 @@ impl Classifier<'_> {
 
         let call = self.call;
         let fd = call.int_argument(0);
-        match call.registers.syscall_number() {
+        match call.number() {
             libc::SYS_write
             | libc::SYS_writev
             | libc::SYS_pwrite64
@@ -236,7 +235,7 @@ impl Classifier<'_> {
 }
 
 /// The calls that change the mode, the owner or the extended attributes of a file.
-const ATTRIBUTE_CALLS: [libc::c_long; 13] = [
+pub(crate) const ATTRIBUTE_CALLS: [libc::c_long; 13] = [
     libc::SYS_chmod,
     libc::SYS_fchmod,
     libc::SYS_fchmodat,

@@ -10,69 +10,20 @@
 mod classify;
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use swelkie_protocol::CrashPoint;
-
-use super::Call;
+use crate::system::call::{Call, ThreadId};
 use crate::system::clock::Deadline;
-use crate::system::disk::{self, Disk};
-use crate::system::thread::{CallAction, Continuation, Resume, ThreadId, Wait};
+use crate::system::disk::{self, DelayedCall, Disk, DiskEffect, Handling, OpenKind};
+use crate::system::thread::{CallAction, Continuation, Resume, Wait};
 use crate::system::{Tracer, proc};
-use crate::{DiskCall, UnmodeledStorage};
+use crate::{DiskCall, Halt, UnmodeledStorage};
 use classify::Classifier;
+
+pub(super) use classify::ATTRIBUTE_CALLS;
 
 /// The size up to which a write is assumed not to block, unless it goes to stdout or stderr.
 pub(super) const SMALL_WRITE: u32 = 4_096;
-
-/// The way in which the tracer handles a call on a file.
-#[derive(Clone)]
-pub(super) enum Handling {
-    /// The call takes virtual time, and is a crash point.
-    Delay(DelayedCall),
-    /// The call runs immediately. The disk only records its effect.
-    Observe(DiskEffect),
-}
-
-/// A call that takes virtual time.
-#[derive(Clone)]
-pub(super) struct DelayedCall {
-    kind: CrashPoint,
-    /// The affected file, relative to the data directory.
-    path: PathBuf,
-    effect: DiskEffect,
-}
-
-/// The effect of a call on the data directory. Paths lead to the tracee's files through procfs.
-#[derive(Clone, PartialEq, Eq)]
-pub(crate) enum DiskEffect {
-    /// Creates, renames or removes a directory entry, or changes the attributes of one.
-    Entries,
-    /// Opens a file for writing, which may create it.
-    Open(OpenKind),
-    /// Sets the length of a file.
-    Resize(PathBuf),
-    /// Changes a file, and makes it durable in the same step.
-    DurableChange(PathBuf),
-    /// Writes to a file descriptor, and then syncs it if `syncs` is set.
-    Write { fd: i32, syncs: bool },
-    /// Syncs these files or directories.
-    Sync(Vec<PathBuf>),
-    /// Syncs the whole file system.
-    SyncAll,
-    /// Has an effect that the disk cannot record.
-    Unmodeled(UnmodeledStorage),
-}
-
-/// The effect of opening a file for writing, apart from creating it.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum OpenKind {
-    Plain,
-    /// `O_TRUNC` on a file that may have contents.
-    Truncate,
-    /// `O_TMPFILE`.
-    Unnamed,
-}
 
 /// Delays or observes the call if it affects the data directory.
 pub(super) fn delay(tracer: &mut Tracer, call: &Call) -> CallAction {
@@ -111,12 +62,12 @@ impl Tracer {
     /// Returns `true` if a call is intercepted only in case it affects the data directory, and does
     /// not. It must then run as if it had not been intercepted, without any effect on scheduling.
     pub(crate) fn ignores(&mut self, call: &Call) -> bool {
-        let is_disk_only = match call.registers.syscall_number() {
+        let is_disk_only = match call.number() {
             libc::SYS_write => {
                 let is_small = call.argument(2) as u32 <= SMALL_WRITE;
                 is_small && !call.is_output() && !self.nodes[call.node].schedules_all_writes
             }
-            number => super::DISK_ONLY.contains(&number),
+            number => super::is_disk_only(number),
         };
         is_disk_only && self.disk_handling(call).is_none()
     }
@@ -155,7 +106,7 @@ impl Tracer {
                 kind: call.kind,
                 file: disk::display(&call.path),
             });
-            node.must_halt = true;
+            node.pending_halt = Some(Halt::Idle);
         }
 
         let data_dir = node.data_dir.as_mut().expect("the call was classified");
@@ -165,10 +116,9 @@ impl Tracer {
 
     /// Lets a call take effect after its latency. Returns the way in which its thread resumes.
     pub(crate) fn execute_disk_call(&mut self, id: ThreadId, effect: DiskEffect) -> Resume {
-        let thread = self.threads.get_mut(&id).expect("the thread is traced");
-        let (call, continuation) = thread.call.as_mut().expect("the thread is in a call");
-        let node = call.node;
-        let after_sync = if call.is_sync() {
+        let thread = &mut self.threads[id];
+        let node = thread.node;
+        let after_sync = if thread.current_call().is_sync() {
             Resume::Return(0)
         } else {
             // A synchronous write, which already has its result.
@@ -193,7 +143,7 @@ impl Tracer {
                 }
                 let syncs = matches!(change, DiskEffect::Write { syncs: true, .. });
                 if syncs || host.tracked_directory().is_some() {
-                    *continuation = Some(Continuation::Disk(change));
+                    thread.continuation = Some(Continuation::Disk(change));
                 }
                 Resume::Run
             }
@@ -307,7 +257,7 @@ fn end_of_write(call: &Call, fd: i32, written: u64, length: u64) -> u64 {
     const CURRENT_POSITION: u64 = u64::MAX;
 
     let offset = call.argument(3);
-    match call.registers.syscall_number() {
+    match call.number() {
         libc::SYS_pwritev2 if call.int_argument(5) & libc::RWF_APPEND != 0 => length,
         libc::SYS_pwrite64 | libc::SYS_pwritev | libc::SYS_pwritev2
             if offset != CURRENT_POSITION =>
@@ -321,7 +271,7 @@ fn end_of_write(call: &Call, fd: i32, written: u64, length: u64) -> u64 {
         }
         // These calls take a pointer to the offset, which they advance.
         libc::SYS_copy_file_range | libc::SYS_splice if offset != 0 => {
-            call.read(offset).map_or(length, u64::from_le_bytes)
+            call.read_u64(offset).unwrap_or(length)
         }
         _ => proc::fd_position(call.tid, fd).unwrap_or(length),
     }

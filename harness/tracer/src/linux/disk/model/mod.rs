@@ -122,10 +122,16 @@ enum Record {
     Resize(FileId),
 }
 
+/// A change or a record, with its position among all changes and records.
+struct Sequenced<T> {
+    sequence: u64,
+    item: T,
+}
+
 struct File {
     durable: Contents,
-    /// The unsynced changes with their sequence numbers, in order.
-    buffered: Vec<(u64, Change)>,
+    /// The unsynced changes, in order.
+    buffered: Vec<Sequenced<Change>>,
     /// `true` if a change did not fit in the buffer. Later changes must then not survive either.
     overflowed: bool,
 }
@@ -136,8 +142,8 @@ pub(super) struct Model {
     durable: Entries,
     /// The entries that programs see.
     visible: Entries,
-    /// The uncommitted records with their sequence numbers, in order.
-    journal: Vec<(u64, Record)>,
+    /// The uncommitted records, in order.
+    journal: Vec<Sequenced<Record>>,
     files: BTreeMap<FileId, File>,
     buffered_bytes: usize,
     sequence: u64,
@@ -232,9 +238,13 @@ impl Model {
         if file.overflowed {
             return;
         }
+
         self.buffered_bytes += change.memory();
         let is_resize = matches!(change, Change::Resize(_));
-        file.buffered.push((sequence, change));
+        file.buffered.push(Sequenced {
+            sequence,
+            item: change,
+        });
         if is_resize {
             self.append_record(sequence, Record::Resize(id));
         }
@@ -245,7 +255,8 @@ impl Model {
     pub(super) fn sync(&mut self, id: FileId, contents: Contents) {
         self.flush(id, u64::MAX);
         let file = self.files.get_mut(&id).expect("the file has a name");
-        (file.durable, file.overflowed) = (contents, false);
+        file.durable = contents;
+        file.overflowed = false;
         self.commit();
     }
 
@@ -267,7 +278,7 @@ impl Model {
         self.files.retain(|id, file| {
             let is_named = named.contains(id);
             if !is_named {
-                let discarded = file.buffered.iter().map(|(_, change)| change.memory());
+                let discarded = file.buffered.iter().map(|change| change.item.memory());
                 self.buffered_bytes -= discarded.sum::<usize>();
             }
             is_named
@@ -283,23 +294,27 @@ impl Model {
     pub(super) fn lose_power(mut self, rng: &mut Rng) -> Survivors {
         let survival = Survival::draw(rng);
         self.commit_prefix(survival.prefix(self.journal.len(), rng));
-        // Nothing overtakes an operation in the journal.
-        let horizon = self.journal.first().map_or(u64::MAX, |record| record.0);
+
         let names = file_names(&self.durable);
-        let describe = |(_, record): &(u64, Record)| {
-            let operation = match record {
-                Record::Entries(difference) => describe_operation(difference),
-                Record::Resize(id) => format!("truncation of {}", display(names.get(id)?)),
-            };
-            Some(format!("{operation} was undone"))
-        };
-        let mut undone: Vec<String> = self.journal.iter().filter_map(describe).collect();
+        let mut undone: Vec<String> = self
+            .journal
+            .iter()
+            .filter_map(|record| record.item.describe(&names))
+            .map(|operation| format!("{operation} was undone"))
+            .collect();
+
+        // No write overtakes an operation in the journal.
+        let horizon = self
+            .journal
+            .first()
+            .map_or(u64::MAX, |record| record.sequence);
         let mut files = BTreeMap::new();
         for (id, name) in names {
             let mut file = self.files.remove(&id).expect("the file has a name");
             undone.extend(file.lose_power(survival, horizon, &display(name), rng));
             files.insert(id, file.durable);
         }
+
         Survivors {
             entries: self.durable,
             files,
@@ -313,18 +328,21 @@ impl Model {
     }
 
     fn append_record(&mut self, sequence: u64, record: Record) {
-        self.journal.push((sequence, record));
+        self.journal.push(Sequenced {
+            sequence,
+            item: record,
+        });
         if self.journal.len() >= MAX_JOURNAL_RECORDS {
             self.commit();
         }
     }
 
     fn commit_prefix(&mut self, count: usize) {
-        let rest = self.journal.split_off(count);
-        for (sequence, record) in std::mem::replace(&mut self.journal, rest) {
-            match record {
+        let committed: Vec<_> = self.journal.drain(..count).collect();
+        for record in committed {
+            match record.item {
                 // Without the earlier writes, the new length could expose zeros in their place.
-                Record::Resize(id) => self.flush(id, sequence),
+                Record::Resize(id) => self.flush(id, record.sequence),
                 Record::Entries(difference) => {
                     for EntryChange { path, new, .. } in difference {
                         match new {
@@ -340,8 +358,10 @@ impl Model {
     /// Makes the changes to a file durable, up to and including the sequence number `last`.
     fn flush(&mut self, id: FileId, last: u64) {
         let file = self.files.get_mut(&id).expect("the file is known");
-        let count = file.buffered.partition_point(|change| change.0 <= last);
-        for (_, change) in file.buffered.drain(..count) {
+        let count = file
+            .buffered
+            .partition_point(|change| change.sequence <= last);
+        for Sequenced { item: change, .. } in file.buffered.drain(..count) {
             change.apply(&mut file.durable);
             self.buffered_bytes -= change.memory();
         }
@@ -358,33 +378,74 @@ impl File {
         name: &str,
         rng: &mut Rng,
     ) -> Vec<String> {
-        let eligible = self.buffered.partition_point(|change| change.0 < horizon);
+        let eligible = self
+            .buffered
+            .partition_point(|change| change.sequence < horizon);
         let tears = survival == Survival::TornPrefix && eligible > 0;
         let complete = survival.prefix(eligible - usize::from(tears), rng);
-        let mut changes = self.buffered.drain(..).map(|(_, change)| change).peekable();
-        (changes.by_ref().take(complete)).for_each(|change| change.apply(&mut self.durable));
+
+        let (survivors, mut lost) = self.buffered.split_at(complete);
+        for change in survivors {
+            change.item.apply(&mut self.durable);
+        }
+
         let mut undone = Vec::new();
-        if tears && let Some(Change::Write { offset, bytes }) = changes.peek() {
-            let mut end = offset + rng.random_range(0..bytes.len().max(1) as u64);
-            if end < self.durable.len() {
-                end -= end % SECTOR;
-            }
-            if end > *offset {
-                let (kept, total) = ((end - offset) as usize, bytes.len());
+        if tears && let Change::Write { offset, bytes } = &lost[0].item {
+            let kept = draw_torn_len(*offset, bytes.len(), self.durable.len(), rng);
+            if kept > 0 {
                 self.durable.write(*offset, &bytes[..kept]);
+                let total = bytes.len();
                 undone.push(format!(
                     "write to {name} was torn after {kept} of {total} bytes"
                 ));
-                changes.next();
+                lost = &lost[1..];
             }
         }
-        let lost: usize = changes.map(|change| change.written_bytes()).sum();
-        if lost > 0 {
-            let bytes = counted(lost as u64, "byte", "bytes");
-            let verb = if lost == 1 { "was" } else { "were" };
+
+        let lost_bytes: usize = lost.iter().map(|change| change.item.written_bytes()).sum();
+        if lost_bytes > 0 {
+            let bytes = counted(lost_bytes as u64, "byte", "bytes");
+            let verb = if lost_bytes == 1 { "was" } else { "were" };
             undone.push(format!("{bytes} written to {name} {verb} lost"));
         }
         undone
+    }
+}
+
+/// Draws the number of bytes that survive of a write of `len` bytes at `offset`. An append can end
+/// anywhere, but an overwrite only between sectors.
+fn draw_torn_len(offset: u64, len: usize, file_len: u64, rng: &mut Rng) -> usize {
+    let mut end = offset + rng.random_range(0..len.max(1) as u64);
+    if end < file_len {
+        end -= end % SECTOR;
+    }
+    end.saturating_sub(offset) as usize
+}
+
+impl Record {
+    /// Names the operation. Returns `None` if it concerns a file that is not among `names`.
+    fn describe(&self, names: &BTreeMap<FileId, &Path>) -> Option<String> {
+        match self {
+            Record::Entries(difference) => Some(describe_operation(difference)),
+            Record::Resize(id) => Some(format!("truncation of {}", display(names.get(id)?))),
+        }
+    }
+}
+
+impl EntryChange {
+    /// Returns `true` if the entry now refers to a file to which it did not refer before.
+    fn links(&self) -> bool {
+        self.new
+            .as_ref()
+            .is_some_and(|entry| Some(&entry.target) != self.old_target.as_ref())
+    }
+
+    fn name(&self) -> String {
+        if self.path.as_os_str().is_empty() {
+            "the data directory".to_owned()
+        } else {
+            display(&self.path)
+        }
     }
 }
 
@@ -401,26 +462,19 @@ fn file_names(entries: &Entries) -> BTreeMap<FileId, &Path> {
 
 /// Names the directory operation that caused `difference`, which is not empty.
 fn describe_operation(difference: &[EntryChange]) -> String {
-    let name = |change: &EntryChange| match display(&change.path) {
-        root if root.is_empty() => "the data directory".to_owned(),
-        path => path,
-    };
     let removed = difference.iter().find(|change| change.new.is_none());
-    let mut linked = difference.iter().filter(|change| {
-        let new_target = change.new.as_ref().map(|entry| &entry.target);
-        new_target.is_some() && new_target != change.old_target.as_ref()
-    });
+    let mut linked = difference.iter().filter(|change| change.links());
 
     match (removed, linked.next()) {
-        (Some(from), Some(to)) => format!("rename of {} to {}", name(from), name(to)),
-        (Some(removed), None) => format!("removal of {}", name(removed)),
+        (Some(from), Some(to)) => format!("rename of {} to {}", from.name(), to.name()),
+        (Some(removed), None) => format!("removal of {}", removed.name()),
         (None, Some(first)) => match linked.next() {
             Some(second) if first.old_target.is_some() && second.old_target.is_some() => {
-                format!("exchange of {} and {}", name(first), name(second))
+                format!("exchange of {} and {}", first.name(), second.name())
             }
-            _ => format!("creation of {}", name(first)),
+            _ => format!("creation of {}", first.name()),
         },
-        (None, None) => format!("change of the attributes of {}", name(&difference[0])),
+        (None, None) => format!("change of the attributes of {}", difference[0].name()),
     }
 }
 

@@ -19,10 +19,11 @@ enum Operation {
     Sync(usize),
     SyncDirectory,
 }
-use Operation::*;
+use Operation::{Append, Overwrite, Remove, Rename, Sync, SyncDirectory, Truncate};
 
 fn operations() -> impl Strategy<Value = Vec<Operation>> {
-    let (name, size) = (|| 0..NAMES.len(), || 1..5000_usize);
+    let name = || 0..NAMES.len();
+    let size = || 1..5000_usize;
     let operation = prop_oneof![
         3 => (name(), size()).prop_map(|(name, size)| Append(name, size)),
         1 => (name(), size(), size()).prop_map(|(name, at, size)| Overwrite(name, at, size)),
@@ -50,7 +51,9 @@ struct Machine {
 impl Machine {
     fn run(operations: &[Operation]) -> Machine {
         let mut machine = Machine::default();
-        (operations.iter()).for_each(|operation| machine.execute(operation));
+        for operation in operations {
+            machine.execute(operation);
+        }
         machine
     }
 
@@ -108,7 +111,8 @@ impl Machine {
     fn write(&mut self, name: usize, offset: impl FnOnce(usize) -> usize, size: usize) {
         let (id, mut version) = self.open(name);
         self.writes += 1;
-        let (offset, bytes) = (offset(version.len()), vec![self.writes; size]);
+        let offset = offset(version.len());
+        let bytes = vec![self.writes; size];
         version.resize(version.len().max(offset + size), 0);
         version[offset..offset + size].copy_from_slice(&bytes);
         self.versions.entry(id).or_default().push(version);

@@ -1,0 +1,322 @@
+//! Finds a node's executable, and explains why it cannot be executed.
+
+use std::ffi::{OsStr, OsString};
+use std::fs;
+use std::io::{self, Read};
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Path, PathBuf};
+
+use rustix::fs::Access;
+
+/// The reason why a program cannot be found or executed.
+#[derive(Debug, thiserror::Error)]
+pub enum ProgramError {
+    /// The name is the empty string.
+    #[error("the program name is empty")]
+    EmptyName,
+    /// Nothing exists at the path.
+    #[error("{name} does not exist (relative to {directory})")]
+    NotFound {
+        /// The name as given.
+        name: PathBuf,
+        /// The directory against which the name was resolved.
+        directory: PathBuf,
+    },
+    /// The path names a directory.
+    #[error("{0} is a directory, expected a program")]
+    Directory(PathBuf),
+    /// The path names a device, FIFO or socket.
+    #[error("{0} is not a regular file, expected a program")]
+    NotRegularFile(PathBuf),
+    /// The name was not found, but it looks like a program followed by arguments.
+    #[error("{lookup}; pass arguments after `--`: --bin {program} -- {arguments}")]
+    ContainsArguments {
+        /// The error from looking up the entire name.
+        lookup: Box<ProgramError>,
+        /// The part before the first space.
+        program: String,
+        /// The part after the first space.
+        arguments: String,
+    },
+    /// A bare name was found neither in the caller's directory nor in `PATH`.
+    #[error("{0}, and no such program was found in PATH")]
+    NotInPath(Box<ProgramError>),
+    /// The file lacks execute permission.
+    #[error("{0} is not executable; run `chmod +x {0}`")]
+    NotExecutable(PathBuf),
+    /// The file is empty.
+    #[error("{0} is an empty file, expected a program")]
+    EmptyFile(PathBuf),
+    /// The file is not in the executable format of this system, and has no shebang line.
+    #[error(
+        "{0} is neither an executable for this operating system nor a script; a script must start \
+         with a shebang line such as #!/usr/bin/env python3"
+    )]
+    UnknownFormat(PathBuf),
+    /// The shebang line ends with a carriage return.
+    #[error(
+        "{0} has Windows line endings (CRLF), so its shebang line names an interpreter that \
+         does not exist; run `perl -pi -e 's/\\r$//' {0}`"
+    )]
+    CrlfShebang(PathBuf),
+    /// The interpreter named by the shebang line does not exist.
+    #[error("{script} starts with #!{interpreter}, but that interpreter does not exist")]
+    MissingInterpreter {
+        /// The path of the script.
+        script: PathBuf,
+        /// The path of the interpreter.
+        interpreter: PathBuf,
+    },
+    /// The file cannot be accessed.
+    #[error("{0}: {1}")]
+    Io(PathBuf, io::Error),
+}
+
+/// Resolves `name` to the absolute path of a program that the kernel can execute.
+///
+/// `name` is first resolved relative to `caller_dir`. A name without a slash is then searched for
+/// in `path`, the value of the `PATH` environment variable.
+///
+/// # Errors
+/// Returns an error if the program does not exist, is not a regular file, is not executable, or has
+/// a format that the kernel cannot execute.
+pub fn resolve_program(
+    name: &OsStr,
+    caller_dir: &Path,
+    path: Option<&OsStr>,
+) -> Result<PathBuf, ProgramError> {
+    let found = find(name, caller_dir, path)?;
+    if !is_executable(&found) {
+        return Err(ProgramError::NotExecutable(found));
+    }
+    check_format(&found)?;
+    Ok(found)
+}
+
+/// Resolves `name` like [`resolve_program`], but does not require the file to be executable. Use
+/// this for a program that is passed to a [wrapper](super::NodeCommand::wrap) such as `java -jar` or
+/// `python3`.
+///
+/// # Errors
+/// Returns an error if the program does not exist or is not a regular file.
+pub fn resolve_wrapped(
+    name: &OsStr,
+    caller_dir: &Path,
+    path: Option<&OsStr>,
+) -> Result<PathBuf, ProgramError> {
+    find(name, caller_dir, path)
+}
+
+/// Makes a node's argument absolute if it names a file relative to `caller_dir`, because nodes run
+/// in a different working directory.
+///
+/// An argument without `.` or `/`, such as `run`, is left unchanged, since it may be a subcommand.
+#[must_use]
+pub fn resolve_argument(argument: &OsStr, caller_dir: &Path) -> OsString {
+    let file = caller_dir.join(argument);
+    let looks_like_path = argument.as_bytes().iter().any(|byte| b"./".contains(byte));
+    if looks_like_path
+        && file.is_file()
+        && let Ok(absolute) = std::path::absolute(file)
+    {
+        return absolute.into_os_string();
+    }
+    argument.to_owned()
+}
+
+fn find(name: &OsStr, caller_dir: &Path, path: Option<&OsStr>) -> Result<PathBuf, ProgramError> {
+    if name.is_empty() {
+        return Err(ProgramError::EmptyName);
+    }
+
+    let local = caller_dir.join(name);
+    let lookup = match local.metadata() {
+        Ok(metadata) if metadata.is_file() => return absolute(&local),
+        Ok(metadata) if metadata.is_dir() => ProgramError::Directory(name.into()),
+        Ok(_) => ProgramError::NotRegularFile(name.into()),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => ProgramError::NotFound {
+            name: name.into(),
+            directory: caller_dir.to_owned(),
+        },
+        Err(error) => ProgramError::Io(local, error),
+    };
+
+    // `--bin "python3 node.py"` is a common mistake.
+    if let Some((program, arguments)) = name.to_str().and_then(|name| name.split_once(' '))
+        && find(program.as_ref(), caller_dir, path).is_ok()
+    {
+        return Err(ProgramError::ContainsArguments {
+            lookup: Box::new(lookup),
+            program: program.to_owned(),
+            arguments: arguments.to_owned(),
+        });
+    }
+
+    // As in a shell, only a bare name is looked up in `PATH`.
+    if name.as_bytes().contains(&b'/') {
+        return Err(lookup);
+    }
+    let found = std::env::split_paths(path.unwrap_or_default())
+        .map(|directory| caller_dir.join(directory).join(name))
+        .find(|file| file.is_file() && is_executable(file));
+    match found {
+        Some(file) => absolute(&file),
+        None => Err(ProgramError::NotInPath(Box::new(lookup))),
+    }
+}
+
+fn absolute(file: &Path) -> Result<PathBuf, ProgramError> {
+    std::path::absolute(file).map_err(|error| ProgramError::Io(file.to_owned(), error))
+}
+
+fn is_executable(file: &Path) -> bool {
+    rustix::fs::access(file, Access::EXEC_OK).is_ok()
+}
+
+/// Checks that `execve` can load the file, based on its first bytes.
+fn check_format(file: &Path) -> Result<(), ProgramError> {
+    /// The number of bytes that Linux inspects.
+    const HEADER_LEN: u64 = 256;
+
+    // A file can be executable without being readable. Its format then cannot be checked.
+    let Ok(opened) = fs::File::open(file) else {
+        return Ok(());
+    };
+    let mut header = Vec::new();
+    opened
+        .take(HEADER_LEN)
+        .read_to_end(&mut header)
+        .map_err(|error| ProgramError::Io(file.to_owned(), error))?;
+
+    if header.is_empty() {
+        Err(ProgramError::EmptyFile(file.to_owned()))
+    } else if let Some(rest) = header.strip_prefix(b"#!") {
+        check_shebang(file, rest)
+    } else if is_native_executable(&header) || has_binfmt_misc_formats() {
+        Ok(())
+    } else {
+        Err(ProgramError::UnknownFormat(file.to_owned()))
+    }
+}
+
+/// Checks the interpreter of a script. `rest` is the start of the script after `#!`.
+fn check_shebang(file: &Path, rest: &[u8]) -> Result<(), ProgramError> {
+    let line = rest.split(|&byte| byte == b'\n').next().unwrap_or_default();
+    if line.ends_with(b"\r") {
+        return Err(ProgramError::CrlfShebang(file.to_owned()));
+    }
+
+    let mut words = line.split(|byte| b" \t".contains(byte));
+    let first_word = words.find(|word| !word.is_empty()).unwrap_or_default();
+    let interpreter = Path::new(OsStr::from_bytes(first_word));
+    if interpreter.is_absolute() && !interpreter.exists() {
+        return Err(ProgramError::MissingInterpreter {
+            script: file.to_owned(),
+            interpreter: interpreter.to_owned(),
+        });
+    }
+    Ok(())
+}
+
+/// Returns `true` if `header` starts with the magic number of this system's executables.
+fn is_native_executable(header: &[u8]) -> bool {
+    let magic_numbers: &[&[u8]] = if cfg!(target_vendor = "apple") {
+        // 64-bit Mach-O, and universal binaries with 32-bit or 64-bit offsets.
+        &[
+            b"\xcf\xfa\xed\xfe",
+            b"\xca\xfe\xba\xbe",
+            b"\xca\xfe\xba\xbf",
+        ]
+    } else {
+        &[b"\x7fELF"]
+    };
+    magic_numbers.iter().any(|magic| header.starts_with(magic))
+}
+
+/// Returns `true` if `binfmt_misc` has any executable formats registered, such as Java or Wine.
+fn has_binfmt_misc_formats() -> bool {
+    let Ok(entries) = fs::read_dir("/proc/sys/fs/binfmt_misc") else {
+        return false;
+    };
+    let mut names = entries.flatten().map(|entry| entry.file_name());
+    names.any(|name| name != "register" && name != "status")
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::PermissionsExt;
+
+    use super::*;
+
+    fn write_file(dir: &Path, name: &str, text: &[u8], mode: u32) {
+        let path = dir.join(name);
+        fs::write(&path, text).unwrap();
+        fs::set_permissions(&path, fs::Permissions::from_mode(mode)).unwrap();
+    }
+
+    /// Resolves `name` in a directory that contains one file of each kind. Returns a relative path.
+    fn resolve(name: &str) -> Result<String, ProgramError> {
+        let dir = tempfile::tempdir().unwrap();
+        let root = dir.path();
+        fs::create_dir(root.join("bin")).unwrap();
+        fs::create_dir(root.join("folder")).unwrap();
+        write_file(root, "good", b"#!/bin/sh\n", 0o755);
+        write_file(root, "both", b"#!/bin/sh\n", 0o755);
+        write_file(&root.join("bin"), "both", b"#!/bin/sh\n", 0o755);
+        write_file(&root.join("bin"), "far", b"#! /usr/bin/env sh\n", 0o755);
+        write_file(&root.join("bin"), "folder", b"#!/bin/sh\n", 0o755);
+        write_file(root, "plain", b"#!/bin/sh\n", 0o644);
+        write_file(root, "empty", b"", 0o755);
+        write_file(root, "prose", b"print('hello')\n", 0o755);
+        write_file(root, "windows", b"#!/usr/bin/env python3\r\n", 0o755);
+        write_file(root, "lost", b"#!/opt/no/such/python\n", 0o755);
+        let path = root.join("bin").into_os_string();
+        let found = resolve_program(name.as_ref(), root, Some(&path))?;
+        Ok(found.strip_prefix(root).unwrap().display().to_string())
+    }
+
+    #[test]
+    fn prefers_caller_directory_over_path() {
+        assert_eq!(resolve("good").unwrap(), "good");
+        assert_eq!(resolve("./good").unwrap(), "good");
+        assert_eq!(resolve("both").unwrap(), "both");
+        assert_eq!(resolve("far").unwrap(), "bin/far");
+        assert_eq!(resolve("folder").unwrap(), "bin/folder");
+        assert!(resolve("./far").is_err());
+    }
+
+    #[test]
+    fn accepts_native_executables() {
+        check_format(&std::env::current_exe().unwrap()).unwrap();
+    }
+
+    #[test]
+    fn rejects_programs_that_cannot_be_executed() {
+        use ProgramError::{
+            ContainsArguments, CrlfShebang, Directory, EmptyFile, EmptyName, MissingInterpreter,
+            NotExecutable, NotFound, NotInPath, NotRegularFile, UnknownFormat,
+        };
+
+        let error = |name| resolve(name).unwrap_err();
+        assert!(matches!(error("nope"), NotInPath(lookup) if matches!(*lookup, NotFound { .. })));
+        assert!(matches!(error("./nope"), NotFound { .. }));
+        assert!(matches!(error("./folder"), Directory(_)));
+        assert!(matches!(error("/dev/null"), NotRegularFile(_)));
+        assert!(matches!(
+            error("./good -v all"),
+            ContainsArguments { program, arguments, .. }
+                if program == "./good" && arguments == "-v all"
+        ));
+        assert!(matches!(error(""), EmptyName));
+        assert!(matches!(error("plain"), NotExecutable(_)));
+        assert!(matches!(error("empty"), EmptyFile(_)));
+        assert!(matches!(
+            error("lost"),
+            MissingInterpreter { interpreter, .. } if interpreter == Path::new("/opt/no/such/python")
+        ));
+        assert!(matches!(error("windows"), CrlfShebang(_)));
+        if !has_binfmt_misc_formats() {
+            assert!(matches!(error("prose"), UnknownFormat(_)));
+        }
+    }
+}

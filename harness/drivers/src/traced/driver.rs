@@ -1,0 +1,222 @@
+//! The main loop, which decides which node runs next and when the time advances.
+
+use std::path::PathBuf;
+
+use swelkie_engine::{Engine, Exit, Input};
+use swelkie_protocol::Time;
+use swelkie_tracer::{Halt, Tracer};
+
+use super::limits::TcpWatch;
+use super::node::{TracedNode, TracedProcess};
+use crate::programs::{Error, Hooks, ProgramSettings, create_node_files};
+use crate::supervisor::Supervisor;
+
+pub(super) struct Driver<'a> {
+    pub(super) engine: &'a mut Engine,
+    pub(super) settings: &'a ProgramSettings,
+    pub(super) hooks: Hooks<'a, Engine>,
+    // Must be dropped before the supervisor, which cannot reap processes that are still traced.
+    pub(super) tracer: Tracer,
+    pub(super) supervisor: Supervisor,
+    pub(super) nodes: Vec<TracedNode>,
+    pub(super) shared_dir: PathBuf,
+    pub(super) now: Time,
+    /// The number of loop iterations since virtual time last advanced.
+    pub(super) steps: u64,
+    pub(super) tcp_watch: TcpWatch,
+    /// The warning about the first file that a power failure could not affect.
+    pub(super) outside_file_warning: Option<String>,
+    /// The first error that occurred while writing a log.
+    pub(super) log_error: Option<Error>,
+}
+
+impl<'a> Driver<'a> {
+    pub(super) fn start(
+        engine: &'a mut Engine,
+        settings: &'a ProgramSettings,
+        hooks: Hooks<'a, Engine>,
+    ) -> Result<Driver<'a>, Error> {
+        let (node_files, shared_dir) = create_node_files(settings)?;
+        let nodes = node_files
+            .into_iter()
+            .map(|files| TracedNode::new(files, settings.seed))
+            .collect();
+
+        let run_dir = shared_dir
+            .parent()
+            .expect("the shared directory is in the run directory");
+        let supervisor = Supervisor::start(settings.temp_dir(), Some(run_dir))
+            .map_err(|error| Error::new("failed to start the node supervisor", error))?;
+        let tracer =
+            Tracer::new().map_err(|error| Error::new("failed to start the tracer", error))?;
+
+        Ok(Driver {
+            engine,
+            settings,
+            hooks,
+            tracer,
+            supervisor,
+            nodes,
+            shared_dir,
+            now: Time::ZERO,
+            steps: 0,
+            tcp_watch: TcpWatch::default(),
+            outside_file_warning: None,
+            log_error: None,
+        })
+    }
+
+    pub(super) fn event_loop(&mut self) -> Result<(), Error> {
+        self.report(Input::Deadline);
+        loop {
+            while let Some(output) = self.engine.poll_output() {
+                self.execute(output)?;
+            }
+            if self.tracer.poll_tick() || self.engine.journal().should_flush() {
+                self.tick()?;
+            }
+            if self.engine.is_finished() {
+                return Ok(());
+            }
+
+            self.step()?;
+            self.check_overload();
+        }
+    }
+
+    /// Runs the first runnable node, or else handles a deadline, or else advances the time.
+    fn step(&mut self) -> Result<(), Error> {
+        if let Some(node) = (0..self.nodes.len()).find(|&node| self.is_runnable(node)) {
+            return self.run_node(node);
+        }
+
+        let deadline = self.engine.next_deadline();
+        if deadline.is_some_and(|deadline| deadline <= self.now) {
+            self.report(Input::Deadline);
+            return Ok(());
+        }
+
+        let wakeups = (0..self.nodes.len()).filter_map(|node| self.next_wakeup(node));
+        let next = wakeups
+            .chain(deadline)
+            .min()
+            .expect("an unfinished run has a pending deadline");
+        if !self.attend_to_sockets(next) {
+            self.advance_to(next);
+        }
+        Ok(())
+    }
+
+    fn advance_to(&mut self, time: Time) {
+        if time > self.now {
+            self.now = time;
+            self.steps = 0;
+        }
+    }
+
+    /// Passes an input to the engine at the current time.
+    pub(super) fn report(&mut self, input: Input) {
+        self.engine.handle(self.now, input);
+    }
+
+    pub(super) fn tick(&mut self) -> Result<(), Error> {
+        (self.hooks.tick)(self.engine, self.now).map_err(Error::from_tick)
+    }
+
+    fn is_runnable(&self, node: usize) -> bool {
+        self.is_woken(node) || self.next_wakeup(node).is_some_and(|next| next <= self.now)
+    }
+
+    fn is_woken(&self, node: usize) -> bool {
+        self.nodes[node]
+            .active_process()
+            .is_some_and(|process| process.woken)
+    }
+
+    /// Returns the time at which a node next needs to run if it receives no input.
+    fn next_wakeup(&self, node: usize) -> Option<Time> {
+        let process = self.nodes[node].active_process()?;
+        let wakeup = self.tracer.next_wakeup(process.tracer_index).map(Time);
+        [wakeup, process.incomplete_line_deadline()]
+            .into_iter()
+            .flatten()
+            .min()
+    }
+
+    /// Returns the time up to which `process` can run before any other event is due.
+    fn run_horizon(&mut self, process: &TracedProcess) -> Time {
+        let deadline = self.engine.next_deadline();
+        let others = (0..self.nodes.len()).filter(|&other| other != process.id.node);
+        if others.clone().any(|other| self.is_woken(other)) {
+            return self.now;
+        }
+
+        let next_event = others
+            .filter_map(|other| self.next_wakeup(other))
+            .chain(deadline)
+            .chain(process.incomplete_line_deadline())
+            .min();
+        next_event.map_or(self.now, |time| time.max(self.now))
+    }
+
+    /// Runs a node until it blocks, and passes what it did to the engine.
+    fn run_node(&mut self, node: usize) -> Result<(), Error> {
+        let mut process = self.nodes[node]
+            .process
+            .take()
+            .expect("a runnable node has a process");
+        let tracer_index = process.tracer_index;
+        let watches_disk = self.engine.watches_disk(node);
+        self.tracer.halt_at_disk_calls(tracer_index, watches_disk);
+
+        process.woken = false;
+        let halt = self.run_process(&process)?;
+        self.check_throttling(&process);
+
+        let exit = self.tracer.exit_status(tracer_index).map(to_engine_exit);
+        if exit.is_some() {
+            // Kill any descendants that the process left behind.
+            self.tracer.kill(tracer_index);
+        }
+        self.report_logs(&process);
+        self.check_refusals(&process, exit);
+        let has_sent = self.report_lines(&mut process);
+
+        if let Some(exit) = exit {
+            self.report_exit(process, exit);
+        } else {
+            self.report_stream_state(&mut process);
+            if watches_disk {
+                self.report_crash_points(&process, has_sent);
+            }
+            self.nodes[node].process = Some(process);
+        }
+        self.report_halt(node, halt);
+        Ok(())
+    }
+
+    /// Lets the tracer run a process, and advances the time as far as the tracer has.
+    fn run_process(&mut self, process: &TracedProcess) -> Result<Halt, Error> {
+        let until = self.run_horizon(process);
+
+        // The run must remain interruptible while the process computes.
+        let mut tick_result = Ok(());
+        let stop = self
+            .tracer
+            .run(process.tracer_index, self.now.0, until.0, &mut || {
+                tick_result = (self.hooks.tick)(self.engine, self.now);
+                tick_result.is_ok() && !self.engine.is_finished()
+            });
+        tick_result.map_err(Error::from_tick)?;
+
+        self.advance_to(Time(stop.time));
+        Ok(stop.halt)
+    }
+}
+
+fn to_engine_exit(exit: swelkie_tracer::Exit) -> Exit {
+    match exit {
+        swelkie_tracer::Exit::Code(code) => Exit::Code(code),
+        swelkie_tracer::Exit::Signal(signal) => Exit::Signal(signal),
+    }
+}

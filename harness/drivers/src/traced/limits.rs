@@ -1,0 +1,189 @@
+//! Ends a run that cannot continue: through a node's fault, or at a limit of the simulator.
+
+use std::io;
+use std::time::Duration;
+
+use swelkie_engine::{Exit, Input};
+use swelkie_protocol::Time;
+use swelkie_tracer::Halt;
+
+use super::driver::Driver;
+use super::node::TracedProcess;
+use crate::sim::describe_full_network;
+
+/// The maximum number of steps at one instant of virtual time. More indicates an endless storm.
+const MAX_STEPS_PER_INSTANT: u64 = 1_000_000;
+/// The virtual time for which a loopback TCP connection may wait for real time.
+const MAX_TCP_STALL: Duration = Duration::from_millis(100);
+
+/// The state of the periodic inspection of TCP connections.
+#[derive(Default)]
+pub(super) struct TcpWatch {
+    /// The time from which the connections are inspected again.
+    next_check: Time,
+    /// `true` if a connection was stalled at the last inspection.
+    was_stalled: bool,
+}
+
+impl Driver<'_> {
+    /// Counts a step of the main loop, and ends the run if the nodes produce work without bound.
+    pub(super) fn check_overload(&mut self) {
+        self.steps += 1;
+        let bytes = self.engine.in_flight_bytes();
+        let description = if bytes > self.settings.queue_limit {
+            describe_full_network(bytes)
+        } else if self.steps > MAX_STEPS_PER_INSTANT {
+            format!(
+                "nodes replied to each other {MAX_STEPS_PER_INSTANT} times at {} without virtual \
+                 time advancing; set a nonzero --latency",
+                self.now
+            )
+        } else {
+            return;
+        };
+        self.report(Input::Overload { description });
+    }
+
+    pub(super) fn check_throttling(&mut self, process: &TracedProcess) {
+        if !self.tracer.is_throttled(process.tracer_index) {
+            return;
+        }
+        self.report(Input::NeverIdle);
+        // If the engine has finished, it has already reported a message storm.
+        if !self.engine.is_finished() {
+            self.nodes[process.id.node].was_throttled = true;
+        }
+    }
+
+    /// Ends the run if a system call that the tracer refused may be the reason for an `exit`.
+    pub(super) fn check_refusals(&mut self, process: &TracedProcess, exit: Option<Exit>) {
+        let node = &mut self.nodes[process.id.node];
+        let refusals = self.tracer.refusals(process.tracer_index);
+        // A program that got past this point in an earlier incarnation has a fallback.
+        let has_fallback = refusals.count <= node.tolerated_refusals;
+        node.tolerated_refusals = node.tolerated_refusals.max(refusals.tolerated);
+
+        let was_asked_to_exit = process.signaled || process.is_dismissed;
+        if has_fallback || was_asked_to_exit {
+            return;
+        }
+        if let (Some(exit), Some(call)) = (exit, refusals.unresolved) {
+            let reason = format!(
+                "it {exit} right after the simulator refused its `{call}` call with ENOSYS"
+            );
+            self.report_limit(process.id.node, reason);
+        }
+    }
+
+    /// Ends the run unless the node can continue after `halt`.
+    pub(super) fn report_halt(&mut self, node: usize, halt: Halt) {
+        match halt {
+            Halt::Idle | Halt::Interrupted => {}
+            Halt::InfiniteLoop => self.report_runaway(
+                node,
+                "ran for several seconds without blocking, and may be in an infinite loop",
+            ),
+            Halt::MemoryLimit => self.report_runaway(
+                node,
+                "uses more than 2 GiB of memory, and may have a memory leak",
+            ),
+            Halt::BusyWait => self.report_limit(
+                node,
+                "a thread ran for several seconds without blocking. It may be busy-waiting for \
+                 another thread, a timer or a message, which the simulator holds back while the \
+                 thread runs",
+            ),
+            Halt::Blocked { call } => {
+                let name = call.map(|call| format!(" (`{call}`)")).unwrap_or_default();
+                let reason = format!(
+                    "a thread is blocked in a system call{name}, waiting for an event that the \
+                     simulator does not model"
+                );
+                self.report_limit(node, reason);
+            }
+            Halt::NoFallback { call } => {
+                let reason =
+                    format!("it relies on `{call}`, which the simulator refuses with ENOSYS");
+                self.report_limit(node, reason);
+            }
+            Halt::SetupFailed { errno } => {
+                let cause = errno
+                    .map(|errno| format!(": {}", io::Error::from_raw_os_error(errno)))
+                    .unwrap_or_default();
+                let reason = format!("the virtual clock cannot be installed in a program{cause}");
+                self.report_limit(node, reason);
+            }
+        }
+    }
+
+    /// Ends the run, and blames the node for its `behavior`.
+    fn report_runaway(&mut self, node: usize, behavior: &str) {
+        let description = format!("{} {behavior}", self.nodes[node].files.name);
+        self.report(Input::Runaway { node, description });
+    }
+
+    /// Ends the run without blaming the node.
+    pub(super) fn report_limit(&mut self, node: usize, reason: impl Into<String>) {
+        let reason = reason.into();
+        self.report(Input::SimulatorLimit { node, reason });
+    }
+
+    /// Inspects the nodes' sockets before the time advances to `next`. Returns `true` if it must not
+    /// advance, because a node has become runnable or the run has ended.
+    pub(super) fn attend_to_sockets(&mut self, next: Time) -> bool {
+        if !self.tracer.uses_sockets() {
+            return false;
+        }
+        if self.wake_socket_readers() {
+            return true;
+        }
+
+        let Some(node) = self.find_tcp_stall(next) else {
+            return false;
+        };
+        self.report_limit(
+            node,
+            "a loopback TCP connection is stalled. It depends on the kernel's timers, such as that \
+             of delayed acknowledgments, or on a program outside the simulation. Both run in real \
+             time",
+        );
+        true
+    }
+
+    /// Wakes the nodes to whose sockets others have written. Returns `true` if there were any.
+    fn wake_socket_readers(&mut self) -> bool {
+        let mut woke_any = false;
+        for node in self.nodes.iter_mut().filter(|node| !node.paused) {
+            if let Some(process) = &mut node.process
+                && self.tracer.poll_files(process.tracer_index)
+            {
+                process.woken = true;
+                woke_any = true;
+            }
+        }
+        woke_any
+    }
+
+    /// Returns a node whose TCP connection would have been stalled for too long at the time `next`.
+    fn find_tcp_stall(&mut self, next: Time) -> Option<usize> {
+        if next < self.tcp_watch.next_check {
+            return None;
+        }
+
+        let is_long = self.tcp_watch.was_stalled || next - self.now >= MAX_TCP_STALL;
+        let stalled = self.tracer.stalled_on_tcp();
+        self.tcp_watch = TcpWatch {
+            next_check: next + MAX_TCP_STALL,
+            was_stalled: stalled.is_some(),
+        };
+        if !is_long {
+            return None;
+        }
+
+        let tracer_index = stalled?;
+        self.nodes.iter().position(|node| {
+            let process = node.process.as_ref();
+            process.is_some_and(|process| process.tracer_index == tracer_index)
+        })
+    }
+}

@@ -1,0 +1,61 @@
+//! The traced driver: runs unmodified programs as nodes, in virtual time.
+//!
+//! ```text
+//!   loop:  drain outputs      ─► start, kill, pause or write to nodes
+//!          a node is runnable ─► run the first one until it blocks; its lines become inputs
+//!          all are blocked    ─► now := min(engine's deadline, every node's next wakeup)
+//! ```
+//!
+//! If the engine [reacts to output](Engine::reacts_to_output), a node also stops after each write
+//! to stdout or stderr, so that a fault can land before the node's next system call.
+//!
+//! Lines, exits and stderr are handled with the same guarantees as in the [live](crate::live)
+//! driver. See [`swelkie_tracer`] for how programs are scheduled and how their clocks behave.
+
+mod driver;
+mod limits;
+mod node;
+mod output;
+mod processes;
+mod shutdown;
+
+use swelkie_engine::Engine;
+use swelkie_store::report::VirtualTime;
+
+use crate::programs::{Error, Hooks, ProgramSettings};
+use driver::Driver;
+
+/// The driver's observations of a traced run, which complement the engine's results.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TracedReport {
+    /// The degree to which the run is deterministic.
+    pub time: VirtualTime,
+    /// Warnings about sources of nondeterminism, throttled nodes and errors while writing logs.
+    pub warnings: Vec<String>,
+    /// The first panic in the stderr of each node's last incarnation.
+    pub panics: Vec<Option<String>>,
+}
+
+/// Returns `true` if this platform can simulate programs, which only x86-64 Linux can.
+///
+/// A system's security policy may still deny `ptrace`, in which case [`run`] returns an error.
+#[must_use]
+pub fn is_available() -> bool {
+    swelkie_tracer::IS_SUPPORTED && crate::linux::is_enabled()
+}
+
+/// Runs `engine` against traced processes until it finishes. No process of the run remains when
+/// this function returns or panics.
+///
+/// # Errors
+/// Returns an error if the system does not permit `ptrace`, if the run directory cannot be written,
+/// or if a hook fails.
+pub fn run<'a>(
+    engine: &'a mut Engine,
+    settings: &'a ProgramSettings,
+    hooks: Hooks<'a, Engine>,
+) -> Result<TracedReport, Error> {
+    let mut driver = Driver::start(engine, settings, hooks)?;
+    driver.event_loop()?;
+    driver.shut_down()
+}

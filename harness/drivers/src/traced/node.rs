@@ -1,0 +1,101 @@
+//! The state of a traced node and of its current process.
+
+use swelkie_protocol::{Rng, Seed, Time};
+use swelkie_tracer::ClosedStreams;
+
+use crate::programs::{LineReader, NodeFiles};
+use crate::supervisor::IncarnationId;
+
+/// The state of a node across all of its incarnations.
+pub(super) struct TracedNode {
+    pub(super) files: NodeFiles,
+    pub(super) process: Option<TracedProcess>,
+    pub(super) paused: bool,
+    pub(super) clock_skew: ClockSkew,
+    /// The source of the outcomes of power failures.
+    pub(super) power_rng: Rng,
+    /// The largest number of refused system calls that an incarnation has coped with.
+    pub(super) tolerated_refusals: u64,
+    /// `true` if the tracer has throttled the node because it never became idle.
+    pub(super) was_throttled: bool,
+}
+
+impl TracedNode {
+    pub(super) fn new(files: NodeFiles, run_seed: Seed) -> TracedNode {
+        TracedNode {
+            power_rng: run_seed.child("power").fork(files.name.as_str()),
+            files,
+            process: None,
+            paused: false,
+            clock_skew: ClockSkew::default(),
+            tolerated_refusals: 0,
+            was_throttled: false,
+        }
+    }
+
+    /// Returns the node's process, unless the node is down or paused.
+    pub(super) fn active_process(&self) -> Option<&TracedProcess> {
+        if self.paused {
+            return None;
+        }
+        self.process.as_ref()
+    }
+}
+
+/// The combined effect of the clock faults on a node.
+#[derive(Clone, Copy, Default)]
+pub(super) struct ClockSkew {
+    /// The time by which the wall clock is ahead.
+    pub(super) offset_ns: i128,
+    /// The amount by which all clocks run fast, in parts per million.
+    pub(super) drift_ppm: i64,
+}
+
+/// One incarnation of a node.
+pub(super) struct TracedProcess {
+    pub(super) id: IncarnationId,
+    /// The index that the tracer has assigned to this incarnation.
+    pub(super) tracer_index: usize,
+    pub(super) lines: LineReader,
+    pub(super) incomplete_line: IncompleteLine,
+    /// The closed streams that were last reported to the engine.
+    pub(super) reported_closed: ClosedStreams,
+    /// `true` if the process has received input or a signal since it last ran.
+    pub(super) woken: bool,
+    /// `true` if the harness has sent SIGTERM or SIGKILL. An incomplete line is then not an anomaly.
+    pub(super) signaled: bool,
+    /// `true` if the harness has closed stdin, which asks the process to exit.
+    pub(super) is_dismissed: bool,
+}
+
+impl TracedProcess {
+    pub(super) fn new(id: IncarnationId, tracer_index: usize, line_limit: usize) -> TracedProcess {
+        TracedProcess {
+            id,
+            tracer_index,
+            lines: LineReader::new(line_limit),
+            incomplete_line: IncompleteLine::None,
+            reported_closed: ClosedStreams::default(),
+            woken: true,
+            signaled: false,
+            is_dismissed: false,
+        }
+    }
+
+    /// Returns the time at which an incomplete line must be reported.
+    pub(super) fn incomplete_line_deadline(&self) -> Option<Time> {
+        match self.incomplete_line {
+            IncompleteLine::DueAt(deadline) => Some(deadline),
+            IncompleteLine::None | IncompleteLine::Reported => None,
+        }
+    }
+}
+
+/// The state of a line on stdout that the process has stopped writing.
+#[derive(Clone, Copy)]
+pub(super) enum IncompleteLine {
+    None,
+    /// The line is reported at this time, unless the process writes more.
+    DueAt(Time),
+    Reported,
+}

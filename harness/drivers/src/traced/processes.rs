@@ -1,0 +1,309 @@
+//! Executes the engine's outputs: starts, kills, signals and writes to processes.
+
+use std::io;
+use std::os::fd::OwnedFd;
+use std::time::{Duration, SystemTime};
+
+use rand::Rng as _;
+use swelkie_engine::{ASSERTION_MARKER, Exit, Input, Output};
+use swelkie_protocol::{Body, NodeId, Seed, Time};
+use swelkie_tracer::{DiskSettings, RandomSource, Tracee, Watch};
+
+use super::driver::Driver;
+use super::node::{ClockSkew, TracedProcess};
+use crate::platform;
+use crate::programs::{
+    DATA, Error, ProgramSettings, antithesis, create_data_dir, node_seed, push_line,
+};
+use crate::supervisor::{IncarnationId, ProcessEvent, Spawn};
+
+/// The interval in nanoseconds between the starts of consecutive nodes, which jitter varies by up
+/// to half. Many programs, including all JVMs, seed their random number generators from the clock,
+/// and would otherwise all draw the same numbers.
+const START_INTERVAL_NANOS: u64 = 3_000_000;
+/// The earliest default start date, as the time since 1970: January 1, 2035. It is in the future,
+/// because ID generators reject a clock that is before their own epoch.
+const DEFAULT_START_DATE: Duration = Duration::from_secs(2_051_222_400);
+/// The range in nanoseconds (10 days) of the random offset from the default start date. Without the
+/// offset, programs that seed from the clock would draw the same numbers for every seed.
+const MAX_DATE_OFFSET_NANOS: u64 = 10 * 86_400 * 1_000_000_000;
+/// The capacity of each pipe in bytes. A write that exceeds it blocks in real time.
+const PIPE_SIZE: usize = 1 << 20;
+/// Environment variables that disable busy-waiting in some runtimes, since the tracer would have to
+/// handle every iteration. They also disable .NET's debugger listener and its tiered compilation,
+/// which takes longer than most runs.
+const RUNTIME_VARIABLES: [(&str, &str); 4] = [
+    ("ERL_ZFLAGS", "+sbwt none +sbwtdcpu none +sbwtdio none"),
+    ("DOTNET_TieredCompilation", "0"),
+    ("DOTNET_ThreadPool_UnfairSemaphoreSpinLimit", "0"),
+    ("DOTNET_EnableDiagnostics", "0"),
+];
+
+impl Driver<'_> {
+    pub(super) fn execute(&mut self, output: Output) -> Result<(), Error> {
+        match output {
+            Output::Deliver {
+                node,
+                id,
+                src,
+                body,
+            } => self.deliver(node, id, &src, &body),
+            Output::Start {
+                node,
+                incarnation,
+                wipe,
+            } => {
+                self.start_node(IncarnationId { node, incarnation }, wipe)?;
+            }
+            Output::Kill { node, power_loss } => self.kill(node, power_loss)?,
+            Output::SetClock {
+                node,
+                offset_ns,
+                drift,
+            } => {
+                let drift_ppm = (drift * 1e6) as i64;
+                self.nodes[node].clock_skew = ClockSkew {
+                    offset_ns,
+                    drift_ppm,
+                };
+                self.apply_clock_skew(node);
+            }
+            Output::CloseStdin { node } => self.close_stdin(node),
+            Output::Terminate { node } => self.terminate(node),
+            Output::Pause { node } => self.nodes[node].paused = true,
+            Output::Resume { node } => self.resume(node),
+            Output::Finished => {}
+        }
+        Ok(())
+    }
+
+    fn deliver(&mut self, node: usize, id: u64, src: &NodeId, body: &Body) {
+        let node = &mut self.nodes[node];
+        let Some(process) = &mut node.process else {
+            return;
+        };
+
+        let mut line = Vec::new();
+        push_line(&mut line, id, src, &node.files.name, body);
+        self.tracer.write_stdin(process.tracer_index, &line);
+        process.woken = true;
+
+        if self.engine.directory().is_client(src.as_str()) {
+            self.tracer.record_request(line.len());
+        }
+    }
+
+    fn close_stdin(&mut self, node: usize) {
+        if let Some(process) = &mut self.nodes[node].process {
+            self.tracer.close_stdin(process.tracer_index);
+            process.woken = true;
+            process.is_dismissed = true;
+        }
+    }
+
+    fn terminate(&mut self, node: usize) {
+        if let Some(process) = &mut self.nodes[node].process {
+            self.tracer.terminate(process.tracer_index);
+            process.woken = true;
+            process.signaled = true;
+        }
+    }
+
+    fn resume(&mut self, node: usize) {
+        self.nodes[node].paused = false;
+        if let Some(process) = &mut self.nodes[node].process {
+            process.woken |= self.tracer.continue_stopped(process.tracer_index);
+        }
+    }
+
+    /// Applies a node's clock offset and drift to its current process.
+    fn apply_clock_skew(&mut self, node: usize) {
+        let node = &self.nodes[node];
+        if let Some(process) = &node.process {
+            let ClockSkew {
+                offset_ns,
+                drift_ppm,
+            } = node.clock_skew;
+            self.tracer
+                .set_clock(process.tracer_index, self.now.0, offset_ns, drift_ppm);
+        }
+    }
+
+    fn start_node(&mut self, id: IncarnationId, wipe: bool) -> Result<(), Error> {
+        let IncarnationId { node, incarnation } = id;
+        self.nodes[node].files.start_incarnation(wipe)?;
+        self.nodes[node].paused = false;
+
+        match self.spawn(id, wipe) {
+            Ok(tracer_index) => {
+                let process = TracedProcess::new(id, tracer_index, self.settings.line_limit);
+                self.nodes[node].process = Some(process);
+                self.apply_clock_skew(node);
+                self.report(Input::Started { node, incarnation });
+            }
+            Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
+                let context = "failed to trace the node, which simulation requires (run `swelkie \
+                               doctor` for advice, or omit --sim to run in real time)";
+                return Err(Error::new(context, error));
+            }
+            Err(error) if error.kind() == io::ErrorKind::QuotaExceeded => {
+                return Err(Error::exhausted(error));
+            }
+            Err(error) => self.report(Input::SpawnFailed {
+                node,
+                incarnation,
+                error: error.to_string(),
+            }),
+        }
+        Ok(())
+    }
+
+    /// Spawns a process and attaches the tracer to it. Returns the tracer's index for the process.
+    fn spawn(&mut self, id: IncarnationId, is_wiped: bool) -> io::Result<usize> {
+        let (child_stdin, stdin) = platform::pipe()?;
+        let (stdout, child_stdout) = platform::pipe()?;
+        let (stderr, child_stderr) = platform::pipe()?;
+        for end in [&stdin, &stdout, &stderr] {
+            platform::set_nonblocking(end)?;
+            platform::grow_pipe(end, PIPE_SIZE);
+        }
+
+        let request = self.spawn_request(id);
+        self.supervisor
+            .spawn(request, [child_stdin, child_stdout, child_stderr])?;
+        let pidfd = self.wait_for_pidfd()?;
+
+        let files = &self.nodes[id.node].files;
+        let seed = node_seed(self.settings.seed, &files.name, id.incarnation);
+        let jitter = seed.fork("start").next_u64() % (START_INTERVAL_NANOS / 2);
+        self.tracer.attach(Tracee {
+            pidfd,
+            stdin,
+            stdout,
+            stderr,
+            start_ns: self.now.0 + id.node as u64 * START_INTERVAL_NANOS + jitter,
+            start_date_ns: start_date(self.settings).as_nanos() as u64,
+            random: random_source(seed, "system"),
+            explore: self
+                .settings
+                .explore
+                .then(|| random_source(seed, "explore")),
+            log_syscalls: self.settings.log_syscalls,
+            disk: Some(DiskSettings {
+                directory: files.data_dir.clone(),
+                sync_latency_ns: (Time::ZERO + self.settings.disk_latency).0,
+                rng: seed.fork("disk"),
+                tracks_unsynced: self.engine.needs_unsynced_changes(),
+                is_wiped,
+            }),
+            halt_after_output: self.engine.reacts_to_output(),
+            watch: Some(Watch {
+                stderr_text: ASSERTION_MARKER,
+                file_name: antithesis::FILE_NAME,
+            }),
+        })
+    }
+
+    fn spawn_request(&self, id: IncarnationId) -> Spawn {
+        let files = &self.nodes[id.node].files;
+        let command = &self.settings.nodes[id.node].command;
+        let paths = files.paths(&self.shared_dir, None);
+        let mut request = command.spawn_request(id, &files.name, paths, self.settings.seed);
+
+        // These come first, so that the user's variables override them.
+        let variables = RUNTIME_VARIABLES.map(|(name, value)| (name.into(), value.into()));
+        request.env.splice(..0, variables);
+        request
+    }
+
+    /// Waits until the process that is being spawned is ready for the tracer.
+    fn wait_for_pidfd(&mut self) -> io::Result<OwnedFd> {
+        loop {
+            let Some((event, pidfd)) = self.supervisor.poll_event_with_pidfd()? else {
+                self.supervisor.wait(Vec::new(), None)?;
+                continue;
+            };
+            match event {
+                ProcessEvent::Spawned { .. } => {
+                    return Ok(pidfd.expect("a traced process sends its pidfd"));
+                }
+                ProcessEvent::SpawnFailed {
+                    error,
+                    is_exhausted,
+                    ..
+                } => {
+                    let kind = if is_exhausted {
+                        io::ErrorKind::QuotaExceeded
+                    } else {
+                        io::ErrorKind::Other
+                    };
+                    return Err(io::Error::new(kind, error));
+                }
+                // The exit of an earlier incarnation, which the tracer has already reported.
+                ProcessEvent::Exited { .. } => {}
+            }
+        }
+    }
+
+    fn kill(&mut self, node: usize, power_loss: bool) -> Result<(), Error> {
+        // The power can also fail while the node is down.
+        let process = self.nodes[node].process.take();
+        if let Some(process) = &process {
+            self.tracer.kill(process.tracer_index);
+        }
+        if power_loss {
+            self.lose_power(node)?;
+        }
+
+        // Output that was written just before the kill is still delivered.
+        if let Some(mut process) = process {
+            process.signaled = true;
+            self.report_logs(&process);
+            self.report_lines(&mut process);
+            self.report_exit(process, Exit::Signal(libc::SIGKILL));
+        }
+        Ok(())
+    }
+
+    /// Undoes a part of the unsynced changes of a node that is down.
+    fn lose_power(&mut self, node: usize) -> Result<(), Error> {
+        let state = &mut self.nodes[node];
+        let data_dir = &state.files.data_dir;
+        if let Some(storage) = self.tracer.unmodeled_storage(data_dir) {
+            let reason = format!("the effect of a power failure is unknown, because {storage}");
+            self.report_limit(node, reason);
+            return Ok(());
+        }
+        if let Some(file) = self.tracer.file_outside(data_dir) {
+            self.outside_file_warning.get_or_insert(format!(
+                "power failures did not test {file}, which {} opened for writing: they undo only \
+                 changes in a node's data directory, ${DATA}",
+                state.files.name
+            ));
+        }
+
+        let undone = create_data_dir(data_dir, true)
+            .and_then(|()| self.tracer.lose_power(data_dir, &mut state.power_rng))
+            .map_err(|error| Error::with_path("failed to restore the files in", data_dir, error))?;
+        if !undone.is_empty() {
+            self.report(Input::ChangesUndone { node, undone });
+        }
+        Ok(())
+    }
+}
+
+/// Returns the wall-clock time at the start of the run, as the time since 1970.
+fn start_date(settings: &ProgramSettings) -> Duration {
+    if let Some(date) = settings.start_date {
+        return date
+            .duration_since(SystemTime::UNIX_EPOCH)
+            .unwrap_or_default();
+    }
+    let offset = settings.seed.fork("day").next_u64() % MAX_DATE_OFFSET_NANOS;
+    DEFAULT_START_DATE + Duration::from_nanos(offset)
+}
+
+fn random_source(seed: Seed, purpose: &str) -> RandomSource {
+    let mut rng = seed.fork(purpose);
+    Box::new(move |bytes| rng.fill_bytes(bytes))
+}

@@ -1,0 +1,132 @@
+//! Shutdown: closes each node's stdin, waits for a grace period, and then kills the node.
+
+use std::time::Duration;
+
+use swelkie_engine::Input;
+use swelkie_protocol::Time;
+use swelkie_protocol::text::{counted, list};
+use swelkie_store::report::{Determinism, VirtualTime};
+use swelkie_tracer::Halt;
+
+use super::TracedReport;
+use super::driver::Driver;
+use super::node::TracedProcess;
+use crate::programs::Error;
+
+/// The virtual time that nodes have to exit after their stdin is closed.
+const SHUTDOWN_GRACE_PERIOD: Duration = Duration::from_millis(200);
+/// The real time that all nodes together may compute during shutdown, in watchdog ticks of 10 ms.
+const SHUTDOWN_TICKS: u32 = 50;
+/// The number of nodes that a warning names.
+const MAX_LISTED_NODES: usize = 5;
+
+impl Driver<'_> {
+    pub(super) fn shut_down(mut self) -> Result<TracedReport, Error> {
+        // Collected first, because many nodes panic or save their state when their stdin closes.
+        let panics = self
+            .nodes
+            .iter()
+            .map(|node| node.files.stderr.first_panic())
+            .collect();
+        for node in 0..self.nodes.len() {
+            if self.nodes[node].files.has_data() {
+                self.report(Input::DataStored { node });
+            }
+        }
+
+        // The nodes no longer interact, so each one gets the same grace period in turn.
+        let end = self.now;
+        let mut ticks_left = SHUTDOWN_TICKS;
+        for node in 0..self.nodes.len() {
+            if let Some(process) = self.nodes[node].process.take() {
+                self.let_exit(&process, &mut ticks_left);
+                self.tracer.kill(process.tracer_index);
+                self.report_logs(&process);
+                self.finish_logs(process.id);
+                self.now = end;
+            }
+        }
+
+        self.supervisor
+            .shut_down()
+            .map_err(|error| Error::new("failed to stop the node processes", error))?;
+        self.tick()?;
+        Ok(TracedReport {
+            time: VirtualTime {
+                determinism: self.determinism(),
+                processors: swelkie_tracer::CPU_COUNT,
+            },
+            warnings: self.warnings(),
+            panics,
+        })
+    }
+
+    /// Closes a process's stdin, and runs it until it exits or its time is up. Advances the time.
+    fn let_exit(&mut self, process: &TracedProcess, ticks_left: &mut u32) {
+        let index = process.tracer_index;
+        self.tracer.close_stdin(index);
+        self.tracer.halt_at_disk_calls(index, false);
+
+        let deadline = self.now + SHUTDOWN_GRACE_PERIOD;
+        loop {
+            let stop = self.tracer.run(index, self.now.0, self.now.0, &mut || {
+                *ticks_left = ticks_left.saturating_sub(1);
+                *ticks_left > 0
+            });
+            if stop.halt != Halt::Idle {
+                return;
+            }
+            self.report_logs(process);
+
+            let is_running = self.tracer.exit_status(index).is_none();
+            match self.tracer.next_wakeup(index).map(Time) {
+                Some(wakeup) if is_running && wakeup <= deadline => self.now = self.now.max(wakeup),
+                _ => return,
+            }
+        }
+    }
+
+    fn determinism(&self) -> Determinism {
+        if !self.tracer.nondeterminism().is_empty() {
+            Determinism::BestEffort
+        } else if self.tracer.emulates_cpuid() {
+            Determinism::Exact
+        } else {
+            Determinism::SameMachine
+        }
+    }
+
+    fn warnings(&self) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for (source, &count) in self.tracer.nondeterminism() {
+            let times = counted(count, "time", "times");
+            warnings.push(format!(
+                "this run may not be reproducible from its seed: {source} ({times})"
+            ));
+        }
+        warnings.sort();
+
+        let throttled: Vec<&str> = self
+            .nodes
+            .iter()
+            .filter(|node| node.was_throttled)
+            .map(|node| node.files.name.as_str())
+            .collect();
+        if !throttled.is_empty() {
+            warnings.push(format!(
+                "{} never became idle and had to be throttled: a node that forwards messages must \
+                 remember what it has already sent, and a node that waits must block instead of \
+                 spinning",
+                list(&throttled, MAX_LISTED_NODES)
+            ));
+        }
+
+        if let Some(warning) = &self.outside_file_warning {
+            warnings.push(warning.clone());
+        }
+        if let Some(error) = &self.log_error {
+            warnings.push(error.to_string());
+        }
+        warnings
+    }
+}

@@ -1,0 +1,188 @@
+//! A system call at which a thread is stopped, with access to its arguments and the thread's memory.
+
+use std::cell::OnceCell;
+use std::fs::{File, Metadata};
+use std::os::fd::OwnedFd;
+use std::rc::Rc;
+
+use crate::system::clock::SECOND;
+use crate::system::disk::Handling;
+use crate::system::proc;
+use crate::system::sys::{self, Registers, Tid};
+
+/// A thread identifier that is assigned in creation order. Unlike a TID, it is deterministic.
+pub(crate) type ThreadId = u64;
+
+/// A system call at which a thread is stopped.
+pub(crate) struct Call {
+    pub(crate) thread: ThreadId,
+    pub(crate) tid: Tid,
+    pub(crate) process: Tid,
+    pub(crate) node: usize,
+    pub(crate) registers: Registers,
+    /// A pidfd for `process`.
+    pub(crate) pidfd: Rc<OwnedFd>,
+    /// The effect on the data directory, which is expensive to determine.
+    pub(crate) disk_handling: OnceCell<Option<Handling>>,
+}
+
+impl Call {
+    pub(crate) fn number(&self) -> libc::c_long {
+        self.registers.syscall_number()
+    }
+
+    /// Returns the name of an intercepted call.
+    pub(crate) fn name(&self) -> &'static str {
+        sys::syscall_name(self.number()).expect("every intercepted call has a name")
+    }
+
+    pub(crate) fn argument(&self, index: usize) -> u64 {
+        self.registers.argument(index)
+    }
+
+    /// Returns an argument of type `int`.
+    pub(crate) fn int_argument(&self, index: usize) -> i32 {
+        self.argument(index) as i32
+    }
+
+    /// Returns the address in a pointer argument, or `None` if the pointer is null.
+    pub(crate) fn pointer_argument(&self, index: usize) -> Option<u64> {
+        match self.argument(index) {
+            0 => None,
+            address => Some(address),
+        }
+    }
+
+    /// Returns `true` if the call is `write` or `writev`.
+    pub(crate) fn is_write(&self) -> bool {
+        matches!(self.number(), libc::SYS_write | libc::SYS_writev)
+    }
+
+    /// Returns `true` if the call writes to a standard stream. Such output is charged by the line.
+    pub(crate) fn is_output(&self) -> bool {
+        self.is_write() && self.int_argument(0) <= libc::STDERR_FILENO
+    }
+
+    /// Returns `true` if the only purpose of the call is to sync.
+    pub(crate) fn is_sync(&self) -> bool {
+        matches!(
+            self.number(),
+            libc::SYS_fsync
+                | libc::SYS_fdatasync
+                | libc::SYS_msync
+                | libc::SYS_sync
+                | libc::SYS_syncfs
+        )
+    }
+
+    /// Formats the call for the system call log, for example `openat("/etc/hosts", 0x0)`.
+    pub(crate) fn describe(&self) -> String {
+        let name = self.name();
+        let [first, second, third, ..] = self.registers.arguments();
+        match self.number() {
+            libc::SYS_open => format!("{name}({:?}, {second:#x})", self.read_string(first)),
+            libc::SYS_openat => format!("{name}({:?}, {third:#x})", self.read_string(second)),
+            _ => format!("{name}({first:#x}, {second:#x}, {third:#x})"),
+        }
+    }
+
+    /// Returns the metadata of an open file. Duplicating `fd` is faster than a lookup in procfs.
+    pub(crate) fn fd_metadata(&self, fd: i32) -> Option<Metadata> {
+        match sys::duplicate_fd(&self.pidfd, fd) {
+            Some(duplicate) => File::from(duplicate).metadata().ok(),
+            None => proc::fd_metadata(self.tid, fd),
+        }
+    }
+
+    /// Reads `N` bytes of the thread's memory. Returns `None` if they are not mapped.
+    pub(crate) fn read<const N: usize>(&self, address: u64) -> Option<[u8; N]> {
+        let mut bytes = [0; N];
+        sys::read(self.tid, address, &mut bytes).then_some(bytes)
+    }
+
+    pub(crate) fn read_u32(&self, address: u64) -> Option<u32> {
+        self.read(address).map(u32::from_le_bytes)
+    }
+
+    pub(crate) fn read_u64(&self, address: u64) -> Option<u64> {
+        self.read(address).map(u64::from_le_bytes)
+    }
+
+    pub(crate) fn read_string(&self, address: u64) -> String {
+        String::from_utf8_lossy(&self.read_c_string(address)).into_owned()
+    }
+
+    /// Reads a NUL-terminated path from the thread's memory.
+    pub(crate) fn read_c_string(&self, address: u64) -> Vec<u8> {
+        // Read page by page, as the next page may be unmapped. A path spans at most two pages.
+        let mut bytes = Vec::new();
+        for _ in 0..2 {
+            let position = address + bytes.len() as u64;
+            let mut chunk = vec![0; (sys::PAGE_SIZE - position % sys::PAGE_SIZE) as usize];
+            if !sys::read(self.tid, position, &mut chunk) {
+                break;
+            }
+            if let Some(end) = chunk.iter().position(|&byte| byte == 0) {
+                bytes.extend_from_slice(&chunk[..end]);
+                break;
+            }
+            bytes.extend_from_slice(&chunk);
+        }
+        bytes
+    }
+
+    /// Reads a time as nanoseconds. Unmapped memory and negative fields count as zero.
+    pub(crate) fn read_time(&self, address: u64, format: TimeFormat) -> u64 {
+        let bytes: [u8; TimeFormat::SIZE] = self.read(address).unwrap_or_default();
+        let seconds = i64::from_le_bytes(field(&bytes, 0)).max(0).cast_unsigned();
+        let fraction = i64::from_le_bytes(field(&bytes, 8)).max(0).cast_unsigned();
+        seconds
+            .saturating_mul(SECOND)
+            .saturating_add(fraction * format.resolution())
+    }
+
+    pub(crate) fn read_timespec(&self, address: u64) -> u64 {
+        self.read_time(address, TimeFormat::Timespec)
+    }
+
+    /// Writes to the thread's memory, unless `address` is null.
+    pub(crate) fn write(&self, address: u64, bytes: &[u8]) {
+        if address != 0 {
+            sys::write(self.tid, address, bytes);
+        }
+    }
+}
+
+/// Returns the `N` bytes at `offset` in a C struct.
+pub(crate) fn field<const N: usize>(bytes: &[u8], offset: usize) -> [u8; N] {
+    *bytes[offset..]
+        .first_chunk()
+        .expect("the field is within the struct")
+}
+
+/// A C struct that holds a time as seconds and a fraction of a second.
+#[derive(Clone, Copy)]
+pub(crate) enum TimeFormat {
+    Timespec,
+    Timeval,
+}
+
+impl TimeFormat {
+    /// The size of either struct in bytes.
+    pub(crate) const SIZE: usize = 16;
+
+    /// Returns the unit of the fraction in nanoseconds.
+    pub(crate) fn resolution(self) -> u64 {
+        match self {
+            TimeFormat::Timespec => 1,
+            TimeFormat::Timeval => 1_000,
+        }
+    }
+
+    pub(crate) fn encode(self, nanos: u64) -> [u8; TimeFormat::SIZE] {
+        let mut bytes = [0; TimeFormat::SIZE];
+        bytes[..8].copy_from_slice(&(nanos / SECOND).to_le_bytes());
+        bytes[8..].copy_from_slice(&(nanos % SECOND / self.resolution()).to_le_bytes());
+        bytes
+    }
+}

@@ -1,0 +1,314 @@
+//! Handles a running thread that does not reach a ptrace stop on its own: one that computes, spins
+//! or blocks in the kernel.
+//!
+//! A timer interrupts the tracer's `waitpid` every 10 ms of real time. The tracer then inspects the
+//! thread through procfs, and stops it with `PTRACE_INTERRUPT` if it has to act.
+
+use crate::system::call::ThreadId;
+use crate::system::clock::{Clock, MILLISECOND, NEVER, SECOND};
+use crate::system::spin_loop::{SpinLoop, makes_system_calls};
+use crate::system::thread::{RETRY_INTERVAL, Resume, Thread, ThreadState, Wait};
+use crate::system::{Tracer, proc, sys};
+use crate::{Halt, Nondeterminism};
+
+/// The number of ticks without a ptrace stop after which a thread is inspected.
+const INSPECT_AFTER_TICKS: u32 = 3;
+/// The CPU time in nanoseconds after which a thread is preempted. Exceeds typical startup times.
+const CPU_TIME_SLICE: u64 = SECOND;
+/// A thread is considered to be in an infinite loop once both its own consecutive preemptions and
+/// those of all threads reach these limits. Nodes that run the same program tend to loop at the
+/// same time.
+const MAX_THREAD_PREEMPTIONS: u32 = 2;
+const MAX_TOTAL_PREEMPTIONS: u32 = 4;
+/// Number of preemptions of possible busy-waits that a run tolerates. Each takes
+/// [`CPU_TIME_SLICE`].
+const MAX_BUSY_WAITS: u32 = 5;
+/// Number of waits inside the kernel that a run tolerates. Each takes up to
+/// [`INSPECT_AFTER_TICKS`].
+const MAX_NATIVE_WAITS: u32 = 200;
+/// CPU time in nanoseconds that started nodes may use without progress: without any output, and
+/// without virtual time advancing by [`MIN_PROGRESS`].
+const MAX_STAGNATION: u64 = 4 * CPU_TIME_SLICE;
+const MIN_PROGRESS: u64 = 100 * MILLISECOND;
+/// The number of spin loops that a thread may enter: a base allowance, plus a rate per virtual
+/// second.
+const MAX_SPIN_LOOPS: u64 = 100;
+const MAX_SPIN_LOOPS_PER_SECOND: u64 = 30;
+/// The maximum resident set size of a process in bytes.
+const MEMORY_LIMIT: u64 = 2 << 30;
+
+/// The reason why the watchdog interrupted the running thread.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Interruption {
+    /// The caller's callback returned `false`.
+    Caller,
+    /// The thread is blocked in a system call that the tracer does not emulate.
+    Blocked,
+    /// The thread may be in a spin loop.
+    MaybeSpinning,
+    /// The thread has used up its CPU time slice.
+    TimeSliceExpired,
+    /// The thread makes system calls, but too rarely for virtual time to advance.
+    Polling,
+    /// The process has exceeded the memory limit.
+    MemoryLimit,
+}
+
+/// The watchdog's observations of the running thread since its last ptrace stop.
+#[derive(Default)]
+pub(super) struct Observation {
+    ticks: u32,
+    /// The thread's CPU time in nanoseconds when it was first inspected.
+    initial_cpu_time: Option<u64>,
+    /// `true` if the thread was found asleep in the kernel.
+    has_slept: bool,
+    pub(super) interruption: Option<Interruption>,
+}
+
+/// A period in which the run has made no progress.
+#[derive(Default)]
+pub(super) struct Stagnation {
+    /// The start of the period, in virtual time.
+    since: u64,
+    /// The CPU time that nodes have used in the period, sampled by the watchdog.
+    cpu_time: u64,
+}
+
+impl Stagnation {
+    pub(super) fn reset(&mut self) {
+        *self = Stagnation::default();
+    }
+
+    /// Records that a node with this `clock` has used `cpu_time` since it was last sampled.
+    fn sample(&mut self, clock: &Clock, cpu_time: u64) {
+        let now = clock.current_run_time();
+        if now >= self.since + MIN_PROGRESS {
+            self.since = now;
+            self.cpu_time = 0;
+        } else if clock.has_started() {
+            self.cpu_time += cpu_time.min(sys::TICK_PERIOD);
+        }
+    }
+}
+
+impl Tracer {
+    /// Inspects the running thread, and interrupts it if necessary.
+    pub(super) fn handle_watchdog_tick(
+        &mut self,
+        id: ThreadId,
+        observation: &mut Observation,
+        keep_running: &mut dyn FnMut() -> bool,
+    ) {
+        let Thread { tid, node, .. } = self.threads[id];
+
+        // The thread may be blocked on a full pipe.
+        let pipes = &mut self.nodes[node].pipes;
+        let has_transferred = pipes.drain() || pipes.flush_stdin();
+        if has_transferred {
+            *observation = Observation::default();
+        }
+        observation.ticks += 1;
+
+        // Uninterruptible disk I/O may take arbitrarily long, so it does not count.
+        let is_asleep = !has_transferred && proc::is_asleep(tid);
+        if is_asleep && !observation.has_slept {
+            observation.has_slept = true;
+            self.native_waits += 1;
+        }
+        self.sample_cpu_time(id);
+
+        let is_overdue = observation.ticks >= INSPECT_AFTER_TICKS;
+        if !self.ask_caller(keep_running) {
+            observation.interruption = Some(Interruption::Caller);
+        } else if is_asleep {
+            let is_blocked = is_overdue || self.native_waits > MAX_NATIVE_WAITS;
+            observation.interruption = is_blocked.then_some(Interruption::Blocked);
+        } else if self.stagnation.cpu_time > MAX_STAGNATION {
+            observation.interruption = Some(Interruption::Polling);
+        } else if is_overdue || self.threads[id].spin_count > 0 {
+            observation.interruption = self.inspect_computation(id, observation);
+        }
+
+        if observation.interruption.is_some() {
+            sys::interrupt(tid);
+        }
+    }
+
+    fn sample_cpu_time(&mut self, id: ThreadId) {
+        let thread = &mut self.threads[id];
+        let cpu_time = proc::cpu_time(thread.tid);
+        let used = cpu_time.saturating_sub(thread.cpu_time);
+        thread.cpu_time = cpu_time;
+        self.stagnation.sample(&self.nodes[thread.node].clock, used);
+    }
+
+    /// Calls the caller's callback, which may read the real clock.
+    fn ask_caller(&mut self, keep_running: &mut dyn FnMut() -> bool) -> bool {
+        self.faulting.set(false);
+        let answer = keep_running();
+        self.faulting.set(true);
+        answer
+    }
+
+    /// Returns the reason to interrupt a thread that is using the CPU, if there is one.
+    fn inspect_computation(
+        &self,
+        id: ThreadId,
+        observation: &mut Observation,
+    ) -> Option<Interruption> {
+        let thread = &self.threads[id];
+        let initial_cpu_time = *observation.initial_cpu_time.get_or_insert(thread.cpu_time);
+        let computed = thread.cpu_time.saturating_sub(initial_cpu_time);
+
+        // Detection is slow, so it is tried early only for a thread that has spun before.
+        let is_suspect = thread.spin_count > 0 || computed >= CPU_TIME_SLICE / 10;
+        if proc::resident_bytes(thread.tid) > MEMORY_LIMIT {
+            Some(Interruption::MemoryLimit)
+        } else if computed > CPU_TIME_SLICE {
+            Some(Interruption::TimeSliceExpired)
+        } else if is_suspect && !thread.is_computing && self.has_concurrency(thread.node) {
+            Some(Interruption::MaybeSpinning)
+        } else {
+            None
+        }
+    }
+
+    /// Deschedules a thread that the watchdog has stopped. Returns the reason if the node cannot
+    /// continue.
+    pub(super) fn handle_interruption(
+        &mut self,
+        id: ThreadId,
+        interruption: Interruption,
+    ) -> Option<Halt> {
+        let halt = match interruption {
+            Interruption::MaybeSpinning => return self.park_if_spinning(id),
+            Interruption::TimeSliceExpired => return self.preempt(id),
+            Interruption::Blocked => return self.retry_later(id),
+            Interruption::Caller => Halt::Interrupted,
+            Interruption::MemoryLimit => Halt::MemoryLimit,
+            Interruption::Polling => Halt::BusyWait,
+        };
+        self.make_ready(id, Resume::Run);
+        Some(halt)
+    }
+
+    /// Parks a thread if it is in a spin loop without side effects. Otherwise the thread keeps
+    /// running.
+    fn park_if_spinning(&mut self, id: ThreadId) -> Option<Halt> {
+        let thread = &mut self.threads[id];
+        let spin_loop = match SpinLoop::detect(thread.tid) {
+            Ok(Some(spin_loop)) => spin_loop,
+            Ok(None) => {
+                thread.is_computing = true;
+                self.make_next(id, Resume::Run);
+                return None;
+            }
+            Err(event) => {
+                self.make_next(id, Resume::Event(event));
+                return None;
+            }
+        };
+
+        // A runtime may preempt the loop again and again, and each detection takes wall time.
+        thread.spin_count += 1;
+        let seconds = (self.nodes[thread.node].clock.now() - Clock::START) / SECOND;
+        let allowance = MAX_SPIN_LOOPS + MAX_SPIN_LOOPS_PER_SECOND * seconds;
+        let is_over_limit = u64::from(thread.spin_count) > allowance;
+
+        self.park_spinning(id, spin_loop);
+        is_over_limit.then_some(Halt::BusyWait)
+    }
+
+    /// Preempts a thread that has used up its [`CPU_TIME_SLICE`], and advances virtual time.
+    fn preempt(&mut self, id: ThreadId) -> Option<Halt> {
+        // The thread may be waiting for a sleeping thread. The step grows, but never exceeds real
+        // time.
+        let thread = &mut self.threads[id];
+        let step = CPU_TIME_SLICE.min((CPU_TIME_SLICE / 8) << thread.preemptions);
+        self.nodes[thread.node].clock.advance(step);
+        thread.preemptions += 1;
+        self.stagnation.reset();
+
+        let (may_be_waiting, resume) = match self.can_be_released(id) {
+            Ok(can_be_released) => (can_be_released, Resume::Run),
+            Err(event) => (true, Resume::Event(event)),
+        };
+        self.sync_clock_reads(id);
+        self.make_ready(id, resume);
+
+        let total_preemptions: u32 = self.threads.values().map(|thread| thread.preemptions).sum();
+        let is_endless = self.threads[id].preemptions >= MAX_THREAD_PREEMPTIONS
+            && total_preemptions >= MAX_TOTAL_PREEMPTIONS;
+        if !may_be_waiting {
+            return is_endless.then_some(Halt::InfiniteLoop);
+        }
+        self.busy_waits += 1;
+        (is_endless || self.busy_waits > MAX_BUSY_WAITS).then_some(Halt::BusyWait)
+    }
+
+    /// Returns `true` if anything outside a looping thread could end its loop.
+    ///
+    /// # Errors
+    /// Returns the stop reason if the thread reaches a ptrace stop while it is inspected.
+    fn can_be_released(&self, id: ThreadId) -> Result<bool, sys::StopReason> {
+        let thread = &self.threads[id];
+        let handles_sigio =
+            proc::signals(thread.tid, None).caught & sys::signal_bit(libc::SIGIO) != 0;
+        if handles_sigio || self.has_concurrency(thread.node) {
+            return Ok(true);
+        }
+        makes_system_calls(thread.tid)
+    }
+
+    /// Suspends a thread that was blocked in the kernel. Its call restarts after
+    /// [`RETRY_INTERVAL`].
+    fn retry_later(&mut self, id: ThreadId) -> Option<Halt> {
+        let tid = self.threads[id].tid;
+        let mut registers = sys::registers(tid);
+        let number = registers.syscall_number();
+        let call = sys::syscall_name(number);
+
+        // Some calls, such as `semop`, would report the tracer's interruption to the program.
+        if call.is_some() && registers.result() == -i64::from(libc::EINTR) {
+            registers.set_result(-sys::ERESTARTNOHAND);
+            sys::set_registers(tid, &registers);
+        }
+
+        // Blocking on a full pipe is deterministic, and programs expect short writes.
+        if !matches!(number, libc::SYS_write | libc::SYS_writev) {
+            self.record_nondeterminism(Nondeterminism::BlockedInRealTime { call });
+        }
+        self.suspend(id, Resume::Run, RETRY_INTERVAL);
+
+        // The interruption truncated a transfer, which would not happen in a live run.
+        let is_transfer = matches!(
+            number,
+            libc::SYS_sendto | libc::SYS_sendmsg | libc::SYS_recvfrom | libc::SYS_recvmsg
+        );
+        let is_truncated = is_transfer && registers.result() > 0;
+        (is_truncated || self.native_waits > MAX_NATIVE_WAITS).then_some(Halt::Blocked { call })
+    }
+
+    /// Parks a spinning thread until another thread has run.
+    pub(super) fn park_spinning(&mut self, id: ThreadId, spin_loop: SpinLoop) {
+        let thread = &mut self.threads[id];
+        thread.spin_loop = Some(spin_loop);
+        thread.state = ThreadState::Waiting(Wait::Memory, NEVER);
+        self.nodes[thread.node].spinning.push(id);
+    }
+
+    pub(super) fn is_spinning(&self, id: ThreadId) -> bool {
+        self.threads
+            .get(id)
+            .is_some_and(|thread| matches!(thread.state, ThreadState::Waiting(Wait::Memory, _)))
+    }
+
+    /// Wakes the parked spinning threads, since the memory that they poll may have changed.
+    pub(super) fn wake_spinning(&mut self, node: usize) {
+        for id in std::mem::take(&mut self.nodes[node].spinning) {
+            if self.is_spinning(id) {
+                self.make_ready(id, Resume::Run);
+            }
+        }
+    }
+}
