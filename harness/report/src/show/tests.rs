@@ -90,6 +90,7 @@ fn store_run(finished: bool, messages: &str) -> (tempfile::TempDir, Archive) {
     };
     let mut report = Report::in_progress(plan, RunInfo::default());
     if finished {
+        report.in_progress = false;
         report.milestones.end = Time(5_000_000_000);
         report.faults = vec![
             fault(

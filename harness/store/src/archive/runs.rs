@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use serde::Serialize;
 
 use super::Archive;
+use crate::layout::RESULTS;
 
 /// The state of a stored run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -87,7 +88,10 @@ impl StoredRun {
     /// Returns the state of the run.
     #[must_use]
     pub fn state(&self) -> RunState {
-        (self.archive.as_ref()).map_or(RunState::Unreadable, |archive| archive.state)
+        match &self.archive {
+            Ok(archive) => archive.state,
+            Err(_) => RunState::Unreadable,
+        }
     }
 }
 
@@ -99,18 +103,22 @@ impl StoredRun {
 /// # Errors
 /// Returns an error if a directory cannot be listed.
 pub fn names(store: &Path) -> io::Result<Vec<String>> {
-    let mut names = Vec::new();
+    let mut runs = Vec::new();
     for workload in subdirectories(store)? {
         for run in subdirectories(&store.join(&workload))? {
-            let results = store.join(&workload).join(&run).join("results.json");
+            let results = store.join(&workload).join(&run).join(RESULTS);
             if fs::symlink_metadata(results).is_ok_and(|file| file.is_file()) {
-                names.push(format!("{workload}/{run}"));
+                runs.push((workload.clone(), run));
             }
         }
     }
+
     // Run names start with a timestamp. A suffix distinguishes runs of the same second.
-    names.sort_by(|a, b| b.rsplit('/').next().cmp(&a.rsplit('/').next()));
-    Ok(names)
+    runs.sort_by(|(_, run), (_, other)| other.cmp(run));
+    Ok(runs
+        .iter()
+        .map(|(workload, run)| format!("{workload}/{run}"))
+        .collect())
 }
 
 /// Returns the sorted names of the subdirectories of `parent`, excluding symbolic links.
@@ -127,6 +135,6 @@ fn subdirectories(parent: &Path) -> io::Result<Vec<String>> {
             names.push(entry.file_name().to_string_lossy().into_owned());
         }
     }
-    names.sort_by(Ord::cmp);
+    names.sort();
     Ok(names)
 }

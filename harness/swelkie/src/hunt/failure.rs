@@ -117,8 +117,8 @@ impl Family {
     fn of(cause: &Cause, report: &Report) -> Family {
         let first = cause.anomalies.first();
         let Some(anomaly) = first.and_then(|&index| report.anomalies.get(index)) else {
-            let kind = cause.cases.keys().next().unwrap_or(&cause.key);
-            return Family::Kind(kind.clone());
+            let kind = cause.cases.keys().next();
+            return Family::Kind(kind.map_or_else(|| cause.key.clone(), ToString::to_string));
         };
         match anomaly.counterexample.as_deref() {
             Some(Counterexample::Transactions(_)) => Family::Transactions,
