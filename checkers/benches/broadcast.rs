@@ -106,81 +106,89 @@ fn convergence(bencher: Bencher, shape: Shape) {
     });
 }
 
-/// Builds a history in which values become visible on node k after k ms and reads take 1 ms.
-fn history(shape: &Shape, count: usize) -> History {
-    let record = |node| NodeRecord {
-        name: format!("n{node}"),
-        checked: true,
-        last_served: u64::MAX,
-    };
-    let mut history = History {
-        nodes: (0..NODES).map(record).collect(),
-        ..History::default()
-    };
-    let mut values = ValueTable::default();
-    // The size of each node's last read, its number of reads, and the send time of each value.
-    let mut last_len = [0_usize; NODES];
-    let mut read_counts = [0_usize; NODES];
-    let mut sent: Vec<u64> = Vec::new();
-    let read = |sent: &[u64],
-                last_len: &mut [usize; NODES],
-                read_counts: &mut [usize; NODES],
-                node: usize,
-                time: u64| {
-        read_counts[node] += 1;
-        let hidden = shape.empty_node == Some(node)
-            || (shape.flapping && node == 1 && read_counts[node] % 2 == 1);
-        let arrived = sent.partition_point(|&sent| sent + node as u64 * MILLISECOND <= time);
-        let len = if hidden { 0 } else { arrived };
-        let previous_len = std::mem::replace(&mut last_len[node], len);
-        ReadDiff {
+/// The state of a cluster in which values become visible on node k after k ms.
+#[derive(Default)]
+struct Cluster {
+    /// The send time of each value.
+    sent: Vec<u64>,
+    /// The size of each node's last read.
+    last_len: [usize; NODES],
+    read_counts: [usize; NODES],
+}
+
+impl Cluster {
+    fn read(&mut self, shape: &Shape, node: usize, time: u64) -> Value {
+        self.read_counts[node] += 1;
+        let is_flapping = shape.flapping && node == 1 && self.read_counts[node] % 2 == 1;
+        let len = if shape.empty_node == Some(node) || is_flapping {
+            0
+        } else {
+            self.sent
+                .partition_point(|&sent| sent + node as u64 * MILLISECOND <= time)
+        };
+
+        let previous_len = std::mem::replace(&mut self.last_len[node], len);
+        Value::ReadDiff(Box::new(ReadDiff {
             len: len as u32,
             added: (previous_len as ValueId..len as ValueId).collect(),
             removed: (len as ValueId..previous_len as ValueId).collect(),
             repeated: Vec::new(),
-        }
-    };
+        }))
+    }
+}
+
+/// Builds a history of `count` operations that take 1 ms each, followed by the final reads.
+fn history(shape: &Shape, count: usize) -> History {
+    let mut cluster = Cluster::default();
+    let mut values = ValueTable::default();
+    let mut operations = Vec::new();
+
     for index in 0..count {
         let time = index as u64 * OPERATION_INTERVAL;
         let node = index / 3 % NODES;
-        let is_read = if shape.read_period == 0 {
-            index % 100 != 0
-        } else {
-            index % shape.read_period == 0
+        let is_read = match shape.read_period {
+            0 => index % 100 != 0,
+            period => index % period == 0,
         };
+
         let (f, input, output) = if is_read {
-            let diff = read(&sent, &mut last_len, &mut read_counts, node, time);
-            ("read", Value::Nothing, Value::ReadDiff(diff.into()))
+            ("read", Value::Nothing, cluster.read(shape, node, time))
         } else {
-            sent.push(time);
-            (
-                "broadcast",
-                Value::Interned(values.intern_int(sent.len() as u64 - 1)),
-                Value::Nothing,
-            )
+            let value = values.intern_int(cluster.sent.len() as u64);
+            cluster.sent.push(time);
+            ("broadcast", Value::Interned(value), Value::Nothing)
         };
-        history
-            .operations
-            .push(operation(index, node, Phase::Main, f, input, time, output));
+        operations.push(operation(index, node, Phase::Main, f, input, time, output));
     }
+
     let end = (count as u64 * OPERATION_INTERVAL) + 1_000 * MILLISECOND;
     for node in 0..NODES {
-        read_counts[node] = 1;
-        let diff = read(&sent, &mut last_len, &mut read_counts, node, end);
-        let index = count + node;
-        history.operations.push(operation(
-            index,
+        // The final read of a flapping node is complete.
+        cluster.read_counts[node] = 1;
+        let output = cluster.read(shape, node, end);
+        operations.push(operation(
+            count + node,
             node,
             Phase::Final,
             "read",
             Value::Nothing,
             end,
-            Value::ReadDiff(diff.into()),
+            output,
         ));
     }
-    history.completions = (0..history.operations.len()).collect();
-    history.values = values;
-    history
+
+    let nodes = (0..NODES).map(|node| NodeRecord {
+        name: format!("n{node}"),
+        checked: true,
+        last_served: u64::MAX,
+    });
+    History {
+        nodes: nodes.collect(),
+        completions: (0..operations.len()).collect(),
+        operations,
+        values,
+        ..History::default()
+    }
 }
 
 fn operation(

@@ -10,7 +10,9 @@ use std::fmt;
 
 use divan::{AllocProfiler, Bencher};
 use swelkie_checkers::linearizable::keys;
-use swelkie_checkers::{Cause, History, NodeRecord, Operation, Outcome, Phase, Validity, Value};
+use swelkie_checkers::{
+    Cause, CauseKind, History, NodeRecord, Operation, Outcome, Phase, Validity, Value,
+};
 
 #[global_allocator]
 static ALLOCATOR: AllocProfiler = AllocProfiler::system();
@@ -117,10 +119,17 @@ enum Event {
     Complete(usize),
 }
 
-/// The arguments of an operation. A read has neither value, a write only `to`, and a cas both.
-struct Request {
-    from: Option<u64>,
-    to: Option<u64>,
+#[derive(Clone, Copy)]
+enum Request {
+    Read,
+    Write(u64),
+    Cas { from: u64, to: u64 },
+}
+
+#[derive(Clone, Copy, Default)]
+struct Register {
+    current: u64,
+    previous: u64,
 }
 
 /// Formats a value as JSON. 0 represents the initial value, null.
@@ -132,106 +141,135 @@ fn json(value: u64) -> String {
 }
 
 fn history(scenario: &Scenario) -> History {
-    let mut history = History::default();
-    history.nodes.push(NodeRecord {
+    let clients = scenario.keys * scenario.clients;
+    let mut simulation = Simulation {
+        scenario,
+        history: History::default(),
+        rng: Xorshift(1),
+        registers: vec![Register::default(); scenario.keys],
+        last_read: vec![0; clients],
+        requests: Vec::new(),
+        writes: 0,
+    };
+    simulation.history.nodes.push(NodeRecord {
         name: "n0".to_owned(),
         checked: true,
         last_served: u64::MAX,
     });
-    let mut rng = Xorshift(1);
-    let mut written = 0;
-    // The current and the previous value of each register.
-    let mut registers = vec![(0, 0); scenario.keys];
-    let clients = scenario.keys * scenario.clients;
-    // The value that each client last read.
-    let mut last_read = vec![0; clients];
-    let mut requests: Vec<Request> = Vec::new();
-    let first_event = |client| ((client as u64, client), Event::Invoke);
-    let mut queue: BTreeMap<(u64, usize), Event> = (0..clients).map(first_event).collect();
+
+    // The next event of each client, by time.
+    let mut queue: BTreeMap<(u64, usize), Event> = (0..clients)
+        .map(|client| ((client as u64, client), Event::Invoke))
+        .collect();
     while let Some(((now, client), event)) = queue.pop_first() {
-        let key = client % scenario.keys;
         let next = match event {
-            Event::Invoke if requests.len() >= scenario.operations => continue,
-            Event::Invoke => {
-                let kind = rng.below(6);
-                let mut value = || {
-                    written += 1;
-                    Some(
-                        scenario
-                            .values
-                            .map_or(written, |values| 1 + rng.below(values)),
-                    )
-                };
-                let request = match kind {
-                    0..3 => Request {
-                        from: None,
-                        to: None,
-                    },
-                    3 => Request {
-                        from: None,
-                        to: value(),
-                    },
-                    _ => Request {
-                        from: Some(last_read[client]),
-                        to: value(),
-                    },
-                };
-                let (f, input) = match (request.from, request.to) {
-                    (None, None) => ("read", format!("[{key},null]")),
-                    (Some(from), Some(to)) => ("cas", format!("[{key},[{},{to}]]", json(from))),
-                    (_, to) => ("write", format!("[{key},{}]", to.expect("a value"))),
-                };
-                requests.push(request);
-                history
-                    .operations
-                    .push(operation(&history, client, f, input, now));
-                Event::Apply(requests.len() - 1)
-            }
+            Event::Invoke if simulation.requests.len() >= scenario.operations => continue,
+            Event::Invoke => Event::Apply(simulation.invoke(client, now)),
             Event::Apply(index) => {
-                let operation = &mut history.operations[index];
-                let timed_out = rng.below(scenario.timeout_one_in) == 0;
-                if timed_out {
-                    operation.outcome = if operation.f == "read" {
-                        Outcome::Fail
-                    } else {
-                        Outcome::Info
-                    };
-                    operation.cause = Some(cause("timeout"));
-                }
-                // Half of the operations that time out never reach the store.
-                if !timed_out || rng.below(2) == 0 {
-                    let (value, previous) = registers[key];
-                    let request = &requests[index];
-                    match (request.from, request.to) {
-                        (None, None) => {
-                            let stale = scenario
-                                .stale_one_in
-                                .is_some_and(|stale| rng.below(stale) == 0);
-                            let returned = if stale { previous } else { value };
-                            last_read[client] = returned;
-                            operation.output =
-                                Value::Json(format!("[{key},{}]", json(returned)).into());
-                        }
-                        (Some(from), _) if from != value => {
-                            if !timed_out {
-                                operation.outcome = Outcome::Fail;
-                                operation.cause = Some(cause("precondition-failed"));
-                            }
-                        }
-                        (_, to) => registers[key] = (to.expect("a value"), value),
-                    }
-                }
+                simulation.deliver(client, index);
                 Event::Complete(index)
             }
             Event::Complete(index) => {
-                history.operations[index].completed = Some(now);
-                history.completions.push(index);
+                simulation.history.operations[index].completed = Some(now);
+                simulation.history.completions.push(index);
                 Event::Invoke
             }
         };
-        queue.insert((now + 1 + rng.below(1_000), client), next);
+        queue.insert((now + 1 + simulation.rng.below(1_000), client), next);
     }
-    history
+    simulation.history
+}
+
+struct Simulation<'a> {
+    scenario: &'a Scenario,
+    history: History,
+    rng: Xorshift,
+    registers: Vec<Register>,
+    /// The value that each client last read.
+    last_read: Vec<u64>,
+    /// The request of each operation.
+    requests: Vec<Request>,
+    writes: u64,
+}
+
+impl Simulation<'_> {
+    /// Starts a random operation, and returns its index.
+    fn invoke(&mut self, client: usize, now: u64) -> usize {
+        let request = match self.rng.below(6) {
+            0..3 => Request::Read,
+            3 => Request::Write(self.next_value()),
+            _ => Request::Cas {
+                from: self.last_read[client],
+                to: self.next_value(),
+            },
+        };
+
+        let key = client % self.scenario.keys;
+        let (f, input) = match request {
+            Request::Read => ("read", format!("[{key},null]")),
+            Request::Write(to) => ("write", format!("[{key},{to}]")),
+            Request::Cas { from, to } => ("cas", format!("[{key},[{},{to}]]", json(from))),
+        };
+
+        let operation = operation(&self.history, client, f, input, now);
+        self.history.operations.push(operation);
+        self.requests.push(request);
+        self.requests.len() - 1
+    }
+
+    fn next_value(&mut self) -> u64 {
+        self.writes += 1;
+        match self.scenario.values {
+            Some(values) => 1 + self.rng.below(values),
+            None => self.writes,
+        }
+    }
+
+    /// Delivers a request to the store, unless it is lost.
+    fn deliver(&mut self, client: usize, index: usize) {
+        let timed_out = self.rng.below(self.scenario.timeout_one_in) == 0;
+        // Half of the operations that time out never reach the store.
+        if !timed_out || self.rng.below(2) == 0 {
+            self.apply(client, index);
+        }
+
+        if timed_out {
+            let operation = &mut self.history.operations[index];
+            operation.outcome = match self.requests[index] {
+                Request::Read => Outcome::Fail,
+                Request::Write(_) | Request::Cas { .. } => Outcome::Info,
+            };
+            operation.cause = Some(cause(CauseKind::Timeout));
+        }
+    }
+
+    fn apply(&mut self, client: usize, index: usize) {
+        let key = client % self.scenario.keys;
+        let Register { current, previous } = self.registers[key];
+        let operation = &mut self.history.operations[index];
+
+        match self.requests[index] {
+            Request::Read => {
+                let is_stale = self
+                    .scenario
+                    .stale_one_in
+                    .is_some_and(|period| self.rng.below(period) == 0);
+                let returned = if is_stale { previous } else { current };
+                self.last_read[client] = returned;
+                operation.output = Value::Json(format!("[{key},{}]", json(returned)).into());
+            }
+            Request::Cas { from, .. } if from != current => {
+                operation.outcome = Outcome::Fail;
+                operation.cause = Some(cause(CauseKind::PreconditionFailed));
+            }
+            Request::Write(to) | Request::Cas { to, .. } => {
+                self.registers[key] = Register {
+                    current: to,
+                    previous: current,
+                };
+            }
+        }
+    }
 }
 
 fn operation(
@@ -258,9 +296,9 @@ fn operation(
     }
 }
 
-fn cause(kind: &str) -> Box<Cause> {
+fn cause(kind: CauseKind) -> Box<Cause> {
     Box::new(Cause {
-        kind: kind.into(),
+        kind,
         text: String::new(),
         affected: true,
     })

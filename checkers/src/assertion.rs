@@ -13,11 +13,13 @@ use swelkie_protocol::text::short;
 use swelkie_protocol::units::{UnitError, exact_fraction, parse_duration, parse_percent};
 
 use crate::catalog::{MetricCatalog, MetricKind, nearest};
-use crate::verdict::{Anomaly, Metric, Metrics};
+use crate::kinds::AnomalyKind;
+use crate::metrics::{Metric, Metrics};
+use crate::verdict::Anomaly;
 
 /// A comparison operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Comparison {
+enum Comparison {
     /// `<`
     Less,
     /// `<=`
@@ -123,48 +125,63 @@ impl FromStr for Assertion {
     type Err = AssertionError;
 
     fn from_str(text: &str) -> Result<Self, AssertionError> {
-        let error_for = |reason| AssertionError {
+        parse_assertion(text).map_err(|reason| AssertionError {
             assertion: text.to_owned(),
             reason,
-        };
-        let operator_start = text
-            .find(['<', '>', '=', '!'])
-            .ok_or_else(|| error_for(Reason::Syntax))?;
-        let (name, rest) = (text[..operator_start].trim(), &text[operator_start..]);
-        let matched = Comparison::OPERATORS
-            .iter()
-            .find(|(operator, _)| rest.starts_with(operator));
-        let Some(&(operator, comparison)) = matched else {
-            return Err(error_for(if rest.starts_with('=') {
-                Reason::SingleEquals
-            } else {
-                Reason::Syntax
-            }));
-        };
-        if name.is_empty() || name.contains(char::is_whitespace) {
-            return Err(error_for(Reason::Syntax));
-        }
-        let operand = parse_operand(rest[operator.len()..].trim())
-            .map_err(|error| error_for(Reason::Operand(error)))?;
-        Ok(Assertion {
-            name: name.to_owned(),
-            comparison,
-            operand,
-            text: text.trim().to_owned(),
         })
     }
 }
 
-fn parse_operand(value: &str) -> Result<Operand, OperandError> {
-    match (value.parse::<f64>(), parse_percent(value)) {
-        (Ok(number), _) if number.is_finite() => Ok(Operand::Plain(number)),
-        (_, Some(fraction)) => Ok(Operand::Percent(fraction)),
-        (Err(_), _) if value.contains(char::is_numeric) && !value.ends_with('%') => {
-            let time = parse_duration(value, None)?;
-            Ok(Operand::Time(time.as_nanos() as f64))
-        }
-        _ => Err(OperandError::NotANumber(value.to_owned())),
+fn parse_assertion(text: &str) -> Result<Assertion, Reason> {
+    let operator_start = text.find(['<', '>', '=', '!']).ok_or(Reason::Syntax)?;
+    let (name, condition) = text.split_at(operator_start);
+    let (comparison, value) = split_operator(condition)?;
+
+    let name = name.trim();
+    if name.is_empty() || name.contains(char::is_whitespace) {
+        return Err(Reason::Syntax);
     }
+
+    Ok(Assertion {
+        name: name.to_owned(),
+        comparison,
+        operand: parse_operand(value.trim()).map_err(Reason::Operand)?,
+        text: text.trim().to_owned(),
+    })
+}
+
+/// Parses the operator at the start of `condition`, and returns it with the remaining text.
+fn split_operator(condition: &str) -> Result<(Comparison, &str), Reason> {
+    for (operator, comparison) in Comparison::OPERATORS {
+        if let Some(rest) = condition.strip_prefix(operator) {
+            return Ok((comparison, rest));
+        }
+    }
+
+    if condition.starts_with('=') {
+        Err(Reason::SingleEquals)
+    } else {
+        Err(Reason::Syntax)
+    }
+}
+
+fn parse_operand(value: &str) -> Result<Operand, OperandError> {
+    match value.parse::<f64>() {
+        Ok(number) if number.is_finite() => return Ok(Operand::Plain(number)),
+        Ok(_) => return Err(OperandError::NotANumber(value.to_owned())),
+        Err(_) => {}
+    }
+    if let Some(fraction) = parse_percent(value) {
+        return Ok(Operand::Percent(fraction));
+    }
+
+    // The error for a duration lists time units, which helps only if a duration was meant.
+    let resembles_duration = value.contains(char::is_numeric) && !value.ends_with('%');
+    if !resembles_duration {
+        return Err(OperandError::NotANumber(value.to_owned()));
+    }
+    let time = parse_duration(value, None)?;
+    Ok(Operand::Time(time.as_nanos() as f64))
 }
 
 impl Assertion {
@@ -180,35 +197,33 @@ impl Assertion {
     /// Returns an error if the metric is unknown or the unit does not fit. The message suggests a
     /// similar name or the unit to use.
     pub fn verify(&self, catalog: &MetricCatalog) -> Result<(), AssertionError> {
-        let problem = match catalog.find(&self.name) {
-            Some(kind) => self.unit_mismatch(kind),
-            None => Some(match catalog.nearest(&self.name) {
-                Some(suggestion) => Reason::MisspelledMetric(suggestion.to_owned()),
-                None => Reason::UnknownMetric,
-            }),
+        let result = match catalog.find(&self.name) {
+            Some(kind) => self.check_unit(kind),
+            None => match catalog.nearest(&self.name) {
+                Some(suggestion) => Err(Reason::MisspelledMetric(suggestion.to_owned())),
+                None => Err(Reason::UnknownMetric),
+            },
         };
-        problem.map_or(Ok(()), |reason| {
-            Err(AssertionError {
-                assertion: self.text.clone(),
-                reason,
-            })
+        result.map_err(|reason| AssertionError {
+            assertion: self.text.clone(),
+            reason,
         })
     }
 
-    /// Returns the reason that the operand cannot be compared with a metric of this kind, if any.
-    fn unit_mismatch(&self, kind: MetricKind) -> Option<Reason> {
+    /// Checks that the operand can be compared with a metric of this kind.
+    fn check_unit(&self, kind: MetricKind) -> Result<(), Reason> {
         let name = short(&self.name);
         match (kind, self.operand) {
             (MetricKind::Duration, Operand::Plain(number)) => {
                 let number = number.to_string();
-                Some(Reason::MissingUnit { name, number })
+                Err(Reason::MissingUnit { name, number })
             }
-            (MetricKind::Duration, Operand::Percent(_)) => Some(Reason::ExpectedDuration(name)),
+            (MetricKind::Duration, Operand::Percent(_)) => Err(Reason::ExpectedDuration(name)),
             (MetricKind::Count | MetricKind::Number, Operand::Time(_)) => {
-                Some(Reason::UnexpectedDuration(name))
+                Err(Reason::UnexpectedDuration(name))
             }
-            (MetricKind::Count, Operand::Percent(_)) => Some(Reason::UnexpectedPercent(name)),
-            _ => None,
+            (MetricKind::Count, Operand::Percent(_)) => Err(Reason::UnexpectedPercent(name)),
+            _ => Ok(()),
         }
     }
 
@@ -220,46 +235,45 @@ impl Assertion {
     #[expect(clippy::result_large_err, reason = "evaluated once per run")]
     pub fn evaluate(&self, metrics: &Metrics) -> Result<(), Anomaly> {
         let reason = match metrics.get(&self.name) {
-            Some(metric) => {
-                let mismatch = self
-                    .unit_mismatch(metric.into())
-                    .map(|reason| reason.to_string());
-                match mismatch.or_else(|| self.describe_failure(metric)) {
-                    Some(reason) => reason,
-                    None => return Ok(()),
-                }
-            }
-            None => {
-                let suggestion = nearest(&self.name, metrics.0.keys().map(String::as_str));
-                let hint = suggestion.map_or(String::new(), |suggestion| {
-                    format!(" (did you mean `{}`?)", short(suggestion))
-                });
-                format!("this run has no value for {}{hint}", short(&self.name))
-            }
+            Some(metric) => match self.check_unit(metric.into()) {
+                Ok(()) if self.holds_for(metric) => return Ok(()),
+                Ok(()) => format!("measured {}", self.format_measured(metric)),
+                Err(mismatch) => mismatch.to_string(),
+            },
+            None => self.describe_unmeasured(metrics),
         };
+
         let text = format!("`{}` does not hold: {reason}", short(&self.text));
-        Err(Anomaly::new("assertion", text))
+        Err(Anomaly::new(AnomalyKind::Assertion, text))
     }
 
-    /// Describes the measured value if it fails the comparison.
-    fn describe_failure(&self, metric: Metric) -> Option<String> {
-        let left = match metric {
+    fn holds_for(&self, metric: Metric) -> bool {
+        let measured = match metric {
             Metric::Count(count) => count as f64,
             Metric::Number(number) => number,
             Metric::Duration(nanos) => nanos as f64,
         };
-        let (Operand::Plain(right) | Operand::Percent(right) | Operand::Time(right)) = self.operand;
-        if self.comparison.holds(left, right) {
-            return None;
-        }
-        Some(match (metric, self.operand) {
-            (Metric::Duration(_), _) => {
-                format!("measured {} ms", (metric.as_f64() * 1e3).round() / 1e3)
-            }
-            (_, Operand::Percent(_)) => format!("measured {}", exact_fraction(left)),
+        let (Operand::Plain(bound) | Operand::Percent(bound) | Operand::Time(bound)) = self.operand;
+        self.comparison.holds(measured, bound)
+    }
+
+    /// Formats a measured value so that it is easy to compare with the operand.
+    fn format_measured(&self, metric: Metric) -> String {
+        let value = metric.as_f64();
+        match (metric, self.operand) {
+            (Metric::Duration(_), _) => format!("{} ms", (value * 1e3).round() / 1e3),
+            (_, Operand::Percent(_)) => exact_fraction(value).to_string(),
             // Six decimal places are enough to distinguish values that matter to a reader.
-            _ => format!("measured {}", (left * 1e6).round() / 1e6),
-        })
+            _ => format!("{}", (value * 1e6).round() / 1e6),
+        }
+    }
+
+    fn describe_unmeasured(&self, metrics: &Metrics) -> String {
+        let problem = format!("this run has no value for {}", short(&self.name));
+        match nearest(&self.name, metrics.0.keys().map(String::as_str)) {
+            Some(suggestion) => format!("{problem} (did you mean `{}`?)", short(suggestion)),
+            None => problem,
+        }
     }
 }
 

@@ -10,7 +10,9 @@ use swelkie_protocol::units::{UnitError, parse_fraction};
 
 use crate::catalog::{MetricCatalog, MetricKind};
 use crate::history::{History, Outcome, Phase};
-use crate::verdict::{Anomaly, Metric, Validity, Verdict};
+use crate::kinds::{AnomalyKind, CauseKind};
+use crate::metrics::Metric;
+use crate::verdict::{Anomaly, Findings, Validity, Verdict};
 
 /// The fraction of operations that must succeed.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -29,6 +31,7 @@ impl FromStr for Availability {
         if text == "total" {
             return Ok(Availability::Total);
         }
+
         let fraction = parse_fraction(text, true).map_err(|mut error| {
             error.expected =
                 "`total`, a fraction such as `0.999` or a percentage such as `99.9%`".to_owned();
@@ -53,69 +56,93 @@ impl fmt::Display for Availability {
 /// if there is a requirement but no operation completed.
 #[must_use]
 pub fn check(history: &History, required: Option<Availability>) -> Verdict {
-    let main = || {
-        history
-            .operations
-            .iter()
-            .enumerate()
-            .filter(|(_, operation)| operation.phase == Phase::Main)
-    };
-    let completed = main()
-        .filter(|(_, operation)| operation.outcome != Outcome::Pending)
-        .count();
-    let ok = main()
-        .filter(|(_, operation)| operation.outcome == Outcome::Ok)
-        .count();
+    let tally = Tally::new(history);
     let mut verdict = Verdict::valid();
-    if completed == 0 {
+    if tally.completed() == 0 {
         if required.is_some() {
             let text = "no operation completed, so availability cannot be checked";
-            let anomaly = Anomaly::new("no-operations", text).provisional();
+            let anomaly = Anomaly::new(AnomalyKind::NoOperations, text).provisional();
             verdict.add_anomaly(Validity::Unknown, anomaly);
         }
         return verdict;
     }
-    let fraction = ok as f64 / completed as f64;
+
     verdict
         .metrics
-        .set("availability", Metric::Number(fraction));
-    let (enough, expected) = match required {
-        None => return verdict,
-        Some(Availability::Total) => (ok == completed, "every operation".to_owned()),
-        Some(Availability::AtLeast(minimum)) => (
-            fraction >= minimum,
-            format!("at least {}%", percent(minimum)),
-        ),
-    };
-    if !enough {
-        let failed = main()
-            .filter(|(_, operation)| matches!(operation.outcome, Outcome::Fail | Outcome::Info));
-        let failed: Vec<usize> = failed
-            .map(|(index, _)| index)
-            .take(crate::MAX_EXAMPLES)
-            .collect();
-        let first = &history.operations[failed[0]];
-        let cause = first.cause.as_ref().map_or("", |cause| cause.kind.as_str());
-        let text = format!(
-            "{ok} of {completed} operations succeeded ({}%), expected {expected}; \
-             the first failure was {} on {}{} ({})",
-            percent(fraction),
-            first.f,
-            history.nodes[first.node].name,
-            history.when("at", first.invoked),
-            if cause.is_empty() {
-                "no cause given".to_owned()
-            } else {
-                short(cause)
-            },
-        );
-        let anomaly = Anomaly::new("unavailable", text)
-            .provisional()
-            .with_time(first.invoked)
-            .with_operations(failed);
-        verdict.add_anomaly(Validity::Invalid, anomaly);
+        .set("availability", Metric::Number(tally.fraction()));
+    if let Some(required) = required
+        && !tally.satisfies(required)
+    {
+        verdict.add_anomaly(Validity::Invalid, unavailable(history, tally, required));
     }
     verdict
+}
+
+/// The completed operations of the main phase.
+#[derive(Default)]
+struct Tally {
+    ok: usize,
+    /// The indices of the operations that completed as `fail` or `info`.
+    failed: Findings<usize>,
+}
+
+impl Tally {
+    fn new(history: &History) -> Tally {
+        let mut tally = Tally::default();
+        for (index, operation) in history.operations.iter().enumerate() {
+            if operation.phase != Phase::Main {
+                continue;
+            }
+            match operation.outcome {
+                Outcome::Ok => tally.ok += 1,
+                Outcome::Fail | Outcome::Info => tally.failed.push(index),
+                Outcome::Pending => {}
+            }
+        }
+        tally
+    }
+
+    fn completed(&self) -> usize {
+        self.ok + self.failed.count
+    }
+
+    fn fraction(&self) -> f64 {
+        self.ok as f64 / self.completed() as f64
+    }
+
+    fn satisfies(&self, required: Availability) -> bool {
+        match required {
+            Availability::Total => self.failed.count == 0,
+            Availability::AtLeast(minimum) => self.fraction() >= minimum,
+        }
+    }
+}
+
+fn unavailable(history: &History, tally: Tally, required: Availability) -> Anomaly {
+    let expected = match required {
+        Availability::Total => "every operation".to_owned(),
+        Availability::AtLeast(minimum) => format!("at least {}%", percent(minimum)),
+    };
+    let first = &history.operations[tally.failed.examples[0]];
+    let cause = match first.cause_kind().map(CauseKind::as_str) {
+        None | Some("") => "no cause given".to_owned(),
+        Some(kind) => short(kind),
+    };
+
+    let text = format!(
+        "{} of {} operations succeeded ({}%), expected {expected}; \
+         the first failure was {} on {}{} ({cause})",
+        tally.ok,
+        tally.completed(),
+        percent(tally.fraction()),
+        first.f,
+        history.nodes[first.node].name,
+        history.when("at", first.invoked),
+    );
+    Anomaly::new(AnomalyKind::Unavailable, text)
+        .provisional()
+        .with_time(first.invoked)
+        .with_operations(tally.failed.examples)
 }
 
 /// Converts a fraction to a percentage, rounded down to four decimal places.

@@ -44,12 +44,14 @@ pub fn canonicalize(json: &str) -> serde_json::Result<Cow<'_, str>> {
 /// Canonicalizes the common values whose spellings differ only in spaces: null, unsigned integers,
 /// strings without spaces or escapes, and arrays of these. Returns `None` for all others.
 fn strip_spaces(json: &str, mut depth: usize) -> Option<Cow<'_, str>> {
-    let (mut in_string, mut has_spaces) = (false, false);
+    let mut in_string = false;
+    let mut has_spaces = false;
     for byte in json.bytes() {
         match byte {
             b'"' => in_string = !in_string,
             b'\\' | b' ' if in_string => return None,
             _ if in_string => {}
+            // Valid JSON can spell only `null` with these letters.
             b'0'..=b'9' | b',' | b'n' | b'u' | b'l' => {}
             b'[' if depth < MAX_DEPTH => depth += 1,
             b']' => depth -= 1,
@@ -57,6 +59,7 @@ fn strip_spaces(json: &str, mut depth: usize) -> Option<Cow<'_, str>> {
             _ => return None,
         }
     }
+
     let mut text = Cow::Borrowed(json);
     if has_spaces {
         text.to_mut().retain(|c| c != ' ');
@@ -64,6 +67,7 @@ fn strip_spaces(json: &str, mut depth: usize) -> Option<Cow<'_, str>> {
     Some(text)
 }
 
+/// Appends the canonical form of `json`, which is nested `depth` levels deep, to `out`.
 fn write_canonical(json: &str, depth: usize, out: &mut String) -> serde_json::Result<()> {
     if depth > MAX_DEPTH {
         return Err(Error::custom("nested more than 128 levels deep"));
@@ -72,30 +76,11 @@ fn write_canonical(json: &str, depth: usize, out: &mut String) -> serde_json::Re
         out.push_str(&text);
         return Ok(());
     }
+
     let json = json.trim();
     match json.as_bytes()[0] {
-        b'{' => {
-            let fields: BTreeMap<String, &RawValue> = serde_json::from_str(json)?;
-            let mut separator = '{';
-            for (key, value) in &fields {
-                out.push(separator);
-                out.push_str(&serde_json::to_string(key)?);
-                out.push(':');
-                write_canonical(value.get(), depth + 1, out)?;
-                separator = ',';
-            }
-            out.push_str(if fields.is_empty() { "{}" } else { "}" });
-        }
-        b'[' => {
-            let entries: Vec<&RawValue> = serde_json::from_str(json)?;
-            let mut separator = '[';
-            for entry in &entries {
-                out.push(separator);
-                write_canonical(entry.get(), depth + 1, out)?;
-                separator = ',';
-            }
-            out.push_str(if entries.is_empty() { "[]" } else { "]" });
-        }
+        b'{' => write_object(json, depth, out)?,
+        b'[' => write_array(json, depth, out)?,
         b'"' => {
             let string: String = serde_json::from_str(json)?;
             out.push_str(&serde_json::to_string(&string)?);
@@ -106,18 +91,56 @@ fn write_canonical(json: &str, depth: usize, out: &mut String) -> serde_json::Re
     Ok(())
 }
 
-fn canonical_number(json: &str) -> serde_json::Result<String> {
-    let mantissa = json.split(['e', 'E']).next().unwrap_or(json);
-    if mantissa.len() == json.len() && !json.contains('.') {
-        return Ok(if json == "-0" { "0" } else { json }.to_owned());
+fn write_object(json: &str, depth: usize, out: &mut String) -> serde_json::Result<()> {
+    let fields: BTreeMap<String, &RawValue> = serde_json::from_str(json)?;
+
+    out.push('{');
+    for (index, (key, value)) in fields.iter().enumerate() {
+        if index > 0 {
+            out.push(',');
+        }
+        out.push_str(&serde_json::to_string(key)?);
+        out.push(':');
+        write_canonical(value.get(), depth + 1, out)?;
     }
-    let digits = mantissa.trim_start_matches(['-', '0', '.']);
-    let digits = digits.bytes().filter(u8::is_ascii_digit).count();
+    out.push('}');
+    Ok(())
+}
+
+fn write_array(json: &str, depth: usize, out: &mut String) -> serde_json::Result<()> {
+    let entries: Vec<&RawValue> = serde_json::from_str(json)?;
+
+    out.push('[');
+    for (index, entry) in entries.iter().enumerate() {
+        if index > 0 {
+            out.push(',');
+        }
+        write_canonical(entry.get(), depth + 1, out)?;
+    }
+    out.push(']');
+    Ok(())
+}
+
+fn canonical_number(json: &str) -> serde_json::Result<String> {
+    let is_integer = !json.contains(['.', 'e', 'E']);
+    if is_integer {
+        let integer = if json == "-0" { "0" } else { json };
+        return Ok(integer.to_owned());
+    }
+
+    let mantissa = json.split(['e', 'E']).next().unwrap_or(json);
+    let significant_digits = mantissa
+        .trim_start_matches(['-', '0', '.'])
+        .bytes()
+        .filter(u8::is_ascii_digit)
+        .count();
+
     match json.parse::<f64>() {
-        Ok(0.0) if digits == 0 => Ok("0.0".to_owned()),
-        Ok(float) if float.is_finite() && float != 0.0 && digits <= EXACT_DIGITS => {
+        Ok(0.0) if significant_digits == 0 => Ok("0.0".to_owned()),
+        Ok(float) if float.is_finite() && float != 0.0 && significant_digits <= EXACT_DIGITS => {
             serde_json::to_string(&float)
         }
+        // The number overflows, underflows or loses digits as an `f64`.
         _ => Ok(json.to_owned()),
     }
 }

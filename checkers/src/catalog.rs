@@ -5,7 +5,7 @@
 
 use swelkie_protocol::text::closest;
 
-use crate::verdict::{Metric, Metrics};
+use crate::metrics::{Metric, Metrics};
 
 /// The type of a metric: the variant of [`Metric`] without its value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,11 +55,10 @@ impl MetricCatalog {
     /// Returns the kind of the metric called `name`, or `None` if no entry matches.
     #[must_use]
     pub fn find(&self, name: &str) -> Option<MetricKind> {
-        let entry = self
-            .entries
+        self.entries
             .iter()
-            .find(|(pattern, _)| matches(pattern, name));
-        entry.map(|&(_, kind)| kind)
+            .find(|(pattern, _)| matches(pattern, name))
+            .map(|&(_, kind)| kind)
     }
 
     /// Converts deserialized metrics to their cataloged kinds, which JSON does not preserve.
@@ -87,13 +86,19 @@ impl MetricCatalog {
     }
 }
 
+/// Returns `true` if `name` has the segments of `pattern`, where `*` matches any that is not empty.
 fn matches(pattern: &str, name: &str) -> bool {
     let mut segments = name.split('.');
-    let all_match = pattern.split('.').all(|segment| {
-        let actual = segments.next();
-        actual.is_some_and(|actual| segment == actual || (segment == "*" && !actual.is_empty()))
-    });
-    all_match && segments.next().is_none()
+    for expected in pattern.split('.') {
+        let Some(actual) = segments.next() else {
+            return false;
+        };
+        let is_wildcard_match = expected == "*" && !actual.is_empty();
+        if expected != actual && !is_wildcard_match {
+            return false;
+        }
+    }
+    segments.next().is_none()
 }
 
 /// Returns a candidate that is spelled like `name`, or else one that starts or ends with `name`.
@@ -102,9 +107,12 @@ pub(crate) fn nearest<'a>(
     candidates: impl Iterator<Item = &'a str>,
 ) -> Option<&'a str> {
     let candidates: Vec<&str> = candidates.collect();
-    let has_affix = |candidate: &&str| candidate.starts_with(name) || candidate.ends_with(name);
-    let by_affix = || candidates.iter().copied().find(has_affix);
-    closest(name, candidates.iter().copied()).or_else(by_affix)
+    if let Some(similar) = closest(name, candidates.iter().copied()) {
+        return Some(similar);
+    }
+    candidates
+        .into_iter()
+        .find(|candidate| candidate.starts_with(name) || candidate.ends_with(name))
 }
 
 #[cfg(test)]

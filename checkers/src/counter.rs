@@ -11,13 +11,20 @@
 //! Counters are eventually consistent, so a read may be lower than an earlier one. The metric
 //! `<prefix>.backward-reads` counts such reads within one incarnation of a node.
 
+use itertools::Itertools as _;
+
 use crate::catalog::{MetricCatalog, MetricKind};
 use crate::history::{History, Operation, Outcome, Phase, Value};
+use crate::kinds::AnomalyKind;
 use crate::liveness;
-use crate::verdict::{Anomaly, Findings, Metric, Validity, Verdict};
+use crate::metrics::{Metric, Metrics};
+use crate::verdict::{Anomaly, Findings, Validity, Verdict};
 
 /// The maximum number of intervals of possible sums that are tracked exactly.
 const MAX_INTERVALS: usize = 1 << 20;
+
+/// The maximum number of intervals that a message lists.
+const MAX_LISTED_INTERVALS: usize = 4;
 
 /// Checks a history of `add` operations with [`Value::Int`] inputs and `read` operations with
 /// [`Value::Int`] outputs. Metric names start with `prefix`.
@@ -26,79 +33,69 @@ const MAX_INTERVALS: usize = 1 << 20;
 /// [`liveness`].
 #[must_use]
 pub fn check(history: &History, prefix: &str) -> Verdict {
-    let mut verdict = Verdict::valid();
     let mut unreadable = Findings::default();
     let sums = PossibleSums::new(history, &mut unreadable);
-    let mut wrong_sums = Findings::default();
-    for (index, operation) in history
-        .completed()
-        .filter(|(_, operation)| is_read(operation))
-    {
-        let Value::Int(value) = operation.output else {
-            unreadable.push(index);
-            continue;
-        };
-        let is_checked = operation.phase == Phase::Final && history.nodes[operation.node].checked;
-        if is_checked && !sums.contains(value) {
-            wrong_sums.push((index, value));
-        }
-    }
-    for &(index, value) in &wrong_sums.examples {
-        verdict.add_anomaly(Validity::Invalid, wrong_sum(history, &sums, index, value));
-    }
-    let metric = format!("{prefix}.anomalies.wrong-sum");
-    verdict.add_omitted(
-        Validity::Invalid,
-        "wrong-sum",
-        wrong_sums.omitted(),
-        &metric,
-    );
-    verdict.metrics.count(metric, wrong_sums.count);
+    let wrong_sums = find_wrong_sums(history, &sums, &mut unreadable);
+
+    let mut verdict = Verdict::valid();
     if !sums.exact && wrong_sums.count == 0 {
         let text = format!(
             "{} indeterminate adds have too many possible sums to check",
             sums.indeterminate
         );
-        verdict.add_anomaly(Validity::Unknown, Anomaly::new("too-many-sums", text));
+        verdict.add_anomaly(
+            Validity::Unknown,
+            Anomaly::new(AnomalyKind::TooManySums, text),
+        );
     }
-    liveness::check(history, true, &mut verdict);
+
+    let metric = format!("{prefix}.anomalies.wrong-sum");
+    verdict.add_violations(
+        AnomalyKind::WrongSum,
+        wrong_sums,
+        &metric,
+        |(index, value)| wrong_sum(history, &sums, index, value),
+    );
+    liveness::check_with_final_reads(history, &mut verdict);
+
     if let Some(&index) = unreadable.examples.first() {
         let text = format!(
             "{} operations cannot be checked because their value is not an integer",
             unreadable.count
         );
-        verdict.add_anomaly(
-            Validity::Unknown,
-            Anomaly::new("unreadable", text).with_operations([index]),
-        );
+        let anomaly = Anomaly::new(AnomalyKind::Unreadable, text).with_operations([index]);
+        verdict.add_anomaly(Validity::Unknown, anomaly);
     }
-    let metrics = &mut verdict.metrics;
-    metrics.count(format!("{prefix}.acknowledged-count"), sums.acknowledged);
-    metrics.count(format!("{prefix}.indeterminate-count"), sums.indeterminate);
-    metrics.count(format!("{prefix}.backward-reads"), backward_reads(history));
-    let (min, max) = sums.bounds();
-    metrics.set(
-        format!("{prefix}.acceptable.min"),
-        Metric::Number(min as f64),
-    );
-    metrics.set(
-        format!("{prefix}.acceptable.max"),
-        Metric::Number(max as f64),
-    );
+
+    write_metrics(history, &sums, prefix, &mut verdict.metrics);
     verdict
 }
 
 /// Returns `true` if every checked node has a final read, and all final reads are possible sums.
 #[must_use]
 pub fn has_converged(history: &History) -> bool {
-    let verdict = check(history, "");
-    let is_pending = |anomaly: &Anomaly| {
+    !check(history, "").anomalies.iter().any(|anomaly| {
         matches!(
-            &*anomaly.kind,
-            "wrong-sum" | "no-final-read" | "unresponsive"
+            anomaly.kind,
+            AnomalyKind::WrongSum | AnomalyKind::NoFinalRead | AnomalyKind::Unresponsive
         )
-    };
-    !verdict.anomalies.iter().any(is_pending)
+    })
+}
+
+fn write_metrics(history: &History, sums: &PossibleSums, prefix: &str, metrics: &mut Metrics) {
+    metrics.count(format!("{prefix}.acknowledged-count"), sums.acknowledged);
+    metrics.count(format!("{prefix}.indeterminate-count"), sums.indeterminate);
+    metrics.count(format!("{prefix}.backward-reads"), backward_reads(history));
+
+    let Interval { low, high } = sums.bounds();
+    metrics.set(
+        format!("{prefix}.acceptable.min"),
+        Metric::Number(low as f64),
+    );
+    metrics.set(
+        format!("{prefix}.acceptable.max"),
+        Metric::Number(high as f64),
+    );
 }
 
 /// Registers the metrics that [`check`] sets.
@@ -117,52 +114,96 @@ pub fn register_metrics(catalog: &mut MetricCatalog, prefix: &str) {
     );
 }
 
-fn is_read(operation: &Operation) -> bool {
-    operation.f == "read" && operation.outcome == Outcome::Ok
+/// Returns the successful reads with their indices, in completion order.
+fn reads(history: &History) -> impl Iterator<Item = (usize, &Operation)> {
+    history
+        .completed()
+        .filter(|(_, operation)| operation.f == "read" && operation.outcome == Outcome::Ok)
+}
+
+/// Returns the index and result of each final read of a checked node that is not a possible sum.
+fn find_wrong_sums(
+    history: &History,
+    sums: &PossibleSums,
+    unreadable: &mut Findings<usize>,
+) -> Findings<(usize, i64)> {
+    let mut wrong_sums = Findings::default();
+    for (index, read) in reads(history) {
+        let Value::Int(value) = read.output else {
+            unreadable.push(index);
+            continue;
+        };
+
+        let is_checked = read.phase == Phase::Final && history.nodes[read.node].checked;
+        if is_checked && !sums.contains(value) {
+            wrong_sums.push((index, value));
+        }
+    }
+    wrong_sums
 }
 
 fn wrong_sum(history: &History, sums: &PossibleSums, index: usize, value: i64) -> Anomaly {
-    let operation = &history.operations[index];
-    let time = operation.completed.unwrap_or(operation.invoked);
+    let read = &history.operations[index];
     let text = format!(
         "the final read of {}{} returned {value}, expected {} \
          ({} adds acknowledged, {} indeterminate)",
-        history.nodes[operation.node].name,
-        history.when("at", time),
-        sums.describe_near(i128::from(value)),
+        history.nodes[read.node].name,
+        history.when("at", read.end_time()),
+        sums.describe_near(value),
         sums.acknowledged,
         sums.indeterminate,
     );
-    Anomaly::new("wrong-sum", text)
-        .with_node(history, operation.node)
-        .with_time(time)
+
+    Anomaly::new(AnomalyKind::WrongSum, text)
+        .with_node(history, read.node)
+        .with_time(read.end_time())
         .with_operations([index])
         .provisional()
 }
 
+/// Counts the reads that are lower than the previous read of the same incarnation of a node.
 fn backward_reads(history: &History) -> usize {
+    // For each node, the incarnation and the result of its last read.
     let mut last_reads: Vec<Option<(u32, i64)>> = vec![None; history.nodes.len()];
     let mut backward = 0;
-    for (_, operation) in history
-        .completed()
-        .filter(|(_, operation)| is_read(operation))
-    {
-        let Value::Int(value) = operation.output else {
+    for (_, read) in reads(history) {
+        let Value::Int(value) = read.output else {
             continue;
         };
-        let current = (operation.incarnation, value);
-        if let Some((incarnation, earlier)) = last_reads[operation.node].replace(current) {
-            backward += usize::from(incarnation == operation.incarnation && value < earlier);
+
+        if let Some((incarnation, earlier)) = last_reads[read.node]
+            && incarnation == read.incarnation
+            && value < earlier
+        {
+            backward += 1;
         }
+        last_reads[read.node] = Some((read.incarnation, value));
     }
     backward
 }
 
+/// An inclusive range of sums. Uses `i128` so that sums cannot overflow.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Interval {
+    low: i128,
+    high: i128,
+}
+
+impl std::fmt::Display for Interval {
+    fn fmt(&self, f: &mut std::fmt::Formatter) -> std::fmt::Result {
+        if self.low == self.high {
+            write!(f, "{}", self.low)
+        } else {
+            write!(f, "{}…{}", self.low, self.high)
+        }
+    }
+}
+
 /// The possible values of a counter: the acknowledged sum plus any subset of the indeterminate
-/// deltas. Uses `i128` so that sums cannot overflow.
+/// deltas.
 struct PossibleSums {
-    /// Inclusive intervals in ascending order, neither overlapping nor adjacent.
-    intervals: Vec<(i128, i128)>,
+    /// At least one interval, in ascending order, neither overlapping nor adjacent.
+    intervals: Vec<Interval>,
     /// `false` if the intervals also cover impossible sums.
     exact: bool,
     acknowledged: usize,
@@ -174,16 +215,15 @@ impl PossibleSums {
         let mut base = 0;
         let mut acknowledged = 0;
         let mut optional_deltas = Vec::new();
-        for (index, operation) in history
-            .operations
-            .iter()
-            .enumerate()
-            .filter(|(_, operation)| operation.f == "add")
-        {
+        for (index, operation) in history.operations.iter().enumerate() {
+            if operation.f != "add" {
+                continue;
+            }
             let Value::Int(delta) = operation.input else {
                 unreadable.push(index);
                 continue;
             };
+
             match operation.outcome {
                 Outcome::Ok => {
                     base += i128::from(delta);
@@ -193,86 +233,77 @@ impl PossibleSums {
                 Outcome::Fail => {}
             }
         }
-        let indeterminate = optional_deltas.len();
+
+        let mut sums = PossibleSums {
+            intervals: vec![Interval {
+                low: base,
+                high: base,
+            }],
+            exact: true,
+            acknowledged,
+            indeterminate: optional_deltas.len(),
+        };
+
         // Small deltas go first, because the contiguous range they fill keeps later unions small.
         optional_deltas.sort_by_key(|delta| delta.abs());
-        let mut intervals = vec![(base, base)];
-        let mut exact = true;
         for delta in optional_deltas {
-            intervals = union(&intervals, delta);
-            if intervals.len() > MAX_INTERVALS {
-                intervals = vec![(intervals[0].0, intervals[intervals.len() - 1].1)];
-                exact = false;
+            sums.add_optional(delta);
+        }
+        sums
+    }
+
+    /// Replaces the intervals by their union with a copy that is shifted by `delta`.
+    fn add_optional(&mut self, delta: i128) {
+        let shifted = self.intervals.iter().map(|interval| Interval {
+            low: interval.low + delta,
+            high: interval.high + delta,
+        });
+
+        let mut union: Vec<Interval> = Vec::with_capacity(self.intervals.len() + 1);
+        for next in self.intervals.iter().copied().merge(shifted) {
+            match union.last_mut() {
+                Some(last) if next.low <= last.high + 1 => last.high = last.high.max(next.high),
+                _ => union.push(next),
             }
         }
-        PossibleSums {
-            intervals,
-            exact,
-            acknowledged,
-            indeterminate,
+        self.intervals = union;
+
+        if self.intervals.len() > MAX_INTERVALS {
+            self.intervals = vec![self.bounds()];
+            self.exact = false;
         }
     }
 
     fn contains(&self, value: i64) -> bool {
-        let value = i128::from(value);
-        let after = self.intervals.partition_point(|&(low, _)| low <= value);
-        after > 0 && value <= self.intervals[after - 1].1
+        let started = self.count_started(value);
+        started > 0 && i128::from(value) <= self.intervals[started - 1].high
     }
 
-    fn bounds(&self) -> (i128, i128) {
-        let (low, _) = self.intervals[0];
-        let (_, high) = self.intervals[self.intervals.len() - 1];
-        (low, high)
+    /// Returns the number of intervals that start at or below `value`.
+    fn count_started(&self, value: i64) -> usize {
+        self.intervals
+            .partition_point(|interval| interval.low <= i128::from(value))
     }
 
-    /// Formats up to four intervals, preferring those near `value`.
-    fn describe_near(&self, value: i128) -> String {
-        let after = self.intervals.partition_point(|&(low, _)| low <= value);
-        let from = if self.intervals.len() <= 4 {
-            0
-        } else {
-            after.saturating_sub(2)
-        };
-        let listed = self.intervals[from..].iter().take(4);
-        let listed: Vec<String> = listed
-            .map(|&(low, high)| {
-                if low == high {
-                    low.to_string()
-                } else {
-                    format!("{low}…{high}")
-                }
-            })
-            .collect();
-        let suffix = if self.intervals.len() > listed.len() {
-            " (among others)"
-        } else {
-            ""
-        };
-        format!("{}{suffix}", listed.join(" or "))
-    }
-}
-
-/// Returns the union of `intervals` with a copy shifted by `delta`.
-fn union(intervals: &[(i128, i128)], delta: i128) -> Vec<(i128, i128)> {
-    let mut merged: Vec<(i128, i128)> = Vec::with_capacity(intervals.len() + 1);
-    let mut original = intervals.iter().copied().peekable();
-    let mut shifted = intervals
-        .iter()
-        .map(|&(low, high)| (low + delta, high + delta))
-        .peekable();
-    loop {
-        let next = match (original.peek(), shifted.peek()) {
-            (Some(left), Some(right)) if left <= right => original.next(),
-            (_, Some(_)) => shifted.next(),
-            (_, None) => original.next(),
-        };
-        let Some((low, high)) = next else {
-            return merged;
-        };
-        match merged.last_mut() {
-            Some(last) if low <= last.1 + 1 => last.1 = last.1.max(high),
-            _ => merged.push((low, high)),
+    /// Returns the interval from the lowest sum to the highest.
+    fn bounds(&self) -> Interval {
+        Interval {
+            low: self.intervals[0].low,
+            high: self.intervals[self.intervals.len() - 1].high,
         }
+    }
+
+    /// Formats all intervals or, if there are many, those around `value`.
+    fn describe_near(&self, value: i64) -> String {
+        if self.intervals.len() <= MAX_LISTED_INTERVALS {
+            return self.intervals.iter().join(" or ");
+        }
+
+        let first = self
+            .count_started(value)
+            .saturating_sub(MAX_LISTED_INTERVALS / 2);
+        let nearby = self.intervals[first..].iter().take(MAX_LISTED_INTERVALS);
+        format!("{} (among others)", nearby.format(" or "))
     }
 }
 
@@ -386,7 +417,13 @@ mod tests {
             add(&mut builder, index % 10 - 5, pending(1));
         }
         let sums = PossibleSums::new(&builder.build(), &mut Findings::default());
-        assert_eq!(sums.intervals, [(-150_000, 100_000)]);
+        assert_eq!(
+            sums.intervals,
+            [Interval {
+                low: -150_000,
+                high: 100_000
+            }]
+        );
         // With equal deltas, only multiples of that delta are possible.
         let mut builder = HistoryBuilder::new(1);
         for _ in 0..3_000 {

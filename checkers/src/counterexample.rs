@@ -31,11 +31,15 @@ impl Counterexample {
     /// Returns the origin of every operation.
     pub fn origins_mut(&mut self) -> Vec<&mut Origin> {
         match self {
-            Counterexample::Register(register) => (register.operations.iter_mut())
+            Counterexample::Register(register) => register
+                .operations
+                .iter_mut()
                 .chain(&mut register.failed_write)
                 .map(|operation| &mut operation.origin)
                 .collect(),
-            Counterexample::Transactions(group) => (group.transactions.iter_mut())
+            Counterexample::Transactions(group) => group
+                .transactions
+                .iter_mut()
                 .map(|transaction| &mut transaction.origin)
                 .collect(),
         }

@@ -15,6 +15,7 @@ use std::collections::BTreeMap;
 use swelkie_protocol::text::{counted, short};
 
 use crate::history::{History, Operation, Outcome, Phase};
+use crate::kinds::{AnomalyKind, CauseKind};
 use crate::verdict::{Anomaly, Validity, Verdict};
 
 /// The anomaly kind for an operation that never got a meaningful answer.
@@ -64,74 +65,114 @@ struct Attempts {
     failed: Vec<usize>,
 }
 
+/// The kinds of access that got a meaningful answer.
+#[derive(Default)]
+struct Exercised {
+    written: bool,
+    read: bool,
+}
+
+impl Exercised {
+    fn add(&mut self, role: Role) {
+        self.written |= role.writes();
+        self.read |= role.reads();
+    }
+
+    /// Describes the first kind of access that is missing.
+    fn missing(&self) -> Option<&'static str> {
+        if !self.written {
+            Some("nothing was written")
+        } else if !self.read {
+            Some("nothing was read")
+        } else {
+            None
+        }
+    }
+}
+
+fn is_answered(operation: &Operation, role: Role) -> bool {
+    operation.outcome == Outcome::Ok || role == Role::NegativeRead
+}
+
 /// Checks that the history of a run contains enough successful operations to be called valid.
 #[must_use]
-pub fn check(history: &History, role: impl Fn(&Operation) -> Role) -> Verdict {
-    let mut kinds: BTreeMap<&str, Attempts> = BTreeMap::new();
-    let (mut under_load, mut read, mut written) = (false, false, false);
+pub fn check(history: &History, role_of: impl Fn(&Operation) -> Role) -> Verdict {
+    let mut by_function: BTreeMap<&str, Attempts> = BTreeMap::new();
+    let mut exercised = Exercised::default();
+    let mut under_load = false;
     for (index, operation) in history.operations.iter().enumerate() {
-        let role = role(operation);
+        let role = role_of(operation);
         let is_probe = operation.phase == Phase::Progress;
         if role == Role::Local || is_probe || operation.outcome == Outcome::Pending {
             continue;
         }
         under_load |= operation.phase == Phase::Main;
-        let attempts = kinds.entry(operation.f).or_default();
+
+        let attempts = by_function.entry(operation.f).or_default();
         attempts.auxiliary = role == Role::Auxiliary;
-        if operation.outcome == Outcome::Ok || role == Role::NegativeRead {
+        if is_answered(operation, role) {
             attempts.answered = true;
-            read |= role.reads();
-            written |= role.writes();
+            exercised.add(role);
         } else {
             attempts.failed.push(index);
         }
     }
 
     let mut verdict = Verdict::valid();
-    for attempts in kinds.values().filter(|attempts| !attempts.answered) {
+    for attempts in by_function.values().filter(|attempts| !attempts.answered) {
         let (validity, anomaly) = never_succeeded(history, &attempts.failed);
-        match attempts.auxiliary {
-            true => verdict.warn(NEVER_SUCCEEDED, anomaly.text),
-            false => verdict.add_anomaly(validity, anomaly),
+        if attempts.auxiliary {
+            verdict.warn(NEVER_SUCCEEDED, anomaly.text);
+        } else {
+            verdict.add_anomaly(validity, anomaly);
         }
     }
-    if verdict.validity == Validity::Valid && !(under_load && written && read) {
-        let missing = match (under_load, written) {
-            (false, _) => "no operation completed",
-            (true, false) => "nothing was written",
-            (true, true) => "nothing was read",
-        };
-        let advice = match kinds.values().map(|kind| kind.failed.len() as u64).sum() {
-            0 => "increase the time limit or the rate".to_owned(),
-            failed => counted(failed, "operation failed", "operations failed"),
-        };
-        let text = format!("{missing}, so the run tested nothing; {advice}");
-        let anomaly = Anomaly::new("no-operations", text).provisional();
-        verdict.add_anomaly(Validity::Unknown, anomaly);
+
+    let missing = if under_load {
+        exercised.missing()
+    } else {
+        Some("no operation completed")
+    };
+    if verdict.validity == Validity::Valid
+        && let Some(missing) = missing
+    {
+        let failed = by_function
+            .values()
+            .map(|attempts| attempts.failed.len())
+            .sum();
+        verdict.add_anomaly(Validity::Unknown, tested_nothing(missing, failed));
     }
     verdict
+}
+
+fn tested_nothing(problem: &str, failed: usize) -> Anomaly {
+    let advice = match failed {
+        0 => "increase the time limit or the rate".to_owned(),
+        _ => counted(failed as u64, "operation failed", "operations failed"),
+    };
+    let text = format!("{problem}, so the run tested nothing; {advice}");
+    Anomaly::new(AnomalyKind::NoOperations, text).provisional()
 }
 
 /// Checks that a write and a read succeeded. Unlike [`check`], tolerates a kind of operation that
 /// never succeeded.
 #[must_use]
-pub fn check_written_and_read(history: &History, role: impl Fn(&Operation) -> Role) -> Verdict {
-    let mut written = false;
-    let mut read = false;
+pub fn check_written_and_read(history: &History, role_of: impl Fn(&Operation) -> Role) -> Verdict {
+    let mut exercised = Exercised::default();
     for operation in &history.operations {
-        let role = role(operation);
-        let is_answered = operation.outcome == Outcome::Ok || role == Role::NegativeRead;
-        if is_answered && operation.phase != Phase::Progress {
-            written |= role.writes();
-            read |= role.reads();
+        let role = role_of(operation);
+        if is_answered(operation, role) && operation.phase != Phase::Progress {
+            exercised.add(role);
         }
     }
 
     let mut verdict = Verdict::valid();
-    if !(written && read) {
-        let missing = if written { "read" } else { "written" };
-        let text = format!("nothing was {missing}, so the history tests nothing");
-        verdict.add_anomaly(Validity::Unknown, Anomaly::new("no-operations", text));
+    if let Some(missing) = exercised.missing() {
+        let text = format!("{missing}, so the history tests nothing");
+        verdict.add_anomaly(
+            Validity::Unknown,
+            Anomaly::new(AnomalyKind::NoOperations, text),
+        );
     }
     verdict
 }
@@ -140,33 +181,46 @@ pub fn check_written_and_read(history: &History, role: impl Fn(&Operation) -> Ro
 #[must_use]
 pub fn check_any_succeeded(history: &History) -> Verdict {
     let mut verdict = Verdict::valid();
-    let succeeded = |operation: &Operation| operation.outcome == Outcome::Ok;
-    if !history.operations.iter().any(succeeded) {
-        let problem = match history.operations.len() {
-            0 => "no request was sent",
-            _ => "no request succeeded",
-        };
-        let text = format!("{problem}, so the run tested nothing");
-        verdict.add_anomaly(Validity::Unknown, Anomaly::new("no-operations", text));
+    if history
+        .operations
+        .iter()
+        .any(|operation| operation.outcome == Outcome::Ok)
+    {
+        return verdict;
     }
+
+    let problem = if history.operations.is_empty() {
+        "no request was sent"
+    } else {
+        "no request succeeded"
+    };
+    let text = format!("{problem}, so the run tested nothing");
+    verdict.add_anomaly(
+        Validity::Unknown,
+        Anomaly::new(AnomalyKind::NoOperations, text),
+    );
     verdict
 }
 
 /// Describes a kind of operation whose attempts all `failed`.
 fn never_succeeded(history: &History, failed: &[usize]) -> (Validity, Anomaly) {
-    let cause = |index: usize| history.operations[index].cause.as_deref();
-    let has_cause =
-        |index, kinds: [&str; 2]| cause(index).is_some_and(|cause| kinds.contains(&&*cause.kind));
-    let mut replies = failed.to_vec();
-    replies.retain(|&index| !has_cause(index, ["timeout", "node-down"]));
-    let unimplemented = |&index: &usize| has_cause(index, ["malformed-reply", "not-supported"]);
-    let affected = |&index: &usize| cause(index).is_some_and(|cause| cause.affected);
-    let (validity, detail) = if !replies.is_empty() && replies.iter().all(unimplemented) {
+    let operations = &history.operations;
+    let replied: Vec<usize> = failed
+        .iter()
+        .copied()
+        .filter(|&index| has_reply(&operations[index]))
+        .collect();
+
+    let all_unimplemented = !replied.is_empty()
+        && replied
+            .iter()
+            .all(|&index| is_unimplemented(&operations[index]));
+    let (validity, detail) = if all_unimplemented {
         (
             Validity::Invalid,
             ": every reply was malformed or not-supported",
         )
-    } else if failed.iter().all(affected) {
+    } else if failed.iter().all(|&index| operations[index].is_affected()) {
         (
             Validity::Unknown,
             ", but a fault or the network may have affected every attempt",
@@ -176,25 +230,44 @@ fn never_succeeded(history: &History, failed: &[usize]) -> (Validity, Anomaly) {
     };
 
     // An error reply is more informative than a timeout.
-    let examples = if replies.is_empty() { failed } else { &replies };
-    let operation = &history.operations[examples[0]];
-    let error = match &operation.cause {
+    let examples = if replied.is_empty() { failed } else { &replied };
+    let example = &operations[examples[0]];
+    let text = format!(
+        "{} was tried {} and never succeeded{detail}; the attempt on {}{} ended with {}",
+        example.f,
+        counted(failed.len() as u64, "time", "times"),
+        history.nodes[example.node].name,
+        history.when("at", example.invoked),
+        describe_error(example),
+    );
+
+    let anomaly = Anomaly::new(AnomalyKind::NeverSucceeded, text)
+        .provisional()
+        .with_time(example.invoked)
+        .with_operations(examples.iter().copied().take(EXAMPLES));
+    (validity, anomaly)
+}
+
+fn has_reply(operation: &Operation) -> bool {
+    !matches!(
+        operation.cause_kind(),
+        Some(CauseKind::Timeout | CauseKind::NodeDown)
+    )
+}
+
+fn is_unimplemented(operation: &Operation) -> bool {
+    matches!(
+        operation.cause_kind(),
+        Some(CauseKind::MalformedReply | CauseKind::NotSupported)
+    )
+}
+
+fn describe_error(operation: &Operation) -> String {
+    match &operation.cause {
         Some(cause) if cause.text.is_empty() => short(cause.kind.as_str()),
         Some(cause) => format!("{}: {}", short(cause.kind.as_str()), short(&cause.text)),
         None => "no cause given".to_owned(),
-    };
-    let text = format!(
-        "{} was tried {} and never succeeded{detail}; the attempt on {}{} ended with {error}",
-        operation.f,
-        counted(failed.len() as u64, "time", "times"),
-        history.nodes[operation.node].name,
-        history.when("at", operation.invoked),
-    );
-    let anomaly = Anomaly::new(NEVER_SUCCEEDED, text)
-        .provisional()
-        .with_time(operation.invoked)
-        .with_operations(examples.iter().copied().take(EXAMPLES));
-    (validity, anomaly)
+    }
 }
 
 #[cfg(test)]

@@ -8,15 +8,22 @@ use swelkie_protocol::text::short;
 use crate::canonical::canonical;
 use crate::catalog::{MetricCatalog, MetricKind};
 use crate::history::{History, Outcome, Phase, Value};
+use crate::kinds::AnomalyKind;
 use crate::liveness;
 use crate::verdict::{Anomaly, Findings, Validity, Verdict};
+
+/// A reply that differs from its request. Both are JSON text.
+struct Mismatch<'a> {
+    operation: usize,
+    request: &'a str,
+    reply: &'a str,
+}
 
 /// Checks that the output of each `ok` operation equals its input.
 ///
 /// Both must be [`Value::Json`]. Otherwise the verdict is unknown (`unreadable`).
 #[must_use]
 pub fn check(history: &History) -> Verdict {
-    let mut verdict = Verdict::valid();
     let mut mismatches = Findings::default();
     let mut unreadable = Findings::default();
     let mut replies = 0;
@@ -27,64 +34,67 @@ pub fn check(history: &History) -> Verdict {
         if operation.phase != Phase::Progress {
             replies += 1;
         }
-        match (&operation.input, &operation.output) {
-            (Value::Json(request), Value::Json(reply)) => match json_equal(request, reply) {
-                Ok(true) => {}
-                Ok(false) => mismatches.push((index, request, reply)),
-                Err(_) => unreadable.push(index),
-            },
-            _ => unreadable.push(index),
+
+        let (Value::Json(request), Value::Json(reply)) = (&operation.input, &operation.output)
+        else {
+            unreadable.push(index);
+            continue;
+        };
+        match json_equal(request, reply) {
+            Ok(true) => {}
+            Ok(false) => mismatches.push(Mismatch {
+                operation: index,
+                request,
+                reply,
+            }),
+            Err(_) => unreadable.push(index),
         }
     }
-    for &(index, request, reply) in &mismatches.examples {
-        let operation = &history.operations[index];
-        let time = operation.completed.unwrap_or(operation.invoked);
-        let text = format!(
-            "{} replied {}{} to the echo of {} (c{}); the reply must equal the request",
-            history.nodes[operation.node].name,
-            short(reply),
-            history.when("at", time),
-            short(request),
-            operation.client,
-        );
-        let anomaly = Anomaly::new("mismatch", text)
-            .with_value(request)
-            .with_node(history, operation.node);
-        verdict.add_anomaly(
-            Validity::Invalid,
-            anomaly.with_time(time).with_operations([index]),
-        );
-    }
-    verdict.add_omitted(
-        Validity::Invalid,
-        "mismatch",
-        mismatches.omitted(),
-        "echo.anomalies.mismatch",
-    );
-    if let Some(&index) = unreadable.examples.first() {
-        let text = format!(
-            "{} cannot be compared: invalid JSON",
-            if unreadable.count == 1 {
-                "1 reply".to_owned()
-            } else {
-                format!("{} replies", unreadable.count)
-            }
-        );
-        verdict.add_anomaly(
-            Validity::Unknown,
-            Anomaly::new("unreadable", text).with_operations([index]),
-        );
-    }
+
+    let mut verdict = Verdict::valid();
     verdict.metrics.count("echo.count", replies);
-    verdict
-        .metrics
-        .count("echo.anomalies.mismatch", mismatches.count);
-    liveness::check(history, false, &mut verdict);
+    verdict.add_violations(
+        AnomalyKind::Mismatch,
+        mismatches,
+        "echo.anomalies.mismatch",
+        |mismatch| mismatch.anomaly(history),
+    );
+    if unreadable.count > 0 {
+        verdict.add_anomaly(Validity::Unknown, unreadable_replies(&unreadable));
+    }
+    liveness::check(history, &mut verdict);
     verdict
 }
 
 fn json_equal(request: &str, reply: &str) -> serde_json::Result<bool> {
     Ok(request == reply || canonical(request)? == canonical(reply)?)
+}
+
+impl Mismatch<'_> {
+    fn anomaly(&self, history: &History) -> Anomaly {
+        let operation = &history.operations[self.operation];
+        let text = format!(
+            "{} replied {}{} to the echo of {} (c{}); the reply must equal the request",
+            history.nodes[operation.node].name,
+            short(self.reply),
+            history.when("at", operation.end_time()),
+            short(self.request),
+            operation.client,
+        );
+
+        Anomaly::new(AnomalyKind::Mismatch, text)
+            .with_value(self.request)
+            .with_node(history, operation.node)
+            .with_time(operation.end_time())
+            .with_operations([self.operation])
+    }
+}
+
+fn unreadable_replies(operations: &Findings<usize>) -> Anomaly {
+    let count = operations.count;
+    let noun = if count == 1 { "reply" } else { "replies" };
+    let text = format!("{count} {noun} cannot be compared: invalid JSON");
+    Anomaly::new(AnomalyKind::Unreadable, text).with_operations([operations.examples[0]])
 }
 
 /// Registers the metrics that [`check`] sets.

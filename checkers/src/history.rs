@@ -17,6 +17,7 @@ use compact_str::CompactString;
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::units::timestamp;
 
+use crate::index::Index;
 use crate::kinds::CauseKind;
 use crate::value_table::{ValueId, ValueTable};
 
@@ -129,6 +130,26 @@ pub struct Operation {
     pub cause: Option<Box<Cause>>,
 }
 
+impl Operation {
+    /// Returns the completion time, or the invocation time while the operation is pending.
+    #[must_use]
+    pub fn end_time(&self) -> Nanos {
+        self.completed.unwrap_or(self.invoked)
+    }
+
+    /// Returns the kind of the operation's error, if it has one.
+    #[must_use]
+    pub fn cause_kind(&self) -> Option<&CauseKind> {
+        self.cause.as_ref().map(|cause| &cause.kind)
+    }
+
+    /// Returns `true` if the operation has an error for which a fault or the harness may be
+    /// [responsible](Cause::affected).
+    pub(crate) fn is_affected(&self) -> bool {
+        self.cause.as_ref().is_some_and(|cause| cause.affected)
+    }
+}
+
 /// The facts about a node that checkers need.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeRecord {
@@ -162,10 +183,25 @@ impl History {
     /// Formats a time for the end of a phrase, such as ` at 1.250 s` for the `prefix` `at`.
     /// Returns an empty string if the history is [untimed](History::untimed).
     pub(crate) fn when(&self, prefix: &str, time: Nanos) -> String {
-        match self.untimed {
-            true => String::new(),
-            false => format!(" {prefix} {}", timestamp(time)),
+        if self.untimed {
+            String::new()
+        } else {
+            format!(" {prefix} {}", timestamp(time))
         }
+    }
+
+    /// Returns the indices of the nodes whose final state is [checked](NodeRecord::checked).
+    pub(crate) fn checked_nodes(&self) -> impl Iterator<Item = usize> {
+        (0..self.nodes.len()).filter(|&node| self.nodes[node].checked)
+    }
+
+    /// Returns, for each operation, its index in [`History::completions`] if it completed.
+    pub(crate) fn completion_ranks(&self) -> Vec<Option<Index>> {
+        let mut ranks = vec![None; self.operations.len()];
+        for (rank, &operation) in self.completions.iter().enumerate() {
+            ranks[operation] = Some(Index::new(rank));
+        }
+        ranks
     }
 
     /// Returns the completed operations with their indices, in completion order.
@@ -190,6 +226,7 @@ struct NodeReads {
     repeated: Vec<bool>,
     /// The distinct values of the last read.
     current: Vec<ValueId>,
+    /// The number of reads so far.
     reads: u32,
 }
 
@@ -212,6 +249,7 @@ impl NodeReads {
             len: u32::try_from(list.len()).expect("a read should have fewer than 2^32 entries"),
             ..ReadDiff::default()
         };
+
         let mut repetitions = 0;
         for &value in list {
             let index = value as usize;
@@ -219,26 +257,30 @@ impl NodeReads {
                 self.last.resize(index + 1, 0);
                 self.repeated.resize(index + 1, false);
             }
-            let last = std::mem::replace(&mut self.last[index], self.reads);
-            if last == self.reads {
+
+            let last_read = std::mem::replace(&mut self.last[index], self.reads);
+            if last_read == self.reads {
                 repetitions += 1;
-                if !std::mem::replace(&mut self.repeated[index], true) {
+                if !self.repeated[index] {
+                    self.repeated[index] = true;
                     diff.repeated.push(value);
                 }
-            } else if last == 0 || last + 1 != self.reads {
+            } else if last_read == 0 || last_read + 1 != self.reads {
                 diff.added.push(value);
             }
         }
+
         // Each entry is new, a duplicate, or retained from the last read. A value was removed only
         // if fewer entries were retained than the last read had.
         let retained = list.len() - repetitions - diff.added.len();
         if retained < self.current.len() {
-            let (last, reads) = (&self.last, self.reads);
-            let is_removed = |value: &ValueId| last[*value as usize] != reads;
-            diff.removed = self.current.iter().copied().filter(is_removed).collect();
+            diff.removed = self
+                .current
+                .extract_if(.., |value| self.last[*value as usize] != self.reads)
+                .collect();
             diff.removed.sort_unstable();
-            self.current.retain(|value| !is_removed(value));
         }
+
         self.current.extend_from_slice(&diff.added);
         diff
     }

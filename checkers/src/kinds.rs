@@ -342,6 +342,24 @@ impl Phenomenon {
 impl CycleOrder {
     /// All orders. Each includes the previous one.
     pub(crate) const ALL: [Self; 3] = [Self::Data, Self::Process, Self::Realtime];
+
+    /// Returns the next order that includes this one.
+    pub(crate) fn stronger(self) -> Option<CycleOrder> {
+        match self {
+            CycleOrder::Data => Some(CycleOrder::Process),
+            CycleOrder::Process => Some(CycleOrder::Realtime),
+            CycleOrder::Realtime => None,
+        }
+    }
+
+    /// Returns the next order that this one includes.
+    pub(crate) fn weaker(self) -> Option<CycleOrder> {
+        match self {
+            CycleOrder::Data => None,
+            CycleOrder::Process => Some(CycleOrder::Data),
+            CycleOrder::Realtime => Some(CycleOrder::Process),
+        }
+    }
 }
 
 impl CycleKind {

@@ -68,10 +68,12 @@ pub mod counterexample;
 pub mod coverage;
 pub mod echo;
 mod history;
+mod index;
 mod kinds;
 pub mod linearizable;
 pub mod liveness;
 pub mod logs;
+mod metrics;
 pub mod node_assertions;
 pub mod set;
 pub mod set_full;
@@ -89,7 +91,6 @@ pub use history::{
     Cause, History, Nanos, NodeRecord, Operation, Outcome, Phase, ReadDiff, ReadTracker, Value,
 };
 pub use kinds::{AnomalyKind, CauseKind, CycleKind, CycleOrder, OtherKind, Phenomenon};
+pub use metrics::{Metric, Metrics};
 pub use value_table::{ValueId, ValueTable};
-pub use verdict::{
-    Anomaly, MAX_EXAMPLES, Metric, Metrics, MissingValue, Validity, Verdict, Warning,
-};
+pub use verdict::{Anomaly, MAX_EXAMPLES, MissingValue, Validity, Verdict, Warning};

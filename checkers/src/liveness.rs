@@ -17,7 +17,8 @@
 use swelkie_protocol::text::{excerpt, short};
 
 use crate::history::{History, Nanos, Operation, Outcome, Phase};
-use crate::verdict::{Anomaly, Validity, Verdict};
+use crate::kinds::{AnomalyKind, CauseKind};
+use crate::verdict::{Anomaly, MAX_EXAMPLES, Validity, Verdict};
 
 /// The kinds of anomaly that report a node that does not answer.
 pub const KINDS: [&str; 3] = ["unresponsive", "unavailable", "no-final-read"];
@@ -27,6 +28,8 @@ pub const NO_PROGRESS: &str = "no-progress";
 pub const MIN_UNANSWERED: usize = 3;
 /// The number of timeout periods that those requests must span.
 const MIN_TIMEOUTS: Nanos = 2;
+/// The number of characters that are shown of the text of an error.
+const ERROR_CHARS: usize = 200;
 
 /// The outcome of the last requests to one node.
 #[derive(Clone, Default)]
@@ -41,8 +44,7 @@ struct LastRequests {
 
 /// Returns `true` if the client timed out, or if the node replied with a `timeout` error.
 fn timed_out(operation: &Operation) -> bool {
-    let cause = operation.cause.as_ref();
-    cause.is_some_and(|cause| cause.kind == "timeout")
+    operation.cause_kind() == Some(&CauseKind::Timeout)
 }
 
 /// Returns `true` if the request timed out and the node replied to no later request.
@@ -67,9 +69,10 @@ pub fn suspects(history: &History) -> Vec<bool> {
 #[must_use]
 pub fn is_inconclusive(history: &History) -> bool {
     let nodes = last_requests(history);
-    let unknown = |node: usize| !is_unresponsive(history, &nodes[node].unanswered);
-    let mut suspects = suspects(history).into_iter().enumerate();
-    suspects.any(|(node, suspect)| suspect && history.nodes[node].checked && unknown(node))
+    let suspects = suspects(history);
+    history
+        .checked_nodes()
+        .any(|node| suspects[node] && !is_unresponsive(history, &nodes[node].unanswered))
 }
 
 fn last_requests(history: &History) -> Vec<LastRequests> {
@@ -79,84 +82,109 @@ fn last_requests(history: &History) -> Vec<LastRequests> {
         if operation.phase == Phase::Progress {
             continue;
         }
+
         let last = &mut nodes[operation.node];
         if operation.phase == Phase::Final {
             last.last_final = Some(index);
             let answered = history.nodes[operation.node].last_served >= operation.invoked;
             last.has_final_read |= operation.outcome == Outcome::Ok && answered;
         }
-        let affected = operation.cause.as_ref().is_some_and(|cause| cause.affected);
-        if !affected && is_unanswered(history, operation) {
+        if !operation.is_affected() && is_unanswered(history, operation) {
             last.unanswered.push(index);
         }
     }
     nodes
 }
 
-/// Adds an anomaly for each checked node that stopped responding. If `final_reads` is set, also
-/// adds `no-final-read` (unknown) for each other node without a successful final read.
-pub(crate) fn check(history: &History, final_reads: bool, verdict: &mut Verdict) {
+/// Adds an anomaly for each checked node that stopped responding.
+pub(crate) fn check(history: &History, verdict: &mut Verdict) {
+    check_nodes(history, verdict, |node, last| {
+        let is_suspect = !last.unanswered.is_empty();
+        is_suspect.then(|| unresponsive(history, node, last))
+    });
+}
+
+/// Like [`check`], but adds `no-final-read` (unknown) for each other checked node without a
+/// successful final read.
+pub(crate) fn check_with_final_reads(history: &History, verdict: &mut Verdict) {
+    check_nodes(history, verdict, |node, last| {
+        Some(no_final_read(history, node, last))
+    });
+
+    if history.checked_nodes().next().is_none() {
+        let text = "no node was left to read after recovery, so the final state cannot be checked";
+        let anomaly = Anomaly::new(AnomalyKind::NoFinalRead, text).provisional();
+        verdict.add_anomaly(Validity::Unknown, anomaly);
+    }
+}
+
+/// Judges each checked node without a successful final read. If too few requests went unanswered
+/// to conclude a hang, `describe_doubt` decides whether the node makes the verdict unknown.
+fn check_nodes(
+    history: &History,
+    verdict: &mut Verdict,
+    describe_doubt: impl Fn(usize, &LastRequests) -> Option<Anomaly>,
+) {
     let nodes = last_requests(history);
-    let checked = || (0..nodes.len()).filter(|&node| history.nodes[node].checked);
-    for node in checked().filter(|&node| !nodes[node].has_final_read) {
+    for node in history.checked_nodes() {
         let last = &nodes[node];
-        let responsive = history.responsive_to_peers.contains(&node);
-        let is_unresponsive = is_unresponsive(history, &last.unanswered);
-        let (validity, anomaly) = if is_unresponsive && responsive {
+        if last.has_final_read {
+            continue;
+        }
+
+        let has_stopped = is_unresponsive(history, &last.unanswered);
+        let (validity, anomaly) = if has_stopped && history.responsive_to_peers.contains(&node) {
             (Validity::Unknown, unavailable(history, node, last))
-        } else if is_unresponsive {
+        } else if has_stopped {
             (Validity::Invalid, unresponsive(history, node, last))
-        } else if final_reads {
-            (Validity::Unknown, no_final_read(history, node, last))
-        } else if !last.unanswered.is_empty() {
-            (Validity::Unknown, unresponsive(history, node, last))
+        } else if let Some(doubt) = describe_doubt(node, last) {
+            (Validity::Unknown, doubt)
         } else {
             continue;
         };
         verdict.add_anomaly(validity, anomaly.with_node(history, node).provisional());
     }
-    if final_reads && checked().next().is_none() {
-        let text = "no node was left to read after recovery, so the final state cannot be checked";
-        let anomaly = Anomaly::new("no-final-read", text).provisional();
-        verdict.add_anomaly(Validity::Unknown, anomaly);
-    }
 }
 
 /// Returns `true` if enough requests went unanswered, for long enough, to conclude a hang.
 fn is_unresponsive(history: &History, unanswered: &[usize]) -> bool {
-    let spans = unanswered.iter().map(|&index| {
-        let operation = &history.operations[index];
-        let completed = operation.completed.unwrap_or(operation.invoked);
-        (operation.invoked, completed)
-    });
-    let start = spans.clone().map(|(invoked, _)| invoked).min();
-    let end = spans.clone().map(|(_, completed)| completed).max();
-    let timeout = spans.map(|(invoked, completed)| completed - invoked).min();
-    let (Some(start), Some(end), Some(timeout)) = (start, end, timeout) else {
+    if unanswered.len() < MIN_UNANSWERED {
         return false;
-    };
-    unanswered.len() >= MIN_UNANSWERED && end - start >= MIN_TIMEOUTS * timeout
+    }
+
+    let mut start = Nanos::MAX;
+    let mut end = 0;
+    // The client's timeout is not recorded, but no request waited less.
+    let mut timeout = Nanos::MAX;
+    for &index in unanswered {
+        let request = &history.operations[index];
+        start = start.min(request.invoked);
+        end = end.max(request.end_time());
+        timeout = timeout.min(request.end_time() - request.invoked);
+    }
+    end - start >= MIN_TIMEOUTS * timeout
 }
 
 /// Returns the operation that the last timely reply of `node` completed.
 #[must_use]
 pub fn last_reply(history: &History, node: usize) -> Option<&Operation> {
     let last_served = history.nodes[node].last_served;
-    let requests = || {
-        let operations = history.operations.iter();
-        operations.filter(move |operation| operation.node == node)
-    };
-    let client_timeout = requests()
+    let requests = history
+        .operations
+        .iter()
+        .filter(|operation| operation.node == node);
+    let client_timeout = requests
+        .clone()
         .filter(|operation| is_unanswered(history, operation))
         .filter_map(duration)
         .min();
 
-    requests()
+    requests
         .filter(|operation| operation.invoked <= last_served && operation.completed.is_some())
-        .filter(|operation| match operation.cause.as_deref() {
-            Some(cause) if cause.kind == "node-down" => false,
+        .filter(|operation| match operation.cause_kind() {
+            Some(CauseKind::NodeDown) => false,
             // A `timeout` error from the node is a reply. It precedes the client's own timeout.
-            Some(_) if timed_out(operation) => {
+            Some(CauseKind::Timeout) => {
                 operation.invoked == last_served && duration(operation) < client_timeout
             }
             _ => true,
@@ -172,7 +200,7 @@ fn describe_last_reply(history: &History, node: usize) -> String {
     let Some(operation) = last_reply(history, node) else {
         return "it never answered an operation in time".to_owned();
     };
-    let completed = operation.completed.unwrap_or(operation.invoked);
+    let completed = operation.end_time();
     // A late reply, or the reply to `init` after a restart, is not part of the history.
     let reply = if history.nodes[node].last_served > completed {
         "last timely reply to an operation"
@@ -193,6 +221,7 @@ fn unresponsive(history: &History, node: usize, last: &LastRequests) -> Anomaly 
         1 => "1 request".to_owned(),
         count => format!("{count} requests"),
     };
+
     let mut text = format!(
         "{name} left {count} unanswered{} to the end of the run; {}",
         history.when("from", since),
@@ -201,8 +230,9 @@ fn unresponsive(history: &History, node: usize, last: &LastRequests) -> Anomaly 
     if !is_unresponsive(history, &last.unanswered) {
         text += ". That is too few to tell whether the node has hung; increase the time limit";
     }
-    let evidence = last.unanswered.iter().copied().take(crate::MAX_EXAMPLES);
-    Anomaly::new("unresponsive", text)
+
+    let evidence = last.unanswered.iter().copied().take(MAX_EXAMPLES);
+    Anomaly::new(AnomalyKind::Unresponsive, text)
         .with_time(since)
         .with_operations(evidence)
 }
@@ -217,33 +247,44 @@ fn unavailable(history: &History, node: usize, last: &LastRequests) -> Anomaly {
         last.unanswered.len(),
         history.when("from", since)
     );
-    let evidence = last.unanswered.iter().copied().take(crate::MAX_EXAMPLES);
-    Anomaly::new("unavailable", text)
+
+    let evidence = last.unanswered.iter().copied().take(MAX_EXAMPLES);
+    Anomaly::new(AnomalyKind::Unavailable, text)
         .with_time(since)
         .with_operations(evidence)
 }
 
 fn no_final_read(history: &History, node: usize, last: &LastRequests) -> Anomaly {
-    let detail = last
-        .last_final
-        .map_or("no read was sent".to_owned(), |index| {
-            let operation = &history.operations[index];
-            let cause = match operation.cause.as_deref() {
-                None => "no reply".to_owned(),
-                Some(cause) if cause.text.is_empty() => short(cause.kind.as_str()),
-                Some(cause) => format!(
-                    "{}: {}",
-                    short(cause.kind.as_str()),
-                    excerpt(&cause.text, 200)
-                ),
-            };
-            format!("invoked{}: {cause}", history.when("at", operation.invoked))
-        });
+    let detail = match last.last_final {
+        Some(index) => {
+            let read = &history.operations[index];
+            format!(
+                "invoked{}: {}",
+                history.when("at", read.invoked),
+                describe_error(read)
+            )
+        }
+        None => "no read was sent".to_owned(),
+    };
+
     let name = &history.nodes[node].name;
     let text = format!(
         "{name} has no successful final read ({detail}), so its final state cannot be checked"
     );
-    Anomaly::new("no-final-read", text).with_operations(last.last_final)
+    Anomaly::new(AnomalyKind::NoFinalRead, text).with_operations(last.last_final)
+}
+
+fn describe_error(operation: &Operation) -> String {
+    let Some(cause) = &operation.cause else {
+        return "no reply".to_owned();
+    };
+
+    let kind = short(cause.kind.as_str());
+    if cause.text.is_empty() {
+        kind
+    } else {
+        format!("{kind}: {}", excerpt(&cause.text, ERROR_CHARS))
+    }
 }
 
 #[cfg(test)]
@@ -264,7 +305,7 @@ mod tests {
             operation.cause.as_mut().expect("a cause").affected = affected(index);
         }
         let mut verdict = Verdict::valid();
-        check(&history, false, &mut verdict);
+        check(&history, &mut verdict);
         assert_eq!(suspects(&history), [!unanswered.is_empty()]);
         verdict
     }
@@ -329,7 +370,7 @@ mod tests {
         for (last_served, expected) in [(0, Validity::Unknown), (ms(1), Validity::Valid)] {
             history.nodes[0].last_served = last_served;
             let mut verdict = Verdict::valid();
-            check(&history, false, &mut verdict);
+            check(&history, &mut verdict);
             assert_eq!(verdict.validity, expected, "served at {last_served} ns");
         }
     }
@@ -342,7 +383,7 @@ mod tests {
         let cause = history.operations[0].cause.as_mut().expect("a cause");
         (cause.kind, cause.text) = ("malformed-reply".into(), "no `messages`".to_owned());
         let mut verdict = Verdict::valid();
-        check(&history, true, &mut verdict);
+        check_with_final_reads(&history, &mut verdict);
         let text = &verdict.anomalies[0].text;
         assert!(text.contains("malformed-reply: no `messages`)"), "{text}");
     }
@@ -356,7 +397,7 @@ mod tests {
                 builder.read(0, Phase::Final, span, &[]);
             }
             let mut verdict = Verdict::valid();
-            check(&builder.build(), true, &mut verdict);
+            check_with_final_reads(&builder.build(), &mut verdict);
             let kinds = verdict
                 .anomalies
                 .iter()

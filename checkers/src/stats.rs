@@ -16,90 +16,105 @@ use std::collections::BTreeMap;
 
 use crate::catalog::{MetricCatalog, MetricKind};
 use crate::history::{History, Nanos, Operation, Outcome, Phase};
-use crate::verdict::{Metric, Metrics};
+use crate::kinds::CauseKind;
+use crate::metrics::{Metric, Metrics};
+
+const COUNTS: [&str; 5] = ["count", "ok", "fail", "info", "pending"];
+
+/// The operations that completed as `fail`, or those that completed as `info`.
+#[derive(Default)]
+struct Errors<'a> {
+    count: usize,
+    by_cause: BTreeMap<&'a CauseKind, usize>,
+}
+
+impl<'a> Errors<'a> {
+    fn add(&mut self, operation: &'a Operation) {
+        self.count += 1;
+        if let Some(cause) = operation.cause_kind() {
+            *self.by_cause.entry(cause).or_default() += 1;
+        }
+    }
+
+    fn write_metrics(self, name: &str, metrics: &mut Metrics) {
+        metrics.count(name, self.count);
+        for (cause, count) in self.by_cause {
+            metrics.count(format!("{name}.{cause}"), count);
+        }
+    }
+}
 
 #[derive(Default)]
 struct OperationStats<'a> {
     count: usize,
-    ok: usize,
-    fail: usize,
-    info: usize,
-    pending: usize,
+    /// The latency of each `ok` operation.
     latencies: Vec<Nanos>,
-    causes: BTreeMap<(&'static str, &'a str), usize>,
+    fail: Errors<'a>,
+    info: Errors<'a>,
+    pending: usize,
 }
 
 impl<'a> OperationStats<'a> {
     fn add(&mut self, operation: &'a Operation) {
         self.count += 1;
         match operation.outcome {
-            Outcome::Ok => {
-                self.ok += 1;
-                let completed = operation.completed.unwrap_or(operation.invoked);
-                self.latencies
-                    .push(completed.saturating_sub(operation.invoked));
-            }
-            Outcome::Fail => self.fail += 1,
-            Outcome::Info => self.info += 1,
+            Outcome::Ok => self
+                .latencies
+                .push(operation.end_time().saturating_sub(operation.invoked)),
+            Outcome::Fail => self.fail.add(operation),
+            Outcome::Info => self.info.add(operation),
             Outcome::Pending => self.pending += 1,
-        }
-        let outcome = match operation.outcome {
-            Outcome::Fail => "fail",
-            Outcome::Info => "info",
-            Outcome::Ok | Outcome::Pending => return,
-        };
-        if let Some(cause) = &operation.cause {
-            *self.causes.entry((outcome, &cause.kind)).or_default() += 1;
         }
     }
 
     fn write_metrics(self, name: &str, metrics: &mut Metrics) {
-        let counts = [self.count, self.ok, self.fail, self.info, self.pending];
-        for (suffix, count) in COUNTS.iter().zip(counts) {
-            metrics.count(format!("{name}.{suffix}"), count);
-        }
-        for ((outcome, cause), count) in self.causes {
-            metrics.count(format!("{name}.{outcome}.{cause}"), count);
-        }
+        metrics.count(format!("{name}.count"), self.count);
+        metrics.count(format!("{name}.ok"), self.latencies.len());
+        metrics.count(format!("{name}.pending"), self.pending);
+        self.fail.write_metrics(&format!("{name}.fail"), metrics);
+        self.info.write_metrics(&format!("{name}.info"), metrics);
         metrics.quantiles(&format!("{name}.latency"), self.latencies);
     }
-}
-
-const COUNTS: [&str; 5] = ["count", "ok", "fail", "info", "pending"];
-
-fn is_counted(operation: &&Operation) -> bool {
-    matches!(operation.phase, Phase::Main | Phase::Final)
 }
 
 /// Computes the `ops.*` metrics of a history.
 #[must_use]
 pub fn metrics(history: &History) -> Metrics {
     let mut all = OperationStats::default();
-    let mut kinds: BTreeMap<&str, OperationStats> = BTreeMap::new();
-    for operation in history.operations.iter().filter(is_counted) {
-        all.add(operation);
-        kinds.entry(operation.f).or_default().add(operation);
-    }
-    let mut metrics = Metrics::default();
-    all.write_metrics("ops", &mut metrics);
-    for (f, stats) in kinds {
-        stats.write_metrics(&format!("ops.{f}"), &mut metrics);
-    }
-    let main = || {
-        history
-            .operations
-            .iter()
-            .filter(|operation| operation.phase == Phase::Main)
-    };
-    if let (Some(first), Some(last)) = (main().next(), main().next_back()) {
-        let span = last.invoked.saturating_sub(first.invoked);
-        if span > 0 {
-            // n operations have n - 1 intervals between them.
-            let rate = (main().count() - 1) as f64 / (span as f64 / 1e9);
-            metrics.set("ops.rate", Metric::Number(rate));
+    let mut by_function: BTreeMap<&str, OperationStats> = BTreeMap::new();
+    for operation in &history.operations {
+        if matches!(operation.phase, Phase::Main | Phase::Final) {
+            all.add(operation);
+            by_function.entry(operation.f).or_default().add(operation);
         }
     }
+
+    let mut metrics = Metrics::default();
+    all.write_metrics("ops", &mut metrics);
+    for (f, stats) in by_function {
+        stats.write_metrics(&format!("ops.{f}"), &mut metrics);
+    }
+    if let Some(rate) = rate(history) {
+        metrics.set("ops.rate", Metric::Number(rate));
+    }
     metrics
+}
+
+/// Returns the invocations per second of the main phase, or `None` if they span no time.
+fn rate(history: &History) -> Option<f64> {
+    let mut main = history
+        .operations
+        .iter()
+        .filter(|operation| operation.phase == Phase::Main);
+    let first = main.next()?;
+    let last = main.clone().next_back()?;
+    let span = last.invoked.saturating_sub(first.invoked);
+    if span == 0 {
+        return None;
+    }
+
+    // Each operation after the first ends one interval.
+    Some(main.count() as f64 / (span as f64 / 1e9))
 }
 
 /// Registers the metrics that [`metrics`] sets. `kinds` lists the workload's function names.

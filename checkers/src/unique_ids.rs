@@ -11,93 +11,130 @@ use swelkie_protocol::text::short;
 
 use crate::catalog::{MetricCatalog, MetricKind};
 use crate::history::{History, Outcome, Phase, Value};
+use crate::index::Index;
+use crate::kinds::AnomalyKind;
 use crate::liveness;
+use crate::metrics::{Metric, Metrics};
 use crate::value_table::ValueId;
-use crate::verdict::{Anomaly, Findings, Metric, Validity, Verdict};
-
-const UNSEEN: u32 = u32::MAX;
+use crate::verdict::{Anomaly, Findings, MAX_EXAMPLES, Validity, Verdict};
 
 /// Checks that no two `ok` operations return the same id.
 ///
 /// Outputs must be [`Value::Interned`]. Otherwise the verdict is unknown (`unreadable`).
 #[must_use]
 pub fn check(history: &History) -> Verdict {
-    // For each id, the first operation that returned it.
-    let mut first = vec![UNSEEN; history.values.len()];
-    let mut repeats: BTreeMap<ValueId, Vec<usize>> = BTreeMap::new();
-    let mut unreadable = Findings::default();
-    let mut acknowledged = 0;
-    for (index, operation) in history.completed() {
-        if operation.outcome != Outcome::Ok {
-            continue;
-        }
-        if operation.phase != Phase::Progress {
-            acknowledged += 1;
-        }
-        match operation.output {
-            Value::Interned(id) if first[id as usize] == UNSEEN => {
-                first[id as usize] = index as u32
-            }
-            Value::Interned(id) => repeats.entry(id).or_default().push(index),
-            _ => unreadable.push(index),
-        }
-    }
+    let ids = GeneratedIds::collect(history);
     let mut verdict = Verdict::valid();
-    let mut duplicates = Findings::default();
-    for (&id, later) in &repeats {
-        duplicates.push((id, first[id as usize] as usize, later));
-    }
-    for &(id, original, later) in &duplicates.examples {
-        verdict.add_anomaly(Validity::Invalid, duplicate(history, id, original, later));
-    }
-    let name = "unique-ids.duplicated-count";
-    verdict.add_omitted(
-        Validity::Invalid,
-        "duplicate-id",
-        duplicates.omitted(),
-        name,
+
+    verdict.add_violations(
+        AnomalyKind::DuplicateId,
+        ids.repeated.iter().collect(),
+        "unique-ids.duplicated-count",
+        |(&id, operations)| duplicate(history, id, operations),
     );
-    if let Some(&index) = unreadable.examples.first() {
-        let text = format!("{} replies contain no comparable id", unreadable.count);
-        verdict.add_anomaly(
-            Validity::Unknown,
-            Anomaly::new("unreadable", text).with_operations([index]),
-        );
+    if let Some(&index) = ids.unreadable.examples.first() {
+        let text = format!("{} replies contain no comparable id", ids.unreadable.count);
+        let anomaly = Anomaly::new(AnomalyKind::Unreadable, text).with_operations([index]);
+        verdict.add_anomaly(Validity::Unknown, anomaly);
     }
-    let max_count = repeats.values().map(|later| later.len() + 1).max();
-    let metrics = &mut verdict.metrics;
-    let attempted = history
-        .operations
-        .iter()
-        .filter(|operation| operation.phase != Phase::Progress);
-    metrics.count("unique-ids.attempted-count", attempted.count());
-    metrics.count("unique-ids.acknowledged-count", acknowledged);
-    metrics.count(name, duplicates.count);
-    metrics.count(
-        "unique-ids.max-count",
-        max_count.unwrap_or(acknowledged.min(1)),
-    );
-    if let Some((min, max)) = integer_range(history, &first) {
-        metrics.set("unique-ids.range.min", Metric::Number(min));
-        metrics.set("unique-ids.range.max", Metric::Number(max));
-    }
-    liveness::check(history, false, &mut verdict);
+
+    ids.write_metrics(history, &mut verdict.metrics);
+    liveness::check(history, &mut verdict);
     verdict
 }
 
-fn duplicate(history: &History, id: ValueId, original: usize, later: &[usize]) -> Anomaly {
-    let describe = |index: usize| {
-        let operation = &history.operations[index];
-        let time = operation.completed.unwrap_or(operation.invoked);
-        let node = &history.nodes[operation.node].name;
-        format!(
-            "{node}{} (c{}, operation {index})",
-            history.when("at", time),
-            operation.client
-        )
-    };
+/// The results of the `ok` operations.
+struct GeneratedIds {
+    /// For each id, the first operation that returned it.
+    first: Vec<Option<Index>>,
+    /// The ids that several operations returned, with those operations in completion order.
+    repeated: BTreeMap<ValueId, Vec<usize>>,
+    /// The operations whose output is not an id.
+    unreadable: Findings<usize>,
+    /// The number of `ok` operations, without those of the progress phase.
+    acknowledged: usize,
+}
+
+impl GeneratedIds {
+    fn collect(history: &History) -> GeneratedIds {
+        let mut ids = GeneratedIds {
+            first: vec![None; history.values.len()],
+            repeated: BTreeMap::new(),
+            unreadable: Findings::default(),
+            acknowledged: 0,
+        };
+
+        for (index, operation) in history.completed() {
+            if operation.outcome != Outcome::Ok {
+                continue;
+            }
+            if operation.phase != Phase::Progress {
+                ids.acknowledged += 1;
+            }
+            match operation.output {
+                Value::Interned(id) => ids.add(id, index),
+                _ => ids.unreadable.push(index),
+            }
+        }
+        ids
+    }
+
+    fn add(&mut self, id: ValueId, operation: usize) {
+        match self.first[id as usize] {
+            None => self.first[id as usize] = Some(Index::new(operation)),
+            Some(first) => self
+                .repeated
+                .entry(id)
+                .or_insert_with(|| vec![first.get()])
+                .push(operation),
+        }
+    }
+
+    fn write_metrics(&self, history: &History, metrics: &mut Metrics) {
+        let attempted = history
+            .operations
+            .iter()
+            .filter(|operation| operation.phase != Phase::Progress);
+        metrics.count("unique-ids.attempted-count", attempted.count());
+        metrics.count("unique-ids.acknowledged-count", self.acknowledged);
+
+        let most_repeated = self.repeated.values().map(Vec::len).max();
+        let max_count = most_repeated.unwrap_or(self.acknowledged.min(1));
+        metrics.count("unique-ids.max-count", max_count);
+
+        if let Some((min, max)) = self.integer_range(history) {
+            metrics.set("unique-ids.range.min", Metric::Number(min));
+            metrics.set("unique-ids.range.max", Metric::Number(max));
+        }
+    }
+
+    /// Returns the lowest and the highest id, or `None` unless there are ids and all are integers.
+    fn integer_range(&self, history: &History) -> Option<(f64, f64)> {
+        let mut range: Option<(f64, f64)> = None;
+        for (id, first) in (0..).zip(&self.first) {
+            if first.is_none() {
+                continue;
+            }
+
+            let text = history.values.text(id);
+            if !text
+                .bytes()
+                .all(|byte| byte == b'-' || byte.is_ascii_digit())
+            {
+                return None;
+            }
+            let value: f64 = text.parse().ok()?;
+            let (min, max) = range.unwrap_or((value, value));
+            range = Some((min.min(value), max.max(value)));
+        }
+        range
+    }
+}
+
+/// Describes an id that all of `operations` returned. There must be at least two.
+fn duplicate(history: &History, id: ValueId, operations: &[usize]) -> Anomaly {
     let id = history.values.text(id);
-    let more = match later.len() - 1 {
+    let more = match operations.len() - 2 {
         0 => String::new(),
         1 => " and once more".to_owned(),
         more => format!(" and {more} more times"),
@@ -105,37 +142,27 @@ fn duplicate(history: &History, id: ValueId, original: usize, later: &[usize]) -
     let text = format!(
         "id {} was returned by {} and again by {}{more}; ids must be unique",
         short(id),
-        describe(original),
-        describe(later[0]),
+        describe_operation(history, operations[0]),
+        describe_operation(history, operations[1]),
     );
-    let second = &history.operations[later[0]];
-    let anomaly = Anomaly::new("duplicate-id", text)
+
+    let second = &history.operations[operations[1]];
+    Anomaly::new(AnomalyKind::DuplicateId, text)
         .with_value(id)
-        .with_node(history, second.node);
-    let anomaly = anomaly.with_time(second.completed.unwrap_or(second.invoked));
-    anomaly.with_operations(
-        [original]
-            .into_iter()
-            .chain(later.iter().copied().take(crate::MAX_EXAMPLES)),
-    )
+        .with_node(history, second.node)
+        .with_time(second.end_time())
+        .with_operations(operations.iter().copied().take(1 + MAX_EXAMPLES))
 }
 
-fn integer_range(history: &History, first: &[u32]) -> Option<(f64, f64)> {
-    let mut range: Option<(f64, f64)> = None;
-    for id in (0..)
-        .zip(first)
-        .filter(|&(_, &first)| first != UNSEEN)
-        .map(|(id, _)| id)
-    {
-        let text = history.values.text(id);
-        let integer = text
-            .bytes()
-            .all(|byte| byte == b'-' || byte.is_ascii_digit());
-        let value = text.parse::<f64>().ok().filter(|_| integer)?;
-        let (min, max) = range.unwrap_or((value, value));
-        range = Some((min.min(value), max.max(value)));
-    }
-    range
+/// Describes an operation, for example `n1 at 0.015 s (c2, operation 7)`.
+fn describe_operation(history: &History, index: usize) -> String {
+    let operation = &history.operations[index];
+    format!(
+        "{}{} (c{}, operation {index})",
+        history.nodes[operation.node].name,
+        history.when("at", operation.end_time()),
+        operation.client
+    )
 }
 
 /// Registers the metrics that [`check`] sets.

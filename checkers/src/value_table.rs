@@ -4,6 +4,7 @@ use rustc_hash::FxHashMap;
 use serde_json::value::RawValue;
 
 use crate::canonical::canonical;
+use crate::index::Index;
 
 /// The id of a JSON value in a [`ValueTable`], such as a broadcast value or a member of a g-set.
 pub type ValueId = u32;
@@ -16,27 +17,34 @@ pub type ValueId = u32;
 pub struct ValueTable {
     texts: Vec<String>,
     by_text: FxHashMap<String, ValueId>,
-    /// Fast path for small non-negative integers: the id of each, or `UNSEEN`.
-    integers: Vec<ValueId>,
+    /// Fast path for small non-negative integers: the id of each, if it has one.
+    integers: Vec<Option<Index>>,
 }
 
-impl ValueTable {
-    const UNSEEN: ValueId = ValueId::MAX;
-    const SMALL: usize = 1 << 22;
+/// The integers below this bound are looked up in an array instead of a hash table.
+const SMALL_INTEGERS: u64 = 1 << 22;
 
+/// The length up to which a text is treated as an integer. Every such integer fits in a `u64`.
+const MAX_INTEGER_DIGITS: usize = 15;
+
+impl ValueTable {
     /// Interns a non-negative integer.
     pub fn intern_int(&mut self, value: u64) -> ValueId {
-        let small = usize::try_from(value).ok();
-        let Some(index) = small.filter(|&index| index < Self::SMALL) else {
+        if value >= SMALL_INTEGERS {
             return self.intern_text(value.to_string());
-        };
-        if self.integers.len() <= index {
-            self.integers.resize(index + 1, Self::UNSEEN);
         }
-        if self.integers[index] == Self::UNSEEN {
-            self.integers[index] = self.push(value.to_string());
+
+        let slot = value as usize;
+        if self.integers.len() <= slot {
+            self.integers.resize(slot + 1, None);
         }
-        self.integers[index]
+        if let Some(id) = self.integers[slot] {
+            return id.get() as ValueId;
+        }
+
+        let id = self.push(value.to_string());
+        self.integers[slot] = Some(Index::new(id as usize));
+        id
     }
 
     /// Interns a value given as JSON text.
@@ -45,19 +53,21 @@ impl ValueTable {
     /// Returns an error if `json` is not valid JSON or is nested too deeply.
     pub fn intern(&mut self, json: &str) -> serde_json::Result<ValueId> {
         let bytes = json.as_bytes();
-        let is_small_integer = matches!(bytes, [b'0'] | [b'1'..=b'9', ..])
-            && bytes.len() < 16
+        let is_short_integer = matches!(bytes, [b'0'] | [b'1'..=b'9', ..])
+            && bytes.len() <= MAX_INTEGER_DIGITS
             && bytes.iter().all(u8::is_ascii_digit);
-        if is_small_integer {
+        if is_short_integer {
             return Ok(self.intern_int(json.parse().expect("15 digits should fit in a u64")));
         }
+
         // Nodes usually return a value exactly as it was sent, which is its canonical text.
         if let Some(&id) = self.by_text.get(json) {
             return Ok(id);
         }
+
         let text = canonical(json)?;
         match text.parse() {
-            Ok(integer) if text.len() < 16 => Ok(self.intern_int(integer)),
+            Ok(integer) if text.len() <= MAX_INTEGER_DIGITS => Ok(self.intern_int(integer)),
             _ => Ok(self.intern_text(text)),
         }
     }
@@ -72,6 +82,7 @@ impl ValueTable {
             let ids = integers.iter().map(|&integer| self.intern_int(integer));
             return Ok(ids.collect());
         }
+
         let entries: Vec<&RawValue> = serde_json::from_str(json)?;
         entries
             .iter()
@@ -82,9 +93,9 @@ impl ValueTable {
     /// Returns the id of a value that is given as canonical JSON text, if it was interned.
     pub(crate) fn find(&self, text: &str) -> Option<ValueId> {
         match text.parse::<usize>() {
-            Ok(index) if index < Self::SMALL => {
-                let id = *self.integers.get(index)?;
-                (id != Self::UNSEEN).then_some(id)
+            Ok(slot) if (slot as u64) < SMALL_INTEGERS => {
+                let id = self.integers.get(slot).copied().flatten()?;
+                Some(id.get() as ValueId)
             }
             _ => self.by_text.get(text).copied(),
         }

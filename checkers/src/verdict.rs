@@ -1,13 +1,13 @@
-//! Checker results: validity, anomalies and metrics.
+//! Checker results: validity, anomalies and warnings.
 
-use std::collections::BTreeMap;
 use std::fmt;
 
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Serialize, Serializer};
 
 use crate::counterexample::Counterexample;
 use crate::history::{History, Nanos};
 use crate::kinds::AnomalyKind;
+use crate::metrics::Metrics;
 use crate::value_table::ValueId;
 
 /// The outcome of a check. Ordered from worst to best, so `min` combines two results.
@@ -140,110 +140,6 @@ impl Anomaly {
     }
 }
 
-/// A measurement. Durations are a separate variant so that reports and assertions can use units.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Metric {
-    /// A number of events or items.
-    Count(u64),
-    /// A ratio or rate.
-    Number(f64),
-    /// A duration in nanoseconds. Serialized in milliseconds.
-    Duration(Nanos),
-}
-
-impl Metric {
-    /// Returns the value as it is serialized, with durations in milliseconds.
-    #[must_use]
-    pub fn as_f64(self) -> f64 {
-        match self {
-            Metric::Count(count) => count as f64,
-            Metric::Number(number) => number,
-            Metric::Duration(nanos) => nanos as f64 / 1e6,
-        }
-    }
-}
-
-impl Serialize for Metric {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        match self {
-            Metric::Count(count) => serializer.serialize_u64(*count),
-            other => serializer.serialize_f64(other.as_f64()),
-        }
-    }
-}
-
-/// A serialized duration is a plain number, so it is never read back as [`Metric::Duration`].
-/// [`MetricCatalog::restore_kinds`](crate::catalog::MetricCatalog::restore_kinds) recovers the
-/// variant from the metric's name.
-impl<'de> Deserialize<'de> for Metric {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Metric, D::Error> {
-        #[derive(Deserialize)]
-        #[serde(untagged)]
-        enum Serialized {
-            Count(u64),
-            Number(f64),
-        }
-        Ok(match Serialized::deserialize(deserializer)? {
-            Serialized::Count(count) => Metric::Count(count),
-            Serialized::Number(number) => Metric::Number(number),
-        })
-    }
-}
-
-/// Metrics by dotted name, such as `broadcast.stable-latency.p99` or `net.servers.msgs-per-op`.
-///
-/// Published names must not change, because users write assertions against them.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(transparent)]
-pub struct Metrics(pub BTreeMap<String, Metric>);
-
-impl Metrics {
-    /// The suffixes that [`Metrics::quantiles`] appends to a name.
-    pub const QUANTILES: [&str; 6] = ["min", "p50", "p95", "p99", "max", "mean"];
-
-    /// Sets a metric, replacing any previous value.
-    pub fn set(&mut self, name: impl Into<String>, metric: Metric) {
-        self.0.insert(name.into(), metric);
-    }
-
-    /// Sets a [`Metric::Count`].
-    pub fn count(&mut self, name: impl Into<String>, count: usize) {
-        self.set(name, Metric::Count(count as u64));
-    }
-
-    /// Summarizes a sample of durations as `<name>.min`, `.p50`, `.p95`, `.p99`, `.max` and
-    /// `.mean`.
-    ///
-    /// `sample` need not be sorted. If it is empty, nothing is set. Quantile `q` is the value at
-    /// rank `⌈q·n⌉` (the nearest-rank method).
-    pub fn quantiles(&mut self, name: &str, mut sample: Vec<Nanos>) {
-        if sample.is_empty() {
-            return;
-        }
-        let count = sample.len();
-        let rank = |q: f64| ((q * count as f64).ceil() as usize).clamp(1, count) - 1;
-        // A selection moves all larger values to the right, so the next one can start there.
-        let mut start = 0;
-        for (suffix, q) in Self::QUANTILES.into_iter().zip([0.0, 0.5, 0.95, 0.99, 1.0]) {
-            let index = rank(q);
-            if index >= start {
-                sample[start..].select_nth_unstable(index - start);
-                start = index;
-            }
-            self.set(format!("{name}.{suffix}"), Metric::Duration(sample[index]));
-        }
-        let sum: u128 = sample.iter().map(|&nanos| u128::from(nanos)).sum();
-        let mean = (sum / sample.len() as u128) as Nanos;
-        self.set(format!("{name}.mean"), Metric::Duration(mean));
-    }
-
-    /// Returns the metric called `name`.
-    #[must_use]
-    pub fn get(&self, name: &str) -> Option<Metric> {
-        self.0.get(name).copied()
-    }
-}
-
 /// The maximum number of anomalies of one kind that a verdict lists individually.
 pub const MAX_EXAMPLES: usize = 8;
 
@@ -260,6 +156,16 @@ impl<T> Default for Findings<T> {
             examples: Vec::new(),
             count: 0,
         }
+    }
+}
+
+impl<T> FromIterator<T> for Findings<T> {
+    fn from_iter<I: IntoIterator<Item = T>>(items: I) -> Self {
+        let mut findings = Findings::default();
+        for item in items {
+            findings.push(item);
+        }
+        findings
     }
 }
 
@@ -281,7 +187,7 @@ impl<T> Findings<T> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MissingValue {
     /// The kind of the corresponding anomaly.
-    pub kind: &'static str,
+    pub kind: AnomalyKind,
     /// The missing value.
     pub value: ValueId,
     /// The checked nodes whose final reads should contain the value but do not.
@@ -362,30 +268,48 @@ impl Verdict {
         self.warnings.push(Warning { kind, text });
     }
 
-    /// Adds a placeholder for `omitted` unlisted anomalies of the kind that was added last.
+    /// Adds an invalid anomaly for each example in `findings`, and a placeholder for the rest.
+    /// Sets `metric` to the number of findings.
+    pub(crate) fn add_violations<T>(
+        &mut self,
+        kind: AnomalyKind,
+        findings: Findings<T>,
+        metric: &str,
+        describe: impl Fn(T) -> Anomaly,
+    ) {
+        self.metrics.count(metric, findings.count);
+
+        let omitted = findings.omitted();
+        for finding in findings.examples {
+            self.add_anomaly(Validity::Invalid, describe(finding));
+        }
+        self.add_omitted(kind, omitted, metric);
+    }
+
+    /// Adds a placeholder for `omitted` unlisted violations like the last one.
     ///
     /// `metric` names the metric that counts all anomalies of that kind. Does nothing if `omitted`
     /// is zero.
-    pub(crate) fn add_omitted(
-        &mut self,
-        validity: Validity,
-        kind: &'static str,
-        omitted: usize,
-        metric: &str,
-    ) {
-        if omitted > 0 {
-            let text =
-                format!("and {omitted} more of this kind; the metric {metric} counts all of them");
-            let mut anomaly = Anomaly::new(kind, text);
-            anomaly.omitted = Some(omitted as u64);
-            anomaly.provisional = self.anomalies.last().is_some_and(|last| last.provisional);
-            self.add_anomaly(validity, anomaly);
+    pub(crate) fn add_omitted(&mut self, kind: AnomalyKind, omitted: usize, metric: &str) {
+        if omitted == 0 {
+            return;
         }
+
+        let text =
+            format!("and {omitted} more of this kind; the metric {metric} counts all of them");
+        let placeholder = Anomaly {
+            omitted: Some(omitted as u64),
+            provisional: self.anomalies.last().is_some_and(|last| last.provisional),
+            ..Anomaly::new(kind, text)
+        };
+        self.add_anomaly(Validity::Invalid, placeholder);
     }
 
     /// Records `count` unlisted anomalies like the last one, for a kind that has no metric.
     pub(crate) fn add_omitted_without_metric(&mut self, count: usize) {
-        if let Some(last) = self.anomalies.last().filter(|_| count > 0) {
+        if count > 0
+            && let Some(last) = self.anomalies.last()
+        {
             self.anomalies.push(Anomaly {
                 omitted: Some(count as u64),
                 inconclusive: last.inconclusive,
@@ -400,8 +324,10 @@ impl Verdict {
     /// Use this for a run that ended early, before the nodes had their full time to recover.
     #[must_use]
     pub fn split_provisional(mut self) -> (Verdict, Vec<Anomaly>) {
-        let (provisional, definite) =
-            (self.anomalies.into_iter()).partition(|anomaly| anomaly.provisional);
+        let (provisional, definite) = self
+            .anomalies
+            .into_iter()
+            .partition(|anomaly| anomaly.provisional);
         self.anomalies = definite;
         self.missing.clear();
         self.validity = self.definite_validity;
@@ -427,36 +353,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn quantiles_use_nearest_rank() {
-        for count in [1, 2, 3, 7, 100, 101, 1_000] {
-            // 7919 is a prime that divides none of the counts, so this is a permutation.
-            let sample: Vec<Nanos> = (0..count).map(|index| index * 7919 % count * 10).collect();
-            let mut metrics = Metrics::default();
-            metrics.quantiles("x", sample.clone());
-            for (name, q) in [
-                ("min", 0.0),
-                ("p50", 0.5),
-                ("p95", 0.95),
-                ("p99", 0.99),
-                ("max", 1.0),
-            ] {
-                let rank = ((q * count as f64).ceil() as u64).max(1);
-                let expected = Some(Metric::Duration((rank - 1) * 10));
-                assert_eq!(
-                    metrics.get(&format!("x.{name}")),
-                    expected,
-                    "{name} of {count}"
-                );
-            }
-            let mean = sample.iter().sum::<u64>() / count;
-            assert_eq!(metrics.get("x.mean"), Some(Metric::Duration(mean)));
-        }
-        let mut metrics = Metrics::default();
-        metrics.quantiles("x", Vec::new());
-        assert!(metrics.0.is_empty());
-    }
-
-    #[test]
     fn merge_keeps_worse_validity_and_all_anomalies() {
         let mut unknown = Verdict::valid();
         unknown.add_anomaly(Validity::Unknown, Anomaly::new("no-final-read", ""));
@@ -474,7 +370,7 @@ mod tests {
     fn split_provisional_restores_definite_validity() {
         let mut lost = Verdict::valid();
         lost.add_anomaly(Validity::Invalid, Anomaly::new("lost", "").provisional());
-        lost.add_omitted(Validity::Invalid, "lost", 3, "broadcast.anomalies.lost");
+        lost.add_omitted(AnomalyKind::Lost, 3, "broadcast.anomalies.lost");
         let mut unreadable = Verdict::valid();
         unreadable.add_anomaly(Validity::Unknown, Anomaly::new("unreadable", ""));
         let mut unexpected = Verdict::valid();

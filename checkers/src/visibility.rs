@@ -20,30 +20,53 @@ use std::collections::BTreeMap;
 
 use crate::catalog::{MetricCatalog, MetricKind};
 use crate::history::{History, Nanos};
-use crate::set::{Ledger, NONE, Reads, Rules};
-use crate::verdict::Metrics;
+use crate::index::Index;
+use crate::metrics::Metrics;
+use crate::set::{Ledger, Reads, Rules};
+use crate::value_table::ValueId;
 
-/// The number of nodes on which a value is visible so far, and the latest of those times.
+const TO_NODE: &str = "time-to-node";
+const TO_ALL: &str = "time-to-all";
+const ACKED_TO_NODE: &str = "acked-to-node";
+const ACKED_TO_ALL: &str = "acked-to-all";
+
+/// The nodes on which a value is visible so far.
 #[derive(Clone, Copy, Default)]
-struct Coverage {
-    nodes: usize,
-    last: Nanos,
-    /// The 1-based number of the last node counted, so that no node is counted twice.
-    node: usize,
+struct Spread {
+    node_count: usize,
+    /// The latest time at which the value became visible on one of them.
+    latest: Nanos,
+    /// The last node that was counted, so that no node is counted twice.
+    last_node: Option<Index>,
+}
+
+/// The times that values took to become visible.
+#[derive(Default)]
+struct Latencies {
+    from_invocation: Vec<Nanos>,
+    from_acknowledgment: Vec<Nanos>,
+}
+
+impl Latencies {
+    /// Records that a value that was sent became visible at `time`. Returns the latency from the
+    /// invocation of its add.
+    fn record(&mut self, history: &History, ledger: &Ledger, value: ValueId, time: Nanos) -> Nanos {
+        let entry = ledger.entry(value);
+        if let Some(acked) = entry.acked
+            && let Some(completed) = history.operations[acked.get()].completed
+        {
+            self.from_acknowledgment
+                .push(time.saturating_sub(completed));
+        }
+
+        let sent = entry.sent.expect("only values that were sent are measured");
+        let latency = time.saturating_sub(history.operations[sent.get()].invoked);
+        self.from_invocation.push(latency);
+        latency
+    }
 }
 
 /// Adds the visibility metrics of `history` to `metrics`.
-#[cfg(test)]
-fn write_metrics(history: &History, rules: &Rules, metrics: &mut Metrics) {
-    measure(
-        history,
-        rules,
-        &Ledger::new(history, rules, &crate::set::Audiences::default()),
-        &Reads::new(history, rules),
-        metrics,
-    );
-}
-
 pub(crate) fn measure(
     history: &History,
     rules: &Rules,
@@ -51,81 +74,73 @@ pub(crate) fn measure(
     reads: &Reads,
     metrics: &mut Metrics,
 ) {
-    let invoked = |operation: u32| {
-        history
-            .operations
-            .get(operation as usize)
-            .map(|add| add.invoked)
-    };
-    let acked = |operation: u32| {
-        history
-            .operations
-            .get(operation as usize)
-            .and_then(|add| add.completed)
-    };
-    let mut coverages = vec![Coverage::default(); ledger.len()];
-    let (mut to_node, mut acked_to_node) = (Vec::new(), Vec::new());
-    let checked = (0..history.nodes.len()).filter(|&node| history.nodes[node].checked);
-    let mut nodes = 0;
-    for node in checked {
-        nodes += 1;
-        for read in reads.for_node(history, node) {
-            let time = read.operation.completed.unwrap_or(read.operation.invoked);
-            for &value in &read.diff.added {
-                let entry = ledger.entry(value);
-                let coverage = &mut coverages[value as usize];
-                let in_audience = ledger.audiences.includes(value, node);
-                if entry.sent == NONE || coverage.node == nodes || !in_audience {
-                    continue;
-                }
-                *coverage = Coverage {
-                    nodes: coverage.nodes + 1,
-                    last: coverage.last.max(time),
-                    node: nodes,
-                };
-                to_node.extend(invoked(entry.sent).map(|invoked| time.saturating_sub(invoked)));
-                acked_to_node.extend(acked(entry.acked).map(|acked| time.saturating_sub(acked)));
-            }
-        }
-    }
-    let (mut to_all, mut acked_to_all, mut reached_all) = (Vec::new(), Vec::new(), 0);
+    let (spreads, to_node) = replay_reads(history, ledger, reads);
+
+    let checked_count = history.checked_nodes().count();
+    let mut to_all = Latencies::default();
     let mut by_class: BTreeMap<&str, Vec<Nanos>> = BTreeMap::new();
-    let audience_size = |value| match ledger.audiences.get(value) {
-        None => nodes,
-        Some(members) => members
-            .iter()
-            .filter(|&&node| history.nodes[node].checked)
-            .count(),
-    };
-    for (value, coverage) in (0..)
-        .zip(&coverages)
-        .filter(|&(value, coverage)| coverage.nodes > 0 && coverage.nodes == audience_size(value))
-    {
-        let entry = ledger.entry(value);
-        reached_all += 1;
-        let latency = invoked(entry.sent).map(|invoked| coverage.last.saturating_sub(invoked));
-        to_all.extend(latency);
-        if let Some(class) = ledger.audiences.class(value) {
-            by_class.entry(class).or_default().extend(latency);
+    for (value, spread) in ledger.values().zip(spreads) {
+        let audience_size = match ledger.audiences.get(value) {
+            Some(nodes) => nodes
+                .iter()
+                .filter(|&&node| history.nodes[node].checked)
+                .count(),
+            None => checked_count,
+        };
+        if spread.node_count == 0 || spread.node_count != audience_size {
+            continue;
         }
-        acked_to_all.extend(acked(entry.acked).map(|acked| coverage.last.saturating_sub(acked)));
+
+        let latency = to_all.record(history, ledger, value, spread.latest);
+        if let Some(class) = ledger.audiences.class(value) {
+            by_class.entry(class).or_default().push(latency);
+        }
     }
-    let prefix = rules.prefix;
-    metrics.count(format!("{prefix}.visibility.reached-all"), reached_all);
-    for (name, sample) in NAMES
-        .iter()
-        .zip([to_node, to_all, acked_to_node, acked_to_all])
-    {
-        metrics.quantiles(&format!("{prefix}.visibility.{name}"), sample);
+
+    let prefix = format!("{}.visibility", rules.prefix);
+    metrics.count(
+        format!("{prefix}.reached-all"),
+        to_all.from_invocation.len(),
+    );
+    for (name, sample) in [
+        (TO_NODE, to_node.from_invocation),
+        (TO_ALL, to_all.from_invocation),
+        (ACKED_TO_NODE, to_node.from_acknowledgment),
+        (ACKED_TO_ALL, to_all.from_acknowledgment),
+    ] {
+        metrics.quantiles(&format!("{prefix}.{name}"), sample);
     }
     for (class, sample) in by_class {
-        metrics.quantiles(&format!("{prefix}.visibility.{TO_ALL}.{class}"), sample);
+        metrics.quantiles(&format!("{prefix}.{TO_ALL}.{class}"), sample);
     }
 }
 
-const TO_ALL: &str = "time-to-all";
+/// Returns the spread of each value, and the latency of each value to each node.
+fn replay_reads(history: &History, ledger: &Ledger, reads: &Reads) -> (Vec<Spread>, Latencies) {
+    let mut spreads = vec![Spread::default(); ledger.len()];
+    let mut latencies = Latencies::default();
 
-const NAMES: [&str; 4] = ["time-to-node", TO_ALL, "acked-to-node", "acked-to-all"];
+    for node in history.checked_nodes() {
+        let this_node = Some(Index::new(node));
+        for read in reads.for_node(history, node) {
+            let time = read.operation.end_time();
+            for &value in &read.diff.added {
+                let spread = &mut spreads[value as usize];
+                let is_measured =
+                    ledger.entry(value).sent.is_some() && ledger.audiences.includes(value, node);
+                if !is_measured || spread.last_node == this_node {
+                    continue;
+                }
+
+                spread.node_count += 1;
+                spread.latest = spread.latest.max(time);
+                spread.last_node = this_node;
+                latencies.record(history, ledger, value, time);
+            }
+        }
+    }
+    (spreads, latencies)
+}
 
 /// Registers the metrics that [`measure`] sets.
 pub(crate) fn register_metrics(catalog: &mut MetricCatalog, prefix: &str) {
@@ -133,7 +148,7 @@ pub(crate) fn register_metrics(catalog: &mut MetricCatalog, prefix: &str) {
         MetricKind::Count,
         format!("{prefix}.visibility.reached-all"),
     );
-    for name in NAMES {
+    for name in [TO_NODE, TO_ALL, ACKED_TO_NODE, ACKED_TO_ALL] {
         catalog.add_quantiles(&format!("{prefix}.visibility.{name}"));
     }
 }
@@ -153,8 +168,9 @@ pub(crate) fn register_class_metrics(
 mod tests {
     use super::*;
     use crate::history::Phase;
+    use crate::metrics::Metric;
+    use crate::set::Audiences;
     use crate::testing::{HistoryBuilder, info, ms, ok};
-    use crate::verdict::Metric;
 
     const RULES: Rules = Rules::G_SET;
 
@@ -173,7 +189,16 @@ mod tests {
         builder.add(0, 1, info(10, 90));
         builder.read(0, Phase::Final, ok(100, 110), &[0, 1]);
         let mut measured = Metrics::default();
-        write_metrics(&builder.build(), &RULES, &mut measured);
+        let history = builder.build();
+        let audiences = Audiences::default();
+        let ledger = Ledger::new(&history, &RULES, &audiences);
+        measure(
+            &history,
+            &RULES,
+            &ledger,
+            &Reads::new(&history, &RULES),
+            &mut measured,
+        );
         for (name, latency) in [
             ("time-to-node.min", 11),
             ("time-to-node.max", 100),

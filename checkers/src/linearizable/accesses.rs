@@ -2,29 +2,33 @@
 
 use serde_json::value::RawValue;
 
-use super::chains::INITIAL;
-use super::models::Access;
-use super::{Call, Position};
+use super::register::{Access, Call, INITIAL, Position};
 use crate::history::{History, Operation, Outcome, Value};
+use crate::kinds::CauseKind;
 use crate::value_table::{ValueId, ValueTable};
 use crate::verdict::Findings;
 
-/// The errors that reveal something about a register's value: codes 20 and 22.
-pub(super) const KEY_DOES_NOT_EXIST: &str = "key-does-not-exist";
-const PRECONDITION_FAILED: &str = "precondition-failed";
+/// The JSON of a key that does not exist.
+const NULL: &str = "null";
 
 /// The key, as JSON, that is used for a history of a single register without keys.
-pub(super) const NO_KEY: &str = "null";
+const NO_KEY: &str = "null";
 
 /// An operation on one key.
 #[derive(Clone, Debug)]
 pub(super) struct KeyAccess {
     pub key: ValueId,
-    /// The index in [`History::operations`].
-    pub operation: u32,
-    pub call: Call<Access>,
+    operation: u32,
+    pub call: Call,
     /// `true` if the operation failed with an error that reveals something about the value.
     pub rejected: bool,
+}
+
+impl KeyAccess {
+    /// Returns the index in [`History::operations`].
+    pub(super) fn operation(&self) -> usize {
+        self.operation as usize
+    }
 }
 
 /// A write or cas that definitely failed.
@@ -32,15 +36,19 @@ pub(super) struct FailedWrite {
     /// The index in [`History::operations`].
     pub operation: usize,
     /// The call that the operation would be if it had succeeded.
-    pub call: Call<Access>,
+    pub call: Call,
 }
+
+/// An operation is not a read, write or cas with a value of the expected shape.
+struct Malformed;
 
 /// The register accesses of a history.
 pub(super) struct Accesses {
-    /// The accesses, in invocation order until the checker sorts them by key.
-    pub entries: Vec<KeyAccess>,
-    /// The interned JSON of the keys and of the values.
+    /// The accesses, ordered by key and then by invocation.
+    entries: Vec<KeyAccess>,
+    /// The interned JSON of the keys.
     pub keys: ValueTable,
+    /// The interned JSON of the values.
     pub values: ValueTable,
     /// The indices of the operations that could not be parsed.
     pub malformed: Findings<usize>,
@@ -55,32 +63,56 @@ impl Accesses {
             values: ValueTable::default(),
             malformed: Findings::default(),
         };
-        let initial = accesses
+        let initial_id = accesses
             .values
             .intern(initial)
             .expect("the initial value is JSON");
-        assert_eq!(initial, INITIAL);
-        let mut completions = vec![None; history.operations.len()];
-        for (rank, &index) in (0..).zip(&history.completions) {
-            completions[index] = Some(completion_position(rank));
-        }
+        assert_eq!(initial_id, INITIAL);
+
+        let completion_ranks = history.completion_ranks();
         for (index, operation) in history.operations.iter().enumerate() {
-            match accesses.parse_operation(operation) {
-                Some(None) => {}
-                Some(Some((key, access))) => accesses.entries.push(KeyAccess {
-                    key,
-                    operation: index as u32,
-                    rejected: operation.outcome == Outcome::Fail,
-                    call: Call {
-                        operation: access,
-                        begin: invocation_position(operation),
-                        end: completions[index].filter(|_| operation.outcome != Outcome::Info),
-                    },
-                }),
-                None => accesses.malformed.push(index),
-            }
+            let (key, access) = match accesses.parse_operation(operation) {
+                Ok(Some(parsed)) => parsed,
+                Ok(None) => continue,
+                Err(Malformed) => {
+                    accesses.malformed.push(index);
+                    continue;
+                }
+            };
+
+            let end = match operation.outcome {
+                Outcome::Info => None,
+                _ => completion_ranks[index].map(|rank| completion_position(rank.get())),
+            };
+            accesses.entries.push(KeyAccess {
+                key,
+                operation: index as u32,
+                rejected: operation.outcome == Outcome::Fail,
+                call: Call {
+                    operation: access,
+                    begin: invocation_position(operation),
+                    end,
+                },
+            });
+        }
+
+        // The sort is stable, so each key's accesses stay in invocation order. It allocates even if
+        // there is nothing to do.
+        if !accesses.entries.is_sorted_by_key(|entry| entry.key) {
+            accesses.entries.sort_by_key(|entry| entry.key);
         }
         accesses
+    }
+
+    /// Returns the accesses of each key, in invocation order.
+    pub(super) fn by_key(&self) -> impl Iterator<Item = &[KeyAccess]> {
+        self.entries.chunk_by(|entry, next| entry.key == next.key)
+    }
+
+    /// Returns the JSON text of a key, or `None` in a history of a single register.
+    pub(super) fn key_name(&self, key: ValueId) -> Option<&str> {
+        let text = self.keys.text(key);
+        (text != NO_KEY).then_some(text)
     }
 
     /// Returns the failed operations that tried to write `value` to `key`, in completion order.
@@ -93,7 +125,7 @@ impl Accesses {
         value: ValueId,
     ) -> Vec<FailedWrite> {
         let mut writes = Vec::new();
-        for (rank, (index, operation)) in (0..).zip(history.completed()) {
+        for (rank, (index, operation)) in history.completed().enumerate() {
             if operation.outcome == Outcome::Fail
                 && let Some(access) = self.attempted_write(operation, key, value)
             {
@@ -117,10 +149,11 @@ impl Accesses {
         key: ValueId,
         value: ValueId,
     ) -> Option<Access> {
-        let (key_text, argument) = split_key(operation.f, &operation.input)?;
+        let (key_text, argument) = split_key(operation.f, &operation.input).ok()?;
         if key_text != self.keys.text(key) {
             return None;
         }
+
         let value_text = self.values.text(value);
         match operation.f {
             "write" if argument == value_text => Some(Access::Write(value)),
@@ -135,50 +168,55 @@ impl Accesses {
         }
     }
 
-    /// Parses an operation into a key and an access.
-    ///
-    /// Returns `None` if the operation is malformed, and `Some(None)` if it neither changes nor
-    /// reveals the value.
-    fn parse_operation(&mut self, operation: &Operation) -> Option<Option<(ValueId, Access)>> {
-        let failed_with = |kinds: &[&str]| {
-            let cause = operation.cause.as_ref();
-            cause.is_some_and(|cause| kinds.contains(&&*cause.kind))
-        };
-        let succeeded = operation.outcome == Outcome::Ok;
-        let failed = operation.outcome == Outcome::Fail;
+    /// Parses an operation into a key and an access, or `None` if it neither changes nor reveals
+    /// the value.
+    fn parse_operation(
+        &mut self,
+        operation: &Operation,
+    ) -> Result<Option<(ValueId, Access)>, Malformed> {
         let (key, argument) = split_key(operation.f, &operation.input)?;
         let access = match operation.f {
-            "read" if succeeded => {
-                let (_, value) = split_key(operation.f, &operation.output)?;
-                Access::Read(self.values.intern(value).ok()?)
-            }
-            "read" if failed && failed_with(&[KEY_DOES_NOT_EXIST]) => {
-                Access::Read(self.values.intern("null").ok()?)
-            }
-            "read" => return Some(None),
-            "write" if failed => return Some(None),
-            "write" => Access::Write(self.values.intern(argument).ok()?),
-            "cas" => {
-                let (from, to) = split_pair(argument)?;
-                let from = self.values.intern(from).ok()?;
-                match failed {
-                    // A missing key reads as null, so this error does not imply that the value was
-                    // different from the expected one.
-                    true if self.values.text(from) == "null"
-                        && failed_with(&[KEY_DOES_NOT_EXIST]) =>
-                    {
-                        return Some(None);
-                    }
-                    true if failed_with(&[KEY_DOES_NOT_EXIST, PRECONDITION_FAILED]) => {
-                        Access::FailedCas(from)
-                    }
-                    true => return Some(None),
-                    false => Access::Cas(from, self.values.intern(to).ok()?),
-                }
-            }
-            _ => return None,
+            "read" => self.parse_read(operation)?,
+            "write" if operation.outcome == Outcome::Fail => None,
+            "write" => Some(Access::Write(self.intern_value(argument)?)),
+            "cas" => self.parse_cas(operation, argument)?,
+            _ => return Err(Malformed),
         };
-        Some(Some((self.keys.intern(key).ok()?, access)))
+
+        let Some(access) = access else {
+            return Ok(None);
+        };
+        let key = self.keys.intern(key).map_err(|_| Malformed)?;
+        Ok(Some((key, access)))
+    }
+
+    fn parse_read(&mut self, read: &Operation) -> Result<Option<Access>, Malformed> {
+        let value = match (read.outcome, read.cause_kind()) {
+            (Outcome::Ok, _) => split_key(read.f, &read.output)?.1,
+            (Outcome::Fail, Some(CauseKind::KeyDoesNotExist)) => NULL,
+            _ => return Ok(None),
+        };
+        Ok(Some(Access::Read(self.intern_value(value)?)))
+    }
+
+    fn parse_cas(&mut self, cas: &Operation, argument: &str) -> Result<Option<Access>, Malformed> {
+        let (from, to) = split_pair(argument).ok_or(Malformed)?;
+        let expected = self.intern_value(from)?;
+        if cas.outcome != Outcome::Fail {
+            return Ok(Some(Access::Cas(expected, self.intern_value(to)?)));
+        }
+
+        let reveals_mismatch = match cas.cause_kind() {
+            Some(CauseKind::PreconditionFailed) => true,
+            // A missing key reads as null, so it differs only from the other values.
+            Some(CauseKind::KeyDoesNotExist) => self.values.text(expected) != NULL,
+            _ => false,
+        };
+        Ok(reveals_mismatch.then_some(Access::FailedCas(expected)))
+    }
+
+    fn intern_value(&mut self, json: &str) -> Result<ValueId, Malformed> {
+        self.values.intern(json).map_err(|_| Malformed)
     }
 }
 
@@ -188,34 +226,36 @@ fn invocation_position(operation: &Operation) -> Position {
 }
 
 /// Returns the position of the completion with index `rank` in [`History::completions`].
-fn completion_position(rank: Position) -> Position {
-    2 * rank + 3
+fn completion_position(rank: usize) -> Position {
+    2 * rank as Position + 3
 }
 
 /// Splits `[7,3]` or `[7,[3,4]]` into the key and the argument. In a history of a single register
 /// there is no key (`3` or `[3,4]`), and the result has [`NO_KEY`].
-fn split_key<'a>(f: &str, value: &'a Value) -> Option<(&'a str, &'a str)> {
+fn split_key<'a>(f: &str, value: &'a Value) -> Result<(&'a str, &'a str), Malformed> {
     let Value::Json(text) = value else {
-        return None;
+        return Err(Malformed);
     };
-    let pair = split_pair(text).filter(|(_, second)| f != "cas" || second.starts_with('['));
-    pair.or(Some((NO_KEY, text)))
+    match split_pair(text) {
+        // The argument of a cas is a pair itself.
+        Some((key, argument)) if f != "cas" || argument.starts_with('[') => Ok((key, argument)),
+        _ => Ok((NO_KEY, text)),
+    }
 }
 
 /// Splits a JSON array of two elements into the JSON text of each.
 fn split_pair(text: &str) -> Option<(&str, &str)> {
-    let contents = text
-        .strip_prefix('[')
-        .and_then(|text| text.strip_suffix(']'));
-    let at_comma = contents.and_then(|contents| contents.split_once(','));
-    if let Some((first, second)) = at_comma
-        && first.bytes().all(|byte| byte.is_ascii_digit())
+    // A first element that is an integer needs no JSON parser. If the array has more than two
+    // elements, `second` is invalid JSON and the caller fails to parse it.
+    if let Some(rest) = text.strip_prefix('[')
+        && let Some(contents) = rest.strip_suffix(']')
+        && let Some((first, second)) = contents.split_once(',')
         && !first.is_empty()
+        && first.bytes().all(|byte| byte.is_ascii_digit())
     {
-        // If the array has more elements, `second` is invalid JSON and the caller fails to parse
-        // it.
         return Some((first, second));
     }
+
     let (first, second): (&RawValue, &RawValue) = serde_json::from_str(text).ok()?;
     Some((first.get(), second.get()))
 }

@@ -15,11 +15,10 @@
 use std::collections::BTreeSet;
 
 use super::accesses::KeyAccess;
-use super::chains::INITIAL;
+use super::decide::check_register;
 use super::excerpt::Excerpt;
-use super::keys::check_register;
-use super::models::Access;
-use super::{Call, Position, SearchResult};
+use super::register::{Access, Call, INITIAL, Position};
+use super::search::SearchResult;
 use crate::history::History;
 
 /// The search steps for the history without the reads of one node.
@@ -29,91 +28,144 @@ const MAX_SUSPECTS: usize = 3;
 /// The maximum number of calls that are tested for staleness, which takes linear time for each.
 const MAX_EXAMINED: usize = 64;
 
-/// The operations on one key.
-pub(super) struct Key<'a> {
+/// The extent to which a history is linearizable. Further is greater.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Reach {
+    /// The history appears linearizable up to this position.
+    Until(Position),
+    /// The whole history is proved linearizable.
+    End,
+}
+
+/// The operations on a key that is not linearizable.
+pub(super) struct Blame<'a> {
     pub history: &'a History,
     /// All accesses of the key, in invocation order.
     pub all: &'a [KeyAccess],
     /// An upper bound on the values.
-    pub values: usize,
+    pub value_count: usize,
+    /// The accesses to reduce, which are not linearizable up to `prefix_end`.
+    pub entries: &'a [&'a KeyAccess],
+    /// The calls of `entries`.
+    pub calls: &'a [Call],
+    pub prefix_end: Position,
 }
 
-impl Key<'_> {
-    /// Reduces `calls`, which are the calls of `entries` and not linearizable up to `prefix_end`.
+impl Blame<'_> {
+    /// Reduces the calls to an excerpt.
     ///
     /// Also returns `true` if other nodes were suspects too, and the key's whole history is
     /// linearizable without the reads of the blamed node.
-    pub(super) fn excerpt(
-        &self,
-        entries: &[&KeyAccess],
-        calls: &[Call<Access>],
-        prefix_end: Position,
-    ) -> (Excerpt, bool) {
-        let first = Excerpt::new(calls, prefix_end, &|_| false);
-        let reader = |index: usize| self.reader(entries[index]);
-        let incumbent = reader(first.blamed);
-        let recent = first.required.iter().rev().take(MAX_EXAMINED);
-        let stale = recent.filter(|&&index| is_overwritten(calls, index));
-        let suspects: BTreeSet<usize> = stale.filter_map(|&index| reader(index)).collect();
-        let rivals = suspects.iter().filter(|&&node| Some(node) != incumbent);
-        let rivals = rivals.take(MAX_SUSPECTS);
-        let Some((reach, rival)) = rivals.map(|&node| (self.reach(node), node)).max() else {
+    pub(super) fn excerpt(&self) -> (Excerpt, bool) {
+        let first = Excerpt::new(self.calls, self.prefix_end, &|_| false);
+        let incumbent = self.reading_node(self.entries[first.blamed]);
+        let suspects = self.suspects(&first);
+
+        let best_rival = suspects
+            .iter()
+            .filter(|&&node| Some(node) != incumbent)
+            .take(MAX_SUSPECTS)
+            .map(|&node| (self.reach_without(node), node))
+            .max();
+        let Some((rival_reach, rival)) = best_rival else {
             return (first, false);
         };
-        let (own_reach, is_suspect) = match incumbent {
-            Some(node) => (self.reach(node), suspects.contains(&node)),
-            None => (prefix_end, true),
-        };
-        if (reach, true) <= (own_reach, is_suspect) {
-            return (first, own_reach == Position::MAX && reach < own_reach);
+
+        // The incumbent wins a tie, unless it is a node whose own reads do not look stale.
+        let reach = incumbent.map_or(Reach::Until(self.prefix_end), |node| {
+            self.reach_without(node)
+        });
+        let wins_tie = incumbent.is_none_or(|node| suspects.contains(&node));
+        if reach > rival_reach {
+            return (first, reach == Reach::End);
         }
-        let second = Excerpt::new(calls, prefix_end, &|index| reader(index) == Some(rival));
-        match reader(second.blamed) == Some(rival) {
-            true => (second, reach == Position::MAX),
-            false => (first, false),
+        if reach == rival_reach && wins_tie {
+            return (first, false);
         }
+
+        let second = Excerpt::new(self.calls, self.prefix_end, &|index| {
+            self.is_read_of(index, rival)
+        });
+        if self.is_read_of(second.blamed, rival) {
+            (second, rival_reach == Reach::End)
+        } else {
+            (first, false)
+        }
+    }
+
+    /// Returns the nodes that served an overwritten value in one of the required calls.
+    fn suspects(&self, excerpt: &Excerpt) -> BTreeSet<usize> {
+        excerpt
+            .required
+            .iter()
+            .rev()
+            .take(MAX_EXAMINED)
+            .filter(|&&index| is_overwritten(self.calls, index))
+            .filter_map(|&index| self.reading_node(self.entries[index]))
+            .collect()
     }
 
     /// Returns the node that served `entry`, if it is a read.
-    fn reader(&self, entry: &KeyAccess) -> Option<usize> {
-        let node = self.history.operations[entry.operation as usize].node;
-        matches!(entry.call.operation, Access::Read(_)).then_some(node)
+    fn reading_node(&self, entry: &KeyAccess) -> Option<usize> {
+        match entry.call.operation {
+            Access::Read(_) => Some(self.history.operations[entry.operation()].node),
+            _ => None,
+        }
     }
 
-    /// Returns the position up to which the history appears linearizable without the reads of
-    /// `node`. [`Position::MAX`] means that all of it is proved linearizable.
-    fn reach(&self, node: usize) -> Position {
-        let others = (self.all.iter()).filter(|entry| self.reader(entry) != Some(node));
-        let calls: Vec<_> = others.map(|entry| entry.call.clone()).collect();
-        match check_register(&calls, self.values, &mut { BUDGET }) {
-            SearchResult::Linearizable => Position::MAX,
-            SearchResult::NotLinearizable { prefix_end } => prefix_end,
-            SearchResult::Unknown { before } => before.min(Position::MAX - 1),
+    fn is_read_of(&self, index: usize, node: usize) -> bool {
+        self.reading_node(self.entries[index]) == Some(node)
+    }
+
+    /// Checks the key's whole history without the reads of `node`.
+    fn reach_without(&self, node: usize) -> Reach {
+        let calls: Vec<Call> = self
+            .all
+            .iter()
+            .filter(|entry| self.reading_node(entry) != Some(node))
+            .map(|entry| entry.call)
+            .collect();
+
+        let mut budget = BUDGET;
+        match check_register(&calls, self.value_count, &mut budget) {
+            SearchResult::Linearizable => Reach::End,
+            SearchResult::NotLinearizable { prefix_end } => Reach::Until(prefix_end),
+            SearchResult::Unknown { before } => Reach::Until(before),
         }
     }
 }
 
 /// Returns `true` if `reader` observed a value that the register had held, and that an acknowledged
 /// write replaced before `reader` began. Only an indeterminate write can have restored the value.
-pub(super) fn is_overwritten(calls: &[Call<Access>], reader: usize) -> bool {
-    let Some(observed) = calls[reader].operation.expected() else {
+pub(super) fn is_overwritten(calls: &[Call], reader: usize) -> bool {
+    let reader = &calls[reader];
+    let Some(observed) = reader.operation.expected() else {
         return false;
     };
-    let earlier = || (calls.iter()).filter(|call| call.end < Some(calls[reader].begin));
-    let replacements = earlier().filter(|call| {
-        call.end.is_some() && (call.operation.written()).is_some_and(|value| value != observed)
+
+    // The invocation of the last write of another value that completed before the reader began.
+    let last_replacement = calls
+        .iter()
+        .filter(|call| call.ends_before(reader.begin))
+        .filter(|call| {
+            call.operation
+                .written()
+                .is_some_and(|value| value != observed)
+        })
+        .map(|call| call.begin)
+        .max();
+    let Some(replaced) = last_replacement else {
+        return false;
+    };
+
+    let was_held = observed == INITIAL
+        || calls
+            .iter()
+            .any(|call| call.ends_before(replaced) && call.operation.result() == Some(observed));
+    let was_restored = calls.iter().any(|call| {
+        call.operation.provides(observed)
+            && call.end.is_some_and(|end| end >= replaced)
+            && call.begins_before_end_of(reader)
     });
-    let Some(replaced) = replacements.map(|call| call.begin).max() else {
-        return false;
-    };
-    let is_before = |call: &Call<Access>| call.end.is_some_and(|end| end < replaced);
-    let held = |call: &Call<Access>| is_before(call) && call.operation.result() == Some(observed);
-    let restored = |call: &Call<Access>| {
-        call.operation.written() == Some(observed)
-            && call.operation.expected() != Some(observed)
-            && call.end.is_some()
-            && !is_before(call)
-            && Some(call.begin) < calls[reader].end
-    };
-    (observed == INITIAL || calls.iter().any(held)) && !calls.iter().any(restored)
+    was_held && !was_restored
 }

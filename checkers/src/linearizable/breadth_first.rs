@@ -1,12 +1,12 @@
-//! A breadth-first search for a linearization, for any [`Model`].
+//! A breadth-first search for a linearization of a register.
 //!
 //! The search moves from completion to completion with all configurations that are possible there:
-//! the state, the open calls that have taken effect, and the indeterminate calls that were used.
+//! the value, the open calls that have taken effect, and the indeterminate calls that were used.
 //!
 //! ```text
-//!   write 1  |----------|             1st completion: {1 done, state 1}, {both done, state 1}
-//!   write 2     |-----------|         2nd completion: {both done, state 2}, {both done, state 1}
-//!   read 1                   |-----|  3rd completion: {all done, state 1}
+//!   write 1  |----------|             1st completion: {1 done, value 1}, {both done, value 1}
+//!   write 2     |-----------|         2nd completion: {both done, value 2}, {both done, value 1}
+//!   read 1                   |-----|  3rd completion: {all done, value 1}
 //! ```
 //!
 //! Calls are linearized just in time (Lowe, 2017), read-only calls as early as possible. A
@@ -14,59 +14,59 @@
 //! more indeterminate calls. Dominated configurations are dropped.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::hash::Hash;
 
 use rustc_hash::FxHashMap;
 
+use super::register::{Access, Call, Position, Value};
 use super::search::{Search, SearchResult};
 use super::slots::{Event, Slots, events};
-use super::{Call, Model, Position};
 
 /// The approximate maximum size of the configurations in bytes, without their index.
 const MEMORY: usize = 16 << 20;
 
 /// Starts a search. Returns `None` if more than 4,096 calls are open at once.
-pub(super) fn start<'a, M: Model>(
-    model: &'a M,
-    calls: &'a [Call<M::Operation>],
-) -> Option<Box<dyn Search + 'a>> {
+pub(super) fn start(initial: Value, calls: &[Call]) -> Option<Box<dyn Search + '_>> {
     let (events, slots) = events(calls);
     // Most of the time is spent on sets of slots, and most histories need few slots.
-    Some(match slots {
-        0..=64 => Box::new(BreadthFirst::<M, 1>::new(model, calls, events)),
-        65..=512 => Box::new(BreadthFirst::<M, 8>::new(model, calls, events)),
-        513..=4096 => Box::new(BreadthFirst::<M, 64>::new(model, calls, events)),
-        _ => return None,
-    })
+    match slots {
+        0..=64 => Some(Box::new(BreadthFirst::<1>::new(initial, calls, events))),
+        65..=512 => Some(Box::new(BreadthFirst::<8>::new(initial, calls, events))),
+        513..=4096 => Some(Box::new(BreadthFirst::<64>::new(initial, calls, events))),
+        _ => None,
+    }
 }
 
-#[derive(Clone)]
-struct Configuration<S, const W: usize> {
-    state: S,
+#[derive(Clone, Copy)]
+struct Configuration<const W: usize> {
+    value: Value,
     /// The open calls that have yet to take effect, and the indeterminate calls that were used.
     marked: Slots<W>,
 }
 
-/// Configurations of which none dominates another.
-struct Front<S, const W: usize> {
-    /// `None` marks a configuration that was dominated after its insertion.
-    all: Vec<Option<Configuration<S, W>>>,
-    /// Indices into `all` by state and outstanding updates. Empty while `all` is short.
-    index: FxHashMap<(S, Slots<W>), Vec<u32>>,
+impl<const W: usize> Configuration<W> {
+    /// Returns the value and the outstanding `updates`. A configuration can dominate only those
+    /// with the same key, and does so if its marks are a subset of theirs.
+    fn key(&self, updates: &Slots<W>) -> (Value, Slots<W>) {
+        (self.value, self.marked.intersection(updates))
+    }
 }
 
-impl<S: Clone + Ord + Hash, const W: usize> Front<S, W> {
-    const UNINDEXED: usize = 24;
-    /// The costs in steps of comparing two configurations, and of using the index.
-    const COMPARISON: u64 = 1 + W as u64 / 8;
-    const LOOKUP: u64 = 24 + W as u64;
+/// Configurations of which none dominates another.
+#[derive(Default)]
+struct Front<const W: usize> {
+    /// `None` marks a configuration that was dominated after its insertion.
+    all: Vec<Option<Configuration<W>>>,
+    /// Indices into `all` by key. Empty while `all` is short.
+    index: FxHashMap<(Value, Slots<W>), Vec<u32>>,
+}
 
-    fn new() -> Self {
-        Front {
-            all: Vec::new(),
-            index: FxHashMap::default(),
-        }
-    }
+impl<const W: usize> Front<W> {
+    /// The length up to which a scan is faster than the index.
+    const UNINDEXED: usize = 24;
+    /// The cost in steps of comparing two configurations.
+    const COMPARISON: u64 = 1 + W as u64 / 8;
+    /// The cost in steps of using the index.
+    const LOOKUP: u64 = 24 + W as u64;
 
     fn clear(&mut self) {
         self.all.clear();
@@ -75,123 +75,150 @@ impl<S: Clone + Ord + Hash, const W: usize> Front<S, W> {
     }
 
     /// Adds `new` unless it is dominated, and removes the configurations that it dominates.
-    fn add(&mut self, new: Configuration<S, W>, updates: &Slots<W>, steps: &mut u64) {
-        let key = new.marked.intersection(updates);
+    fn add(&mut self, new: Configuration<W>, updates: &Slots<W>, steps: &mut u64) {
         if self.all.len() < Self::UNINDEXED {
-            *steps += Self::COMPARISON * (1 + self.all.len() as u64 / 2);
-            for entry in &mut self.all {
-                let Some(old) = entry else { continue };
-                if old.state == new.state && old.marked.intersection(updates) == key {
-                    if old.marked.is_subset(&new.marked) {
-                        return;
-                    }
-                    if new.marked.is_subset(&old.marked) {
-                        *entry = None;
-                    }
-                }
-            }
-            self.all.push(Some(new));
+            self.add_by_scan(new, updates, steps);
             return;
         }
+
         if self.index.is_empty() {
-            *steps += Self::LOOKUP * self.all.len() as u64;
-            for (index, old) in (0..).zip(&self.all) {
-                if let Some(old) = old {
-                    let key = (old.state.clone(), old.marked.intersection(updates));
-                    self.index.entry(key).or_default().push(index);
-                }
+            self.build_index(updates, steps);
+        }
+        self.add_by_index(new, updates, steps);
+    }
+
+    fn add_by_scan(&mut self, new: Configuration<W>, updates: &Slots<W>, steps: &mut u64) {
+        *steps += Self::COMPARISON * (1 + self.all.len() as u64 / 2);
+
+        let outstanding = new.marked.intersection(updates);
+        for entry in &mut self.all {
+            let Some(old) = entry else { continue };
+            if old.value != new.value || old.marked.intersection(updates) != outstanding {
+                continue;
+            }
+
+            if old.marked.is_subset(&new.marked) {
+                return;
+            }
+            if new.marked.is_subset(&old.marked) {
+                *entry = None;
             }
         }
+        self.all.push(Some(new));
+    }
+
+    fn build_index(&mut self, updates: &Slots<W>, steps: &mut u64) {
+        *steps += Self::LOOKUP * self.all.len() as u64;
+        for (index, entry) in (0..).zip(&self.all) {
+            if let Some(configuration) = entry {
+                self.index
+                    .entry(configuration.key(updates))
+                    .or_default()
+                    .push(index);
+            }
+        }
+    }
+
+    fn add_by_index(&mut self, new: Configuration<W>, updates: &Slots<W>, steps: &mut u64) {
         *steps += Self::LOOKUP;
-        let comparable = self.index.entry((new.state.clone(), key)).or_default();
-        for &old in &*comparable {
+        let comparable = self.index.entry(new.key(updates)).or_default();
+
+        for &index in &*comparable {
             *steps += Self::COMPARISON;
-            let old = self.all[old as usize].as_ref().expect("indexed");
+            let old = self.all[index as usize]
+                .as_ref()
+                .expect("dominated entries are not indexed");
             if old.marked.is_subset(&new.marked) {
                 return;
             }
         }
+
         *steps += Self::COMPARISON * comparable.len() as u64;
-        comparable.retain(|&old| {
-            let dominated = self.all[old as usize].take_if(|old| new.marked.is_subset(&old.marked));
+        comparable.retain(|&index| {
+            let dominated =
+                self.all[index as usize].take_if(|old| new.marked.is_subset(&old.marked));
             dominated.is_none()
         });
+
         comparable.push(self.all.len() as u32);
         self.all.push(Some(new));
     }
 }
 
-struct BreadthFirst<'a, M: Model, const W: usize> {
-    model: &'a M,
-    calls: &'a [Call<M::Operation>],
+/// The configurations at the completion of a call, the *target*.
+#[derive(Default)]
+struct Fronts<const W: usize> {
+    /// The configurations in which the target has not taken effect yet.
+    waiting: Front<W>,
+    /// The configurations in which the target has taken effect.
+    done: Front<W>,
+}
+
+impl<const W: usize> Fronts<W> {
+    /// Returns the front in which `configuration` belongs.
+    fn select(&mut self, configuration: &Configuration<W>, target: u32) -> &mut Front<W> {
+        if configuration.marked.contains(target) {
+            &mut self.waiting
+        } else {
+            &mut self.done
+        }
+    }
+
+    fn size_in_bytes(&self) -> usize {
+        (self.waiting.all.len() + self.done.all.len()) * size_of::<Option<Configuration<W>>>()
+    }
+}
+
+struct BreadthFirst<'a, const W: usize> {
+    calls: &'a [Call],
     events: Vec<Event>,
     /// The index of the current event.
     event: usize,
     /// The configurations before the current event that are not in a front yet.
-    frontier: VecDeque<Configuration<M::State, W>>,
-    /// The configurations in which the call that completes has not, and has, taken effect.
-    waiting: Front<M::State, W>,
-    done: Front<M::State, W>,
-    /// The number of configurations in `waiting` that were expanded. `None` between completions.
+    frontier: VecDeque<Configuration<W>>,
+    fronts: Fronts<W>,
+    /// The number of waiting configurations that were expanded. `None` between completions.
     expanded: Option<usize>,
     /// The call in each slot.
     open: Vec<u32>,
-    /// The open calls that complete and may change the state.
+    /// The open calls that complete and may change the value.
     updates: Slots<W>,
     /// The open calls that complete and are read-only.
     reads: Slots<W>,
     /// The slots of indeterminate calls. Equal calls are used in invocation order.
-    indeterminate: BTreeMap<&'a M::Operation, Vec<u32>>,
+    indeterminate: BTreeMap<Access, Vec<u32>>,
 }
 
-impl<M: Model, const W: usize> Search for BreadthFirst<'_, M, W> {
+impl<const W: usize> Search for BreadthFirst<'_, W> {
     fn advance(&mut self, steps: &mut u64) -> Option<SearchResult> {
-        let Some(event) = self.events.get(self.event) else {
+        let Some(&event) = self.events.get(self.event) else {
             return Some(SearchResult::Linearizable);
         };
-        let (call, slot, position) = (event.call, event.slot, event.position);
         *steps += 1;
+
         let Some(expanded) = self.expanded else {
             *steps += self.frontier.len() as u64;
-            if event.is_invocation {
-                self.invoke(call, slot);
-            } else if self
-                .frontier
-                .iter()
-                .any(|configuration| configuration.marked.contains(slot))
-            {
-                self.expanded = Some(0);
-            } else {
-                self.complete(slot);
-            }
+            self.begin_event(event);
             return None;
         };
-        let count = self.waiting.all.len() + self.done.all.len();
-        if count * size_of::<Option<Configuration<M::State, W>>>() > MEMORY {
-            return Some(SearchResult::Unknown { before: position });
+        if self.fronts.size_in_bytes() > MEMORY {
+            return Some(SearchResult::Unknown {
+                before: event.position,
+            });
         }
+
+        // Sort the frontier into the fronts, expand each waiting configuration, and then continue
+        // with those in which the target has taken effect.
         if let Some(configuration) = self.frontier.pop_front() {
-            let front = match configuration.marked.contains(slot) {
-                true => &mut self.waiting,
-                false => &mut self.done,
-            };
+            let front = self.fronts.select(&configuration, event.slot);
             front.add(configuration, &self.updates, steps);
-        } else if let Some(configuration) = self.waiting.all.get(expanded) {
+        } else if let Some(&entry) = self.fronts.waiting.all.get(expanded) {
             self.expanded = Some(expanded + 1);
-            if let Some(configuration) = configuration.clone() {
-                self.expand(&configuration, slot, steps);
+            if let Some(configuration) = entry {
+                self.expand(&configuration, event.slot, steps);
             }
         } else {
-            self.frontier.extend(self.done.all.drain(..).flatten());
-            if self.frontier.is_empty() {
-                return Some(SearchResult::NotLinearizable {
-                    prefix_end: position,
-                });
-            }
-            self.waiting.clear();
-            self.done.clear();
-            self.expanded = None;
-            self.complete(slot);
+            return self.finish_completion(event);
         }
         None
     }
@@ -202,20 +229,17 @@ impl<M: Model, const W: usize> Search for BreadthFirst<'_, M, W> {
     }
 }
 
-impl<'a, M: Model, const W: usize> BreadthFirst<'a, M, W> {
-    fn new(model: &'a M, calls: &'a [Call<M::Operation>], events: Vec<Event>) -> Self {
-        let initial = Configuration {
-            state: model.init(),
-            marked: Slots::EMPTY,
-        };
+impl<'a, const W: usize> BreadthFirst<'a, W> {
+    fn new(initial: Value, calls: &'a [Call], events: Vec<Event>) -> Self {
         BreadthFirst {
-            model,
             calls,
             events,
             event: 0,
-            frontier: VecDeque::from([initial]),
-            waiting: Front::new(),
-            done: Front::new(),
+            frontier: VecDeque::from([Configuration {
+                value: initial,
+                marked: Slots::EMPTY,
+            }]),
+            fronts: Fronts::default(),
             expanded: None,
             open: vec![0; 64 * W],
             updates: Slots::EMPTY,
@@ -224,19 +248,58 @@ impl<'a, M: Model, const W: usize> BreadthFirst<'a, M, W> {
         }
     }
 
+    /// Processes `event`, or starts an expansion if it completes a call that some configuration has
+    /// not linearized.
+    fn begin_event(&mut self, event: Event) {
+        if event.is_invocation {
+            self.invoke(event.call, event.slot);
+        } else if self
+            .frontier
+            .iter()
+            .any(|configuration| configuration.marked.contains(event.slot))
+        {
+            self.expanded = Some(0);
+        } else {
+            self.complete(event.slot);
+        }
+    }
+
+    /// Ends an expansion. The history is not linearizable if no configuration has survived it.
+    fn finish_completion(&mut self, event: Event) -> Option<SearchResult> {
+        self.frontier
+            .extend(self.fronts.done.all.drain(..).flatten());
+        if self.frontier.is_empty() {
+            return Some(SearchResult::NotLinearizable {
+                prefix_end: event.position,
+            });
+        }
+
+        self.fronts.waiting.clear();
+        self.fronts.done.clear();
+        self.expanded = None;
+        self.complete(event.slot);
+        None
+    }
+
     fn invoke(&mut self, call: u32, slot: u32) {
         self.event += 1;
         self.open[slot as usize] = call;
-        let Call { operation, end, .. } = &self.calls[call as usize];
-        let read_only = self.model.is_read_only(operation);
-        match (end, read_only) {
-            (None, true) => return,
-            (None, false) => return self.indeterminate.entry(operation).or_default().push(slot),
-            (Some(_), true) => self.reads.insert(slot),
-            (Some(_), false) => self.updates.insert(slot),
+        let Call { operation, end, .. } = self.calls[call as usize];
+
+        if end.is_none() {
+            if !operation.is_read_only() {
+                self.indeterminate.entry(operation).or_default().push(slot);
+            }
+            return;
+        }
+
+        if operation.is_read_only() {
+            self.reads.insert(slot);
+        } else {
+            self.updates.insert(slot);
         }
         for configuration in &mut self.frontier {
-            if !read_only || self.model.step(&configuration.state, operation).is_none() {
+            if !operation.observes(configuration.value) {
                 configuration.marked.insert(slot);
             }
         }
@@ -249,39 +312,65 @@ impl<'a, M: Model, const W: usize> BreadthFirst<'a, M, W> {
     }
 
     /// Adds the successors of `from` to the fronts. The call in slot `target` is completing.
-    fn expand(&mut self, from: &Configuration<M::State, W>, target: u32, steps: &mut u64) {
-        let operation = |slot: u32| &self.calls[self.open[slot as usize] as usize].operation;
-        let mut scanned = W as u64;
-        let unused = self.indeterminate.values().filter_map(|slots| {
-            let mut slots = slots.iter().copied().inspect(|_| scanned += 1);
-            slots.find(|&slot| !from.marked.contains(slot))
-        });
-        for slot in from.marked.intersection(&self.updates).iter().chain(unused) {
-            *steps += 1;
-            let Some(state) = self.model.step(&from.state, operation(slot)) else {
-                continue;
-            };
-            let mut marked = from.marked;
-            if marked.contains(slot) {
-                marked.remove(slot);
-            } else if state == from.state {
-                continue;
-            } else {
-                marked.insert(slot);
+    fn expand(&mut self, from: &Configuration<W>, target: u32, steps: &mut u64) {
+        *steps += W as u64;
+        for slot in from.marked.intersection(&self.updates).iter() {
+            if let Some(next) = self.successor(from, slot, steps) {
+                self.fronts
+                    .select(&next, target)
+                    .add(next, &self.updates, steps);
             }
-            *steps += W as u64;
-            for read in marked.intersection(&self.reads).iter() {
-                *steps += 1;
-                if self.model.step(&state, operation(read)).is_some() {
-                    marked.remove(read);
-                }
-            }
-            let front = match marked.contains(target) {
-                true => &mut self.waiting,
-                false => &mut self.done,
-            };
-            front.add(Configuration { state, marked }, &self.updates, steps);
         }
-        *steps += scanned;
+
+        for equal_calls in self.indeterminate.values() {
+            let first_unused = equal_calls
+                .iter()
+                .position(|&slot| !from.marked.contains(slot));
+            *steps += first_unused.map_or(equal_calls.len(), |index| index + 1) as u64;
+
+            if let Some(index) = first_unused
+                && let Some(next) = self.successor(from, equal_calls[index], steps)
+            {
+                self.fronts
+                    .select(&next, target)
+                    .add(next, &self.updates, steps);
+            }
+        }
+    }
+
+    /// Linearizes the write or cas in `slot`, and then the reads that observe its value. Returns
+    /// `None` if that is impossible or pointless.
+    #[inline]
+    fn successor(
+        &self,
+        from: &Configuration<W>,
+        slot: u32,
+        steps: &mut u64,
+    ) -> Option<Configuration<W>> {
+        *steps += 1;
+        let value = self.operation(slot).apply(from.value)?;
+
+        let mut marked = from.marked;
+        if marked.contains(slot) {
+            marked.remove(slot);
+        } else if value == from.value {
+            // This would use up an indeterminate call without changing anything.
+            return None;
+        } else {
+            marked.insert(slot);
+        }
+
+        *steps += W as u64;
+        for read in marked.intersection(&self.reads).iter() {
+            *steps += 1;
+            if self.operation(read).observes(value) {
+                marked.remove(read);
+            }
+        }
+        Some(Configuration { value, marked })
+    }
+
+    fn operation(&self, slot: u32) -> Access {
+        self.calls[self.open[slot as usize] as usize].operation
     }
 }

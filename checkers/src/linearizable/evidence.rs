@@ -6,185 +6,98 @@ use itertools::Itertools as _;
 use swelkie_protocol::text::{alternatives, counted, short};
 use swelkie_protocol::units::timestamp;
 
-use super::accesses::{Accesses, KEY_DOES_NOT_EXIST, KeyAccess, NO_KEY};
-use super::blame::Key;
-use super::chains::{INITIAL, is_sequentially_consistent};
-use super::failed::{self, FailedSource};
-use super::keys::{Rejections, Violation};
-use super::models::{Access, Value};
-use super::{Call, Position, session_guarantees, timeline};
+use super::accesses::{Accesses, KeyAccess};
+use super::chains::is_sequentially_consistent;
+use super::excerpt::Excerpt;
+use super::failed::FailedSource;
+use super::register::{Access, Call, INITIAL, Position, Value};
+use super::violation::{Reduction, Rejections, Violation};
+use super::{session_guarantees, timeline};
 use crate::counterexample::Counterexample;
 use crate::history::{History, Operation};
-use crate::value_table::ValueId;
+use crate::kinds::{AnomalyKind, CauseKind};
 use crate::verdict::Anomaly;
-
-/// The anomaly kind for a history that no order of its operations explains.
-pub(super) const NOT_LINEARIZABLE: &str = "not-linearizable";
-/// The anomaly kind for a history that is linearizable only without its rejected operations.
-const WRONGLY_REJECTED: &str = "wrongly-rejected";
 
 /// The maximum number of possible values that a message lists.
 const MAX_LISTED_VALUES: usize = 4;
-/// The maximum number of operations in a diagram, and the width of one event in columns.
+/// The maximum number of operations in a diagram.
 const MAX_DRAWN_OPERATIONS: usize = 16;
+/// The width of one event in a diagram, in columns.
 const EVENT_WIDTH: usize = 3;
 
 /// Returns the anomaly for a violation. Its operations are a counterexample on their own, and the
 /// first one is the operation that the text blames.
 pub(super) fn violation(history: &History, accesses: &Accesses, violation: &Violation) -> Anomaly {
+    let reduction = Reduction::new(history, accesses, violation);
     let explainer = Explainer {
         history,
         accesses,
-        entries: key_entries(accesses, violation.key),
+        entries: violation.entries,
     };
-    let relevant = |entry: &&KeyAccess| {
-        let ignored = entry.rejected && violation.rejections == Rejections::Irrelevant;
-        entry.call.begin < violation.prefix_end && !ignored
+    let text = explainer.explain(&reduction, violation.rejections);
+
+    let kind = match violation.rejections {
+        Rejections::Essential => AnomalyKind::WronglyRejected,
+        Rejections::Irrelevant | Rejections::Undecided => AnomalyKind::NotLinearizable,
     };
-    let entries: Vec<&KeyAccess> = explainer.entries.iter().filter(relevant).collect();
-    let calls: Vec<_> = entries.iter().map(|entry| entry.call.clone()).collect();
-    let key = Key {
-        history,
-        all: explainer.entries,
-        values: accesses.values.len(),
-    };
-    let (excerpt, only_node) = key.excerpt(&entries, &calls, violation.prefix_end);
-    let shown: Vec<&KeyAccess> = excerpt.calls.iter().map(|&index| entries[index]).collect();
-    let failing = entries[excerpt.blamed];
-    let mut text = explainer.describe(failing);
-    if excerpt.possible.is_empty() {
-        text.push_str(", but no linearization allows this");
-    } else {
-        let listed = excerpt.possible.iter().take(MAX_LISTED_VALUES);
-        let listed: Vec<String> = listed.map(|&value| explainer.value(value)).collect();
-        let listed = alternatives(listed.iter().map(String::as_str), "");
-        let _ = write!(text, ", but the value at that point could only be {listed}");
-        if excerpt.possible.len() > MAX_LISTED_VALUES {
-            let _ = write!(
-                text,
-                ", or one of {} more",
-                excerpt.possible.len() - MAX_LISTED_VALUES
-            );
-        }
-    }
-    text.push_str(", given the operations below and ");
-    if excerpt.any_initial_value {
-        text.push_str("any initial value");
-    } else {
-        let _ = write!(text, "the initial value {}", explainer.value(INITIAL));
-    }
-    let failed_source = failed::find_source(
-        history,
-        accesses,
-        failing,
-        &calls,
-        excerpt.blamed,
-        violation.prefix_end,
-    );
-    if let Some(source) = &failed_source {
-        text.push_str(&explainer.describe_failed_source(source));
-    } else if let Some(expected) = failing.call.operation.expected()
-        && expected != INITIAL
-        && !explainer.has_writer(expected, failing)
-    {
-        let _ = write!(
-            text,
-            "; no other operation had written {}",
-            explainer.value(expected)
-        );
-    }
-    if only_node {
-        let node = &history.nodes[explainer.operation(failing).node].name;
-        let _ = write!(
-            text,
-            ". Without the reads of {node}, the key's history is linearizable"
-        );
-    }
-    let caused_by_rejection = violation.rejections == Rejections::Essential;
-    if caused_by_rejection {
-        text.push_str(
-            ". Maelstrom would accept the history of this key: it does not check rejected operations",
-        );
-    } else if let Some(guarantees) = explainer.weaker_guarantees() {
-        text.push_str(". ");
-        text.push_str(&guarantees);
-    }
-    let hidden = shown.len().saturating_sub(MAX_DRAWN_OPERATIONS);
-    if hidden > 0 {
-        let hidden = counted(hidden as u64, "earlier operation", "earlier operations");
-        let _ = write!(text, "\n  ({hidden} not shown; see the JSON results)");
-    }
-    text.push_str(&explainer.draw(&shown[hidden..], failing, failed_source.as_ref()));
-    let blamed = failing.operation as usize;
-    let others = shown
+
+    let blamed = reduction.blamed();
+    let shown = reduction
+        .excerpt
+        .calls
         .iter()
-        .map(|entry| entry.operation as usize)
-        .chain(failed_source.iter().map(|source| source.write.operation));
-    let operation = explainer.operation(failing);
-    let register = timeline::build(
-        history,
-        accesses,
-        &entries,
-        &calls,
-        &excerpt,
-        only_node,
-        failed_source.as_ref(),
-    );
-    Anomaly::new(
-        if caused_by_rejection {
-            WRONGLY_REJECTED
-        } else {
-            NOT_LINEARIZABLE
-        },
-        text,
-    )
-    .with_value(accesses.keys.text(violation.key))
-    .with_counterexample(Counterexample::Register(register))
-    .with_node(history, operation.node)
-    .with_time(operation.completed.unwrap_or(operation.invoked))
-    .with_operations(std::iter::once(blamed).chain(others).unique())
+        .map(|&index| reduction.entries[index].operation());
+    let failed_write = reduction
+        .failed_source
+        .as_ref()
+        .map(|source| source.write.operation);
+    let operations = std::iter::once(blamed.operation())
+        .chain(shown)
+        .chain(failed_write)
+        .unique();
+
+    let register = timeline::build(history, accesses, &reduction);
+    let operation = explainer.operation(blamed);
+    Anomaly::new(kind, text)
+        .with_value(accesses.keys.text(blamed.key))
+        .with_counterexample(Counterexample::Register(register))
+        .with_node(history, operation.node)
+        .with_time(operation.end_time())
+        .with_operations(operations)
 }
 
-/// Returns the anomaly for a key whose search ran out of budget at position `before`.
+/// Returns the anomaly for the key of `entries`, whose search ran out of budget at position
+/// `before`.
 pub(super) fn undecided(
     history: &History,
     accesses: &Accesses,
-    key: ValueId,
+    entries: &[KeyAccess],
     before: Position,
 ) -> Anomaly {
-    let entries = key_entries(accesses, key);
-    let linearized =
-        (entries.iter()).filter(|entry| entry.call.end.is_some_and(|end| end < before));
-    let linearized = linearized.count() as u64;
-    let last = entries.iter().find(|entry| entry.call.end == Some(before));
-    let time = last.and_then(|entry| history.operations[entry.operation as usize].completed);
-    let name = accesses.keys.text(key);
+    let key = accesses.keys.text(entries[0].key);
+    let linearized = entries
+        .iter()
+        .filter(|entry| entry.call.ends_before(before))
+        .count();
     let text = format!(
-        "key {}: too many concurrent operations to search all orders; linearized {} of {}",
-        short(name),
-        linearized,
+        "key {}: too many concurrent operations to search all orders; linearized {linearized} of {}",
+        short(key),
         counted(entries.len() as u64, "operation", "operations"),
     );
-    let anomaly = Anomaly::new("undecided", text).with_value(name);
-    match time {
-        Some(time) => anomaly.with_time(time),
-        None => anomaly,
+
+    let stuck_at = entries.iter().find(|entry| entry.call.end == Some(before));
+    Anomaly {
+        time: stuck_at.and_then(|entry| history.operations[entry.operation()].completed),
+        ..Anomaly::new(AnomalyKind::Undecided, text).with_value(key)
     }
 }
 
-fn key_entries(accesses: &Accesses, key: ValueId) -> &[KeyAccess] {
-    let entries = &accesses.entries;
-    let begin = entries.partition_point(|entry| entry.key < key);
-    let end = entries.partition_point(|entry| entry.key <= key);
-    &entries[begin..end]
-}
-
 /// One operation in the diagram.
-struct Row<'a> {
+struct Row {
     /// The index in [`History::operations`].
     operation: usize,
     label: String,
-    call: &'a Call<Access>,
+    call: Call,
 }
 
 struct Explainer<'a> {
@@ -196,11 +109,164 @@ struct Explainer<'a> {
 
 impl<'a> Explainer<'a> {
     fn operation(&self, entry: &KeyAccess) -> &'a Operation {
-        &self.history.operations[entry.operation as usize]
+        &self.history.operations[entry.operation()]
     }
 
     fn value(&self, value: Value) -> String {
         short(self.accesses.values.text(value))
+    }
+
+    /// Returns the text of the anomaly: a few sentences, followed by a diagram.
+    fn explain(&self, reduction: &Reduction, rejections: Rejections) -> String {
+        let blamed = reduction.blamed();
+        let mut text = format!(
+            "{}, but {}",
+            self.describe(blamed),
+            self.contradiction(&reduction.excerpt)
+        );
+
+        if let Some(source) = &reduction.failed_source {
+            text += &self.describe_failed_source(source);
+        } else if let Some(expected) = blamed.call.operation.expected()
+            && expected != INITIAL
+            && !self.has_writer(expected, blamed)
+        {
+            let _ = write!(
+                text,
+                "; no other operation had written {}",
+                self.value(expected)
+            );
+        }
+
+        if reduction.only_node {
+            let node = &self.history.nodes[self.operation(blamed).node].name;
+            let _ = write!(
+                text,
+                ". Without the reads of {node}, the key's history is linearizable"
+            );
+        }
+
+        if rejections == Rejections::Essential {
+            text += ". Maelstrom would accept the history of this key: it does not check rejected \
+                     operations";
+        } else if let Some(guarantees) = self.weaker_guarantees() {
+            let _ = write!(text, ". {guarantees}");
+        }
+
+        text + &self.diagram(reduction)
+    }
+
+    /// Describes what an operation did or returned, and when.
+    fn describe(&self, entry: &KeyAccess) -> String {
+        let operation = self.operation(entry);
+        let node = &self.history.nodes[operation.node].name;
+        let action = self.describe_action(entry);
+        if self.history.untimed {
+            return format!("{node} {action} (operation {})", entry.operation());
+        }
+
+        format!(
+            "{node} {action} (invoked at {}, completed at {})",
+            timestamp(operation.invoked),
+            timestamp(operation.end_time()),
+        )
+    }
+
+    fn describe_action(&self, entry: &KeyAccess) -> String {
+        let key = match self.accesses.key_name(entry.key) {
+            Some(key) => format!("key {}", short(key)),
+            None => "the register".to_owned(),
+        };
+        let is_missing_key =
+            self.operation(entry).cause_kind() == Some(&CauseKind::KeyDoesNotExist);
+
+        match entry.call.operation {
+            Access::Read(_) if entry.rejected => format!("reported that {key} does not exist"),
+            Access::Read(value) => format!("returned {} for a read of {key}", self.value(value)),
+            Access::Write(value) => format!("wrote {} to {key}", self.value(value)),
+            Access::Cas(from, to) => {
+                format!("set {key} from {} to {}", self.value(from), self.value(to))
+            }
+            Access::FailedCas(from) if is_missing_key => {
+                let from = self.value(from);
+                format!("rejected a cas from {from} because {key} does not exist")
+            }
+            Access::FailedCas(from) => {
+                let from = self.value(from);
+                format!("rejected a cas of {key} because the value was not {from}")
+            }
+        }
+    }
+
+    /// Describes what the other operations allow the blamed one to observe.
+    fn contradiction(&self, excerpt: &Excerpt) -> String {
+        let allowed = if excerpt.possible.is_empty() {
+            "no linearization allows this".to_owned()
+        } else {
+            format!(
+                "the value at that point could only be {}",
+                self.list_values(&excerpt.possible)
+            )
+        };
+
+        let initial = if excerpt.any_initial_value {
+            "any initial value".to_owned()
+        } else {
+            format!("the initial value {}", self.value(INITIAL))
+        };
+        format!("{allowed}, given the operations below and {initial}")
+    }
+
+    fn list_values(&self, values: &[Value]) -> String {
+        let texts: Vec<String> = values
+            .iter()
+            .take(MAX_LISTED_VALUES)
+            .map(|&value| self.value(value))
+            .collect();
+        let listed = alternatives(texts.iter().map(String::as_str), "");
+        match values.len() - texts.len() {
+            0 => listed,
+            more => format!("{listed}, or one of {more} more"),
+        }
+    }
+
+    /// Returns `true` if another operation that writes `value` was invoked before `reader`
+    /// completed.
+    fn has_writer(&self, value: Value, reader: &KeyAccess) -> bool {
+        self.entries.iter().any(|entry| {
+            entry.call.operation.written() == Some(value)
+                && entry.call.begins_before_end_of(&reader.call)
+                && entry.operation() != reader.operation()
+        })
+    }
+
+    /// Describes how a failed write accounts for the blamed operation, to continue a sentence.
+    fn describe_failed_source(&self, source: &FailedSource) -> String {
+        let access = source.write.call.operation;
+        let value = self.value(access.written().expect("a failed write has a new value"));
+        let operation = &self.history.operations[source.write.operation];
+        let write = format!(
+            "c{}'s {}{}",
+            operation.client,
+            self.label(access),
+            self.history.when("at", operation.invoked)
+        );
+        let error = match operation.cause_kind().map(CauseKind::as_str) {
+            None | Some("") => String::new(),
+            Some(kind) => format!(" with {}", short(kind)),
+        };
+
+        if source.is_only_source {
+            format!(
+                "; only an operation that failed had tried to write {value}: {write} failed{error}, \
+                 and a failed operation must never take effect"
+            )
+        } else {
+            format!(
+                ". The history up to here would be linearizable if {write} had succeeded, but it \
+                 failed{error}"
+            )
+        }
     }
 
     /// Describes which weaker guarantees hold. Returns `None` if the values are not unique.
@@ -212,7 +278,7 @@ impl<'a> Explainer<'a> {
             .iter()
             .filter(|entry| !entry.rejected)
             .collect();
-        let calls: Vec<_> = accepted.iter().map(|entry| entry.call.clone()).collect();
+        let calls: Vec<Call> = accepted.iter().map(|entry| entry.call).collect();
         let processes: Vec<u64> = accepted
             .iter()
             .map(|entry| self.operation(entry).process)
@@ -231,65 +297,63 @@ impl<'a> Explainer<'a> {
 
         let mut description = "The history is not sequentially consistent either".to_owned();
         let violations = session_guarantees::find_violations(&calls, &processes);
-        for (regression, first, second, guarantee) in [
-            (
-                violations.monotonic_reads,
-                "read",
-                "then",
-                "monotonic reads",
-            ),
-            (
-                violations.read_your_writes,
-                "wrote",
-                "then read",
-                "read-your-writes",
-            ),
-        ] {
-            if let Some(regression) = regression {
-                let _ = write!(
-                    description,
-                    "; c{} {first} {} and {second} the older value {} (violates {guarantee})",
-                    self.operation(accepted[regression.read]).client,
-                    self.value(regression.newer),
-                    self.value(regression.older),
-                );
-            }
+        if let Some(regression) = violations.monotonic_reads {
+            let _ = write!(
+                description,
+                "; c{} read {} and then the older value {} (violates monotonic reads)",
+                self.operation(accepted[regression.read]).client,
+                self.value(regression.newer),
+                self.value(regression.older),
+            );
+        }
+        if let Some(regression) = violations.read_your_writes {
+            let _ = write!(
+                description,
+                "; c{} wrote {} and then read the older value {} (violates read-your-writes)",
+                self.operation(accepted[regression.read]).client,
+                self.value(regression.newer),
+                self.value(regression.older),
+            );
         }
         Some(description)
     }
 
-    /// Describes how a failed write accounts for the blamed operation, to continue a sentence.
-    fn describe_failed_source(&self, source: &FailedSource) -> String {
-        let access = source.write.call.operation;
-        let value = self.value(access.written().expect("a failed write has a new value"));
-        let operation = &self.history.operations[source.write.operation];
-        let write = format!(
-            "c{}'s {}{}",
-            operation.client,
-            self.label(access),
-            self.history.when("at", operation.invoked)
-        );
-        let error = match &operation.cause {
-            Some(cause) if !cause.kind.is_empty() => {
-                format!(" with {}", short(cause.kind.as_str()))
-            }
-            _ => String::new(),
-        };
+    /// Draws the last operations of the excerpt, each on a new line.
+    fn diagram(&self, reduction: &Reduction) -> String {
+        let shown = &reduction.excerpt.calls;
+        let hidden = shown.len().saturating_sub(MAX_DRAWN_OPERATIONS);
+        let mut rows: Vec<Row> = shown[hidden..]
+            .iter()
+            .map(|&index| self.row(reduction.entries[index].operation(), reduction.calls[index]))
+            .collect();
 
-        if source.is_only_source {
-            format!(
-                "; only an operation that failed had tried to write {value}: {write} failed{error}, \
-                 and a failed operation must never take effect"
-            )
-        } else {
-            format!(
-                ". The history up to here would be linearizable if {write} had succeeded, but it \
-                 failed{error}"
-            )
+        if let Some(FailedSource { write, .. }) = &reduction.failed_source {
+            let mut row = self.row(write.operation, write.call);
+            row.label.push_str(" (failed)");
+            // A rejected cas may already have a row.
+            rows.retain(|other| other.operation != row.operation);
+            rows.push(row);
+            rows.sort_by_key(|row| row.operation);
+        }
+
+        let drawing = draw(&rows, reduction.blamed().operation());
+        if hidden == 0 {
+            return drawing;
+        }
+        let hidden = counted(hidden as u64, "earlier operation", "earlier operations");
+        format!("\n  ({hidden} not shown; see the JSON results){drawing}")
+    }
+
+    fn row(&self, operation: usize, call: Call) -> Row {
+        let client = self.history.operations[operation].client;
+        Row {
+            operation,
+            label: format!("c{client} {}", self.label(call.operation)),
+            call,
         }
     }
 
-    /// Returns a short label for an operation in the diagram.
+    /// Returns a short label for an operation.
     fn label(&self, access: Access) -> String {
         match access {
             Access::Read(value) => format!("read {}", self.value(value)),
@@ -298,108 +362,42 @@ impl<'a> Explainer<'a> {
             Access::FailedCas(from) => format!("cas {} rejected", self.value(from)),
         }
     }
+}
 
-    fn describe(&self, entry: &KeyAccess) -> String {
-        let operation = self.operation(entry);
-        let node = &self.history.nodes[operation.node].name;
-        let key = match self.accesses.keys.text(entry.key) {
-            NO_KEY => "the register".to_owned(),
-            key => format!("key {}", short(key)),
+/// Draws each row on a new line, with a column for each invocation and completion in order. Marks
+/// the row of the operation `blamed` if it is not the last one.
+fn draw(rows: &[Row], blamed: usize) -> String {
+    let begins = rows.iter().map(|row| row.call.begin);
+    let ends = rows.iter().filter_map(|row| row.call.end);
+    let positions: Vec<Position> = begins.chain(ends).sorted_unstable().dedup().collect();
+    let label_width = rows
+        .iter()
+        .map(|row| row.label.chars().count())
+        .max()
+        .unwrap_or(0);
+
+    let mut text = String::new();
+    for (index, row) in rows.iter().enumerate() {
+        let indent = column(&positions, row.call.begin);
+        let length = column(&positions, row.call.deadline()) - indent - 1;
+        let track = match row.call.end {
+            Some(_) => format!("|{}|", "-".repeat(length)),
+            None => format!("|{}", "·".repeat(length)),
         };
-        let error = operation.cause.as_ref();
-        let is_missing_key = error.is_some_and(|error| error.kind == KEY_DOES_NOT_EXIST);
-        let action = match entry.call.operation {
-            Access::Read(_) if entry.rejected => format!("reported that {key} does not exist"),
-            Access::Read(value) => {
-                format!("returned {} for a read of {key}", self.value(value))
-            }
-            Access::Write(value) => format!("wrote {} to {key}", self.value(value)),
-            Access::Cas(from, to) => {
-                let (from, to) = (self.value(from), self.value(to));
-                format!("set {key} from {from} to {to}")
-            }
-            Access::FailedCas(from) if is_missing_key => {
-                let from = self.value(from);
-                format!("rejected a cas from {from} because {key} does not exist")
-            }
-            Access::FailedCas(from) => {
-                format!(
-                    "rejected a cas of {key} because the value was not {}",
-                    self.value(from)
-                )
-            }
-        };
-        if self.history.untimed {
-            return format!("{node} {action} (operation {})", entry.operation);
-        }
-        format!(
-            "{node} {action} (invoked at {}, completed at {})",
-            timestamp(operation.invoked),
-            timestamp(operation.completed.unwrap_or(operation.invoked)),
-        )
-    }
 
-    /// Returns `true` if another operation that writes `value` was invoked before `reader`
-    /// completed.
-    fn has_writer(&self, value: Value, reader: &KeyAccess) -> bool {
-        self.entries.iter().any(|entry| {
-            entry.call.operation.written() == Some(value)
-                && Some(entry.call.begin) < reader.call.end
-                && entry.operation != reader.operation
-        })
-    }
-
-    /// Draws one row per operation, with a column for each invocation and completion in order.
-    /// Marks the row of `failing` if it is not the last one.
-    fn draw(
-        &self,
-        shown: &[&KeyAccess],
-        failing: &KeyAccess,
-        failed_source: Option<&FailedSource>,
-    ) -> String {
-        let mut rows: Vec<Row> = shown
-            .iter()
-            .map(|entry| self.row(entry.operation as usize, &entry.call))
-            .collect();
-        if let Some(FailedSource { write, .. }) = failed_source {
-            let mut row = self.row(write.operation, &write.call);
-            row.label.push_str(" (failed)");
-            // A rejected cas may already have a row.
-            rows.retain(|other| other.operation != row.operation);
-            rows.push(row);
-            rows.sort_by_key(|row| row.operation);
-        }
-
-        let begins = rows.iter().map(|row| row.call.begin);
-        let ends = rows.iter().filter_map(|row| row.call.end);
-        let mut positions: Vec<Position> = begins.chain(ends).collect();
-        positions.sort_unstable();
-        positions.dedup();
-        let column = |position| positions.partition_point(|&other| other < position) * EVENT_WIDTH;
-        let widths = rows.iter().map(|row| row.label.chars().count());
-        let width = widths.max().unwrap_or(0);
-
-        let mut text = String::new();
-        for (index, row) in rows.iter().enumerate() {
-            let begin = column(row.call.begin);
-            let track = match row.call.end {
-                Some(end) => format!("|{}|", "-".repeat(column(end) - begin - 1)),
-                None => format!("|{}", "·".repeat(positions.len() * EVENT_WIDTH - begin - 1)),
-            };
-            let _ = write!(text, "\n  {:width$}  {:begin$}{track}", row.label, "");
-            if row.operation == failing.operation as usize && index + 1 < rows.len() {
-                text.push_str(" ✗");
-            }
-        }
-        text
-    }
-
-    fn row<'c>(&self, operation: usize, call: &'c Call<Access>) -> Row<'c> {
-        let client = self.history.operations[operation].client;
-        Row {
-            operation,
-            label: format!("c{client} {}", self.label(call.operation)),
-            call,
+        let _ = write!(
+            text,
+            "\n  {:label_width$}  {:indent$}{track}",
+            row.label, ""
+        );
+        if row.operation == blamed && index + 1 < rows.len() {
+            text.push_str(" ✗");
         }
     }
+    text
+}
+
+/// Returns the column of `position` in a diagram of the sorted `positions`.
+fn column(positions: &[Position], position: Position) -> usize {
+    positions.partition_point(|&other| other < position) * EVENT_WIDTH
 }

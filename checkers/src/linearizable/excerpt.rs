@@ -12,13 +12,13 @@
 //! ones.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use rustc_hash::FxHashSet;
 
-use super::chains::INITIAL;
-use super::models::{Access, Value};
+use super::depth_first::{self, Effect};
+use super::register::{Access, Call, INITIAL, Position, Value};
 use super::search::{SearchResult, interleave, with_limit};
-use super::{Call, Position, depth_first};
 
 /// The search steps for each stage of one reduction, and for one attempt within a stage. When they
 /// run out, the excerpt is larger than necessary, but still a counterexample.
@@ -49,46 +49,53 @@ impl Excerpt {
     /// Reduces `calls`, which are in invocation order and not linearizable up to `prefix_end`.
     /// `is_suspect` selects the reads that should be blamed if possible.
     pub(super) fn new(
-        calls: &[Call<Access>],
+        calls: &[Call],
         prefix_end: Position,
         is_suspect: &dyn Fn(usize) -> bool,
     ) -> Excerpt {
-        let window = Window::anchored(calls, prefix_end, is_suspect, &mut { STAGE_BUDGET });
-        let mut window = window.unwrap_or_else(|| Window::new(calls, None, prefix_end));
-        window.minimize(&mut { STAGE_BUDGET });
+        let mut budget = STAGE_BUDGET;
+        let mut window = Window::anchored(calls, prefix_end, is_suspect, &mut budget)
+            .unwrap_or_else(|| Window::new(calls, None, prefix_end));
+        window.minimize(STAGE_BUDGET);
         window.drop_unrelated();
-        let blamed = (window.required.iter().copied())
-            .filter(|&index| !matches!(calls[index].operation, Access::Write(_)))
-            .max_by_key(|&index| {
-                (
-                    is_suspect(index),
-                    calls[index].operation.excluded().is_some(),
-                    calls[index].end,
-                )
-            })
-            .expect("writes alone are linearizable");
-        let possible = window.possible_values(blamed, &mut { STAGE_BUDGET });
+
+        let blamed = window.blame(is_suspect);
+        let possible = window
+            .possible_values(blamed, STAGE_BUDGET)
+            .unwrap_or_default();
+
         let mut required = window.required;
-        required.extend(window.anchor);
+        if let Some(anchor) = window.anchor {
+            required.push(anchor);
+        }
+
         let mut shown = [&required[..], &window.optional].concat();
         // For context, show where a stale value came from.
-        if let Some(stale) = calls[blamed].operation.expected() {
-            let is_source = |&index: &usize| {
-                calls[index].operation.written() == Some(stale) && calls[index].begin < prefix_end
-            };
-            if !shown.iter().any(is_source) {
-                shown.extend((0..calls.len()).rfind(is_source));
-            }
+        if let Some(stale) = calls[blamed].operation.expected()
+            && !shown
+                .iter()
+                .any(|&index| writes_before(&calls[index], stale, prefix_end))
+            && let Some(source) = calls
+                .iter()
+                .rposition(|call| writes_before(call, stale, prefix_end))
+        {
+            shown.push(source);
         }
         shown.sort_unstable();
+
         Excerpt {
             calls: shown,
             required,
             blamed,
-            possible: possible.unwrap_or_default(),
+            possible,
             any_initial_value: window.anchor.is_some(),
         }
     }
+}
+
+/// Returns `true` if `call` writes `value` and was invoked before `position`.
+fn writes_before(call: &Call, value: Value, position: Position) -> bool {
+    call.operation.written() == Some(value) && call.begin < position
 }
 
 /// Looks for a contradiction among the calls around `position`, where a search is stuck. Returns
@@ -96,23 +103,24 @@ impl Excerpt {
 ///
 /// A search of the whole history has to rule out every order of all earlier calls as well.
 pub(super) fn refute_locally(
-    calls: &[Call<Access>],
+    calls: &[Call],
     position: Position,
     budget: &mut u64,
 ) -> Option<Position> {
     // The depth-first search looks ahead, so any open call can be the obstacle.
     let invoked = calls.iter().filter(|call| call.begin < position);
     let prefix_end = invoked.filter_map(|call| call.end).max()?;
-    with_limit(budget, STAGE_BUDGET, |steps| {
+
+    let refuted = with_limit(budget, STAGE_BUDGET, |steps| {
         Window::anchored(calls, prefix_end, &|_| false, steps)
-    })
-    .map(|_| prefix_end)
+    });
+    refuted.is_some().then_some(prefix_end)
 }
 
 /// A weakened history, as indices into `calls`.
 #[derive(Clone)]
 struct Window<'a> {
-    calls: &'a [Call<Access>],
+    calls: &'a [Call],
     anchor: Option<usize>,
     required: Vec<usize>,
     /// Writes and cas only, because an optional read constrains nothing.
@@ -121,35 +129,36 @@ struct Window<'a> {
 
 impl<'a> Window<'a> {
     /// Returns the window from `anchor`, or from the start of the history, to `prefix_end`.
-    fn new(calls: &'a [Call<Access>], anchor: Option<usize>, prefix_end: Position) -> Window<'a> {
-        let (mut required, mut optional) = (Vec::new(), Vec::new());
-        let (begin, end) = anchor.map_or((0, None), |index| (calls[index].begin, calls[index].end));
-        for (index, call) in calls
-            .iter()
-            .take_while(|call| call.begin < prefix_end)
-            .enumerate()
-        {
-            if Some(index) == anchor || call.end.is_some_and(|end| end < begin) {
-                continue;
-            }
-            if end < Some(call.begin) && call.end.is_some_and(|end| end <= prefix_end) {
-                required.push(index);
-            } else if call.operation.written().is_some() {
-                optional.push(index);
-            }
-        }
-        Window {
+    fn new(calls: &'a [Call], anchor: Option<usize>, prefix_end: Position) -> Window<'a> {
+        let mut window = Window {
             calls,
             anchor,
-            required,
-            optional,
+            required: Vec::new(),
+            optional: Vec::new(),
+        };
+        let anchor_call = anchor.map(|index| &calls[index]);
+
+        let invoked = calls.iter().take_while(|call| call.begin < prefix_end);
+        for (index, call) in invoked.enumerate() {
+            let precedes_anchor = anchor_call.is_some_and(|anchor| call.ends_before(anchor.begin));
+            if Some(index) == anchor || precedes_anchor {
+                continue;
+            }
+
+            let follows_anchor = anchor_call.is_none_or(|anchor| anchor.ends_before(call.begin));
+            if follows_anchor && call.end.is_some_and(|end| end <= prefix_end) {
+                window.required.push(index);
+            } else if !call.operation.is_read_only() {
+                window.optional.push(index);
+            }
         }
+        window
     }
 
     /// Returns a window that is not linearizable, trying ever earlier anchors. An anchor is taken
     /// for granted, so it is never a suspect.
     fn anchored(
-        calls: &'a [Call<Access>],
+        calls: &'a [Call],
         prefix_end: Position,
         is_suspect: &dyn Fn(usize) -> bool,
         budget: &mut u64,
@@ -158,14 +167,20 @@ impl<'a> Window<'a> {
             .iter()
             .rposition(|call| call.end == Some(prefix_end))?;
         let mut anchors = (0..last).rev().filter(|&index| {
-            let precedes = calls[index].end.is_some_and(|end| end < calls[last].begin);
-            precedes && calls[index].operation.result().is_some() && !is_suspect(index)
+            let call = &calls[index];
+            call.ends_before(calls[last].begin)
+                && call.operation.result().is_some()
+                && !is_suspect(index)
         });
+
         let mut attempts = 0;
         while *budget > 0 {
-            // Nearby anchors give the smallest excerpts, so the first few are all tried.
-            let anchor = anchors.nth((1 << (attempts / 2)) / 4)?;
+            // Nearby anchors give the smallest excerpts, so the first four are all tried. After
+            // that, the number of skipped anchors doubles with every second attempt.
+            let skipped = (1 << (attempts / 2)) / 4;
+            let anchor = anchors.nth(skipped)?;
             attempts += 1;
+
             *budget = budget.saturating_sub(last as u64);
             let window = Window::new(calls, Some(anchor), prefix_end);
             if window.is_refuted(budget) {
@@ -181,18 +196,16 @@ impl<'a> Window<'a> {
 
     /// Makes as many calls optional as possible, in chunks of decreasing size, as delta debugging
     /// does (Zeller and Hildebrandt, 2002).
-    fn minimize(&mut self, budget: &mut u64) {
+    fn minimize(&mut self, mut budget: u64) {
         let mut size = self.required.len();
         while size > 1 {
             size = size.div_ceil(2);
+
             let mut start = 0;
-            while start < self.required.len() && *budget > 0 {
-                let mut weaker = self.clone();
-                let end = (start + size).min(self.required.len());
-                let chunk = weaker.required.drain(start..end);
-                let writers = chunk.filter(|&index| self.operation(index).written().is_some());
-                weaker.optional.extend(writers);
-                if weaker.is_refuted(budget) {
+            while start < self.required.len() && budget > 0 {
+                let end = self.required.len().min(start + size);
+                let weaker = self.with_optional(start..end);
+                if weaker.is_refuted(&mut budget) {
                     *self = weaker;
                 } else {
                     start += size;
@@ -201,23 +214,53 @@ impl<'a> Window<'a> {
         }
     }
 
+    /// Returns a copy in which a range of the required calls is optional.
+    fn with_optional(&self, range: Range<usize>) -> Window<'a> {
+        let mut weaker = self.clone();
+        for index in weaker.required.drain(range) {
+            if !self.operation(index).is_read_only() {
+                weaker.optional.push(index);
+            }
+        }
+        weaker
+    }
+
+    /// Returns the call for [`Excerpt::blamed`].
+    fn blame(&self, is_suspect: &dyn Fn(usize) -> bool) -> usize {
+        self.required
+            .iter()
+            .copied()
+            .filter(|&index| !self.operation(index).is_blind_write())
+            .max_by_key(|&index| {
+                let is_failed_cas = self.operation(index).excluded().is_some();
+                (is_suspect(index), is_failed_cas, self.calls[index].end)
+            })
+            .expect("writes alone are linearizable")
+    }
+
     /// Splits the optional calls into those whose value the required ones mention, directly or
     /// through optional cas, and the others.
     fn split_optional(&self) -> (Vec<usize>, Vec<usize>) {
+        // For each value, the values that an optional cas replaces with it.
         let mut sources: BTreeMap<Value, Vec<Value>> = BTreeMap::new();
         for &index in &self.optional {
             if let Access::Cas(from, to) = self.operation(index) {
                 sources.entry(to).or_default().push(from);
             }
         }
-        let required = self.required.iter().map(|&index| self.operation(index));
-        let required = required.filter_map(|access| access.expected().or(access.excluded()));
-        let mut queue: Vec<Value> = required.collect();
+
+        let mut pending: Vec<Value> = self
+            .required
+            .iter()
+            .map(|&index| self.operation(index))
+            .filter_map(|access| access.expected().or(access.excluded()))
+            .collect();
         let mut mentioned = FxHashSet::default();
-        while let Some(value) = queue.pop() {
+        while let Some(value) = pending.pop() {
             mentioned.insert(value);
-            queue.extend(sources.remove(&value).unwrap_or_default());
+            pending.extend(sources.remove(&value).unwrap_or_default());
         }
+
         self.optional.iter().partition(|&&index| {
             let written = self.operation(index).written();
             written.is_some_and(|value| mentioned.contains(&value))
@@ -225,16 +268,17 @@ impl<'a> Window<'a> {
     }
 
     fn has_failed_cas(&self) -> bool {
-        let mut required = self.required.iter();
-        required.any(|&index| self.operation(index).excluded().is_some())
+        self.required
+            .iter()
+            .any(|&index| self.operation(index).excluded().is_some())
     }
 
     /// Drops the optional calls that are irrelevant to the counterexample.
     fn drop_unrelated(&mut self) {
-        let (mut kept, mut others) = self.split_optional();
+        let (mut kept, mut unrelated) = self.split_optional();
         if self.has_failed_cas() {
-            others.sort_unstable();
-            kept.extend(others.iter().rev().take(MAX_UNRELATED_WRITES));
+            unrelated.sort_unstable();
+            kept.extend(unrelated.iter().rev().take(MAX_UNRELATED_WRITES));
         }
         self.optional = kept;
     }
@@ -247,24 +291,31 @@ impl<'a> Window<'a> {
     /// Returns `true` if a search shows that the window is not linearizable.
     fn is_refuted(&self, budget: &mut u64) -> bool {
         // Only a failed cas can be explained by a value that nothing mentions.
-        let optional = match self.has_failed_cas() {
-            true => self.optional.clone(),
-            false => self.split_optional().0,
+        let optional = if self.has_failed_cas() {
+            self.optional.clone()
+        } else {
+            let (mentioned, _) = self.split_optional();
+            mentioned
         };
-        let required = self.required.iter().map(|&index| &self.calls[index]);
-        matches!(
-            self.search(required, &optional, budget),
-            SearchResult::NotLinearizable { .. }
-        )
+
+        let required = self.required.iter().map(|&index| self.calls[index]);
+        let result = self.search(required, &optional, budget);
+        matches!(result, SearchResult::NotLinearizable { .. })
     }
 
     /// Returns the values that `blamed` could have observed, or `None` if the budget runs out.
-    fn possible_values(&self, blamed: usize, budget: &mut u64) -> Option<Vec<Value>> {
-        let all = self.required.iter().chain(&self.optional);
-        let written = all.filter_map(|&index| self.operation(index).written());
-        let candidates: BTreeSet<Value> = written.chain([self.initial()]).collect();
+    fn possible_values(&self, blamed: usize, mut budget: u64) -> Option<Vec<Value>> {
+        let candidates: BTreeSet<Value> = self
+            .required
+            .iter()
+            .chain(&self.optional)
+            .filter_map(|&index| self.operation(index).written())
+            .chain([self.initial()])
+            .collect();
+
         let mut possible = Vec::new();
         for value in candidates {
+            // Replace the blamed call with one that observes the candidate.
             let operation = match self.operation(blamed) {
                 Access::Cas(_, to) => Access::Cas(value, to),
                 _ => Access::Read(value),
@@ -274,8 +325,9 @@ impl<'a> Window<'a> {
                 ..self.calls[blamed]
             };
             let others = self.required.iter().filter(|&&index| index != blamed);
-            let required = others.map(|&index| &self.calls[index]).chain([&probe]);
-            match self.search(required, &self.optional, budget) {
+            let required = others.map(|&index| self.calls[index]).chain([probe]);
+
+            match self.search(required, &self.optional, &mut budget) {
                 SearchResult::Linearizable => possible.push(value),
                 SearchResult::NotLinearizable { .. } => {}
                 SearchResult::Unknown { .. } => return None,
@@ -286,14 +338,18 @@ impl<'a> Window<'a> {
 
     fn search(
         &self,
-        required: impl Iterator<Item = &'a Call<Access>>,
+        required: impl Iterator<Item = Call>,
         optional: &[usize],
         budget: &mut u64,
     ) -> SearchResult {
         let size = (self.required.len() + self.optional.len()) as u64;
         *budget = budget.saturating_sub(SETUP * size);
-        let optional = optional.iter().map(|&index| (&self.calls[index], true));
-        let calls = required.map(|call| (call, false)).chain(optional);
+
+        let calls = required.map(|call| (call, Effect::Required)).chain(
+            optional
+                .iter()
+                .map(|&index| (self.calls[index], Effect::Optional)),
+        );
         let search = depth_first::start(self.initial(), calls);
         with_limit(budget, ATTEMPT_BUDGET, |steps| interleave(search, steps))
     }

@@ -4,10 +4,9 @@
 //! violation would otherwise be missing from the evidence.
 
 use super::accesses::{Accesses, FailedWrite, KeyAccess};
-use super::chains::INITIAL;
-use super::keys::check_register;
-use super::models::Access;
-use super::{Call, Position, SearchResult, timeline};
+use super::decide::check_register;
+use super::register::{Call, INITIAL, Position, sources};
+use super::search::SearchResult;
 use crate::history::History;
 
 /// The maximum number of failed writes that are tried, and the search steps for each.
@@ -30,7 +29,7 @@ pub(super) fn find_source(
     history: &History,
     accesses: &Accesses,
     entry: &KeyAccess,
-    calls: &[Call<Access>],
+    calls: &[Call],
     blamed: usize,
     prefix_end: Position,
 ) -> Option<FailedSource> {
@@ -39,9 +38,9 @@ pub(super) fn find_source(
         .failed_writes(history, entry.key, observed)
         .into_iter()
         .rev()
-        .filter(|write| Some(write.call.begin) < entry.call.end);
+        .filter(|write| write.call.begins_before_end_of(&entry.call));
 
-    let is_only_source = observed != INITIAL && timeline::sources(calls, blamed).next().is_none();
+    let is_only_source = observed != INITIAL && sources(calls, blamed).next().is_none();
     let write = if is_only_source {
         latest_first.next()?
     } else {
@@ -57,17 +56,17 @@ pub(super) fn find_source(
 
 /// Returns `true` if `calls` and `extra` are proved linearizable up to `prefix_end`.
 fn is_linearizable_with(
-    calls: &[Call<Access>],
-    extra: &Call<Access>,
+    calls: &[Call],
+    extra: &Call,
     prefix_end: Position,
     accesses: &Accesses,
 ) -> bool {
     let mut prefix = Vec::new();
     for call in calls.iter().chain([extra]) {
         // A call that is still open is indeterminate, and matters only if it writes.
-        let end = call.end.filter(|&end| end <= prefix_end);
-        if end.is_some() || call.operation.written().is_some() {
-            prefix.push(Call { end, ..*call });
+        let truncated = call.truncated(prefix_end);
+        if truncated.end.is_some() || !call.operation.is_read_only() {
+            prefix.push(truncated);
         }
     }
     prefix.sort_by_key(|call| call.begin);

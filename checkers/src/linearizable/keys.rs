@@ -15,12 +15,14 @@
 use swelkie_protocol::text::counted;
 
 use super::accesses::{Accesses, KeyAccess};
-use super::chains::{Chains, INITIAL, ZoneResult};
-use super::models::{Access, Value};
-use super::search::{search_register, with_limit};
-use super::{Call, Position, SearchResult, evidence, excerpt, stale};
+use super::decide::check_register;
+use super::evidence;
+use super::register::{Access, Call, INITIAL, Value};
+use super::search::{SearchResult, with_limit};
+use super::violation::{Rejections, Violation};
 use crate::catalog::{MetricCatalog, MetricKind};
 use crate::history::History;
+use crate::kinds::AnomalyKind;
 use crate::liveness;
 use crate::value_table::ValueId;
 use crate::verdict::{Anomaly, Findings, Validity, Verdict};
@@ -29,25 +31,6 @@ use crate::verdict::{Anomaly, Findings, Validity, Verdict};
 const BUDGET: u64 = 1_000_000_000;
 /// Additional steps per operation, so that length alone does not exhaust the budget.
 const BUDGET_PER_OPERATION: u64 = 1_000;
-
-/// A key whose history is not linearizable.
-pub(super) struct Violation {
-    pub key: ValueId,
-    /// The end of a prefix that is not linearizable.
-    pub prefix_end: Position,
-    pub rejections: Rejections,
-}
-
-/// The role of rejected operations in a violation.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Rejections {
-    /// The prefix is not linearizable even without them.
-    Irrelevant,
-    /// The history is linearizable without them.
-    Essential,
-    /// The check without them exhausted the budget.
-    Undecided,
-}
 
 /// Checks that the history of each key is linearizable.
 ///
@@ -73,72 +56,51 @@ pub fn check_from(history: &History, initial: &str) -> Verdict {
 
 /// Like [`check_from`], with a budget of `budget` search steps.
 pub(super) fn check_with_budget(history: &History, initial: &str, mut budget: u64) -> Verdict {
-    let mut accesses = Accesses::parse(history, initial);
+    let accesses = Accesses::parse(history, initial);
+    let key_count = accesses.keys.len();
+    // Half of the budget is divided evenly among the keys.
+    let reserved = budget / 2 / key_count.max(1) as u64;
+
     let mut numbering = DenseValues::new(accesses.values.len());
     let mut violations = Findings::default();
     let mut undecided = Findings::default();
-    let mut keys = 0;
-    // The sort is stable, so each key's accesses stay in invocation order.
-    let sorted = accesses.entries.is_sorted_by_key(|entry| entry.key);
-    if !sorted {
-        accesses.entries.sort_by_key(|entry| entry.key);
-    }
-    let reserved = budget / 2 / accesses.keys.len().max(1) as u64;
-    for entries in accesses
-        .entries
-        .chunk_by(|entry, next| entry.key == next.key)
-    {
-        let key = entries[0].key;
-        // Few keys are hard, so each may use its reserved steps and half of the unreserved ones.
-        let later = (accesses.keys.len() - keys - 1) as u64;
-        let spare = budget.saturating_sub(reserved * (later + 1));
-        let limit = reserved + if later == 0 { spare } else { spare / 2 };
-        keys += 1;
-        match with_limit(&mut budget, limit, |steps| numbering.check(entries, steps)) {
-            (SearchResult::Linearizable, _) => {}
-            (SearchResult::NotLinearizable { prefix_end }, rejections) => {
+    for (checked, entries) in accesses.by_key().enumerate() {
+        let calls = numbering.renumber(entries);
+        let limit = key_limit(budget, reserved, key_count - checked);
+        let (result, rejections) = with_limit(&mut budget, limit, |steps| {
+            check_key(entries, &calls, numbering.len(), steps)
+        });
+
+        match result {
+            SearchResult::Linearizable => {}
+            SearchResult::NotLinearizable { prefix_end } => {
                 violations.push(Violation {
-                    key,
+                    entries,
                     prefix_end,
                     rejections,
-                })
+                });
             }
-            (SearchResult::Unknown { before }, _) => undecided.push((key, before)),
+            SearchResult::Unknown { before } => undecided.push((entries, before)),
         }
     }
+
     let mut verdict = Verdict::valid();
-    for violation in &violations.examples {
-        verdict.add_anomaly(
-            Validity::Invalid,
-            evidence::violation(history, &accesses, violation),
-        );
-    }
-    let name = "lin-kv.invalid-key-count";
-    verdict.add_omitted(
-        Validity::Invalid,
-        evidence::NOT_LINEARIZABLE,
-        violations.omitted(),
-        name,
+    verdict.metrics.count("lin-kv.key-count", key_count);
+    verdict.add_violations(
+        AnomalyKind::NotLinearizable,
+        violations,
+        "lin-kv.invalid-key-count",
+        |violation| evidence::violation(history, &accesses, &violation),
     );
-    for &(key, position) in &undecided.examples {
-        verdict.add_anomaly(
-            Validity::Unknown,
-            evidence::undecided(history, &accesses, key, position),
-        );
+    for (entries, before) in undecided.examples {
+        let anomaly = evidence::undecided(history, &accesses, entries, before);
+        verdict.add_anomaly(Validity::Unknown, anomaly);
     }
-    if let Some(&index) = accesses.malformed.examples.first() {
-        let description = format!(
-            "{} could not be parsed: expected a read, write or cas with [key, value]",
-            counted(accesses.malformed.count as u64, "operation", "operations")
-        );
-        verdict.add_anomaly(
-            Validity::Unknown,
-            Anomaly::new("unreadable", description).with_operations([index]),
-        );
+    if accesses.malformed.count > 0 {
+        verdict.add_anomaly(Validity::Unknown, unreadable(&accesses.malformed));
     }
-    verdict.metrics.count("lin-kv.key-count", keys);
-    verdict.metrics.count(name, violations.count);
-    liveness::check(history, false, &mut verdict);
+
+    liveness::check(history, &mut verdict);
     verdict
 }
 
@@ -148,101 +110,112 @@ pub fn register_metrics(catalog: &mut MetricCatalog) {
     catalog.add_all(MetricKind::Count, "lin-kv", &counts);
 }
 
-/// Checks one register. `calls` are in invocation order, and their values are below `values`.
-pub(super) fn check_register(
-    calls: &[Call<Access>],
-    values: usize,
-    budget: &mut u64,
-) -> SearchResult {
-    let zone_result = Chains::new(calls, values)
-        .map(|chains| with_limit(budget, *budget / 2, |steps| chains.check(steps)));
-    if zone_result == Some(ZoneResult::Linearizable) {
-        SearchResult::Linearizable
-    } else if let Some(prefix_end) = stale::first_stale_read(calls, values) {
-        SearchResult::NotLinearizable { prefix_end }
-    } else if zone_result == Some(ZoneResult::NotLinearizable) {
-        let prefix_end = Chains::locate_conflict(calls, values);
-        SearchResult::NotLinearizable { prefix_end }
+/// Returns the steps that the next of `remaining_keys` may use, each of which has `reserved` steps
+/// of the remaining `budget`.
+fn key_limit(budget: u64, reserved: u64, remaining_keys: usize) -> u64 {
+    let spare = budget.saturating_sub(reserved * remaining_keys as u64);
+    // Few keys are hard, so each may use half of the spare steps, and the last one all of them.
+    if remaining_keys == 1 {
+        reserved + spare
     } else {
-        // A short attempt comes first, so that a local contradiction is found early.
-        match with_limit(budget, *budget / 64, |steps| search(calls, steps)) {
-            SearchResult::Unknown { .. } => search(calls, budget),
-            definite => definite,
-        }
+        reserved + spare / 2
     }
 }
 
-/// Searches the whole history, and then the calls around the point where that search got stuck.
-fn search(calls: &[Call<Access>], budget: &mut u64) -> SearchResult {
+/// Checks one key. `calls` are the calls of `entries`, with values below `value_count`.
+fn check_key(
+    entries: &[KeyAccess],
+    calls: &[Call],
+    value_count: usize,
+    budget: &mut u64,
+) -> (SearchResult, Rejections) {
+    if !entries.iter().any(|entry| entry.rejected) {
+        return (
+            check_register(calls, value_count, budget),
+            Rejections::Irrelevant,
+        );
+    }
+
+    // Keep some steps for the second check, which can succeed where the first one does not.
     let limit = *budget - *budget / 4;
     let result = with_limit(budget, limit, |steps| {
-        search_register(INITIAL, calls, steps)
+        check_register(calls, value_count, steps)
     });
-    let SearchResult::Unknown { before } = result else {
-        return result;
-    };
-    excerpt::refute_locally(calls, before, budget).map_or(result, |prefix_end| {
-        SearchResult::NotLinearizable { prefix_end }
-    })
+    if result == SearchResult::Linearizable {
+        return (result, Rejections::Irrelevant);
+    }
+
+    // Prefer a violation that Maelstrom, which ignores rejected operations, would also report.
+    let accepted: Vec<Call> = calls
+        .iter()
+        .zip(entries)
+        .filter(|(_, entry)| !entry.rejected)
+        .map(|(&call, _)| call)
+        .collect();
+    match check_register(&accepted, value_count, budget) {
+        SearchResult::Linearizable => (result, Rejections::Essential),
+        violation @ SearchResult::NotLinearizable { .. } => (violation, Rejections::Irrelevant),
+        SearchResult::Unknown { .. } => (result, Rejections::Undecided),
+    }
+}
+
+fn unreadable(operations: &Findings<usize>) -> Anomaly {
+    let text = format!(
+        "{} could not be parsed: expected a read, write or cas with [key, value]",
+        counted(operations.count as u64, "operation", "operations")
+    );
+    Anomaly::new(AnomalyKind::Unreadable, text).with_operations([operations.examples[0]])
 }
 
 /// Renumbers the values of one key densely from [`INITIAL`], so that tables indexed by value grow
 /// with the number of values of that key, not of the whole history.
 struct DenseValues {
-    numbers: Vec<Value>,
+    /// For each value of the history, its number if the current key has the value.
+    numbers: Vec<Option<Value>>,
+    /// The values of the current key, by number.
     values: Vec<ValueId>,
 }
 
 impl DenseValues {
-    fn new(values: usize) -> DenseValues {
+    fn new(value_count: usize) -> DenseValues {
         DenseValues {
-            numbers: vec![Value::MAX; values],
+            numbers: vec![None; value_count],
             values: Vec::new(),
         }
     }
 
-    fn number(&mut self, value: ValueId) -> Value {
-        let number = &mut self.numbers[value as usize];
-        if *number == Value::MAX {
-            *number = self.values.len() as Value;
-            self.values.push(value);
-        }
-        *number
+    /// Returns the number of values of the current key.
+    fn len(&self) -> usize {
+        self.values.len()
     }
 
-    fn check(&mut self, entries: &[KeyAccess], budget: &mut u64) -> (SearchResult, Rejections) {
+    /// Switches to the key of `entries`, and returns its calls with renumbered values.
+    fn renumber(&mut self, entries: &[KeyAccess]) -> Vec<Call> {
+        for value in self.values.drain(..) {
+            self.numbers[value as usize] = None;
+        }
         self.number(INITIAL);
-        let number = |entry: &KeyAccess| {
-            let mut call = entry.call.clone();
-            call.operation = match call.operation {
+
+        let mut calls = Vec::with_capacity(entries.len());
+        for entry in entries {
+            let operation = match entry.call.operation {
                 Access::Read(value) => Access::Read(self.number(value)),
                 Access::Write(value) => Access::Write(self.number(value)),
                 Access::FailedCas(value) => Access::FailedCas(self.number(value)),
                 Access::Cas(from, to) => Access::Cas(self.number(from), self.number(to)),
             };
-            call
-        };
-        let calls: Vec<Call<Access>> = entries.iter().map(number).collect();
-        let values = self.values.len();
-        let has_rejections = entries.iter().any(|entry| entry.rejected);
-        // Keep some steps for the second check, which can succeed where the first one does not.
-        let limit = *budget - if has_rejections { *budget / 4 } else { 0 };
-        let mut result = with_limit(budget, limit, |steps| check_register(&calls, values, steps));
-        let mut rejections = Rejections::Irrelevant;
-        if has_rejections && result != SearchResult::Linearizable {
-            // Prefer a violation that Maelstrom, which ignores rejected operations, would also
-            // report.
-            let accepted = calls.into_iter().zip(entries);
-            let accepted = accepted.filter_map(|(call, entry)| (!entry.rejected).then_some(call));
-            match check_register(&accepted.collect::<Vec<_>>(), values, budget) {
-                SearchResult::Linearizable => rejections = Rejections::Essential,
-                violation @ SearchResult::NotLinearizable { .. } => result = violation,
-                SearchResult::Unknown { .. } => rejections = Rejections::Undecided,
-            }
+            calls.push(Call {
+                operation,
+                ..entry.call
+            });
         }
-        for value in self.values.drain(..) {
-            self.numbers[value as usize] = Value::MAX;
-        }
-        (result, rejections)
+        calls
+    }
+
+    fn number(&mut self, value: ValueId) -> Value {
+        *self.numbers[value as usize].get_or_insert_with(|| {
+            self.values.push(value);
+            self.values.len() as Value - 1
+        })
     }
 }

@@ -4,10 +4,11 @@
 //! it uses an optional call only where a required one needs it, which keeps the order short. It is
 //! not complete, so a verdict must never depend on it.
 
+use std::cmp::Reverse;
+
 use rustc_hash::FxHashSet;
 
-use super::models::{Access, Value};
-use super::{Call, Position};
+use super::register::{Access, Call, Value};
 
 /// The number of times that a search may look at a call.
 const BUDGET: usize = 2_000_000;
@@ -20,52 +21,54 @@ type State = Option<Value>;
 /// Returns a valid order of as many `required` calls as it can, as indices into `calls`. No
 /// required call that is left out completed before a call in the order began.
 pub(super) fn longest(
-    calls: &[Call<Access>],
+    calls: &[Call],
     initial: State,
     required: &[usize],
     optional: &[usize],
 ) -> Vec<usize> {
     let mut search = Search {
         calls,
-        required: required.to_vec(),
-        optional: optional.to_vec(),
+        required: by_urgency(calls, required),
+        optional: by_urgency(calls, optional),
         order: Vec::new(),
         placed: vec![false; calls.len()],
         visited: FxHashSet::default(),
-        best: (0, Vec::new()),
+        best: Vec::new(),
+        best_count: 0,
         budget: BUDGET,
     };
-    // Use up the calls that complete first. Among the others, a recent one is the likely source.
-    let urgency = |&index: &usize| (end(&calls[index]), std::cmp::Reverse(index));
-    search.required.sort_by_key(urgency);
-    search.optional.sort_by_key(urgency);
     search.extend(&[initial], 0);
-    search.best.1
+    search.best
 }
 
-fn end(call: &Call<Access>) -> Position {
-    call.end.unwrap_or(Position::MAX)
+/// Sorts calls so that those that complete first are used up first. Among the others, a recent one
+/// is the likely source of a value.
+fn by_urgency(calls: &[Call], indices: &[usize]) -> Vec<usize> {
+    let mut sorted = indices.to_vec();
+    sorted.sort_by_key(|&index| (calls[index].deadline(), Reverse(index)));
+    sorted
 }
 
-/// Returns the state after `access`, or `None` if its result is impossible in `state`.
-fn step(state: State, access: Access) -> Option<State> {
-    let possible = state.is_none_or(|value| {
-        access.expected().is_none_or(|expected| expected == value)
-            && access.excluded() != Some(value)
-    });
-    // An unknown value that is constrained only by a failed cas cannot be represented.
-    access.result().or(state).filter(|_| possible).map(Some)
+/// Returns the value after `access`, or `None` if its result is impossible in `state`.
+fn step(state: State, access: Access) -> Option<Value> {
+    match state {
+        Some(value) => access.apply(value),
+        // An unknown value that is constrained only by a failed cas cannot be represented.
+        None => access.result(),
+    }
 }
 
 struct Search<'a> {
-    calls: &'a [Call<Access>],
+    calls: &'a [Call],
     required: Vec<usize>,
     optional: Vec<usize>,
     order: Vec<usize>,
     placed: Vec<bool>,
+    /// The sets of placed calls that were extended, each with the state after them.
     visited: FxHashSet<(Vec<usize>, State)>,
     /// The order with the most required calls so far, and their number.
-    best: (usize, Vec<usize>),
+    best: Vec<usize>,
+    best_count: usize,
     budget: usize,
 }
 
@@ -73,69 +76,102 @@ impl Search<'_> {
     /// Extends the order, which has `count` required calls. `states` has the state after the last
     /// of those, and after each optional call since. Returns `true` if the search is over.
     fn extend(&mut self, states: &[State], count: usize) -> bool {
-        let calls = self.calls;
-        let (first, state) = (states[0], states[states.len() - 1]);
-        if count > self.best.0 {
-            self.best = (count, self.order.clone());
+        if count > self.best_count {
+            self.best.clone_from(&self.order);
+            self.best_count = count;
         }
-        let cost = self.required.len() + self.optional.len();
-        self.budget = self.budget.saturating_sub(cost);
+
+        self.budget = self
+            .budget
+            .saturating_sub(self.required.len() + self.optional.len());
         if count == self.required.len() || self.budget == 0 || self.order.len() == MAX_LENGTH {
             return true;
         }
-        if states.len() == 1 {
-            let mut placed = self.order.clone();
-            placed.sort_unstable();
-            if !self.visited.insert((placed, state)) {
-                return false;
-            }
+
+        let state = states[states.len() - 1];
+        let follows_required = states.len() == 1;
+        if follows_required && !self.visit(state) {
+            return false;
         }
 
-        let (ready, optional) = self.candidates();
-        let allows = |state, index: usize| step(state, calls[index].operation).is_some();
-        let blocked: Vec<usize> = (ready.iter().copied())
-            .filter(|&index| !allows(first, index))
-            .collect();
-        for &index in if states.len() == 1 { &ready } else { &blocked } {
-            if let Some(next) = step(state, calls[index].operation)
-                && self.place(index, &[next], count + 1)
+        // Optional calls are placed only for the sake of a required call that was blocked before.
+        let ready = self.ready(&self.required);
+        let mut blocked = ready.clone();
+        blocked.retain(|&index| !self.allows(states[0], index));
+
+        let candidates = if follows_required { &ready } else { &blocked };
+        for &index in candidates {
+            if let Some(next) = step(state, self.calls[index].operation)
+                && self.place(index, &[Some(next)], count + 1)
             {
                 return true;
             }
         }
-        if blocked.is_empty() {
-            return false;
+        !blocked.is_empty() && self.unblock(&blocked, states, count)
+    }
+
+    /// Continues with an optional call, so that one of the `blocked` calls may become possible.
+    fn unblock(&mut self, blocked: &[usize], states: &[State], count: usize) -> bool {
+        let state = states[states.len() - 1];
+        let mut tried = FxHashSet::default();
+        let mut moves: Vec<(usize, State)> = Vec::new();
+        for index in self.ready(&self.optional) {
+            let operation = self.calls[index].operation;
+            // A write would make the optional calls before it pointless.
+            let is_pointless = states.len() > 1 && operation.expected().is_none();
+            if tried.insert(operation)
+                && !is_pointless
+                && let Some(next) = step(state, operation)
+                && !states.contains(&Some(next))
+            {
+                moves.push((index, Some(next)));
+            }
         }
 
-        let mut tried = FxHashSet::default();
-        let mut moves: Vec<(usize, State)> = (optional.into_iter())
-            .filter(|&index| tried.insert(calls[index].operation))
-            // A write would make the optional calls before it pointless.
-            .filter(|&index| states.len() == 1 || calls[index].operation.expected().is_some())
-            .filter_map(|index| Some((index, step(state, calls[index].operation)?)))
-            .filter(|(_, next)| !states.contains(next))
-            .collect();
-        moves.sort_by_key(|&(_, next)| !blocked.iter().any(|&index| allows(next, index)));
-        (moves.into_iter())
-            .any(|(index, next)| self.place(index, &[states, &[next]].concat(), count))
+        // The moves that unblock a call at once come first.
+        moves.sort_by_key(|&(_, next)| !blocked.iter().any(|&index| self.allows(next, index)));
+        for (index, next) in moves {
+            if self.place(index, &[states, &[next]].concat(), count) {
+                return true;
+            }
+        }
+        false
     }
 
-    /// Returns the required and the optional calls that real time allows to come next.
-    fn candidates(&self) -> (Vec<usize>, Vec<usize>) {
-        let calls = self.calls;
-        let is_open = |index: &usize| !self.placed[*index];
-        let open = self.required.iter().copied().filter(is_open);
-        let deadline = open.map(|index| end(&calls[index])).min();
-        let now = self.order.iter().map(|&index| calls[index].begin).max();
-        let ready = |indices: &[usize]| {
-            let open = indices.iter().copied().filter(is_open);
-            open.filter(|&index| Some(calls[index].begin) < deadline)
-                .filter(|&index| now < Some(end(&calls[index])))
-                .collect()
-        };
-        (ready(&self.required), ready(&self.optional))
+    /// Returns `true` if the placed calls have not led to `state` before, in any order.
+    fn visit(&mut self, state: State) -> bool {
+        let mut placed = self.order.clone();
+        placed.sort_unstable();
+        self.visited.insert((placed, state))
     }
 
+    fn allows(&self, state: State, index: usize) -> bool {
+        step(state, self.calls[index].operation).is_some()
+    }
+
+    /// Returns the calls among `indices` that real time allows to come next.
+    fn ready(&self, indices: &[usize]) -> Vec<usize> {
+        let now = self
+            .order
+            .iter()
+            .map(|&index| self.calls[index].begin)
+            .max();
+        let deadline = self
+            .unplaced(&self.required)
+            .map(|index| self.calls[index].deadline())
+            .min();
+
+        self.unplaced(indices)
+            .filter(|&index| deadline.is_some_and(|deadline| self.calls[index].begin < deadline))
+            .filter(|&index| now.is_none_or(|now| now < self.calls[index].deadline()))
+            .collect()
+    }
+
+    fn unplaced(&self, indices: &[usize]) -> impl Iterator<Item = usize> {
+        indices.iter().copied().filter(|&index| !self.placed[index])
+    }
+
+    /// Extends the order with a call, searches on from there, and takes the call back.
     fn place(&mut self, index: usize, states: &[State], count: usize) -> bool {
         self.order.push(index);
         self.placed[index] = true;

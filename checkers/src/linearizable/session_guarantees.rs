@@ -10,9 +10,7 @@ use std::iter::successors;
 
 use rustc_hash::FxHashMap;
 
-use super::Call;
-use super::chains::INITIAL;
-use super::models::{Access, Value};
+use super::register::{Access, Call, INITIAL, Value};
 
 /// The maximum number of cas that are followed back from a value.
 const MAX_ANCESTORS: usize = 16;
@@ -44,7 +42,7 @@ struct Session {
 
 /// Finds violations among `calls`, which are in invocation order and write each value at most once.
 /// `processes` gives the process of each call.
-pub(super) fn find_violations(calls: &[Call<Access>], processes: &[u64]) -> Violations {
+pub(super) fn find_violations(calls: &[Call], processes: &[u64]) -> Violations {
     let order = WriteOrder::new(calls, processes);
     let mut sessions: FxHashMap<u64, Session> = FxHashMap::default();
     let mut violations = Violations::default();
@@ -74,14 +72,14 @@ pub(super) fn find_violations(calls: &[Call<Access>], processes: &[u64]) -> Viol
 
 /// The order of values that holds without regard to real time.
 struct WriteOrder<'a> {
-    calls: &'a [Call<Access>],
+    calls: &'a [Call],
     processes: &'a [u64],
     /// The index of the call that wrote each value.
     writers: FxHashMap<Value, usize>,
 }
 
 impl<'a> WriteOrder<'a> {
-    fn new(calls: &'a [Call<Access>], processes: &'a [u64]) -> WriteOrder<'a> {
+    fn new(calls: &'a [Call], processes: &'a [u64]) -> WriteOrder<'a> {
         let writers = calls
             .iter()
             .enumerate()

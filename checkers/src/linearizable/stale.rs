@@ -1,48 +1,92 @@
 //! Finds reads of values that were never written, or were certainly overwritten, without a search.
 
-use super::chains::INITIAL;
-use super::models::{Access, Value};
+use super::register::{Call, INITIAL, Position, Value};
 use super::slots::events;
-use super::{Call, Position};
+
+/// A completed call that left the register with a known value. Later invocations are greater.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Completed {
+    begin: Position,
+    value: Value,
+}
+
+/// The completed call that was invoked last, and the last one that left a different value.
+struct LatestResults {
+    latest: Completed,
+    different: Completed,
+}
+
+impl LatestResults {
+    fn new() -> LatestResults {
+        let initial = Completed {
+            begin: 0,
+            value: INITIAL,
+        };
+        LatestResults {
+            latest: initial,
+            different: initial,
+        }
+    }
+
+    fn add(&mut self, completed: Completed) {
+        if completed.value == self.latest.value {
+            self.latest = self.latest.max(completed);
+        } else if completed > self.latest {
+            self.different = self.latest;
+            self.latest = completed;
+        } else {
+            self.different = self.different.max(completed);
+        }
+    }
+
+    /// Returns the position before which every completed write of `value` has been overwritten.
+    fn overwritten_before(&self, value: Value) -> Position {
+        if self.latest.value == value {
+            self.different.begin
+        } else {
+            self.latest.begin
+        }
+    }
+}
 
 /// Returns the completion of the first read or cas whose expected value no write can have provided.
 ///
 /// A write cannot provide its value if it was invoked after the read completed, or if a call that
-/// left another value lies entirely between the two. Values must be below `values`.
-pub(super) fn first_stale_read(calls: &[Call<Access>], values: usize) -> Option<Position> {
+/// left another value lies entirely between the two. Values must be below `value_count`.
+pub(super) fn first_stale_read(calls: &[Call], value_count: usize) -> Option<Position> {
+    let (events, slot_count) = events(calls);
+    let mut results = LatestResults::new();
     // For each value, the latest completion of the writes invoked so far.
-    let mut written_until: Vec<Option<Position>> = vec![None; values];
+    let mut written_until: Vec<Option<Position>> = vec![None; value_count];
     written_until[INITIAL as usize] = Some(0);
-    // The invocation and result of the completed call that was invoked last, and of the last one
-    // with a different result.
-    let mut latest: [(Position, Value); 2] = [(0, INITIAL); 2];
-    // For each slot, the position before which a completed write is overwritten when the call
-    // begins.
-    let (events, slots) = events(calls);
-    let mut overwritten_before = vec![0; slots];
+    // For each open read or cas, the position before which its value was overwritten when it began.
+    let mut barriers = vec![0; slot_count];
+
     for event in events {
         let call = &calls[event.call as usize];
-        let (expected, written) = (call.operation.expected(), call.operation.written());
-        let barrier = &mut overwritten_before[event.slot as usize];
+        let barrier = &mut barriers[event.slot as usize];
+
         if event.is_invocation {
-            *barrier = latest[usize::from(Some(latest[0].1) == expected)].0;
-            if let Some(value) = written.filter(|_| written != expected) {
-                let until = &mut written_until[value as usize];
-                *until = (*until).max(Some(call.end.unwrap_or(Position::MAX)));
+            if let Some(value) = call.operation.expected() {
+                *barrier = results.overwritten_before(value);
             }
-            continue;
-        }
-        if expected.is_some_and(|value| written_until[value as usize] < Some(*barrier)) {
-            return Some(event.position);
-        }
-        if let Some(value) = call.operation.result() {
-            let completed = (call.begin, value);
-            if value == latest[0].1 {
-                latest[0] = latest[0].max(completed);
-            } else if completed > latest[0] {
-                latest = [completed, latest[0]];
-            } else {
-                latest[1] = latest[1].max(completed);
+            if let Some(value) = call.operation.written()
+                && call.operation.provides(value)
+            {
+                let until = &mut written_until[value as usize];
+                *until = Some(call.deadline()).max(*until);
+            }
+        } else {
+            if let Some(value) = call.operation.expected()
+                && written_until[value as usize].is_none_or(|until| until < *barrier)
+            {
+                return Some(event.position);
+            }
+            if let Some(value) = call.operation.result() {
+                results.add(Completed {
+                    begin: call.begin,
+                    value,
+                });
             }
         }
     }

@@ -9,12 +9,12 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::ops::Range;
 
 use rustc_hash::FxHashMap;
 use serde::Deserialize;
 use serde::de::{Deserializer, Error, IgnoredAny};
 use serde_json::value::RawValue;
+use swelkie_protocol::text::short;
 
 use crate::history::Value;
 use crate::value_table::{ValueId, ValueTable};
@@ -40,135 +40,167 @@ pub(super) enum ParseError {
     DuplicateSend { record: String },
 }
 
+/// A value in the log of a key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) struct Record {
+    pub key: Key,
+    pub value: ValueId,
+}
+
 /// An observation of a value at an offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct LogEntry {
     pub key: Key,
     pub offset: i64,
     pub value: ValueId,
-    /// The operation that made the observation.
-    pub operation: u32,
+    operation: u32,
+}
+
+impl LogEntry {
+    pub(super) fn new(record: Record, offset: i64, operation: usize) -> LogEntry {
+        LogEntry {
+            key: record.key,
+            offset,
+            value: record.value,
+            operation: operation as u32,
+        }
+    }
+
+    pub(super) fn record(&self) -> Record {
+        Record {
+            key: self.key,
+            value: self.value,
+        }
+    }
+
+    /// Returns the index of the operation that made the observation.
+    pub(super) fn operation(&self) -> usize {
+        self.operation as usize
+    }
+}
+
+/// The keys and offsets that a client consumes after an `assign`.
+pub(super) struct Assignment {
+    pub offsets: BTreeMap<Key, i64>,
+    /// `true` if the client keeps its position in keys that were already assigned.
+    pub resumes: bool,
 }
 
 /// A parser that interns keys and values, and collects the log entries that it encounters.
 #[derive(Default)]
 pub(super) struct LogParser {
-    pub values: ValueTable,
+    /// The observed entries, ordered by operation.
     pub entries: Vec<LogEntry>,
+    values: ValueTable,
     keys: Vec<String>,
     key_ids: FxHashMap<String, Key>,
 }
 
-/// The keys and offsets that a client consumes after an `assign`.
-pub(super) struct Assignment {
-    next: BTreeMap<Key, i64>,
-    /// `true` if the client keeps its position in keys that were already assigned.
-    resumes: bool,
-}
-
-impl Assignment {
-    pub(super) fn apply<T>(self, next: &mut BTreeMap<Key, i64>, last: &mut FxHashMap<Key, T>) {
-        let previous = std::mem::replace(next, self.next);
-        if !self.resumes {
-            last.clear();
-            return;
-        }
-        last.retain(|key, _| next.contains_key(key));
-        for (key, offset) in next {
-            *offset = previous.get(key).copied().unwrap_or(*offset);
-        }
-    }
-}
-
 impl LogParser {
-    pub(crate) fn key_name(&self, key: Key) -> String {
-        swelkie_protocol::text::short(&self.keys[key as usize])
+    pub(super) fn key_name(&self, key: Key) -> String {
+        short(&self.keys[key as usize])
+    }
+
+    pub(super) fn value_text(&self, value: ValueId) -> String {
+        short(self.values.text(value))
+    }
+
+    /// Describes a record, for example `value 4 of key 9`.
+    pub(super) fn describe_record(&self, record: Record) -> String {
+        format!(
+            "value {} of key {}",
+            self.value_text(record.value),
+            self.key_name(record.key)
+        )
     }
 
     /// Parses the key and value of a `send`.
-    pub(crate) fn parse_send(&mut self, input: &Value) -> Result<(Key, ValueId), ParseError> {
+    pub(super) fn parse_send(&mut self, input: &Value) -> Result<Record, ParseError> {
         let ((_, key, value),): ((IgnoredAny, KeyName, &RawValue),) = parse(input)?;
-        Ok((self.intern_key(&key.0), self.intern_value(value)?))
+        Ok(Record {
+            key: self.intern_key(&key.0),
+            value: self.intern_value(value)?,
+        })
     }
 
     /// Parses the result of a `send` and appends it to `entries`.
-    pub(crate) fn parse_send_result(
+    pub(super) fn parse_send_result(
         &mut self,
         operation: usize,
         output: &Value,
     ) -> Result<LogEntry, ParseError> {
         let ((_, key, (offset, value)),): ((IgnoredAny, KeyName, (i64, &RawValue)),) =
             parse(output)?;
-        let entry = LogEntry {
+        let record = Record {
             key: self.intern_key(&key.0),
-            offset,
             value: self.intern_value(value)?,
-            operation: operation as u32,
         };
+
+        let entry = LogEntry::new(record, offset, operation);
         self.entries.push(entry);
         Ok(entry)
     }
 
     /// Parses the result of a `poll` and appends it to `entries`.
-    pub(crate) fn parse_poll(
+    pub(super) fn parse_poll(
         &mut self,
         operation: usize,
         output: &Value,
     ) -> Result<(), ParseError> {
         let ((_, polled),): ((IgnoredAny, Option<PollResult>),) = parse(output)?;
-        for (key, entries) in polled.unwrap_or_default() {
-            let key = self.intern_key(&key);
+        for (name, entries) in polled.unwrap_or_default() {
+            let key = self.intern_key(&name);
             for (offset, value) in entries.unwrap_or_default() {
-                let value = self.intern_value(value)?;
-                let operation = operation as u32;
-                self.entries.push(LogEntry {
+                let record = Record {
                     key,
-                    offset,
-                    value,
-                    operation,
-                });
+                    value: self.intern_value(value)?,
+                };
+                self.entries.push(LogEntry::new(record, offset, operation));
             }
         }
         Ok(())
     }
 
-    /// Returns the range of `entries` that `operation` observed.
-    pub(crate) fn entries_of(&self, operation: usize) -> Range<usize> {
-        let lower_bound = |operation: usize| {
-            self.entries
-                .partition_point(|entry| (entry.operation as usize) < operation)
-        };
-        lower_bound(operation)..lower_bound(operation + 1)
+    /// Returns the entries that `operation` observed.
+    pub(super) fn entries_of(&self, operation: usize) -> &[LogEntry] {
+        let start = self
+            .entries
+            .partition_point(|entry| entry.operation() < operation);
+        let end = self
+            .entries
+            .partition_point(|entry| entry.operation() <= operation);
+        &self.entries[start..end]
     }
 
-    /// Parses an `assign`.
-    pub(crate) fn parse_assign(
+    /// Parses an `assign`. Keys without an offset start at 0.
+    pub(super) fn parse_assign(
         &mut self,
         input: &Value,
         output: &Value,
     ) -> Result<Assignment, ParseError> {
-        let Value::Json(text) = input else {
+        if !matches!(input, Value::Json(_)) {
             return Err(ParseError::MissingArgument);
+        }
+
+        let by_name: BTreeMap<String, i64> = if is_object(output) {
+            parse(output)?
+        } else if is_object(input) {
+            parse(input)?
+        } else {
+            let keys: Vec<KeyName> = parse(input)?;
+            keys.into_iter()
+                .map(|key| (key.0.into_owned(), 0))
+                .collect()
         };
-        let resumes = !text.starts_with('{');
-        let offsets = match output {
-            Value::Json(text) if text.starts_with('{') => output,
-            _ => input,
-        };
-        let next: BTreeMap<String, i64> = match offsets {
-            Value::Json(text) if text.starts_with('{') => parse(offsets)?,
-            _ => {
-                let keys: Vec<KeyName> = parse(offsets)?;
-                keys.into_iter()
-                    .map(|key| (key.0.into_owned(), 0))
-                    .collect()
-            }
-        };
-        let next = next
+
+        let offsets = by_name
             .into_iter()
-            .map(|(key, offset)| (self.intern_key(&key), offset));
-        let next = next.collect();
-        Ok(Assignment { next, resumes })
+            .map(|(name, offset)| (self.intern_key(&name), offset))
+            .collect();
+        Ok(Assignment {
+            offsets,
+            resumes: !is_object(input),
+        })
     }
 
     fn intern_key(&mut self, key: &str) -> Key {
@@ -184,6 +216,10 @@ impl LogParser {
     fn intern_value(&mut self, value: &RawValue) -> Result<ValueId, ParseError> {
         Ok(self.values.intern(value.get())?)
     }
+}
+
+fn is_object(value: &Value) -> bool {
+    matches!(value, Value::Json(text) if text.starts_with('{'))
 }
 
 fn parse<'a, T: Deserialize<'a>>(value: &'a Value) -> Result<T, ParseError> {

@@ -4,7 +4,7 @@ use proptest::prelude::*;
 use serde_json::{Value as Json, json};
 
 use super::*;
-use crate::history::Value;
+use crate::history::{Outcome, Value};
 use crate::testing::{HistoryBuilder, Span, fail, info, ok};
 
 /// An operation and its result.

@@ -58,6 +58,10 @@ fn fields<'a>(text: &'a str, key: &'a str) -> impl Iterator<Item = Field<'a>> {
         .filter_map(move |(start, _)| field(&text[..start], &text[start + key.len()..]))
 }
 
+fn has_field(text: &str, key: &str, value: &str) -> bool {
+    fields(text, key).any(|field| field.is(value))
+}
+
 /// Reads a field, given the text before and after its key.
 fn field<'a>(before: &'a str, after_key: &'a str) -> Option<Field<'a>> {
     if before.ends_with(is_word_character) {
@@ -141,20 +145,21 @@ fn is_source_code(text: &str, kind: Field) -> bool {
         .into_iter()
         .flat_map(|key| fields(text, key));
     let has_expression = computed.any(Field::is_expression);
-    let is_false = fields(text, "ok").any(|ok| ok.is("false"));
+    let is_false = has_field(text, "ok", "false");
     is_statement && kind.before.contains('{') && has_expression && !is_false
 }
 
 fn antithesis_may_have_failed(text: &str) -> bool {
-    let is_record = |record: Field| record.is_cut_off() || record.after.starts_with('{');
-    if !fields(text, ANTITHESIS_KEY).any(is_record) {
+    if !fields(text, ANTITHESIS_KEY)
+        .any(|record| record.is_cut_off() || record.after.starts_with('{'))
+    {
         return false;
     }
 
-    let has = |key, value| fields(text, key).any(|field| field.is(value));
-    let is_declaration = has("hit", "false");
-    let is_coverage = has("assert_type", "sometimes")
-        || (has("assert_type", "reachability") && has("must_hit", "true"));
-    let held = has("condition", "true") && !has("assert_type", "reachability");
+    let is_declaration = has_field(text, "hit", "false");
+    let is_coverage = has_field(text, "assert_type", "sometimes")
+        || (has_field(text, "assert_type", "reachability") && has_field(text, "must_hit", "true"));
+    let held =
+        has_field(text, "condition", "true") && !has_field(text, "assert_type", "reachability");
     !(is_declaration || is_coverage || held)
 }

@@ -15,22 +15,22 @@
 //! [`Validity::Unknown`].
 
 mod malformed;
+mod outcome;
 mod parse;
 mod scan;
 #[cfg(test)]
 mod tests;
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 
 use rustc_hash::FxHashMap;
-use serde::{Deserialize, Serialize};
-use swelkie_protocol::text::{counted, excerpt, grouped};
-use swelkie_protocol::{NodeId, Time};
+use swelkie_protocol::text::{excerpt, grouped};
 
-use crate::{Anomaly, MAX_EXAMPLES, Metric, Nanos, Validity, Verdict};
+use crate::{Anomaly, AnomalyKind, MAX_EXAMPLES, Metric, Validity, Verdict};
 use parse::{Claim, Report};
 use scan::Found;
+
+pub use outcome::{Evidence, Kind, NodeAssertion, Origin};
 
 /// A substring of every line that reports an assertion. Other lines need not be recorded.
 pub const MARKER: &str = "assert";
@@ -52,159 +52,95 @@ const MAX_ANOMALIES: usize = 32;
 /// The number of characters that are kept of a name, and of a key, value or details as evidence.
 const NAME_CHARS: usize = 200;
 const EVIDENCE_CHARS: usize = 1_000;
+/// The number of characters that are shown of a malformed line.
+const LINE_CHARS: usize = 120;
 
-/// The condition that an assertion places on a run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Kind {
-    /// Every report is true. At least one report is expected.
-    Always,
-    /// Every report is true. There may be none.
-    AlwaysOrUnreachable,
-    /// All reports with the same key have the same value.
-    Agree,
-    /// There is no report.
-    Unreachable,
-    /// At least one report is expected to be true.
-    Sometimes,
-    /// At least one report is expected.
-    Reachable,
-}
-
-impl Kind {
-    /// Returns `true` if a false report makes the run invalid. The other kinds measure coverage.
-    #[must_use]
-    pub fn is_invariant(self) -> bool {
-        !matches!(self, Kind::Sometimes | Kind::Reachable)
-    }
-}
-
-/// The process that wrote a line, and the time at which it did.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Origin {
-    /// The node's id.
-    pub node: NodeId,
-    /// The node's incarnation, starting at 0.
-    pub incarnation: u32,
-    /// The time since the start of the run.
-    pub time: Time,
-}
-
-/// A report that demonstrates a failure. Text from the node is escaped and may be truncated.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Evidence {
-    /// The name of the node.
-    pub node: String,
-    /// The node's incarnation, starting at 0.
-    pub incarnation: u32,
-    /// The time of the report, in nanoseconds since the start of the run.
-    pub time_ns: Nanos,
-    /// The key of an `agree` report, as JSON text.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub key: Option<String>,
-    /// The value of an `agree` report, as JSON text.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub value: Option<String>,
-    /// The report's details, as JSON text.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub details: Option<String>,
-}
-
-impl Evidence {
-    fn new(origin: &Origin, details: Option<String>) -> Evidence {
-        Evidence {
-            node: origin.node.to_string(),
-            incarnation: origin.incarnation,
-            time_ns: origin.time.nanos(),
-            key: None,
-            value: None,
-            details,
-        }
-    }
-
-    /// Formats the report, such as `n1 at 1.250 s after 1 restart: 7, details {"term": 2}`.
-    fn describe(&self) -> String {
-        let mut text = format!("{} at {}", self.node, Time(self.time_ns));
-        if self.incarnation > 0 {
-            let restarts = counted(self.incarnation.into(), "restart", "restarts");
-            let _ = write!(text, " after {restarts}");
-        }
-        let _ = match (&self.value, &self.details) {
-            (Some(value), Some(details)) => write!(text, ": {value}, details {details}"),
-            (Some(only), None) | (None, Some(only)) => write!(text, ": {only}"),
-            (None, None) => Ok(()),
-        };
-        text
-    }
-}
-
-/// The outcome of one assertion, over all nodes and incarnations of a run.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NodeAssertion {
-    /// The name, escaped and truncated for display.
-    pub name: String,
-    /// The kind.
-    pub kind: Kind,
-    /// The number of reports that were true, or that agreed with the first value of their key.
-    pub passed: u64,
-    /// The number of other reports.
-    pub failed: u64,
-    /// The first failure on each of several nodes or, for `agree`, the first conflicting pair.
-    /// Empty unless the assertion makes the run invalid.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub evidence: Vec<Evidence>,
-}
-
-impl NodeAssertion {
-    /// Returns whether the run reached the situation that the assertion expects, or `None` if the
-    /// assertion does not expect one.
-    #[must_use]
-    pub fn is_covered(&self) -> Option<bool> {
-        match self.kind {
-            Kind::Always => Some(self.passed + self.failed > 0),
-            Kind::Sometimes | Kind::Reachable => Some(self.passed > 0),
-            Kind::AlwaysOrUnreachable | Kind::Agree | Kind::Unreachable => None,
-        }
-    }
-
-    /// Returns the report that made the assertion fail.
-    fn first_failure(&self) -> Option<&Evidence> {
-        self.evidence.get(usize::from(self.kind == Kind::Agree))
-    }
-
-    fn anomaly(&self, failure: &Evidence) -> Anomaly {
-        let mut text = format!("`{}` ", self.name);
-        let times = counted(self.failed, "time", "times");
-        let _ = match &failure.key {
-            Some(key) if self.failed == 1 => write!(text, "has two values for key {key}"),
-            Some(key) => write!(text, "failed {times}, first with two values for key {key}"),
-            None if self.kind == Kind::Unreachable => write!(text, "was reached {times}"),
-            None => write!(text, "was false {times}"),
-        };
-        for evidence in &self.evidence {
-            let _ = write!(text, "\n{}", evidence.describe());
-        }
-        Anomaly {
-            node_name: Some(failure.node.clone()),
-            assertion: Some(self.name.clone()),
-            ..Anomaly::new(FAILED, text).with_time(failure.time_ns)
-        }
-    }
-}
-
-/// The first report of one key of an `agree` assertion.
+/// A report of an `agree` assertion, without its key.
 #[derive(Debug)]
-struct FirstReport {
+struct ValueReport {
     origin: Origin,
     value: Box<str>,
     details: Option<String>,
+}
+
+impl ValueReport {
+    fn new(origin: &Origin, value: &str, details: Option<&str>) -> ValueReport {
+        ValueReport {
+            origin: origin.clone(),
+            value: value.into(),
+            details: truncate_details(details),
+        }
+    }
+
+    /// Returns the report as evidence, without the first `skipped` characters of its value.
+    fn evidence(&self, key: &str, skipped: usize) -> Evidence {
+        let value = match self.value.char_indices().nth(skipped) {
+            Some((start @ 1.., _)) => format!("…{}", excerpt(&self.value[start..], EVIDENCE_CHARS)),
+            _ => excerpt(&*self.value, EVIDENCE_CHARS),
+        };
+        Evidence {
+            key: Some(excerpt(key, NAME_CHARS)),
+            value: Some(value),
+            ..Evidence::new(&self.origin, self.details.clone())
+        }
+    }
 }
 
 #[derive(Debug)]
 struct Entry {
     outcome: NodeAssertion,
     /// The first report of each key, in canonical form.
-    keys: FxHashMap<Box<str>, FirstReport>,
+    keys: FxHashMap<Box<str>, ValueReport>,
+}
+
+/// The memory limit does not allow another key.
+struct OutOfMemory;
+
+impl Entry {
+    /// Keeps a failed condition as evidence, if it is the first on its node.
+    fn add_failure(&mut self, origin: &Origin, details: Option<&str>) {
+        let NodeAssertion { kind, evidence, .. } = &mut self.outcome;
+        let has_room = kind.is_invariant() && evidence.len() < MAX_EXAMPLES;
+        if has_room
+            && evidence
+                .iter()
+                .all(|seen| seen.node != origin.node.as_str())
+        {
+            evidence.push(Evidence::new(origin, truncate_details(details)));
+        }
+    }
+
+    /// Returns `true` if `value` is the first value of `key`, or equals it. A new key is charged to
+    /// `free_bytes`.
+    fn agrees(
+        &mut self,
+        origin: &Origin,
+        key: &str,
+        value: &str,
+        details: Option<&str>,
+        free_bytes: &mut usize,
+    ) -> Result<bool, OutOfMemory> {
+        let Some(first) = self.keys.get(key) else {
+            let first = ValueReport::new(origin, value, details);
+            let text_bytes = key.len() + value.len() + first.details.as_deref().map_or(0, str::len);
+            *free_bytes = free_bytes
+                .checked_sub(ENTRY_BYTES + text_bytes)
+                .ok_or(OutOfMemory)?;
+            self.keys.insert(key.into(), first);
+            return Ok(true);
+        };
+
+        let agrees = *first.value == *value;
+        if !agrees && self.outcome.evidence.is_empty() {
+            let second = ValueReport::new(origin, value, details);
+            self.outcome.evidence = conflict(key, first, &second);
+        }
+        Ok(agrees)
+    }
+}
+
+fn truncate_details(details: Option<&str>) -> Option<String> {
+    details.map(|text| excerpt(text, EVIDENCE_CHARS))
 }
 
 /// The number of occurrences of a problem, and a description of the first.
@@ -278,16 +214,14 @@ impl NodeAssertions {
                 problem,
                 may_have_failed,
             } => {
-                let Origin { node, time, .. } = origin;
-                let source = || format!("`{}` from {node} at {time}", excerpt(line, 120));
                 if may_have_failed {
                     self.unreadable.add(|| {
-                        let source = source();
+                        let source = describe_line(origin, line);
                         format!("{source} may be a failed assertion, but cannot be read: {problem}")
                     });
                 } else {
                     self.malformed
-                        .add(|| format!("ignored {}: {problem}", source()));
+                        .add(|| format!("ignored {}: {problem}", describe_line(origin, line)));
                 }
             }
         });
@@ -301,93 +235,82 @@ impl NodeAssertions {
     }
 
     fn evaluate(&mut self, origin: &Origin, report: Report) {
-        let (kind, id) = (report.kind, (report.kind, report.name));
-        if !self.entries.contains_key(&id) && !self.insert(&id, &report.claim) {
-            let describe = || {
-                format!(
-                    "`{}` exceeds the limit of {} names or {} MiB; use constant names, and put \
-                     what varies into `key` or `details`",
-                    excerpt(&id.1, NAME_CHARS),
-                    grouped(MAX_ASSERTIONS as u64),
-                    MAX_BYTES >> 20
-                )
-            };
-            match report.claim {
-                Claim::Value { .. } => return self.unchecked.add(describe),
-                Claim::Condition(_) => self.evaluated += u64::from(kind.is_invariant()),
-                Claim::Declaration => {}
-            }
-            return self.unlisted.add(describe);
+        let Report {
+            kind,
+            name,
+            claim,
+            details,
+        } = report;
+        let id = (kind, name);
+        if !self.entries.contains_key(&id) && !self.insert(&id, &claim) {
+            self.record_overflow(&id, &claim);
+            return;
         }
-        let Entry { outcome, keys } = self.entries.get_mut(&id).expect("the entry was inserted");
-        let details = || report.details.map(|text| excerpt(text, EVIDENCE_CHARS));
-        let passed = match report.claim {
+        let entry = self.entries.get_mut(&id).expect("the entry was inserted");
+
+        let passed = match claim {
             Claim::Declaration => return,
-            Claim::Condition(ok) => {
-                let evidence = &mut outcome.evidence;
-                let is_new = |seen: &Evidence| seen.node != origin.node.as_str();
-                let has_room = kind.is_invariant() && evidence.len() < MAX_EXAMPLES;
-                if !ok && has_room && evidence.iter().all(is_new) {
-                    evidence.push(Evidence::new(origin, details()));
-                }
-                ok
+            Claim::Condition(true) => true,
+            Claim::Condition(false) => {
+                entry.add_failure(origin, details);
+                false
             }
-            Claim::Value { key, value } => match keys.get(&*key) {
-                Some(first) if *first.value == *value => true,
-                Some(first) => {
-                    if outcome.evidence.is_empty() {
-                        let second = FirstReport {
-                            origin: origin.clone(),
-                            value: value.into(),
-                            details: details(),
-                        };
-                        outcome.evidence = conflict(&key, [first, &second]);
-                    }
-                    false
-                }
-                None => {
-                    let details = details();
-                    let text_bytes =
-                        key.len() + value.len() + details.as_deref().map_or(0, str::len);
-                    let Some(free) = self.free_bytes.checked_sub(ENTRY_BYTES + text_bytes) else {
-                        return self.unchecked.add(|| {
-                            format!(
-                                "from {}, new keys of `{}` were not compared, because `agree` \
-                                 assertions exceeded {} MiB of memory; report fewer keys, or a \
-                                 hash of each value",
-                                origin.time,
-                                outcome.name,
-                                MAX_BYTES >> 20
-                            )
-                        });
-                    };
-                    self.free_bytes = free;
-                    let first = FirstReport {
-                        origin: origin.clone(),
-                        value: value.into(),
-                        details,
-                    };
-                    keys.insert(key.into(), first);
-                    true
-                }
-            },
+            Claim::Value { key, value } => {
+                let Ok(agrees) = entry.agrees(origin, &key, &value, details, &mut self.free_bytes)
+                else {
+                    self.unchecked
+                        .add(|| describe_key_limit(origin, &entry.outcome.name));
+                    return;
+                };
+                agrees
+            }
         };
+
         self.evaluated += u64::from(kind.is_invariant());
-        outcome.passed += u64::from(passed);
-        outcome.failed += u64::from(!passed);
+        if passed {
+            entry.outcome.passed += 1;
+        } else {
+            entry.outcome.failed += 1;
+        }
+    }
+
+    /// Records a report whose assertion did not fit into the table.
+    fn record_overflow(&mut self, (kind, name): &(Kind, String), claim: &Claim) {
+        let occurrences = match claim {
+            // Only the comparison with other reports could tell whether it failed.
+            Claim::Value { .. } => &mut self.unchecked,
+            Claim::Condition(_) => {
+                self.evaluated += u64::from(kind.is_invariant());
+                &mut self.unlisted
+            }
+            Claim::Declaration => &mut self.unlisted,
+        };
+
+        occurrences.add(|| {
+            format!(
+                "`{}` exceeds the limit of {} names or {} MiB; use constant names, and put what \
+                 varies into `key` or `details`",
+                excerpt(name, NAME_CHARS),
+                grouped(MAX_ASSERTIONS as u64),
+                MAX_BYTES >> 20
+            )
+        });
     }
 
     /// Adds an assertion to the table. Returns `false` if the table is full. The first few
     /// failures are added even then, so that a full table cannot hide that the run is invalid.
     fn insert(&mut self, id: &(Kind, String), claim: &Claim) -> bool {
         let (kind, name) = id;
-        let free = self.free_bytes.checked_sub(ENTRY_BYTES + name.len());
+        let bytes = ENTRY_BYTES + name.len();
         let is_failure = kind.is_invariant() && matches!(claim, Claim::Condition(false));
-        match free.filter(|_| self.entries.len() < MAX_ASSERTIONS) {
-            Some(free) => self.free_bytes = free,
-            None if is_failure && self.extra_entries < MAX_EXAMPLES => self.extra_entries += 1,
-            None => return false,
+        if bytes <= self.free_bytes && self.entries.len() < MAX_ASSERTIONS {
+            self.free_bytes -= bytes;
+        } else if is_failure && self.extra_entries < MAX_EXAMPLES {
+            self.extra_entries += 1;
+        } else {
+            return false;
         }
+
         let outcome = NodeAssertion {
             name: excerpt(name, NAME_CHARS),
             kind: *kind,
@@ -411,7 +334,8 @@ impl NodeAssertions {
     #[must_use]
     pub fn check(&self) -> Verdict {
         let mut verdict = Verdict::valid();
-        let mut failures: Vec<_> = (self.outcomes())
+        let mut failures: Vec<_> = self
+            .outcomes()
             .filter_map(|outcome| Some((outcome, outcome.first_failure()?)))
             .collect();
         failures.sort_by_key(|(_, failure)| failure.time_ns);
@@ -419,15 +343,21 @@ impl NodeAssertions {
             verdict.add_anomaly(Validity::Invalid, outcome.anomaly(failure));
         }
         verdict.add_omitted_without_metric(failures.len().saturating_sub(MAX_ANOMALIES));
+
         verdict.remark = failures.first().map(|(first, _)| match failures.len() {
             1 => format!("`{}` failed", first.name),
             _ => format!("`{}` failed first", first.name),
         });
+
         for occurrences in [&self.unreadable, &self.unchecked] {
             if let Some(text) = occurrences.describe() {
-                verdict.add_anomaly(Validity::Unknown, Anomaly::new(UNCHECKED, text));
+                verdict.add_anomaly(
+                    Validity::Unknown,
+                    Anomaly::new(AnomalyKind::UncheckedNodeAssertions, text),
+                );
             }
         }
+
         if let Some(text) = self.malformed.describe() {
             verdict.warn("malformed-assertion", text);
         }
@@ -445,21 +375,29 @@ impl NodeAssertions {
 
 /// Returns the evidence that two reports give `key` different values. A long common prefix is left
 /// out of the values, so that truncation does not hide the difference.
-fn conflict(key: &str, reports: [&FirstReport; 2]) -> Vec<Evidence> {
+fn conflict(key: &str, first: &ValueReport, second: &ValueReport) -> Vec<Evidence> {
     const CONTEXT_CHARS: usize = 100;
-    let [first, second] = reports.map(|report| report.value.chars());
-    let common = first.zip(second).take_while(|(a, b)| a == b).count();
-    let evidence = |report: &FirstReport| {
-        let mut starts = report.value.char_indices().map(|(start, _)| start);
-        let value = match starts.nth(common.saturating_sub(CONTEXT_CHARS)) {
-            Some(start @ 1..) => format!("…{}", excerpt(&report.value[start..], EVIDENCE_CHARS)),
-            _ => excerpt(&*report.value, EVIDENCE_CHARS),
-        };
-        Evidence {
-            key: Some(excerpt(key, NAME_CHARS)),
-            value: Some(value),
-            ..Evidence::new(&report.origin, report.details.clone())
-        }
-    };
-    reports.map(evidence).into()
+
+    let common = first
+        .value
+        .chars()
+        .zip(second.value.chars())
+        .take_while(|(a, b)| a == b)
+        .count();
+    let skipped = common.saturating_sub(CONTEXT_CHARS);
+    vec![first.evidence(key, skipped), second.evidence(key, skipped)]
+}
+
+fn describe_line(origin: &Origin, line: &[u8]) -> String {
+    let Origin { node, time, .. } = origin;
+    format!("`{}` from {node} at {time}", excerpt(line, LINE_CHARS))
+}
+
+fn describe_key_limit(origin: &Origin, name: &str) -> String {
+    format!(
+        "from {}, new keys of `{name}` were not compared, because `agree` assertions exceeded \
+         {} MiB of memory; report fewer keys, or a hash of each value",
+        origin.time,
+        MAX_BYTES >> 20
+    )
 }

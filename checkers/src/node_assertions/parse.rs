@@ -9,7 +9,7 @@ use serde_json::value::RawValue;
 use swelkie_protocol::json::Str;
 use swelkie_protocol::text::short;
 
-use super::Kind;
+use super::outcome::Kind;
 use crate::canonicalize;
 
 pub(super) const OWN_KEY: &str = "assert";
@@ -64,12 +64,15 @@ impl<'a> Fields<'a> {
 
     /// Returns `true` if the object has more of an assertion than the key `assert`.
     pub(super) fn has_assertion_fields(&self) -> bool {
-        let has = |name| self.raw(name).is_ok();
         if self.has_known_kind() {
-            has("name") || has("ok") || has("key")
+            self.has("name") || self.has("ok") || self.has("key")
         } else {
-            has(ANTITHESIS_KEY) || (has("name") && has("ok"))
+            self.has(ANTITHESIS_KEY) || (self.has("name") && self.has("ok"))
         }
+    }
+
+    fn has(&self, name: &str) -> bool {
+        self.0.contains_key(name)
     }
 
     fn raw(&self, name: &str) -> Result<&'a str, String> {
@@ -104,7 +107,7 @@ impl<'a> Fields<'a> {
 /// Parses an object as an assertion, or returns the reason why it is malformed. Returns `None` if
 /// the object has the key of neither format.
 pub(super) fn report<'a>(fields: &Fields<'a>) -> Option<Result<Report<'a>, String>> {
-    if fields.0.contains_key(OWN_KEY) {
+    if fields.has(OWN_KEY) {
         return Some(own_report(fields));
     }
     fields.raw(ANTITHESIS_KEY).ok().map(antithesis_report)
@@ -115,7 +118,8 @@ fn own_report<'a>(fields: &Fields<'a>) -> Result<Report<'a>, String> {
         "always" => (Kind::Always, Claim::Condition(fields.boolean("ok")?)),
         "sometimes" => (Kind::Sometimes, Claim::Condition(fields.boolean("ok")?)),
         "agree" => {
-            let (key, value) = (fields.canonical("key")?, fields.canonical("value")?);
+            let key = fields.canonical("key")?;
+            let value = fields.canonical("value")?;
             (Kind::Agree, Claim::Value { key, value })
         }
         other => {
@@ -125,6 +129,7 @@ fn own_report<'a>(fields: &Fields<'a>) -> Result<Report<'a>, String> {
             ));
         }
     };
+
     Ok(Report {
         kind,
         name: fields.string("name")?,
@@ -135,8 +140,9 @@ fn own_report<'a>(fields: &Fields<'a>) -> Result<Report<'a>, String> {
 
 /// Parses the object under `antithesis_assert`, as defined by version 1 of the SDK protocol.
 fn antithesis_report(record: &str) -> Result<Report<'_>, String> {
-    let fields = serde_json::from_str::<Fields>(record);
-    let fields = fields.map_err(|_| format!("expected an object for `{ANTITHESIS_KEY}`"))?;
+    let fields: Fields = serde_json::from_str(record)
+        .map_err(|_| format!("expected an object for `{ANTITHESIS_KEY}`"))?;
+
     let kind = match (&*fields.string("assert_type")?, fields.boolean("must_hit")?) {
         ("always", true) => Kind::Always,
         ("always", false) => Kind::AlwaysOrUnreachable,
@@ -145,12 +151,14 @@ fn antithesis_report(record: &str) -> Result<Report<'_>, String> {
         ("reachability", false) => Kind::Unreachable,
         (other, _) => return Err(format!("unknown `assert_type` `{}`", short(other))),
     };
+
     let claim = match kind {
         _ if !fields.boolean("hit")? => Claim::Declaration,
         Kind::Reachable => Claim::Condition(true),
         Kind::Unreachable => Claim::Condition(false),
         _ => Claim::Condition(fields.boolean("condition")?),
     };
+
     Ok(Report {
         kind,
         name: fields.string("message")?,

@@ -1,3 +1,5 @@
+use swelkie_protocol::Time;
+
 use super::*;
 
 /// Records `lines`. Line `i` is from node `n{i % 2}`, at `i` seconds.

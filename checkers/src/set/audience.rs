@@ -1,5 +1,6 @@
 //! Per-value audiences and classes.
 
+use crate::index::Index;
 use crate::value_table::ValueId;
 
 /// The nodes that must receive each value, and the class under which its latency is reported.
@@ -7,13 +8,9 @@ use crate::value_table::ValueId;
 /// By default, a value is for every node and has no class.
 #[derive(Clone, Debug, Default)]
 pub struct Audiences {
-    /// The distinct audiences, each a sorted list of node indices.
-    groups: Vec<Vec<usize>>,
-    /// For each value, its index in `groups` plus 1, or 0 if it is for every node.
-    group_of: Vec<u32>,
-    classes: Vec<&'static str>,
-    /// For each value, its index in `classes` plus 1, or 0 if it has no class.
-    class_of: Vec<u32>,
+    /// The audiences, each a sorted list of node indices.
+    groups: Attribute<Vec<usize>>,
+    classes: Attribute<&'static str>,
 }
 
 impl Audiences {
@@ -23,18 +20,18 @@ impl Audiences {
         let mut group: Vec<usize> = nodes.into_iter().collect();
         group.sort_unstable();
         group.dedup();
-        assign(&mut self.groups, &mut self.group_of, value, group);
+        self.groups.set(value, group);
     }
 
     /// Assigns a value to a class, such as `urgent`. The class becomes part of metric names.
     pub fn classify(&mut self, value: ValueId, class: &'static str) {
-        assign(&mut self.classes, &mut self.class_of, value, class);
+        self.classes.set(value, class);
     }
 
     /// Returns `true` if any value has a restricted audience.
     #[must_use]
     pub fn any_restricted(&self) -> bool {
-        !self.groups.is_empty()
+        !self.groups.distinct.is_empty()
     }
 
     /// Returns `true` if `node` is in the audience of `value`.
@@ -47,31 +44,42 @@ impl Audiences {
     /// Returns the audience of a value in ascending order, or `None` if it is for every node.
     #[must_use]
     pub fn get(&self, value: ValueId) -> Option<&[usize]> {
-        lookup(&self.groups, &self.group_of, value).map(Vec::as_slice)
+        self.groups.get(value).map(Vec::as_slice)
     }
 
     /// Returns the class of a value.
     #[must_use]
     pub fn class(&self, value: ValueId) -> Option<&'static str> {
-        lookup(&self.classes, &self.class_of, value).copied()
+        self.classes.get(value).copied()
     }
 }
 
-fn assign<T: PartialEq>(items: &mut Vec<T>, indices: &mut Vec<u32>, value: ValueId, item: T) {
-    let known = items.iter().position(|other| *other == item);
-    let index = known.unwrap_or_else(|| {
-        items.push(item);
-        items.len() - 1
-    });
-    if indices.len() <= value as usize {
-        indices.resize(value as usize + 1, 0);
-    }
-    indices[value as usize] = index as u32 + 1;
+/// An optional attribute of each value. Values share few distinct attributes, which are stored once.
+#[derive(Clone, Debug, Default)]
+struct Attribute<T> {
+    distinct: Vec<T>,
+    /// For each value, the index of its attribute in `distinct`.
+    by_value: Vec<Option<Index>>,
 }
 
-fn lookup<'a, T>(items: &'a [T], indices: &[u32], value: ValueId) -> Option<&'a T> {
-    let number = indices.get(value as usize)?;
-    items.get(number.checked_sub(1)? as usize)
+impl<T: PartialEq> Attribute<T> {
+    fn set(&mut self, value: ValueId, attribute: T) {
+        let known = self.distinct.iter().position(|other| *other == attribute);
+        let index = known.unwrap_or(self.distinct.len());
+        if known.is_none() {
+            self.distinct.push(attribute);
+        }
+
+        if self.by_value.len() <= value as usize {
+            self.by_value.resize(value as usize + 1, None);
+        }
+        self.by_value[value as usize] = Some(Index::new(index));
+    }
+
+    fn get(&self, value: ValueId) -> Option<&T> {
+        let index = (*self.by_value.get(value as usize)?)?;
+        Some(&self.distinct[index.get()])
+    }
 }
 
 #[cfg(test)]
@@ -84,7 +92,7 @@ mod tests {
     use crate::catalog::MetricCatalog;
     use crate::history::Phase::{Final, Main};
     use crate::testing::{HistoryBuilder, ms, ok};
-    use crate::verdict::{Anomaly, Metric, Validity, Verdict};
+    use crate::{Anomaly, Metric, Validity, Verdict};
 
     const RULES: Rules = Rules::BROADCAST;
 
@@ -212,7 +220,7 @@ mod tests {
         assert!(audiences.any_restricted());
         assert_eq!(audiences.get(7), Some(&[2, 4][..]));
         assert_eq!(
-            audiences.groups.len(),
+            audiences.groups.distinct.len(),
             1,
             "equal groups should be stored once"
         );

@@ -1,41 +1,46 @@
 //! Indexes of a set history: the key operations of each value, and the reads of each node.
 
-use super::{Audiences, Rules};
+use super::audience::Audiences;
+use super::rules::Rules;
 use crate::history::{History, Operation, Outcome, Phase, ReadDiff, Value};
+use crate::index::Index;
 use crate::value_table::ValueId;
 
-/// The operation index that stands for "no operation".
-pub(crate) const NONE: u32 = u32::MAX;
-
-/// The key operations of one value. Each field is an operation index or [`NONE`].
-#[derive(Clone, Copy, Debug)]
+/// The key operations of one value, as indices into [`History::operations`].
+#[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ValueRecord {
     /// The first add that did not definitely fail.
-    pub sent: u32,
+    pub sent: Option<Index>,
     /// The add that was acknowledged first.
-    pub acked: u32,
+    pub acked: Option<Index>,
     /// The first add that definitely failed.
-    pub failed: u32,
+    pub failed: Option<Index>,
     /// The first successful read, by completion, that returned the value.
-    pub first_read: u32,
+    pub first_read: Option<Index>,
 }
 
 impl ValueRecord {
-    const EMPTY: ValueRecord = ValueRecord {
-        sent: NONE,
-        acked: NONE,
-        failed: NONE,
-        first_read: NONE,
-    };
-
-    pub(crate) fn has_only_failed(&self) -> bool {
-        self.sent == NONE && self.failed != NONE
-    }
-
     /// Returns `true` if the value was sent and is known, so its audience's final reads must have
     /// it.
     pub(crate) fn is_required(&self) -> bool {
-        self.sent != NONE && (self.acked != NONE || self.first_read != NONE)
+        self.sent.is_some() && (self.acked.is_some() || self.first_read.is_some())
+    }
+
+    /// Records the add at `index`. Adds must be passed in invocation order.
+    fn record_add(&mut self, history: &History, index: usize) {
+        let add = &history.operations[index];
+        if add.outcome == Outcome::Fail {
+            self.failed.get_or_insert(Index::new(index));
+            return;
+        }
+
+        self.sent.get_or_insert(Index::new(index));
+        let completed_first = self
+            .acked
+            .is_none_or(|acked| add.completed < history.operations[acked.get()].completed);
+        if add.outcome == Outcome::Ok && completed_first {
+            self.acked = Some(Index::new(index));
+        }
     }
 }
 
@@ -52,61 +57,45 @@ pub(crate) struct Ledger<'a> {
 
 impl<'a> Ledger<'a> {
     pub(crate) fn new(history: &History, rules: &Rules, audiences: &'a Audiences) -> Ledger<'a> {
-        let mut ledger = Ledger {
-            entries: vec![ValueRecord::EMPTY; history.values.len()],
-            audiences,
-            required_total: 0,
-            unreadable: Vec::new(),
-        };
-        for (index, operation) in history.operations.iter().enumerate() {
-            if operation.f == rules.add {
-                ledger.add(history, index, operation);
-            }
-        }
-        for (index, operation) in history.completed() {
-            if let Some(diff) = read_diff(operation, rules) {
-                for &value in &diff.added {
-                    let entry = &mut ledger.entries[value as usize];
-                    if entry.first_read == NONE {
-                        entry.first_read = index as u32;
-                    }
-                }
-            }
-        }
-        ledger.required_total = ledger
-            .entries
-            .iter()
-            .filter(|entry| entry.is_required())
-            .count();
-        ledger
-    }
+        let mut entries = vec![ValueRecord::default(); history.values.len()];
+        let mut unreadable = Vec::new();
 
-    fn add(&mut self, history: &History, index: usize, operation: &Operation) {
-        let Value::Interned(value) = operation.input else {
-            self.unreadable.push(index);
-            return;
-        };
-        let entry = &mut self.entries[value as usize];
-        let set_if_unset = |field: &mut u32| {
-            if *field == NONE {
-                *field = index as u32;
+        for (index, operation) in history.operations.iter().enumerate() {
+            if operation.f != rules.add {
+                continue;
             }
-        };
-        match operation.outcome {
-            Outcome::Fail => set_if_unset(&mut entry.failed),
-            Outcome::Info | Outcome::Pending => set_if_unset(&mut entry.sent),
-            Outcome::Ok => {
-                set_if_unset(&mut entry.sent);
-                let earlier = history.operations.get(entry.acked as usize);
-                if earlier.is_none_or(|earlier| operation.completed < earlier.completed) {
-                    entry.acked = index as u32;
+            match operation.input {
+                Value::Interned(value) => entries[value as usize].record_add(history, index),
+                _ => unreadable.push(index),
+            }
+        }
+
+        for (index, operation) in history.completed() {
+            if let Value::ReadDiff(diff) = &operation.output
+                && is_successful_read(operation, rules)
+            {
+                let read = Index::new(index);
+                for &value in &diff.added {
+                    entries[value as usize].first_read.get_or_insert(read);
                 }
             }
+        }
+
+        Ledger {
+            required_total: entries.iter().filter(|entry| entry.is_required()).count(),
+            entries,
+            audiences,
+            unreadable,
         }
     }
 
     pub(crate) fn len(&self) -> usize {
         self.entries.len()
+    }
+
+    /// Returns the ids of all values.
+    pub(crate) fn values(&self) -> std::ops::Range<ValueId> {
+        0..self.len() as ValueId
     }
 
     pub(crate) fn entry(&self, value: ValueId) -> &ValueRecord {
@@ -124,37 +113,20 @@ impl<'a> Ledger<'a> {
         if !self.audiences.any_restricted() {
             return self.required_total;
         }
-        let all = 0..self.len() as ValueId;
-        all.filter(|&value| self.is_required_on(value, node))
+        self.values()
+            .filter(|&value| self.is_required_on(value, node))
             .count()
-    }
-
-    /// Returns `true` if the value was read before it was sent, or was never sent at all.
-    pub(crate) fn is_unexpected(&self, history: &History, value: ValueId) -> bool {
-        let entry = self.entry(value);
-        let Some(read) = history.operations.get(entry.first_read as usize) else {
-            return false;
-        };
-        match history.operations.get(entry.sent as usize) {
-            None => entry.failed == NONE,
-            Some(sent) => read.completed < Some(sent.invoked),
-        }
     }
 }
 
-fn read_diff<'a>(operation: &'a Operation, rules: &Rules) -> Option<&'a ReadDiff> {
-    match &operation.output {
-        Value::ReadDiff(diff) if operation.f == rules.read && operation.outcome == Outcome::Ok => {
-            Some(diff)
-        }
-        _ => None,
-    }
+fn is_successful_read(operation: &Operation, rules: &Rules) -> bool {
+    operation.f == rules.read && operation.outcome == Outcome::Ok
 }
 
 /// A successful read.
 pub(crate) struct Read<'a> {
     /// The read's index in the history.
-    pub index: u32,
+    pub index: Index,
     pub operation: &'a Operation,
     pub diff: &'a ReadDiff,
 }
@@ -167,25 +139,28 @@ impl Read<'_> {
 
 /// The successful reads of each node, in completion order.
 pub(crate) struct Reads {
-    by_node: Vec<Vec<u32>>,
+    by_node: Vec<Vec<Index>>,
     /// The successful reads whose output is not a [`ReadDiff`].
     pub unreadable: Vec<usize>,
 }
 
 impl Reads {
     pub(crate) fn new(history: &History, rules: &Rules) -> Reads {
-        let mut reads = Reads {
-            by_node: vec![Vec::new(); history.nodes.len()],
-            unreadable: Vec::new(),
-        };
+        let mut by_node = vec![Vec::new(); history.nodes.len()];
+        let mut unreadable = Vec::new();
         for (index, operation) in history.completed() {
-            if read_diff(operation, rules).is_some() {
-                reads.by_node[operation.node].push(index as u32);
-            } else if operation.f == rules.read && operation.outcome == Outcome::Ok {
-                reads.unreadable.push(index);
+            if !is_successful_read(operation, rules) {
+                continue;
+            }
+            match operation.output {
+                Value::ReadDiff(_) => by_node[operation.node].push(Index::new(index)),
+                _ => unreadable.push(index),
             }
         }
-        reads
+        Reads {
+            by_node,
+            unreadable,
+        }
     }
 
     pub(crate) fn for_node<'a>(
@@ -194,7 +169,7 @@ impl Reads {
         node: usize,
     ) -> impl DoubleEndedIterator<Item = Read<'a>> {
         self.by_node[node].iter().map(|&index| {
-            let operation = &history.operations[index as usize];
+            let operation = &history.operations[index.get()];
             let Value::ReadDiff(diff) = &operation.output else {
                 unreachable!("`by_node` contains only reads with a diff")
             };

@@ -35,98 +35,27 @@
 
 mod audience;
 mod evidence;
+mod findings;
 mod ledger;
 mod pooled;
+mod rules;
 mod scan;
 
 use std::collections::BTreeMap;
 
 use crate::catalog::{MetricCatalog, MetricKind};
 use crate::history::History;
+use crate::kinds::AnomalyKind;
 use crate::value_table::ValueId;
-use crate::verdict::{Findings, Verdict};
+use crate::verdict::Verdict;
 use crate::{liveness, set_full, visibility};
-use rustc_hash::FxHashSet;
+use findings::FinalReadCounts;
 use scan::ReadScan;
 
 pub use audience::Audiences;
-pub(crate) use ledger::{Ledger, NONE, Read, Reads};
+pub(crate) use ledger::{Ledger, Read, Reads};
 pub use pooled::check_pooled;
-
-/// The policy for reads that list a value more than once.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Duplicates {
-    /// A repeated value is a `duplicate` anomaly.
-    #[default]
-    Forbid,
-    /// Repeated values are accepted.
-    Allow,
-}
-
-/// The checker's configuration for one set workload.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Rules {
-    /// The prefix of metric names, such as `broadcast`.
-    pub prefix: &'static str,
-    /// The name of the operation that adds a value.
-    pub add: &'static str,
-    /// The name of the operation that reads the set.
-    pub read: &'static str,
-    /// The policy for duplicate values in a read.
-    pub duplicates: Duplicates,
-}
-
-impl Rules {
-    /// The rules of the broadcast workload.
-    pub const BROADCAST: Rules = Rules {
-        prefix: "broadcast",
-        add: "broadcast",
-        read: "read",
-        duplicates: Duplicates::Forbid,
-    };
-    /// The rules of the g-set workload.
-    pub const G_SET: Rules = Rules {
-        prefix: "g-set",
-        add: "add",
-        read: "read",
-        duplicates: Duplicates::Forbid,
-    };
-
-    /// Sets the policy for duplicate values.
-    #[must_use]
-    pub fn with_duplicates(self, duplicates: Duplicates) -> Rules {
-        Rules { duplicates, ..self }
-    }
-}
-
-/// The anomalies of a history, grouped by kind.
-#[derive(Default)]
-struct SetFindings {
-    lost: Findings<ValueId>,
-    partial: Findings<ValueId>,
-    /// The first [`MAX_MISSING`] lost or partial values, each with its kind.
-    missing: Vec<(&'static str, ValueId)>,
-    vanished: Findings<Vanished>,
-    unexpected: Findings<ValueId>,
-    failed: Findings<ValueId>,
-    /// Each value with the read that listed it more than once.
-    duplicate: Findings<(ValueId, u32)>,
-    /// Each value with the first read that returned it on a node outside its audience.
-    leaked: Findings<(ValueId, u32)>,
-}
-
-/// The maximum number of missing values for which the affected nodes are recorded.
-const MAX_MISSING: usize = 1000;
-
-/// A value that a node returned and later omitted.
-#[derive(Clone, Copy)]
-struct Vanished {
-    value: ValueId,
-    /// The first read of the incarnation that returned the value.
-    present_in: u32,
-    /// A read that omitted the value, although it was invoked after `present_in` completed.
-    absent_from: u32,
-}
+pub use rules::{Duplicates, Rules};
 
 /// Checks a set history in which every node must receive every value.
 ///
@@ -146,13 +75,13 @@ pub fn check(history: &History, rules: &Rules) -> Verdict {
 pub fn check_with_audiences(history: &History, rules: &Rules, audiences: &Audiences) -> Verdict {
     let reads = Reads::new(history, rules);
     let ledger = Ledger::new(history, rules, audiences);
-    let found = find_anomalies(history, rules, &ledger, &reads);
-    let mut verdict = Verdict::valid();
-    evidence::add_anomalies(history, rules, &ledger, &reads, &found, &mut verdict);
-    liveness::check(history, true, &mut verdict);
-    let (prefix, metrics) = (rules.prefix, &mut verdict.metrics);
-    set_full::analyze(history, rules, &reads, audiences).write_metrics(prefix, metrics);
-    visibility::measure(history, rules, &ledger, &reads, metrics);
+
+    let mut verdict = evidence::find_anomalies(history, rules, &ledger, &reads);
+    liveness::check_with_final_reads(history, &mut verdict);
+
+    let pooled = set_full::analyze(history, rules, &reads, audiences);
+    pooled.write_metrics(rules.prefix, &mut verdict.metrics);
+    visibility::measure(history, rules, &ledger, &reads, &mut verdict.metrics);
     verdict
 }
 
@@ -174,128 +103,50 @@ pub fn has_converged_with_audiences(
 ) -> bool {
     let reads = Reads::new(history, rules);
     let ledger = Ledger::new(history, rules, audiences);
-    // The number of final reads per node, and of final reads containing each non-required value.
-    let mut finals = vec![0; history.nodes.len()];
+    let mut finals = FinalReadCounts::new(history);
+    // For each value that is not required, the number of final reads that contain it.
     let mut extra: BTreeMap<ValueId, usize> = BTreeMap::new();
-    let mut scan = ReadScan::new(&ledger);
-    for node in (0..history.nodes.len()).filter(|&node| history.nodes[node].checked) {
-        scan.start_node(node);
+
+    for node in history.checked_nodes() {
+        let mut scan = ReadScan::new(&ledger, node);
         for read in reads.for_node(history, node) {
             scan.apply(&read);
-            if read.is_final() {
-                finals[node] += 1;
-                if scan.required_present < scan.required_total {
-                    return false;
-                }
-                for &value in &scan.extra {
-                    *extra.entry(value).or_default() += 1;
-                }
+            if !read.is_final() {
+                continue;
+            }
+            if !scan.is_complete() {
+                return false;
+            }
+
+            finals.0[node] += 1;
+            for &value in &scan.extra {
+                *extra.entry(value).or_default() += 1;
             }
         }
-        if finals[node] == 0 {
+        if finals.0[node] == 0 {
             return false;
         }
     }
-    let in_all_reads = |(value, count)| count == audience_final_reads(&finals, audiences, value);
-    extra.into_iter().all(in_all_reads)
+
+    extra
+        .into_iter()
+        .all(|(value, count)| count == finals.in_audience(audiences, value))
 }
 
-/// Sums the per-node counts in `finals` over the audience of `value`.
-fn audience_final_reads(finals: &[usize], audiences: &Audiences, value: ValueId) -> usize {
-    match audiences.get(value) {
-        None => finals.iter().sum(),
-        Some(nodes) => nodes.iter().map(|&node| finals[node]).sum(),
-    }
-}
-
-fn find_anomalies(history: &History, rules: &Rules, ledger: &Ledger, reads: &Reads) -> SetFindings {
-    let mut found = SetFindings::default();
-    // For each value, the number of final reads of checked nodes that omit it.
-    let mut absent = vec![0_u32; ledger.len()];
-    let mut finals = vec![0; history.nodes.len()];
-    let mut scan = ReadScan::new(ledger);
-    for (node, finals) in finals.iter_mut().enumerate() {
-        scan.start_node(node);
-        for read in reads.for_node(history, node) {
-            scan.apply(&read);
-            scan.check_monotonic(history, &read, |vanished| found.vanished.push(vanished));
-            if rules.duplicates == Duplicates::Forbid {
-                for &value in &read.diff.repeated {
-                    found.duplicate.push((value, read.index));
-                }
-            }
-            if read.is_final() && history.nodes[node].checked {
-                *finals += 1;
-                if scan.required_present < scan.required_total {
-                    scan.for_each_missing(|value| absent[value as usize] += 1);
-                }
-            }
-        }
-    }
-    for value in 0..ledger.len() as ValueId {
-        let entry = ledger.entry(value);
-        let absent = absent[value as usize];
-        if absent > 0 {
-            let finals = audience_final_reads(&finals, ledger.audiences, value);
-            let partial = entry.acked == NONE && (absent as usize) < finals;
-            let (kind, findings) = if partial {
-                ("partial", &mut found.partial)
-            } else {
-                ("lost", &mut found.lost)
-            };
-            findings.push(value);
-            if found.missing.len() < MAX_MISSING {
-                found.missing.push((kind, value));
-            }
-        }
-        if ledger.is_unexpected(history, value) {
-            found.unexpected.push(value);
-        } else if entry.has_only_failed() && entry.first_read != NONE {
-            found.failed.push(value);
-        }
-    }
-    if ledger.audiences.any_restricted() {
-        find_leaks(history, ledger, reads, &mut found.leaked);
-    }
-    found
-}
-
-/// Records one leak for each value and each node outside its audience that returned it.
-fn find_leaks(
-    history: &History,
-    ledger: &Ledger,
-    reads: &Reads,
-    leaked: &mut Findings<(ValueId, u32)>,
-) {
-    let mut found = FxHashSet::default();
-    for node in 0..history.nodes.len() {
-        found.clear();
-        for read in reads.for_node(history, node) {
-            for &value in &read.diff.added {
-                if !ledger.audiences.includes(value, node) && found.insert(value) {
-                    leaked.push((value, read.index));
-                }
-            }
-        }
-    }
-}
-
-const KINDS: [&str; 6] = [
-    "lost",
-    "partial",
-    "vanished",
-    "unexpected",
-    "failed-but-visible",
-    "duplicate",
+/// The anomalies that are counted in every history. `leaked` needs a restricted audience.
+const KINDS: [AnomalyKind; 6] = [
+    AnomalyKind::Lost,
+    AnomalyKind::Partial,
+    AnomalyKind::Vanished,
+    AnomalyKind::Unexpected,
+    AnomalyKind::FailedButVisible,
+    AnomalyKind::Duplicate,
 ];
 
 /// Registers the metrics that [`check`] sets.
 pub fn register_metrics(catalog: &mut MetricCatalog, rules: &Rules) {
-    for kind in KINDS {
-        catalog.add(
-            MetricKind::Count,
-            format!("{}.anomalies.{kind}", rules.prefix),
-        );
+    for kind in &KINDS {
+        catalog.add(MetricKind::Count, rules.anomaly_metric(kind));
     }
     set_full::register_metrics(catalog, rules.prefix);
     visibility::register_metrics(catalog, rules.prefix);
@@ -307,14 +158,13 @@ pub fn register_audience_metrics(
     rules: &Rules,
     classes: &[&'static str],
 ) {
-    let name = format!("{}.anomalies.{LEAKED}", rules.prefix);
-    catalog.add(MetricKind::Count, name);
+    catalog.add(
+        MetricKind::Count,
+        rules.anomaly_metric(&AnomalyKind::Leaked),
+    );
     set_full::register_class_metrics(catalog, rules.prefix, classes);
     visibility::register_class_metrics(catalog, rules.prefix, classes);
 }
-
-/// The anomaly kind that applies only to values with a restricted audience.
-const LEAKED: &str = "leaked";
 
 #[cfg(test)]
 mod oracle;

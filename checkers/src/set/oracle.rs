@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use super::*;
 use crate::Validity;
 use crate::history::{Operation, Outcome, Phase};
-use crate::testing::{HistoryBuilder, Span, fail, info, ok, pending};
+use crate::testing::{HistoryBuilder, Span, fail, info, ok, pending, scaled};
 
 const RULES: Rules = Rules::G_SET;
 
@@ -144,8 +144,18 @@ fn expected(builder: &HistoryBuilder, facts: &Facts) -> BTreeMap<&'static str, u
 /// Returns the anomaly kinds for which the checker reports a count. `leaked` is included only if
 /// some value has a restricted audience.
 fn kinds(restricted: &AudienceMap) -> Vec<&'static str> {
-    let leaked = (!restricted.is_empty()).then_some(LEAKED);
-    KINDS.into_iter().chain(leaked).collect()
+    let mut kinds = vec![
+        "lost",
+        "partial",
+        "vanished",
+        "unexpected",
+        "failed-but-visible",
+        "duplicate",
+    ];
+    if !restricted.is_empty() {
+        kinds.push("leaked");
+    }
+    kinds
 }
 
 /// Returns `true` if each value is in all final reads of its audience, or is in none and is not
@@ -222,7 +232,7 @@ fn build_history(steps: &[Step], checked: &[bool]) -> HistoryBuilder {
         match step {
             Step::Restart(node) => builder.incarnations[*node] += 1,
             Step::Add(node, value, span) => {
-                builder.add(*node, *value, shifted(*span, builder.incarnations[*node]))
+                builder.add(*node, *value, shifted(*span, builder.incarnations[*node]));
             }
             Step::Read(node, phase, span, list) => {
                 let span = shifted(*span, builder.incarnations[*node]);
@@ -333,7 +343,7 @@ fn assert_matches_oracle(
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(1500))]
+    #![proptest_config(ProptestConfig::with_cases(scaled(200, 1500)))]
 
     #[test]
     fn matches_naive_checker(

@@ -6,8 +6,13 @@
 
 use swelkie_protocol::text::short;
 
-use super::{Audiences, Ledger, Reads, Rules, evidence, find_anomalies};
+use super::audience::Audiences;
+use super::evidence;
+use super::ledger::{Ledger, Read, Reads};
+use super::rules::Rules;
 use crate::history::History;
+use crate::index::Index;
+use crate::kinds::AnomalyKind;
 use crate::value_table::ValueId;
 use crate::verdict::{Anomaly, Findings, Validity, Verdict};
 
@@ -17,77 +22,116 @@ use crate::verdict::{Anomaly, Findings, Validity, Verdict};
 pub fn check_pooled(history: &History, rules: &Rules, audiences: &Audiences) -> Verdict {
     let reads = Reads::new(history, rules);
     let ledger = Ledger::new(history, rules, audiences);
-    let mut verdict = Verdict::valid();
-    let violations = find_anomalies(history, rules, &ledger, &reads);
-    evidence::add_anomalies(history, rules, &ledger, &reads, &violations, &mut verdict);
+    let mut verdict = evidence::find_anomalies(history, rules, &ledger, &reads);
 
-    let (lost, stable) = compare_last_read(history, &ledger, &reads).unwrap_or_default();
-    let (metric, omitted) = (format!("{}.anomalies.lost", rules.prefix), lost.omitted());
-    for anomaly in lost.examples {
-        verdict.add_anomaly(Validity::Invalid, anomaly);
-    }
-    verdict.add_omitted(Validity::Invalid, "lost", omitted, &metric);
-    verdict.metrics.count(metric, lost.count);
-    let any_known = (0..ledger.len() as ValueId).any(|id| ledger.entry(id).is_required());
-    if any_known && stable + lost.count == 0 {
+    let comparison = match LastRead::find(history, &reads) {
+        Some(last_read) => last_read.compare(&ledger),
+        None => Comparison::default(),
+    };
+    let compared = comparison.present + comparison.lost.count;
+    let metric = rules.anomaly_metric(&AnomalyKind::Lost);
+    verdict.add_violations(AnomalyKind::Lost, comparison.lost, &metric, |lost| lost);
+
+    let any_known = ledger.values().any(|id| ledger.entry(id).is_required());
+    if any_known && compared == 0 {
         let text = format!("no successful read follows an acknowledged {}", rules.add);
-        verdict.add_anomaly(Validity::Unknown, Anomaly::new("never-read", text));
+        verdict.add_anomaly(
+            Validity::Unknown,
+            Anomaly::new(AnomalyKind::NeverRead, text),
+        );
     }
     verdict
 }
 
-/// Returns the known values that the last read omits, and the number that it contains.
-fn compare_last_read(
-    history: &History,
-    ledger: &Ledger,
-    reads: &Reads,
-) -> Option<(Findings<Anomaly>, usize)> {
-    let all_reads = (0..history.nodes.len()).flat_map(|node| reads.for_node(history, node));
-    let last = all_reads.max_by_key(|read| read.index)?;
-    let node = last.operation.node;
-    let mut present = vec![false; ledger.len()];
-    for read in reads.for_node(history, node) {
-        for &id in read.diff.added.iter().chain(&read.diff.removed) {
-            present[id as usize] ^= true;
+/// The result of comparing the last read with the known values.
+#[derive(Default)]
+struct Comparison {
+    lost: Findings<Anomaly>,
+    /// The number of known values that the read contains.
+    present: usize,
+}
+
+/// The successful read that was invoked last.
+struct LastRead<'a> {
+    history: &'a History,
+    read: Read<'a>,
+    /// For each value, `true` if the read returned it.
+    contents: Vec<bool>,
+    /// For each operation, `true` if it completed before the read was invoked.
+    precedes: Vec<bool>,
+}
+
+impl<'a> LastRead<'a> {
+    fn find(history: &'a History, reads: &'a Reads) -> Option<LastRead<'a>> {
+        let last = (0..history.nodes.len())
+            .flat_map(|node| reads.for_node(history, node))
+            .max_by_key(|read| read.index)?;
+
+        let mut contents = vec![false; history.values.len()];
+        for read in reads.for_node(history, last.operation.node) {
+            for &value in read.diff.added.iter().chain(&read.diff.removed) {
+                contents[value as usize] ^= true;
+            }
+            if read.index == last.index {
+                break;
+            }
         }
-        if read.index == last.index {
-            break;
+
+        let mut precedes = vec![false; history.operations.len()];
+        for &index in &history.completions[..last.operation.prior_completions] {
+            precedes[index] = true;
         }
+
+        Some(LastRead {
+            history,
+            read: last,
+            contents,
+            precedes,
+        })
     }
-    let mut precedes = vec![false; history.operations.len()];
-    for &index in &history.completions[..last.operation.prior_completions] {
-        precedes[index] = true;
-    }
-    let (mut lost, mut stable) = (Findings::default(), 0);
-    for id in (0..ledger.len() as ValueId).filter(|&id| ledger.is_required_on(id, node)) {
-        let entry = ledger.entry(id);
-        let known = [
-            (entry.acked as usize, "acknowledged"),
-            (entry.first_read as usize, "read"),
-        ]
-        .into_iter()
-        .find(|&(index, _)| precedes.get(index) == Some(&true));
-        if present[id as usize] {
-            stable += 1;
-        } else if let Some((index, verb)) = known {
-            let value = history.values.text(id);
-            let text = format!(
-                "value {} was {verb} (operation {index}), but is missing from the last read, \
-                 by {}{} (operation {})",
-                short(value),
-                history.nodes[node].name,
-                history.when("at", last.operation.invoked),
-                last.index,
-            );
-            let anomaly = Anomaly::new("lost", text)
-                .with_value(value)
-                .with_node(history, node);
-            lost.push(
-                anomaly
-                    .with_time(last.operation.invoked)
-                    .with_operations([index, last.index as usize]),
-            );
+
+    fn compare(&self, ledger: &Ledger) -> Comparison {
+        let mut comparison = Comparison::default();
+        for value in ledger.values() {
+            if !ledger.is_required_on(value, self.read.operation.node) {
+                continue;
+            }
+
+            let entry = ledger.entry(value);
+            if self.contents[value as usize] {
+                comparison.present += 1;
+            } else if let Some(add) = entry.acked
+                && self.precedes[add.get()]
+            {
+                comparison.lost.push(self.lost(value, "acknowledged", add));
+            } else if let Some(read) = entry.first_read
+                && self.precedes[read.get()]
+            {
+                comparison.lost.push(self.lost(value, "read", read));
+            }
         }
+        comparison
     }
-    Some((lost, stable))
+
+    /// Describes a value that the read omits. `verb` says how operation `known_by` made it known.
+    fn lost(&self, value: ValueId, verb: &str, known_by: Index) -> Anomaly {
+        let history = self.history;
+        let read = self.read.operation;
+        let json = history.values.text(value);
+        let text = format!(
+            "value {} was {verb} (operation {}), but is missing from the last read, \
+             by {}{} (operation {})",
+            short(json),
+            known_by.get(),
+            history.nodes[read.node].name,
+            history.when("at", read.invoked),
+            self.read.index.get(),
+        );
+
+        Anomaly::new(AnomalyKind::Lost, text)
+            .with_value(json)
+            .with_node(history, read.node)
+            .with_time(read.invoked)
+            .with_operations([known_by.get(), self.read.index.get()])
+    }
 }

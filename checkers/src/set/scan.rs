@@ -2,80 +2,46 @@
 
 use std::collections::BTreeSet;
 
-use super::Vanished;
 use super::ledger::{Ledger, Read};
 use crate::history::History;
+use crate::index::Index;
 use crate::value_table::ValueId;
+use crate::verdict::Findings;
 
-pub(crate) struct ReadScan<'a> {
+/// The contents of a node's set, as of its last read.
+pub(super) struct ReadScan<'a> {
     ledger: &'a Ledger<'a>,
     node: usize,
     /// Number of values that the node's final reads must contain.
-    pub required_total: usize,
+    required_total: usize,
     /// For each value, `true` if the last read returned it.
     present: Vec<bool>,
     /// Number of required values in the last read.
-    pub required_present: usize,
+    required_present: usize,
     /// The values in the last read that are not required, excluding leaked ones.
     pub extra: BTreeSet<ValueId>,
-    monotonicity: Monotonicity,
-}
-
-/// The state of the monotonicity check. The reads of a node are numbered from 1.
-#[derive(Default)]
-struct Monotonicity {
-    /// The operation index of each read.
-    reads: Vec<u32>,
-    /// The number of the first read of the current incarnation.
-    base: u32,
-    incarnation: u32,
-    /// For each value, the first read that returned it. A number below `base` is from an earlier
-    /// incarnation: if the value has been present ever since, read `base` counts as the first.
-    since: Vec<u32>,
-    /// The unreported values that this incarnation returned earlier but the last read omitted.
-    missing: Vec<ValueId>,
-    /// For each value, `true` if it was already reported for this node.
-    reported: Vec<bool>,
 }
 
 impl<'a> ReadScan<'a> {
-    pub(super) fn new(ledger: &'a Ledger<'a>) -> ReadScan<'a> {
-        let monotonicity = Monotonicity {
-            since: vec![0; ledger.len()],
-            reported: vec![false; ledger.len()],
-            ..Monotonicity::default()
-        };
+    /// Starts with the empty set of `node`.
+    pub(super) fn new(ledger: &'a Ledger<'a>, node: usize) -> ReadScan<'a> {
         ReadScan {
             ledger,
-            node: 0,
-            required_total: 0,
+            node,
+            required_total: ledger.required_count(node),
             present: vec![false; ledger.len()],
             required_present: 0,
             extra: BTreeSet::new(),
-            monotonicity,
         }
-    }
-
-    /// Resets the state to start on the reads of `node`.
-    pub(super) fn start_node(&mut self, node: usize) {
-        self.node = node;
-        self.required_total = self.ledger.required_count(node);
-        self.present.fill(false);
-        self.required_present = 0;
-        self.extra.clear();
-        self.monotonicity.reads.clear();
-        self.monotonicity.base = 0;
-        self.monotonicity.since.fill(0);
-        self.monotonicity.missing.clear();
-        self.monotonicity.reported.fill(false);
     }
 
     /// Applies the node's next read.
     pub(super) fn apply(&mut self, read: &Read) {
-        let in_audience = |value| self.ledger.audiences.includes(value, self.node);
+        let audiences = self.ledger.audiences;
+
         for &value in &read.diff.removed {
             self.present[value as usize] = false;
-            if !in_audience(value) {
+            if !audiences.includes(value, self.node) {
                 continue;
             }
             if self.ledger.entry(value).is_required() {
@@ -84,9 +50,10 @@ impl<'a> ReadScan<'a> {
                 self.extra.remove(&value);
             }
         }
+
         for &value in &read.diff.added {
             self.present[value as usize] = true;
-            if !in_audience(value) {
+            if !audiences.includes(value, self.node) {
                 continue;
             }
             if self.ledger.entry(value).is_required() {
@@ -97,63 +64,117 @@ impl<'a> ReadScan<'a> {
         }
     }
 
-    /// Calls `report` for each value that vanished in the read just applied, once per node and
-    /// value.
+    /// Returns `true` if the last read contained every required value. Takes constant time.
+    pub(super) fn is_complete(&self) -> bool {
+        self.required_present == self.required_total
+    }
+
+    /// Returns the required values that the last read omitted.
+    pub(super) fn missing(&self) -> impl Iterator<Item = ValueId> {
+        self.ledger.values().filter(|&value| {
+            !self.present[value as usize] && self.ledger.is_required_on(value, self.node)
+        })
+    }
+}
+
+/// A value that a node returned and later omitted.
+#[derive(Clone, Copy)]
+pub(super) struct Vanished {
+    pub value: ValueId,
+    /// The first read of the incarnation that returned the value.
+    pub present_in: Index,
+    /// A read that omitted the value, although it was invoked after `present_in` completed.
+    pub absent_from: Index,
+}
+
+/// A check that the reads of one node are monotonic. The reads are numbered from 1.
+pub(super) struct Monotonicity {
+    /// The operation index of each read.
+    reads: Vec<Index>,
+    /// The incarnation of the last read.
+    incarnation: Option<u32>,
+    /// The number of the first read of that incarnation.
+    base: u32,
+    /// For each value, the first read that returned it. A number below `base` is from an earlier
+    /// incarnation: if the value has been present ever since, read `base` counts as the first.
+    since: Vec<u32>,
+    /// The unreported values that this incarnation returned earlier but the last read omitted.
+    missing: Vec<ValueId>,
+    /// For each value, `true` if it was already reported.
+    reported: Vec<bool>,
+}
+
+impl Monotonicity {
+    pub(super) fn new(value_count: usize) -> Monotonicity {
+        Monotonicity {
+            reads: Vec::new(),
+            incarnation: None,
+            base: 0,
+            since: vec![0; value_count],
+            missing: Vec::new(),
+            reported: vec![false; value_count],
+        }
+    }
+
+    /// Adds the values that vanished in `read` to `findings`, each at most once per node. `scan`
+    /// must have applied the read.
     ///
     /// A missing value stays unreported only if its first read completed after this read was
     /// invoked. It is therefore rechecked at most once per concurrent read.
-    pub(crate) fn check_monotonic(
+    pub(super) fn check(
         &mut self,
         history: &History,
         read: &Read,
-        mut report: impl FnMut(Vanished),
+        scan: &ReadScan,
+        findings: &mut Findings<Vanished>,
     ) {
-        let monotonicity = &mut self.monotonicity;
-        monotonicity.reads.push(read.index);
-        let number = monotonicity.reads.len() as u32;
-        if monotonicity.base == 0 || monotonicity.incarnation != read.operation.incarnation {
-            monotonicity.base = number;
-            monotonicity.incarnation = read.operation.incarnation;
-            monotonicity.missing.clear();
-        } else {
-            for &value in &read.diff.removed {
-                let since = &mut monotonicity.since[value as usize];
-                *since = (*since).max(monotonicity.base);
-                if !monotonicity.reported[value as usize] {
-                    monotonicity.missing.push(value);
-                }
-            }
-        }
-        for &value in &read.diff.added {
-            let since = &mut monotonicity.since[value as usize];
-            if *since < monotonicity.base {
-                *since = number;
-            }
-        }
-        monotonicity.missing.retain(|&value| {
-            let first_read = monotonicity.reads[monotonicity.since[value as usize] as usize - 1];
-            if self.present[value as usize] {
+        self.record(read);
+
+        self.missing.retain(|&value| {
+            if scan.present[value as usize] {
                 return false;
             }
-            let vanished =
-                history.operations[first_read as usize].completed < Some(read.operation.invoked);
-            if vanished {
-                monotonicity.reported[value as usize] = true;
-                report(Vanished {
-                    value,
-                    present_in: first_read,
-                    absent_from: read.index,
-                });
+
+            let present_in = self.reads[self.since[value as usize] as usize - 1];
+            let was_read_before =
+                history.operations[present_in.get()].completed < Some(read.operation.invoked);
+            if !was_read_before {
+                return true;
             }
-            !vanished
+
+            self.reported[value as usize] = true;
+            findings.push(Vanished {
+                value,
+                present_in,
+                absent_from: read.index,
+            });
+            false
         });
     }
 
-    /// Calls `report` for each required value that the last read omitted.
-    pub(crate) fn for_each_missing(&self, mut report: impl FnMut(ValueId)) {
-        for value in 0..self.present.len() {
-            if !self.present[value] && self.ledger.is_required_on(value as ValueId, self.node) {
-                report(value as ValueId);
+    fn record(&mut self, read: &Read) {
+        self.reads.push(read.index);
+        let number = self.reads.len() as u32;
+
+        if self.incarnation == Some(read.operation.incarnation) {
+            for &value in &read.diff.removed {
+                let since = &mut self.since[value as usize];
+                *since = self.base.max(*since);
+                if !self.reported[value as usize] {
+                    self.missing.push(value);
+                }
+            }
+        } else {
+            // A node may forget values when it restarts.
+            self.incarnation = Some(read.operation.incarnation);
+            self.base = number;
+            self.missing.clear();
+        }
+
+        for &value in &read.diff.added {
+            let since = &mut self.since[value as usize];
+            if *since < self.base {
+                *since = number;
             }
         }
     }

@@ -4,7 +4,7 @@ use super::*;
 use crate::Validity;
 use crate::history::Phase::{Final, Main, Recovery};
 use crate::testing::{HistoryBuilder, fail, info, ok, pending};
-use crate::verdict::{Anomaly, Metric};
+use crate::{Anomaly, Metric};
 
 const RULES: Rules = Rules::G_SET;
 
@@ -350,7 +350,7 @@ fn escapes_node_output_in_anomalies() {
 // The two bugs that Maelstrom's rule misses.
 
 fn maelstrom_validity(builder: &HistoryBuilder) -> Validity {
-    set_full::set_full(&builder.build(), &RULES).validity
+    set_full::set_full(&builder.build(), &RULES).validity()
 }
 
 #[test]

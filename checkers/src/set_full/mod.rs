@@ -38,18 +38,14 @@ use std::collections::BTreeMap;
 
 use crate::catalog::{MetricCatalog, MetricKind};
 use crate::history::{History, Nanos, Outcome, Phase, Value};
+use crate::index::Index;
+use crate::metrics::{Metric, Metrics, ORDER_STATISTICS};
 use crate::set::{Audiences, Read, Reads, Rules};
 use crate::value_table::ValueId;
-use crate::verdict::{Metric, Metrics, Validity};
+use crate::verdict::Validity;
 
 const MILLISECOND: Nanos = 1_000_000;
-const QUANTILES: [(&str, f64); 5] = [
-    ("min", 0.0),
-    ("p50", 0.5),
-    ("p95", 0.95),
-    ("p99", 0.99),
-    ("max", 1.0),
-];
+
 const COUNTS: [&str; 7] = [
     "attempt-count",
     "acknowledged-count",
@@ -61,10 +57,8 @@ const COUNTS: [&str; 7] = [
 ];
 
 /// The result of the `set-full` analysis.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct SetFull {
-    /// The verdict that Maelstrom would give.
-    pub validity: Validity,
     /// Number of values for which an add was invoked.
     pub attempt_count: usize,
     /// Number of values whose add was acknowledged.
@@ -94,16 +88,24 @@ pub(crate) fn set_full(history: &History, rules: &Rules) -> SetFull {
     analyze(history, rules, &Reads::new(history, rules), &unrestricted)
 }
 
-/// The state of one value across all nodes. Reads are operation indices plus 1, or 0 for none.
+/// The state of one value across all nodes.
 #[derive(Clone, Copy, Default)]
 struct ValueState {
     /// The invocation time of the value's first add.
     first_invoked: Option<Nanos>,
     acknowledged: bool,
+    /// The earliest time at which the value was acknowledged or read.
     known: Option<Nanos>,
-    last_present: u32,
-    last_absent: u32,
+    /// The last-invoked read that contains the value, and the last-invoked read that omits it.
+    last_present: Option<Index>,
+    last_absent: Option<Index>,
     duplicated: bool,
+}
+
+impl ValueState {
+    fn mark_known(&mut self, time: Nanos) {
+        self.known = Some(self.known.map_or(time, |known| known.min(time)));
+    }
 }
 
 /// Runs the analysis, ignoring the reads of nodes outside each value's audience.
@@ -114,187 +116,206 @@ pub(crate) fn analyze(
     audiences: &Audiences,
 ) -> SetFull {
     let mut states = vec![ValueState::default(); history.values.len()];
-    for operation in history
-        .operations
-        .iter()
-        .filter(|operation| operation.f == rules.add)
-    {
-        let Value::Interned(value) = operation.input else {
-            continue;
-        };
-        let state = &mut states[value as usize];
-        state.first_invoked = state.first_invoked.or(Some(operation.invoked));
-        if operation.outcome == Outcome::Ok {
-            state.acknowledged = true;
-            state.mark_known(operation.completed.unwrap_or(operation.invoked));
+    for operation in &history.operations {
+        if operation.f == rules.add
+            && let Value::Interned(value) = operation.input
+        {
+            let state = &mut states[value as usize];
+            state.first_invoked.get_or_insert(operation.invoked);
+            if operation.outcome == Outcome::Ok {
+                state.acknowledged = true;
+                state.mark_known(operation.end_time());
+            }
         }
     }
-    let mut scan = NodeScan::default();
-    for node in 0..history.nodes.len() {
-        let in_audience = |value| audiences.includes(value, node);
-        scan.scan_node(reads.for_node(history, node), in_audience, &mut states);
-    }
-    summarize(history, &states, audiences)
-}
 
-impl ValueState {
-    fn mark_known(&mut self, time: Nanos) {
-        self.known = Some(self.known.map_or(time, |known| known.min(time)));
+    for node in 0..history.nodes.len() {
+        NodeScan::new(states.len()).run(
+            reads.for_node(history, node),
+            |value| audiences.includes(value, node),
+            &mut states,
+        );
     }
+
+    let mut summary = SetFull::default();
+    for (value, state) in (0..).zip(&states) {
+        summary.add_value(history, state, audiences.class(value));
+    }
+    summary
 }
 
 /// A scan over the reads of one node. Each read outside [`Phase::Recovery`] has a *position*,
 /// and a value is present or absent over contiguous ranges of positions.
-#[derive(Default)]
 struct NodeScan {
     /// The completion time of the read at each position.
     completed: Vec<Nanos>,
     /// The position and operation of each read that was invoked after all reads that completed
     /// later. The first entry at or after a position is thus the last-invoked read from that
     /// position on.
-    latest: Vec<(u32, u32)>,
-    /// For each value, `true` if it is currently present. `since` is where that range started.
+    latest: Vec<(usize, Index)>,
+    /// For each value, `true` if it is currently present.
     present: Vec<bool>,
+    /// For each value, the position at which its current range started.
     since: Vec<u32>,
 }
 
 impl NodeScan {
-    fn scan_node<'a>(
-        &mut self,
+    fn new(value_count: usize) -> NodeScan {
+        NodeScan {
+            completed: Vec::new(),
+            latest: Vec::new(),
+            present: vec![false; value_count],
+            since: vec![0; value_count],
+        }
+    }
+
+    fn run<'a>(
+        mut self,
         reads: impl Iterator<Item = Read<'a>>,
         in_audience: impl Fn(ValueId) -> bool,
         states: &mut [ValueState],
     ) {
-        self.completed.clear();
-        self.latest.clear();
-        self.present.clear();
-        self.present.resize(states.len(), false);
-        self.since.clear();
-        self.since.resize(states.len(), 0);
         for read in reads {
-            let changed = read.diff.removed.iter().chain(&read.diff.added);
-            for &value in changed.filter(|&&value| in_audience(value)) {
-                self.toggle(value, &mut states[value as usize]);
+            for &value in read.diff.removed.iter().chain(&read.diff.added) {
+                if in_audience(value) {
+                    self.toggle(value, &mut states[value as usize]);
+                }
             }
             for &value in &read.diff.repeated {
                 states[value as usize].duplicated = true;
             }
-            if read.operation.phase == Phase::Recovery {
-                continue;
+            if read.operation.phase != Phase::Recovery {
+                self.assign_position(&read);
             }
-            let position = self.completed.len() as u32;
-            self.completed
-                .push(read.operation.completed.unwrap_or(read.operation.invoked));
-            while self
-                .latest
-                .last()
-                .is_some_and(|&(_, earlier)| earlier < read.index)
-            {
-                self.latest.pop();
+        }
+
+        // End the last range of every value.
+        for (value, state) in (0..).zip(states) {
+            if in_audience(value) {
+                self.toggle(value, state);
             }
-            self.latest.push((position, read.index));
         }
-        for (value, state) in (0..).zip(states).filter(|&(value, _)| in_audience(value)) {
-            self.toggle(value, state);
+    }
+
+    fn assign_position(&mut self, read: &Read) {
+        while self
+            .latest
+            .last()
+            .is_some_and(|&(_, other)| other < read.index)
+        {
+            self.latest.pop();
         }
+        self.latest.push((self.completed.len(), read.index));
+        self.completed.push(read.operation.end_time());
     }
 
     /// Ends the value's current range of presence or absence, and starts the opposite one.
     fn toggle(&mut self, value: ValueId, state: &mut ValueState) {
-        let index = value as usize;
-        let was_present = self.present[index];
-        self.present[index] = !was_present;
-        let since = std::mem::replace(&mut self.since[index], self.completed.len() as u32);
-        let Some(first_invoked) = state.first_invoked else {
+        let was_present = self.present[value as usize];
+        let since = self.since[value as usize] as usize;
+        self.present[value as usize] = !was_present;
+        self.since[value as usize] = self.completed.len() as u32;
+
+        // Reads that completed before the add was invoked do not count for this value. On equal
+        // timestamps the read came first, unless it returned the value.
+        let Some(add_invoked) = state.first_invoked else {
             return;
         };
-        // Reads that completed before the add was invoked do not count for this value.
-        let start = self.first_from(since, first_invoked + Nanos::from(!was_present));
-        let Some(&first) = self.completed.get(start as usize) else {
+        let earliest = if was_present {
+            add_invoked
+        } else {
+            add_invoked + 1
+        };
+        let Some(start) = self.first_completed_from(since, earliest) else {
             return;
         };
-        let latest = self
+
+        let entry = self
             .latest
             .partition_point(|&(position, _)| position < start);
-        let operation = self.latest[latest].1 + 1;
+        let (_, last_invoked) = self.latest[entry];
         if was_present {
-            state.mark_known(first);
-            state.last_present = state.last_present.max(operation);
+            state.mark_known(self.completed[start]);
+            state.last_present = state.last_present.max(Some(last_invoked));
         } else {
-            state.last_absent = state.last_absent.max(operation);
+            state.last_absent = state.last_absent.max(Some(last_invoked));
         }
     }
 
     /// Returns the first position at or after `since` whose read completed at or after `time`.
-    fn first_from(&self, since: u32, time: Nanos) -> u32 {
-        match self.completed[since as usize..] {
-            [first, ..] if first >= time => since,
-            [.., last] if last >= time => {
-                since
-                    + self.completed[since as usize..]
-                        .partition_point(|&completed| completed < time) as u32
-            }
-            _ => self.completed.len() as u32,
+    fn first_completed_from(&self, since: usize, time: Nanos) -> Option<usize> {
+        let range = &self.completed[since..];
+        // Most ranges lie entirely on one side of `time`, and need no binary search.
+        if *range.first()? >= time {
+            return Some(since);
         }
-    }
-}
-
-fn summarize(history: &History, states: &[ValueState], audiences: &Audiences) -> SetFull {
-    let mut summary = SetFull {
-        validity: Validity::Valid,
-        attempt_count: 0,
-        acknowledged_count: 0,
-        stable_count: 0,
-        lost_count: 0,
-        never_read_count: 0,
-        stale_count: 0,
-        duplicated_count: states.iter().filter(|state| state.duplicated).count(),
-        stable_latencies: Vec::new(),
-        stable_latencies_by_class: BTreeMap::new(),
-        lost_latencies: Vec::new(),
-    };
-    let invoked = |operation: u32| {
-        operation
-            .checked_sub(1)
-            .map(|index| history.operations[index as usize].invoked)
-    };
-    let first_invoked = (0..).zip(states);
-    for (value, state) in first_invoked.filter(|(_, state)| state.first_invoked.is_some()) {
-        summary.attempt_count += 1;
-        summary.acknowledged_count += usize::from(state.acknowledged);
-        let (present, absent) = (invoked(state.last_present), invoked(state.last_absent));
-        match (state.known, absent) {
-            (Some(known), absent) if state.last_present > state.last_absent => {
-                let latency = absent.map_or(0, |missed| missed.saturating_sub(known));
-                summary.stable_count += 1;
-                // Maelstrom adds one nanosecond before truncating to milliseconds.
-                let stale =
-                    absent.is_some_and(|missed| (missed + 1).saturating_sub(known) >= MILLISECOND);
-                summary.stale_count += usize::from(stale);
-                summary.stable_latencies.push(latency);
-                if let Some(class) = audiences.class(value) {
-                    let class_latencies = summary.stable_latencies_by_class.entry(class);
-                    class_latencies.or_default().push(latency);
-                }
-            }
-            (Some(known), Some(missed)) if known <= missed => {
-                summary.lost_count += 1;
-                summary
-                    .lost_latencies
-                    .push(present.map_or(0, |present| present.saturating_sub(known)));
-            }
-            _ => summary.never_read_count += 1,
+        if *range.last()? < time {
+            return None;
         }
+        Some(since + range.partition_point(|&completed| completed < time))
     }
-    summary.validity = match (summary.lost_count, summary.stable_count) {
-        (1.., _) => Validity::Invalid,
-        (0, 0) => Validity::Unknown,
-        (0, _) => Validity::Valid,
-    };
-    summary
 }
 
 impl SetFull {
+    /// Classifies a value as stable, lost or never read.
+    fn add_value(&mut self, history: &History, state: &ValueState, class: Option<&'static str>) {
+        self.duplicated_count += usize::from(state.duplicated);
+        if state.first_invoked.is_none() {
+            return;
+        }
+        self.attempt_count += 1;
+        self.acknowledged_count += usize::from(state.acknowledged);
+
+        let Some(known) = state.known else {
+            self.never_read_count += 1;
+            return;
+        };
+        let present_at = state
+            .last_present
+            .map(|read| history.operations[read.get()].invoked);
+        let absent_at = state
+            .last_absent
+            .map(|read| history.operations[read.get()].invoked);
+
+        if state.last_present > state.last_absent {
+            self.add_stable(known, absent_at, class);
+        } else if absent_at.is_some_and(|time| known <= time) {
+            self.lost_count += 1;
+            self.lost_latencies
+                .push(present_at.map_or(0, |time| time.saturating_sub(known)));
+        } else {
+            self.never_read_count += 1;
+        }
+    }
+
+    fn add_stable(&mut self, known: Nanos, absent_at: Option<Nanos>, class: Option<&'static str>) {
+        self.stable_count += 1;
+        // Maelstrom adds one nanosecond before truncating to milliseconds.
+        if absent_at.is_some_and(|time| (time + 1).saturating_sub(known) >= MILLISECOND) {
+            self.stale_count += 1;
+        }
+
+        let latency = absent_at.map_or(0, |time| time.saturating_sub(known));
+        self.stable_latencies.push(latency);
+        if let Some(class) = class {
+            self.stable_latencies_by_class
+                .entry(class)
+                .or_default()
+                .push(latency);
+        }
+    }
+
+    /// Returns the verdict that Maelstrom would give.
+    fn validity(&self) -> Validity {
+        if self.lost_count > 0 {
+            Validity::Invalid
+        } else if self.stable_count == 0 {
+            Validity::Unknown
+        } else {
+            Validity::Valid
+        }
+    }
+
     /// Adds the results to `metrics`, under `prefix`.
     pub(crate) fn write_metrics(self, prefix: &str, metrics: &mut Metrics) {
         let counts = [
@@ -309,31 +330,41 @@ impl SetFull {
         for (name, count) in COUNTS.iter().zip(counts) {
             metrics.count(format!("{prefix}.{name}"), count);
         }
-        let mut latencies = vec![
-            ("stable-latency".to_owned(), self.stable_latencies),
-            ("lost-latency".to_owned(), self.lost_latencies),
-        ];
-        for (class, sample) in self.stable_latencies_by_class {
-            latencies.push((format!("stable-latency.{class}"), sample));
-        }
-        for (name, mut sample) in latencies {
-            sample.sort_unstable();
-            for (quantile, q) in QUANTILES {
-                let index = (sample.len() as f64 * q) as usize;
-                if let Some(&latency) = sample.get(index.min(sample.len().saturating_sub(1))) {
-                    metrics.set(
-                        format!("{prefix}.{name}.{quantile}"),
-                        Metric::Duration(latency),
-                    );
-                }
-            }
-        }
-        let name = format!("{prefix}.maelstrom.valid");
-        match self.validity {
-            Validity::Valid => metrics.count(name, 1),
-            Validity::Invalid => metrics.count(name, 0),
+
+        let valid = format!("{prefix}.maelstrom.valid");
+        match self.validity() {
+            Validity::Valid => metrics.count(valid, 1),
+            Validity::Invalid => metrics.count(valid, 0),
             Validity::Unknown => {}
         }
+
+        write_quantiles(
+            metrics,
+            &format!("{prefix}.stable-latency"),
+            self.stable_latencies,
+        );
+        write_quantiles(
+            metrics,
+            &format!("{prefix}.lost-latency"),
+            self.lost_latencies,
+        );
+        for (class, sample) in self.stable_latencies_by_class {
+            write_quantiles(metrics, &format!("{prefix}.stable-latency.{class}"), sample);
+        }
+    }
+}
+
+/// Sets the quantiles of `sample` as Maelstrom defines them, unless the sample is empty.
+fn write_quantiles(metrics: &mut Metrics, name: &str, mut sample: Vec<Nanos>) {
+    if sample.is_empty() {
+        return;
+    }
+
+    sample.sort_unstable();
+    for (suffix, quantile) in ORDER_STATISTICS {
+        let index = (sample.len() as f64 * quantile) as usize;
+        let latency = sample[index.min(sample.len() - 1)];
+        metrics.set(format!("{name}.{suffix}"), Metric::Duration(latency));
     }
 }
 
@@ -358,7 +389,7 @@ pub(crate) fn register_class_metrics(
 }
 
 fn add_quantiles(catalog: &mut MetricCatalog, name: &str) {
-    for (quantile, _) in QUANTILES {
+    for (quantile, _) in ORDER_STATISTICS {
         catalog.add(MetricKind::Duration, format!("{name}.{quantile}"));
     }
 }

@@ -29,7 +29,7 @@ fn stable_latency_ends_at_last_absent_read() {
         ),
         (1, 1, &[ms(15)][..])
     );
-    assert_eq!(summary.validity, Validity::Valid);
+    assert_eq!(summary.validity(), Validity::Valid);
 }
 
 #[test]
@@ -50,7 +50,7 @@ fn lost_requires_a_read_after_known() {
     assert_eq!(
         (
             analyze_history(&builder).never_read_count,
-            analyze_history(&builder).validity
+            analyze_history(&builder).validity()
         ),
         (1, Validity::Unknown)
     );
@@ -60,7 +60,7 @@ fn lost_requires_a_read_after_known() {
         (
             summary.lost_count,
             &summary.lost_latencies[..],
-            summary.validity
+            summary.validity()
         ),
         (1, &[0][..], Validity::Invalid)
     );

@@ -1,15 +1,14 @@
 //! The reads and writes through which committed transactions interact.
 
+use super::log::{DataType, TransactionId, TransactionLog};
+use super::versions::{VersionId, Versions};
 use crate::history::Outcome;
 use crate::value_table::ValueId;
-
-use super::log::{DataType, TransactionLog};
-use super::versions::{NO_TRANSACTION, UNKNOWN, VersionId, Versions};
 
 /// A read or write of one version.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Access {
-    pub transaction: u32,
+    pub transaction: TransactionId,
     pub key: ValueId,
     pub version: VersionId,
 }
@@ -23,7 +22,7 @@ pub(super) struct Accesses {
     /// list counts as a read of the version that precedes the reader's own appends.
     pub reads: Vec<Access>,
     /// Each transaction's last write of each key, sorted by transaction and key.
-    writes: Vec<Access>,
+    pub writes: Vec<Access>,
     /// The index in `writes` of each transaction's first write, followed by the total.
     offsets: Vec<u32>,
 }
@@ -31,38 +30,34 @@ pub(super) struct Accesses {
 impl Accesses {
     /// Collects the accesses of a history that satisfies read committed.
     pub(super) fn new(log: &TransactionLog, versions: &Versions) -> Accesses {
-        let mut committed: Vec<bool> = (log.transactions.iter())
+        let reads = external_reads(log, versions);
+
+        let mut committed: Vec<bool> = log
+            .transactions
+            .iter()
             .map(|transaction| transaction.outcome == Outcome::Ok)
             .collect();
-        let reads: Vec<Access> = external_reads(log, versions).collect();
-        let in_lists =
-            (0..versions.list.len() as VersionId).filter(|&id| versions.index(id).is_some());
-        for version in reads.iter().map(|read| read.version).chain(in_lists) {
-            if versions.writer(version) != NO_TRANSACTION {
-                committed[versions.writer(version) as usize] = true;
+        for version in reads
+            .iter()
+            .map(|read| read.version)
+            .chain(versions.listed())
+        {
+            if let Some(writer) = versions[version].writer {
+                committed[writer as usize] = true;
             }
         }
 
-        let (mut writes, mut offsets) = (Vec::new(), vec![0]);
-        for (transaction, committed) in (0..).zip(committed) {
-            let first = writes.len();
-            for step in log.steps_of(transaction as usize) {
-                let version = versions.by_step[step];
-                if committed
-                    && log.steps[step].is_write
-                    && version != UNKNOWN
-                    && !versions.list[version as usize].intermediate
-                {
-                    writes.push(Access {
-                        transaction,
-                        key: log.steps[step].key,
-                        version,
-                    });
-                }
+        let mut writes = Vec::new();
+        let mut offsets = vec![0];
+        for transaction in log.ids() {
+            if committed[transaction as usize] {
+                let first = writes.len();
+                writes.extend(final_writes(log, versions, transaction));
+                writes[first..].sort_unstable_by_key(|write| write.key);
             }
-            writes[first..].sort_unstable_by_key(|write| write.key);
             offsets.push(writes.len() as u32);
         }
+
         Accesses {
             reads,
             writes,
@@ -70,43 +65,65 @@ impl Accesses {
         }
     }
 
-    pub(super) fn writes(&self) -> &[Access] {
-        &self.writes
-    }
-
     /// Returns a transaction's final writes, sorted by key.
-    pub(crate) fn writes_of(&self, transaction: u32) -> &[Access] {
+    pub(super) fn writes_of(&self, transaction: TransactionId) -> &[Access] {
         let index = transaction as usize;
         &self.writes[self.offsets[index] as usize..self.offsets[index + 1] as usize]
     }
 
-    /// Returns the version of `key` that a transaction installed.
-    pub(super) fn written(&self, transaction: u32, key: ValueId) -> Option<VersionId> {
+    /// Returns a transaction's final write of `key`.
+    pub(super) fn write_of(&self, transaction: TransactionId, key: ValueId) -> Option<&Access> {
         let writes = self.writes_of(transaction);
         let index = writes.binary_search_by_key(&key, |write| write.key).ok()?;
-        Some(writes[index].version)
+        Some(&writes[index])
     }
 }
 
-fn external_reads(log: &TransactionLog, versions: &Versions) -> impl Iterator<Item = Access> {
-    (0..log.transactions.len() as u32).flat_map(move |transaction| {
-        let steps = log.steps_of(transaction as usize);
-        steps.filter_map(move |step| {
-            if log.steps[step].is_write {
-                return None;
-            }
-            let mut version = versions.by_step[step];
-            while version != UNKNOWN && versions.writer(version) == transaction {
-                version = match log.data {
-                    DataType::Lists => versions.predecessor[version as usize],
-                    DataType::Registers => UNKNOWN,
-                };
-            }
-            (version != UNKNOWN).then_some(Access {
-                transaction,
-                key: log.steps[step].key,
-                version,
-            })
+fn final_writes(
+    log: &TransactionLog,
+    versions: &Versions,
+    transaction: TransactionId,
+) -> impl Iterator<Item = Access> {
+    log.writes_of(transaction)
+        .filter_map(|step| versions.by_step[step])
+        .filter(|&version| !versions[version].intermediate)
+        .map(move |version| Access {
+            transaction,
+            key: versions[version].key,
+            version,
         })
-    })
+}
+
+fn external_reads(log: &TransactionLog, versions: &Versions) -> Vec<Access> {
+    let mut reads = Vec::new();
+    for transaction in log.ids() {
+        for step in log.reads_of(transaction) {
+            if let Some(version) = external_version(log, versions, transaction, step) {
+                reads.push(Access {
+                    transaction,
+                    key: log.steps[step].key,
+                    version,
+                });
+            }
+        }
+    }
+    reads
+}
+
+/// Returns the version that a read observed, apart from the writes of its own transaction.
+fn external_version(
+    log: &TransactionLog,
+    versions: &Versions,
+    reader: TransactionId,
+    step: usize,
+) -> Option<VersionId> {
+    let mut version = versions.by_step[step]?;
+    while versions[version].writer == Some(reader) {
+        version = match log.data {
+            DataType::Lists => versions.predecessor(version)?,
+            // A write of a register hides the earlier version.
+            DataType::Registers => return None,
+        };
+    }
+    Some(version)
 }

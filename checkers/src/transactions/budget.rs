@@ -17,10 +17,14 @@ pub(super) struct Budget(pub usize);
 pub(super) struct Exhausted;
 
 impl Budget {
-    pub(crate) fn spend(&mut self, steps: usize) -> Result<(), Exhausted> {
-        let remaining = self.0.checked_sub(steps);
-        self.0 = remaining.unwrap_or(0);
-        remaining.map(drop).ok_or(Exhausted)
+    /// Subtracts `steps`. If fewer remain, empties the budget and fails.
+    pub(super) fn spend(&mut self, steps: usize) -> Result<(), Exhausted> {
+        if steps > self.0 {
+            self.0 = 0;
+            return Err(Exhausted);
+        }
+        self.0 -= steps;
+        Ok(())
     }
 
     /// Runs `task` with at most `limit` of the remaining steps.

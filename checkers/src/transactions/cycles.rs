@@ -13,182 +13,178 @@
 //! A component counts as an anomaly of a kind if it contains no cycle of a kind further left or up.
 //! A search is only needed for the examples, which are the shortest cycles found within a budget.
 
+use std::collections::BTreeMap;
+
 use petgraph::algo::kosaraju_scc;
 
-use super::graph::{AntiDependencyRule, Graph, GraphView, State, kind};
-use super::search::{Cycle, CycleSearch};
-use crate::verdict::MAX_EXAMPLES;
+use super::edge::{Cycle, EdgeKind, EdgeKinds};
+use super::graph::{AntiDependencyRule, Graph, GraphView, State};
+use super::search::CycleSearch;
+use crate::index::Index;
+use crate::kinds::{CycleKind, CycleOrder, Phenomenon};
+use crate::verdict::{Findings, MAX_EXAMPLES};
 
-/// The number of columns (dependency relations) and rows (orders) of the table of cycle kinds.
-const RELATIONS: usize = 4;
-const ORDERS: usize = 3;
-
-const NAMES: [[&str; RELATIONS]; ORDERS] = [
-    ["G0", "G1c", "G-nonadjacent-item", "G2-item"],
-    [
-        "G0-process",
-        "G1c-process",
-        "G-nonadjacent-item-process",
-        "G2-item-process",
-    ],
-    [
-        "G0-realtime",
-        "G1c-realtime",
-        "G-nonadjacent-item-realtime",
-        "G2-item-realtime",
-    ],
+/// The columns of the table. G-single shares its column with G-nonadjacent.
+const COLUMNS: [Phenomenon; 4] = [
+    Phenomenon::G0,
+    Phenomenon::G1c,
+    Phenomenon::GNonadjacent,
+    Phenomenon::G2,
 ];
 
-/// The names of cycles with a single anti-dependency, by order.
-const SINGLE: [&str; ORDERS] = [
-    "G-single-item",
-    "G-single-item-process",
-    "G-single-item-realtime",
-];
+/// The cycles of each kind. The counts are lower bounds.
+pub(super) type Cycles = BTreeMap<CycleKind, Findings<Cycle>>;
 
-/// Returns the severity rank of a kind of cycle, 0 for the worst, or `None` for other anomalies.
-pub(super) fn rank(name: &str) -> Option<usize> {
-    let mut names = NAMES.iter().zip(SINGLE).flat_map(|(names, single)| {
-        let [g0, g1c, nonadjacent, g2] = *names;
-        [g0, g1c, single, nonadjacent, g2]
-    });
-    names.position(|other| other == name)
-}
-
-/// The column of the cycles whose anti-dependencies are not adjacent.
-const NONADJACENT: usize = 2;
-
-/// All cycles of one kind.
-pub(super) struct Cycles {
-    pub name: &'static str,
-    /// Up to [`MAX_EXAMPLES`] example cycles.
-    pub examples: Vec<Cycle>,
-    /// A lower bound on the number of cycles.
-    pub count: usize,
-}
-
-/// The strongly connected components for one cell of the table of cycle kinds.
+/// The strongly connected components for one cell of the table.
 struct Level {
     /// The components that have more than one state.
     components: Vec<Vec<State>>,
-    /// For each node, the number of its component starting at 1, or 0 if it is in none.
-    component_of: Vec<u32>,
+    /// For each node, the index of its component if it is in one.
+    component_of: Vec<Option<Index>>,
+}
+
+impl Level {
+    fn contains(&self, node: u32) -> bool {
+        self.component_of[node as usize].is_some()
+    }
 }
 
 /// Returns the kinds of cycles in `graph`, each with up to [`MAX_EXAMPLES`] examples.
-pub(super) fn find(graph: &Graph) -> Vec<Cycles> {
-    let mut levels: [[Option<Level>; RELATIONS]; ORDERS] = Default::default();
-    // Start with the largest edge set: a node that is on no cycle there is on none in a subset.
-    for order in (0..ORDERS).rev() {
-        for relation in (0..RELATIONS).rev() {
-            let above = match relation + 1 < RELATIONS {
-                true => levels[order][relation + 1].as_ref(),
-                false => levels
-                    .get(order + 1)
-                    .and_then(|above| above[relation].as_ref()),
-            };
-            let first = order + 1 == ORDERS && relation + 1 == RELATIONS;
-            levels[order][relation] = match (above, first) {
-                (None, false) => None,
-                (above, _) => find_components(graph, order, relation, above),
-            };
+pub(super) fn find(graph: &Graph) -> Cycles {
+    let levels = find_levels(graph);
+    let mut cycles = Cycles::new();
+    if levels.is_empty() {
+        return cycles;
+    }
+
+    let mut search = CycleSearch::new(graph);
+    for (&kind, level) in &levels {
+        let narrower: Vec<&Level> = narrower_kinds(kind)
+            .filter_map(|other| levels.get(&other))
+            .collect();
+        let mut new_components: Vec<&[State]> = level
+            .components
+            .iter()
+            .map(Vec::as_slice)
+            .filter(|component| !narrower.iter().any(|other| overlaps(component, other)))
+            .collect();
+        new_components.sort_by_key(|component| component.len());
+
+        if !new_components.is_empty() {
+            add_examples(&mut search, &new_components, kind, &mut cycles);
         }
     }
-    let mut findings = Vec::new();
-    let mut search = None;
-    for order in 0..ORDERS {
-        for relation in 0..RELATIONS {
-            let Some(level) = &levels[order][relation] else {
-                continue;
+    cycles
+}
+
+fn overlaps(component: &[State], level: &Level) -> bool {
+    component.iter().any(|state| level.contains(state.node()))
+}
+
+/// Returns the components of each cell of the table that has any.
+fn find_levels(graph: &Graph) -> BTreeMap<CycleKind, Level> {
+    let whole_graph = Level {
+        components: Vec::new(),
+        component_of: vec![Some(Index::new(0)); graph.nodes as usize],
+    };
+
+    // Start with the largest edge set: a node that is on no cycle there is on none in a subset.
+    let mut levels = BTreeMap::new();
+    for order in CycleOrder::ALL.into_iter().rev() {
+        for phenomenon in COLUMNS.into_iter().rev() {
+            let kind = CycleKind { order, phenomenon };
+            let enclosing = match wider_kind(kind) {
+                Some(wider) => levels.get(&wider),
+                None => Some(&whole_graph),
             };
-            let below = [
-                (relation > 0).then(|| levels[order][relation - 1].as_ref()),
-                (order > 0).then(|| levels[order - 1][relation].as_ref()),
-            ];
-            let below: Vec<&Level> = below.into_iter().flatten().flatten().collect();
-            let is_new = |component: &&Vec<State>| {
-                let mut nodes = component.iter().map(|state| (state / 2) as usize);
-                !nodes.any(|node| below.iter().any(|level| level.component_of[node] != 0))
-            };
-            let mut new_components: Vec<&Vec<State>> =
-                level.components.iter().filter(is_new).collect();
-            new_components.sort_by_key(|component| component.len());
-            if !new_components.is_empty() {
-                let search = search.get_or_insert_with(|| CycleSearch::new(graph));
-                add_examples(search, &new_components, order, relation, &mut findings);
+
+            if let Some(enclosing) = enclosing
+                && let Some(level) = find_components(graph, kind, enclosing)
+            {
+                levels.insert(kind, level);
             }
         }
     }
-    findings
+    levels
+}
+
+/// Returns the cell to the right of `kind` or, from the last column, the cell below.
+fn wider_kind(kind: CycleKind) -> Option<CycleKind> {
+    match COLUMNS.into_iter().find(|&column| column > kind.phenomenon) {
+        Some(phenomenon) => Some(CycleKind { phenomenon, ..kind }),
+        None => kind
+            .order
+            .stronger()
+            .map(|order| CycleKind { order, ..kind }),
+    }
+}
+
+/// Returns the cells to the left of and above `kind`.
+fn narrower_kinds(kind: CycleKind) -> impl Iterator<Item = CycleKind> {
+    let column = COLUMNS
+        .into_iter()
+        .rfind(|&column| column < kind.phenomenon);
+    let left = column.map(|phenomenon| CycleKind { phenomenon, ..kind });
+    let above = kind.order.weaker().map(|order| CycleKind { order, ..kind });
+    [left, above].into_iter().flatten()
 }
 
 /// Returns the edge kinds that a cycle may use. Edges inferred from process order or real time are
 /// included only along with anti-dependencies, because the inference is unsound in weaker models.
-fn edge_kinds(order: usize, relation: usize) -> u16 {
-    // A model that forbids aborted reads may assume that an observed write committed.
-    let committed = kind::WW | kind::WW_INDETERMINATE | kind::WR;
-    let (order, inferred) = match order {
-        0 => (0, 0),
-        1 => (kind::PROCESS, kind::RW_PROCESS | kind::WW_PROCESS),
-        _ => (kind::REALTIME, kind::RW_REALTIME | kind::WW_REALTIME),
+fn edge_kinds(kind: CycleKind) -> EdgeKinds {
+    let (ordering, inferred) = match kind.order {
+        CycleOrder::Data => (EdgeKinds::NONE, EdgeKinds::NONE),
+        CycleOrder::Process => (
+            EdgeKind::Process.into(),
+            EdgeKind::RwProcess | EdgeKind::WwProcess,
+        ),
+        CycleOrder::Realtime => (
+            EdgeKind::Realtime.into(),
+            EdgeKind::RwRealtime | EdgeKind::WwRealtime,
+        ),
     };
-    match relation {
-        0 => order | kind::WW,
-        1 => order | committed,
-        _ => order | committed | kind::RW | inferred,
+
+    match kind.phenomenon {
+        Phenomenon::G0 => ordering | EdgeKind::Ww,
+        Phenomenon::G1c => ordering | EdgeKinds::COMMITTED,
+        Phenomenon::GSingle | Phenomenon::GNonadjacent | Phenomenon::G2 => {
+            ordering | EdgeKinds::COMMITTED | EdgeKind::Rw | inferred
+        }
     }
 }
 
-fn rule(relation: usize) -> AntiDependencyRule {
-    if relation == NONADJACENT {
-        AntiDependencyRule::NonAdjacent
-    } else {
-        AntiDependencyRule::Any
+fn rule(phenomenon: Phenomenon) -> AntiDependencyRule {
+    match phenomenon {
+        Phenomenon::GSingle => AntiDependencyRule::AtMostOne,
+        Phenomenon::GNonadjacent => AntiDependencyRule::NonAdjacent,
+        Phenomenon::G0 | Phenomenon::G1c | Phenomenon::G2 => AntiDependencyRule::Any,
     }
 }
 
-fn find_components(
-    graph: &Graph,
-    order: usize,
-    relation: usize,
-    above: Option<&Level>,
-) -> Option<Level> {
-    let single_component;
-    let (nodes, component_of): (Vec<u32>, &[u32]) = match above {
-        Some(above) => {
-            let nodes = 0..graph.nodes;
-            let inside = nodes.filter(|&node| above.component_of[node as usize] != 0);
-            (inside.collect(), &above.component_of)
-        }
-        None => {
-            single_component = vec![1; graph.nodes as usize];
-            ((0..graph.nodes).collect(), &single_component)
-        }
-    };
-    let walks = GraphView {
+/// Returns the components of one cell within those of `enclosing`, or `None` if there are none.
+fn find_components(graph: &Graph, kind: CycleKind, enclosing: &Level) -> Option<Level> {
+    let nodes: Vec<u32> = (0..graph.nodes)
+        .filter(|&node| enclosing.contains(node))
+        .collect();
+    let mut components = kosaraju_scc(GraphView {
         graph,
-        kinds: edge_kinds(order, relation),
-        rule: rule(relation),
+        kinds: edge_kinds(kind),
+        rule: rule(kind.phenomenon),
         nodes: &nodes,
-        component_of,
-    };
-    let mut components = kosaraju_scc(walks);
+        component_of: &enclosing.component_of,
+    });
     components.retain(|component| component.len() > 1);
     if components.is_empty() {
         return None;
     }
-    let mut component_of = vec![0; graph.nodes as usize];
-    for (number, component) in (1..).zip(&components) {
-        // A node with states in two components belongs to that of its unrestricted state.
-        for state in component.iter().filter(|&state| state % 2 == 0) {
-            component_of[(state / 2) as usize] = number;
-        }
-    }
-    for (number, component) in (1..).zip(&components) {
+
+    let mut component_of = vec![None; graph.nodes as usize];
+    for (index, component) in components.iter().enumerate() {
         for state in component {
-            let part = &mut component_of[(state / 2) as usize];
-            if *part == 0 {
-                *part = number;
+            // A node with states in two components belongs to that of its unrestricted state.
+            let assigned = &mut component_of[state.node() as usize];
+            if assigned.is_none() || !state.via_anti() {
+                *assigned = Some(Index::new(index));
             }
         }
     }
@@ -198,92 +194,111 @@ fn find_components(
     })
 }
 
-/// Classifies and counts `components`, smallest first, and adds example cycles to `findings`.
+/// Classifies and counts the `components` of one cell, and adds example cycles to `cycles`.
 fn add_examples(
     search: &mut CycleSearch,
-    components: &[&Vec<State>],
-    order: usize,
-    relation: usize,
-    findings: &mut Vec<Cycles>,
+    components: &[&[State]],
+    kind: CycleKind,
+    cycles: &mut Cycles,
 ) {
-    let empty = |name| Cycles {
-        name,
-        examples: Vec::new(),
-        count: 0,
-    };
-    let (mut cycles, mut single) = (empty(NAMES[order][relation]), empty(SINGLE[order]));
-    let mut component_of = vec![0; search.graph.nodes as usize];
-    for (number, component) in (1..).zip(components) {
+    let graph = search.graph;
+    let mut component_of = vec![None; graph.nodes as usize];
+
+    for (index, &component) in components.iter().enumerate() {
         // A transaction's two states may be in different components. Assign it to the current one.
-        for state in *component {
-            component_of[(state / 2) as usize] = number;
+        for state in component {
+            component_of[state.node() as usize] = Some(Index::new(index));
         }
-        let walks = |rule| GraphView {
-            graph: search.graph,
-            kinds: edge_kinds(order, relation),
-            rule,
+        let view = GraphView {
+            graph,
+            kinds: edge_kinds(kind),
+            rule: rule(kind.phenomenon),
             nodes: &[],
             component_of: &component_of,
         };
-        let mut found = None;
-        if relation == NONADJACENT {
-            found = search.shortest(walks(AntiDependencyRule::AtMostOne), component);
-        }
-        if found.is_none() && (relation == NONADJACENT || cycles.examples.len() < MAX_EXAMPLES) {
-            found = search.shortest(walks(rule(relation)), component);
-        }
-        // An inferred ww edge represents an unobserved anti-dependency, so a cycle may show none.
-        let anti_dependencies = |cycle: &Cycle| {
-            cycle
-                .iter()
-                .filter(|link| link.kind & kind::ANTI != 0)
-                .count()
-        };
-        let is_single = relation == NONADJACENT
-            && found
-                .as_ref()
-                .is_some_and(|cycle| anti_dependencies(cycle) <= 1);
-        let target = if is_single { &mut single } else { &mut cycles };
-        target.count += 1;
-        if target.examples.len() < MAX_EXAMPLES {
-            target.examples.extend(found);
-        }
-        if relation == NONADJACENT && search.is_exhausted() {
-            break;
+
+        if kind.phenomenon == Phenomenon::GNonadjacent {
+            // Every component needs a search, because only its cycle shows whether it is G-single.
+            let (phenomenon, cycle) = classify_nonadjacent(search, view, component);
+            count(
+                cycles.entry(CycleKind { phenomenon, ..kind }).or_default(),
+                || cycle,
+            );
+            if search.is_exhausted() {
+                break;
+            }
+        } else {
+            count(cycles.entry(kind).or_default(), || {
+                search.shortest(view, component)
+            });
         }
     }
-    findings.extend(
-        [single, cycles]
-            .into_iter()
-            .filter(|cycles| cycles.count > 0),
-    );
+}
+
+/// Counts a component. Calls `find_cycle` only if there is room for another example.
+fn count(findings: &mut Findings<Cycle>, find_cycle: impl FnOnce() -> Option<Cycle>) {
+    findings.count += 1;
+    if findings.examples.len() < MAX_EXAMPLES
+        && let Some(cycle) = find_cycle()
+    {
+        findings.examples.push(cycle);
+    }
+}
+
+/// Finds a cycle without adjacent anti-dependencies, preferably with only one.
+fn classify_nonadjacent(
+    search: &mut CycleSearch,
+    view: GraphView,
+    component: &[State],
+) -> (Phenomenon, Option<Cycle>) {
+    let single = GraphView {
+        rule: rule(Phenomenon::GSingle),
+        ..view
+    };
+    let found = search
+        .shortest(single, component)
+        .or_else(|| search.shortest(view, component));
+
+    // An inferred ww edge represents an unobserved anti-dependency, so a cycle may show none.
+    let is_single = found.as_ref().is_some_and(|cycle| {
+        cycle
+            .iter()
+            .filter(|edge| edge.kind.is_anti_dependency())
+            .count()
+            <= 1
+    });
+    if is_single {
+        (Phenomenon::GSingle, found)
+    } else {
+        (Phenomenon::GNonadjacent, found)
+    }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::graph::Edge;
+    use super::super::edge::Edge;
     use super::*;
 
     #[test]
     fn reports_cycles_that_share_a_transaction() {
         // T0 has an outgoing anti-dependency in one cycle, and an incoming one in the other.
         let edges = [
-            (0, 1, kind::RW),
-            (1, 0, kind::WW),
-            (2, 0, kind::RW),
-            (0, 2, kind::WW),
+            (0, 1, EdgeKind::Rw),
+            (1, 0, EdgeKind::Ww),
+            (2, 0, EdgeKind::Rw),
+            (0, 2, EdgeKind::Ww),
         ];
         let edges = edges.map(|(from, to, kind)| Edge {
             from,
             to,
             kind,
-            version: 0,
+            version: None,
         });
-        let found = find(&Graph::new(3, 3, edges.into()));
+        let found = find(&Graph::new(3, 3, &edges));
         let found: Vec<_> = found
             .iter()
-            .map(|cycles| (cycles.name, cycles.examples.len()))
+            .map(|(kind, cycles)| (kind.phenomenon, kind.order, cycles.examples.len()))
             .collect();
-        assert_eq!(found, [("G-single-item", 2)]);
+        assert_eq!(found, [(Phenomenon::GSingle, CycleOrder::Data, 2)]);
     }
 }

@@ -1,32 +1,51 @@
 //! A precedence graph that can grow, and a topological order of its nodes.
 
 use std::collections::BinaryHeap;
+use std::ops::{Range, RangeInclusive};
 
 use petgraph::Direction;
 use petgraph::algo::astar;
 use petgraph::graph::{DiGraph, EdgeIndex, EdgeReference, NodeIndex};
 use petgraph::visit::{EdgeFiltered, EdgeRef};
 
-use super::graph::kind;
-use super::versions::{NO_TRANSACTION, UNKNOWN, VersionId};
+use super::edge::EdgeKind;
+use super::log::TransactionId;
+use super::versions::VersionId;
 
 pub(super) type Node = u32;
 
-/// The statement that the first version of a key precedes the second.
-pub(super) type WriteOrder = (VersionId, VersionId);
+/// The cost of an assumed edge in [`Dag::path`], relative to a known dependency. It is higher
+/// because the edge needs an explanation of its own.
+const ASSUMPTION_COST: u32 = 4;
+
+/// The statement that one version of a key precedes another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) struct WriteOrder {
+    pub earlier: VersionId,
+    pub later: VersionId,
+}
+
+impl WriteOrder {
+    pub(super) fn opposite(self) -> WriteOrder {
+        WriteOrder {
+            earlier: self.later,
+            later: self.earlier,
+        }
+    }
+}
 
 /// The reason for an edge.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Label {
-    /// A dependency that the history shows: its [`kind`], and the version read or written.
-    Known(u16, VersionId),
+    /// A dependency that the history shows, with the version that was read or written.
+    Known(EdgeKind, Option<VersionId>),
     /// A consequence of a write order that was inferred or guessed.
     Assumed(WriteOrder),
 }
 
 impl Label {
     /// The label of an edge that only continues a path.
-    pub(crate) const CONTINUATION: Label = Label::Known(kind::CONTINUATION, UNKNOWN);
+    pub(super) const CONTINUATION: Label = Label::Known(EdgeKind::Continuation, None);
 }
 
 /// An edge of a path or cycle.
@@ -53,8 +72,8 @@ impl From<EdgeReference<'_, Label>> for Link {
 /// A graph whose nodes are events of transactions, or auxiliary nodes that fan edges in and out.
 #[derive(Default)]
 pub(super) struct Dag {
-    /// A node's weight is its transaction, or [`NO_TRANSACTION`].
-    graph: DiGraph<u32, Label>,
+    /// A node's weight is its transaction, unless it is auxiliary.
+    graph: DiGraph<Option<TransactionId>, Label>,
     /// The nodes in the order that the last successful [`Dag::sort`] or [`Dag::shift`] left.
     order: Vec<Node>,
     /// Each node's index in `order`.
@@ -62,12 +81,12 @@ pub(super) struct Dag {
 }
 
 impl Dag {
-    pub(super) fn add_node(&mut self, transaction: u32) -> Node {
+    pub(super) fn add_node(&mut self, transaction: Option<TransactionId>) -> Node {
         self.graph.add_node(transaction).index() as Node
     }
 
     /// Adds an edge without updating the order.
-    pub(crate) fn add_edge(&mut self, from: Node, to: Node, label: Label) {
+    pub(super) fn add_edge(&mut self, from: Node, to: Node, label: Label) {
         self.graph.add_edge(from.into(), to.into(), label);
     }
 
@@ -82,12 +101,12 @@ impl Dag {
         self.graph.node_count()
     }
 
-    pub(crate) fn edge_count(&self) -> usize {
+    pub(super) fn edge_count(&self) -> usize {
         self.graph.edge_count()
     }
 
-    /// Returns the transaction of a node, or [`NO_TRANSACTION`] for an auxiliary node.
-    pub(super) fn transaction(&self, node: Node) -> u32 {
+    /// Returns the transaction of a node, or `None` for an auxiliary node.
+    pub(super) fn transaction(&self, node: Node) -> Option<TransactionId> {
         self.graph[NodeIndex::from(node)]
     }
 
@@ -99,19 +118,21 @@ impl Dag {
         self.graph.edge_references().map(Link::from)
     }
 
-    pub(crate) fn edges_at(&self, node: Node, direction: Direction) -> impl Iterator<Item = Link> {
-        (self.graph.edges_directed(node.into(), direction)).map(Link::from)
+    pub(super) fn edges_at(&self, node: Node, direction: Direction) -> impl Iterator<Item = Link> {
+        self.graph
+            .edges_directed(node.into(), direction)
+            .map(Link::from)
     }
 
     /// Orders the nodes by `time`, as the starting point for [`Dag::sort`].
-    pub(crate) fn prefer(&mut self, time: impl Fn(Node) -> u32) {
+    pub(super) fn prefer(&mut self, time: impl Fn(Node) -> u32) {
         self.order = (0..self.node_count() as Node).collect();
         self.order.sort_by_cached_key(|&node| time(node));
         self.positions = vec![0; self.order.len()];
-        self.index(0..self.order.len());
+        self.update_positions(0..self.order.len());
     }
 
-    fn index(&mut self, range: std::ops::Range<usize>) {
+    fn update_positions(&mut self, range: Range<usize>) {
         for position in range {
             self.positions[self.order[position] as usize] = position as u32;
         }
@@ -122,49 +143,58 @@ impl Dag {
     /// # Errors
     /// Returns a cycle if there is one. The order is then unchanged.
     pub(super) fn sort(&mut self) -> Result<(), Vec<Link>> {
-        // Kahn's algorithm from the end, always taking the latest node that is ready.
-        let mut successors = vec![0_u32; self.node_count()];
+        // For each node, the number of its successors that are not sorted yet.
+        let mut pending = vec![0_u32; self.node_count()];
         for edge in self.edges() {
-            successors[edge.from as usize] += 1;
+            pending[edge.from as usize] += 1;
         }
+
+        // Kahn's algorithm from the end, always taking the latest node that is ready. Nodes before
+        // the cursor are queued only when it reaches them, which keeps the heap small.
         let mut sorted = Vec::with_capacity(self.node_count());
         let mut ready = BinaryHeap::new();
-        for (cursor, &node) in self.order.iter().enumerate().rev() {
-            if successors[node as usize] == 0 {
-                ready.push(cursor as u32);
+        for cursor in (0..self.order.len() as u32).rev() {
+            if pending[self.order[cursor as usize] as usize] == 0 {
+                ready.push(cursor);
             }
+
             while let Some(position) = ready.pop() {
                 let node = self.order[position as usize];
                 sorted.push(node);
                 for Link { from, .. } in self.edges_at(node, Direction::Incoming) {
-                    successors[from as usize] -= 1;
-                    if successors[from as usize] == 0 && self.position(from) as usize >= cursor {
+                    pending[from as usize] -= 1;
+                    if pending[from as usize] == 0 && self.position(from) >= cursor {
                         ready.push(self.position(from));
                     }
                 }
             }
         }
         if sorted.len() < self.order.len() {
-            return Err(self.cycle(|node| successors[node as usize] > 0));
+            return Err(self.cycle(|node| pending[node as usize] > 0));
         }
+
         sorted.reverse();
         self.order = sorted;
-        self.index(0..self.order.len());
+        self.update_positions(0..self.order.len());
         Ok(())
     }
 
-    /// Returns a short cycle among the `stuck` nodes, each of which has a stuck successor.
-    fn cycle(&self, stuck: impl Fn(Node) -> bool) -> Vec<Link> {
-        let mut visited = vec![false; self.node_count()];
-        let start = self.order.iter().rfind(|&&node| stuck(node));
+    /// Returns a short cycle among the stuck nodes, each of which has a stuck successor.
+    fn cycle(&self, is_stuck: impl Fn(Node) -> bool) -> Vec<Link> {
+        let start = self.order.iter().rfind(|&&node| is_stuck(node));
         let mut node = *start.expect("some node is stuck");
+
+        // Walk until an edge closes a cycle, and then look for a shorter way to that edge.
+        let mut visited = vec![false; self.node_count()];
         loop {
             visited[node as usize] = true;
-            let mut edges = self.edges_at(node, Direction::Outgoing);
-            let edge = edges.find(|edge| stuck(edge.to));
-            let edge = edge.expect("a stuck node has a stuck successor");
+            let edge = self
+                .edges_at(node, Direction::Outgoing)
+                .find(|edge| is_stuck(edge.to))
+                .expect("a stuck node has a stuck successor");
+
             if visited[edge.to as usize] {
-                let path = self.path(edge.to, node, |edge| stuck(edge.to));
+                let path = self.path(edge.to, node, |edge| is_stuck(edge.to));
                 let mut cycle = path.expect("the walk followed this path");
                 cycle.push(edge);
                 return cycle;
@@ -180,42 +210,56 @@ impl Dag {
         to: Node,
         usable: impl Fn(Link) -> bool,
     ) -> Option<Vec<Link>> {
-        let cost = |edge: Link| match edge.label {
-            // An assumed edge needs an explanation of its own.
-            Label::Assumed(_) => 4,
-            Label::Known(..) => u32::from(self.transaction(edge.to) != NO_TRANSACTION),
-        };
         let graph = EdgeFiltered::from_fn(&self.graph, |edge| usable(edge.into()));
-        let is_goal = |node| node == NodeIndex::from(to);
         let (_, nodes) = astar(
             &graph,
             from.into(),
-            is_goal,
-            |edge| cost(edge.into()),
+            |node| node == NodeIndex::from(to),
+            |edge| self.explanation_cost(edge.into()),
             |_| 0,
         )?;
-        let edges = nodes.windows(2).map(|pair| {
-            let parallel = self.graph.edges_connecting(pair[0], pair[1]);
-            (parallel.map(Link::from).filter(|&edge| usable(edge))).min_by_key(|&edge| cost(edge))
-        });
-        edges.collect()
+
+        // The search returns only nodes, which may be connected by several edges.
+        nodes
+            .windows(2)
+            .map(|pair| {
+                self.graph
+                    .edges_connecting(pair[0], pair[1])
+                    .map(Link::from)
+                    .filter(|&edge| usable(edge))
+                    .min_by_key(|&edge| self.explanation_cost(edge))
+            })
+            .collect()
     }
 
-    /// Moves the selected nodes among the positions `first..=last` to one end of that range:
-    /// to its end for [`Direction::Outgoing`], otherwise to its start.
+    fn explanation_cost(&self, edge: Link) -> u32 {
+        match edge.label {
+            Label::Assumed(_) => ASSUMPTION_COST,
+            Label::Known(..) => u32::from(self.transaction(edge.to).is_some()),
+        }
+    }
+
+    /// Moves the selected nodes among `positions` to one end of that range: to its end for
+    /// [`Direction::Outgoing`], otherwise to its start.
     ///
     /// The order stays topological if the selection is closed under edges in that direction,
     /// within the range (Marchetti-Spaccamela, Nanni and Rohnert 1996).
     pub(super) fn shift(
         &mut self,
-        (first, last): (u32, u32),
+        positions: RangeInclusive<u32>,
         direction: Direction,
-        selected: impl Fn(Node) -> bool,
+        is_selected: impl Fn(Node) -> bool,
     ) {
-        let range = first as usize..last as usize + 1;
-        let (front, back): (Vec<Node>, Vec<Node>) = (self.order[range.clone()].iter())
-            .partition(|&&node| selected(node) == (direction == Direction::Incoming));
-        self.order[range.clone()].copy_from_slice(&[front, back].concat());
-        self.index(range);
+        let range = *positions.start() as usize..*positions.end() as usize + 1;
+        let nodes = &mut self.order[range.clone()];
+        let (selected, others): (Vec<Node>, Vec<Node>) =
+            nodes.iter().partition(|&&node| is_selected(node));
+
+        let shifted = match direction {
+            Direction::Outgoing => [others, selected],
+            Direction::Incoming => [selected, others],
+        };
+        nodes.copy_from_slice(&shifted.concat());
+        self.update_positions(range);
     }
 }

@@ -3,13 +3,15 @@
 use std::cell::OnceCell;
 
 use super::accesses::Accesses;
+use super::analysis::Analysis;
 use super::budget::Budget;
-use super::graph::kind;
+use super::edge::EdgeKind;
 use super::models::{Method, Model};
 use super::polygraph::Isolation;
 use super::proof::{Case, Failure, Proof};
 use super::saturation::Visibility;
-use super::{Analysis, explain, polygraph, saturation};
+use super::{explain, polygraph, saturation};
+use crate::kinds::{AnomalyKind, CycleOrder, Phenomenon};
 
 /// The steps that the checks of one history may take: a few seconds, and less than 1 GB.
 pub(super) const BUDGET: usize = 600_000_000;
@@ -46,7 +48,7 @@ impl<'a, 'log> Decider<'a, 'log> {
     }
 
     /// Decides a model, allowing each check `budget` steps.
-    pub(crate) fn decide(&mut self, model: Model, budget: usize) -> Status {
+    pub(super) fn decide(&mut self, model: Model, budget: usize) -> Status {
         if self.analysis.rules_out(model) {
             return Status::Violated;
         }
@@ -56,95 +58,159 @@ impl<'a, 'log> Decider<'a, 'log> {
         if self.exhausted.contains(&(model.method(), budget)) {
             return Status::Incomplete;
         }
-        if model.method() == Method::Bracket {
-            let status = self.decide(model.checked_as(), budget);
-            return match status {
-                Status::Violated => {
-                    self.decide_weaker(model, budget);
-                    match self.analysis.rules_out(model) {
-                        true => Status::Violated,
-                        false => Status::Undecided,
-                    }
-                }
-                _ => status,
-            };
-        }
-        match self.run(model.method(), &mut Budget(budget)) {
+
+        let result = match model.method() {
+            Method::Bracket => return self.decide_bracketed(model, budget),
+            Method::Adya => Ok(()),
+            Method::Saturation(visibility) => self.saturate(visibility, budget),
+            Method::Polygraph(isolation, order) => self.solve_polygraph(isolation, order, budget),
+        };
+        match result {
             Ok(()) => {
                 self.holding.push(model);
                 Status::Holds
             }
-            Err(Failure::Exhausted) => {
-                self.exhausted.push((model.method(), budget));
-                // A polynomial check can still succeed where the search gave up.
-                let searched = matches!(model.method(), Method::Polygraph(..));
-                if searched && self.decide_weaker(model, budget / 3) == Status::Violated {
-                    return Status::Violated;
-                }
-                Status::Incomplete
-            }
-            Err(Failure::Refuted(mut proof)) => {
-                // The violation of a weaker model is more informative, and easier to follow.
-                if self.decide_weaker(model, budget) != Status::Violated {
-                    proof.retain(Case::is_possible);
-                    let Analysis { log, versions, .. } = &*self.analysis;
-                    let evidence = explain::proof(log, versions, &proof);
-                    (self.analysis.anomalies).add(anomaly(model.method(), &proof), || evidence);
-                }
+            Err(Failure::Exhausted) => self.give_up(model, budget),
+            Err(Failure::Refuted(proof)) => {
+                self.report(model, proof, budget);
                 Status::Violated
             }
         }
     }
 
+    /// Decides a model without an exact check by its stronger and weaker neighbors.
+    fn decide_bracketed(&mut self, model: Model, budget: usize) -> Status {
+        let stronger = self.decide(model.checked_as(), budget);
+        if stronger != Status::Violated {
+            return stronger;
+        }
+
+        self.decide_weaker(model, budget);
+        if self.analysis.rules_out(model) {
+            Status::Violated
+        } else {
+            Status::Undecided
+        }
+    }
+
+    /// Handles a model whose check ran out of budget.
+    fn give_up(&mut self, model: Model, budget: usize) -> Status {
+        self.exhausted.push((model.method(), budget));
+
+        // A polynomial check can still succeed where the search gave up.
+        let searched = matches!(model.method(), Method::Polygraph(..));
+        if searched && self.decide_weaker(model, budget / 3) == Status::Violated {
+            Status::Violated
+        } else {
+            Status::Incomplete
+        }
+    }
+
+    /// Adds an anomaly for a model that `proof` refutes.
+    fn report(&mut self, model: Model, mut proof: Proof, budget: usize) {
+        // The violation of a weaker model is more informative, and easier to follow.
+        if self.decide_weaker(model, budget) == Status::Violated {
+            return;
+        }
+
+        proof.retain(Case::is_possible);
+        let Analysis {
+            log,
+            versions,
+            anomalies,
+            ..
+        } = &mut *self.analysis;
+        anomalies.add(proved_anomaly(model.method(), &proof), || {
+            explain::proof(log, versions, &proof)
+        });
+    }
+
     /// Decides the strongest weaker model among read atomic and the causal ones. A violation of
     /// monotonic atomic view is better known as a fractured read.
     fn decide_weaker(&mut self, model: Model, budget: usize) -> Status {
-        let weaker = Model::all().filter(|&other| {
-            other != model
-                && model.implies(other)
-                && matches!(other.method(), Method::Saturation(level) if level != Visibility::EarlierReads)
-        });
-        weaker
-            .last()
-            .map_or(Status::Holds, |weaker| self.decide(weaker, budget))
+        let strongest = Model::all()
+            .filter(|&other| other != model && model.implies(other))
+            .filter(|other| {
+                matches!(
+                    other.method(),
+                    Method::Saturation(Visibility::AllReads | Visibility::Causal { .. })
+                )
+            })
+            .max();
+        match strongest {
+            Some(weaker) => self.decide(weaker, budget),
+            None => Status::Holds,
+        }
     }
 
-    fn run(&self, method: Method, budget: &mut Budget) -> Result<(), Failure> {
+    fn saturate(&self, visibility: Visibility, budget: usize) -> Result<(), Failure> {
         let Analysis {
             log,
             versions,
             graph,
             ..
         } = &*self.analysis;
-        let accesses = || self.accesses.get_or_init(|| Accesses::new(log, versions));
-        match method {
-            Method::Adya | Method::Bracket => Ok(()),
-            Method::Saturation(visibility) => {
-                saturation::check(log, versions, graph, accesses(), visibility, budget)
-            }
-            Method::Polygraph(isolation, order) => {
-                polygraph::check(log, versions, graph, accesses(), (isolation, order), budget)
-            }
-        }
+        saturation::check(
+            log,
+            versions,
+            graph,
+            self.accesses(),
+            visibility,
+            &mut Budget(budget),
+        )
+    }
+
+    fn solve_polygraph(
+        &self,
+        isolation: Isolation,
+        order: CycleOrder,
+        budget: usize,
+    ) -> Result<(), Failure> {
+        let Analysis {
+            log,
+            versions,
+            graph,
+            ..
+        } = &*self.analysis;
+        polygraph::check(
+            log,
+            versions,
+            graph,
+            self.accesses(),
+            isolation,
+            order,
+            &mut Budget(budget),
+        )
+    }
+
+    fn accesses(&self) -> &Accesses {
+        self.accesses
+            .get_or_init(|| Accesses::new(self.analysis.log, &self.analysis.versions))
     }
 }
 
-/// Names the anomaly that a failed check proves. The name mentions process order or real time
+/// Returns the anomaly that a failed check proves. Its kind mentions process order or real time
 /// only if the proof depends on it.
-fn anomaly(method: Method, proof: &Proof) -> &'static str {
-    let steps = proof.iter().flat_map(|case| &case.cycle);
-    let order = steps.fold(0, |kinds, step| kinds | step.kind) & (kind::PROCESS | kind::REALTIME);
-    match (method, order) {
-        (Method::Saturation(Visibility::EarlierReads), _) => "non-monotonic-view",
-        (Method::Saturation(Visibility::AllReads), _) => "fractured-read",
-        (Method::Saturation(_), 0) => "causality-violation",
-        (Method::Saturation(_), _) => "causality-violation-process",
-        (Method::Polygraph(Isolation::Prefix, _), _) => "long-fork",
-        (Method::Polygraph(Isolation::Snapshot, _), 0) => "G-nonadjacent-item",
-        (Method::Polygraph(Isolation::Snapshot, _), kind::PROCESS) => "G-nonadjacent-item-process",
-        (Method::Polygraph(Isolation::Snapshot, _), _) => "G-nonadjacent-item-realtime",
-        (_, 0) => "G2-item",
-        (_, kind::PROCESS) => "G2-item-process",
-        _ => "G2-item-realtime",
+fn proved_anomaly(method: Method, proof: &Proof) -> AnomalyKind {
+    let order = proof
+        .iter()
+        .flat_map(|case| &case.cycle)
+        .map(|edge| match edge.kind {
+            EdgeKind::Realtime => CycleOrder::Realtime,
+            EdgeKind::Process => CycleOrder::Process,
+            _ => CycleOrder::Data,
+        })
+        .max()
+        .unwrap_or(CycleOrder::Data);
+
+    match method {
+        Method::Saturation(Visibility::EarlierReads) => AnomalyKind::NonMonotonicView,
+        Method::Saturation(Visibility::AllReads) => AnomalyKind::FracturedRead,
+        Method::Saturation(_) if order == CycleOrder::Data => AnomalyKind::CausalityViolation,
+        Method::Saturation(_) => AnomalyKind::CausalityViolationProcess,
+        Method::Polygraph(Isolation::Prefix, _) => AnomalyKind::LongFork,
+        Method::Polygraph(Isolation::Snapshot, _) => Phenomenon::GNonadjacent.with_order(order),
+        Method::Polygraph(Isolation::Serializable, _) => Phenomenon::G2.with_order(order),
+        Method::Adya | Method::Bracket => unreachable!("only exact checks produce proofs"),
     }
 }

@@ -13,11 +13,14 @@
 //!              └─► ● ─► T6 …
 //! ```
 
+use super::edge::{Edge, EdgeKind};
+use super::graph::Graph;
+use super::log::{DataType, TransactionId, TransactionLog};
+use super::versions::{VersionId, VersionRead, Versions};
 use crate::history::Outcome;
 
-use super::graph::{Edge, Graph, kind};
-use super::log::{DataType, NEVER, TransactionLog};
-use super::versions::{NO_TRANSACTION, UNKNOWN, VersionId, Versions};
+/// The number of readers or writers up to which direct edges take no more room than auxiliary nodes.
+const MAX_DIRECT_GROUP: usize = 2;
 
 /// A dependency graph under construction.
 pub(super) struct Builder<'a> {
@@ -25,105 +28,161 @@ pub(super) struct Builder<'a> {
     pub versions: &'a Versions,
     edges: Vec<Edge>,
     /// The number of nodes so far, including auxiliary nodes.
-    pub nodes: u32,
+    nodes: u32,
+}
+
+/// A version and its writer. Sorts by writer.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Write {
+    writer: TransactionId,
+    version: VersionId,
+}
+
+/// The invocation or commit of a transaction. Sorts by position.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Event {
+    position: u32,
+    is_invocation: bool,
+    transaction: TransactionId,
 }
 
 /// Builds the dependency graph of all transactions that did not fail.
 pub(super) fn build_graph(log: &TransactionLog, versions: &Versions) -> Graph {
-    let nodes = u32::try_from(log.transactions.len()).expect("fewer than 2^32 transactions");
-    let edges = Vec::with_capacity(2 * log.steps.len() + 3 * log.transactions.len());
+    let transactions = log.ids().end;
     let mut builder = Builder {
         log,
         versions,
-        edges,
-        nodes,
+        edges: Vec::with_capacity(2 * log.steps.len() + 3 * log.transactions.len()),
+        nodes: transactions,
     };
-    let readers = builder.add_read_edges();
-    builder.add_write_edges(&readers);
+
+    let reads = builder.add_read_edges();
+    builder.add_write_edges(&reads);
     if log.data == DataType::Registers {
-        builder.infer_from_time(&readers);
-        builder.infer_from_processes(&readers);
+        builder.infer_from_time(&reads);
+        builder.infer_from_processes(&reads);
     }
     builder.add_process_edges();
     builder.add_realtime_edges();
-    Graph::new(nodes, builder.nodes, builder.edges)
+
+    Graph::new(transactions, builder.nodes, &builder.edges)
+}
+
+/// Returns the reads of `version` among the sorted `reads`.
+pub(super) fn reads_of(reads: &[VersionRead], version: VersionId) -> &[VersionRead] {
+    let rest = &reads[reads.partition_point(|read| read.version < version)..];
+    let count = rest
+        .iter()
+        .take_while(|read| read.version == version)
+        .count();
+    &rest[..count]
 }
 
 impl Builder<'_> {
-    pub(crate) fn add_edge(&mut self, from: u32, to: u32, kind: u16, version: VersionId) {
+    /// Adds a dependency that `version` causes, unless it is a loop.
+    pub(super) fn add_edge(&mut self, from: u32, to: u32, kind: EdgeKind, version: VersionId) {
         if from != to {
             self.edges.push(Edge {
                 from,
                 to,
                 kind,
-                version,
+                version: Some(version),
             });
         }
     }
 
-    fn add_node(&mut self) -> u32 {
-        self.nodes += 1;
-        self.nodes - 1
+    /// Adds an edge of process order or real time.
+    fn add_order_edge(&mut self, from: u32, to: u32, kind: EdgeKind) {
+        self.edges.push(Edge {
+            from,
+            to,
+            kind,
+            version: None,
+        });
     }
 
-    /// Adds the wr edges. Returns the sorted pairs of a version and a transaction that read it.
-    fn add_read_edges(&mut self) -> Vec<(VersionId, u32)> {
-        let mut readers = Vec::new();
-        for reader in 0..self.log.transactions.len() {
-            for step in self.log.steps_of(reader) {
-                let version = self
-                    .versions
-                    .effective(self.log, self.versions.by_step[step]);
-                if self.log.steps[step].is_write || version == UNKNOWN {
+    /// Adds `count` consecutive auxiliary nodes, and returns the first.
+    pub(super) fn add_nodes(&mut self, count: u32) -> u32 {
+        let first = self.nodes;
+        self.nodes += count;
+        first
+    }
+
+    /// Adds the wr edges. Returns the reads of ordered versions, sorted and without repetitions.
+    fn add_read_edges(&mut self) -> Vec<VersionRead> {
+        let versions = self.versions;
+        let mut reads = Vec::new();
+        for reader in self.log.ids() {
+            for step in self.log.reads_of(reader) {
+                let Some(version) =
+                    versions.by_step[step].and_then(|read| versions.effective(read))
+                else {
                     continue;
-                }
-                readers.push((version, reader as u32));
-                let writer = self.versions.list[version as usize].writer;
-                if writer != NO_TRANSACTION {
-                    self.add_edge(writer, reader as u32, kind::WR, version);
+                };
+
+                reads.push(VersionRead { version, reader });
+                if let Some(writer) = versions[version].writer {
+                    self.add_edge(writer, reader, EdgeKind::Wr, version);
                 }
             }
         }
-        readers.sort_unstable();
-        readers.dedup();
-        readers
+
+        reads.sort_unstable();
+        reads.dedup();
+        reads
     }
 
     /// Adds the ww and rw edges: from the writer and readers of each version to the next writers.
-    fn add_write_edges(&mut self, readers: &[(VersionId, u32)]) {
+    fn add_write_edges(&mut self, reads: &[VersionRead]) {
         let versions = self.versions;
         // Pairs of a version and a direct successor.
-        let mut next: Vec<(VersionId, VersionId)> = (versions.predecessor.iter().zip(0..))
-            .filter(|&(&before, version)| {
-                before != UNKNOWN && !versions.is_aborted(self.log, version)
-            })
-            .map(|(&before, version)| (before, version))
+        let mut successions: Vec<(VersionId, VersionId)> = versions
+            .ids()
+            .filter(|&version| !versions[version].aborted)
+            .filter_map(|version| Some((versions.predecessor(version)?, version)))
             .collect();
-        next.sort_unstable();
-        let mut readers = readers;
-        for group in next.chunk_by(|a, b| a.0 == b.0) {
-            let before = group[0].0;
-            let writer = versions.list[before as usize].writer;
-            if writer != NO_TRANSACTION {
-                for &(_, version) in group {
-                    let next = versions.list[version as usize];
-                    let kind = if next.indeterminate {
-                        kind::WW_INDETERMINATE
+        successions.sort_unstable();
+
+        for group in successions.chunk_by(|(a, _), (b, _)| a == b) {
+            let (overwritten, _) = group[0];
+            let successors: Vec<Write> = group
+                .iter()
+                .map(|&(_, version)| Write {
+                    writer: versions.expect_writer(version),
+                    version,
+                })
+                .collect();
+
+            if let Some(writer) = versions[overwritten].writer {
+                for next in &successors {
+                    let kind = if versions[next.version].indeterminate {
+                        EdgeKind::WwIndeterminate
                     } else {
-                        kind::WW
+                        EdgeKind::Ww
                     };
-                    self.add_edge(writer, next.writer, kind, version);
+                    self.add_edge(writer, next.writer, kind, next.version);
                 }
             }
-            readers = &readers[readers.partition_point(|&(version, _)| version < before)..];
-            let count = readers.partition_point(|&(version, _)| version == before);
-            self.add_anti_dependencies(&readers[..count], group);
+            self.add_anti_dependencies(reads_of(reads, overwritten), successors);
         }
     }
 
-    /// Adds rw edges from each of `readers` to each writer in `next` other than the reader itself.
-    ///
-    /// To keep the number of edges linear, large groups go through two rows of auxiliary nodes:
+    /// Adds rw edges from each reader to each writer other than the reader itself.
+    fn add_anti_dependencies(&mut self, reads: &[VersionRead], writes: Vec<Write>) {
+        if reads.len().min(writes.len()) > MAX_DIRECT_GROUP {
+            self.add_anti_dependencies_through_rows(reads, writes);
+            return;
+        }
+
+        for read in reads {
+            for write in &writes {
+                self.add_edge(read.reader, write.writer, EdgeKind::Rw, write.version);
+            }
+        }
+    }
+
+    /// Adds the anti-dependencies of a large group with a linear number of edges, through two rows
+    /// of auxiliary nodes:
     ///
     /// ```text
     ///   pure reader ──► ● ──► ● ──► ●      Each node leads to its writer and to the next node.
@@ -132,69 +191,70 @@ impl Builder<'_> {
     ///                   ▲     ▲     ▲      and the lower row at W1.
     ///                   ● ◄── ● ◄── ●
     /// ```
-    fn add_anti_dependencies(
+    fn add_anti_dependencies_through_rows(
         &mut self,
-        readers: &[(VersionId, u32)],
-        next: &[(VersionId, VersionId)],
+        reads: &[VersionRead],
+        mut writes: Vec<Write>,
     ) {
-        let writer = |&(_, version): &(VersionId, VersionId)| {
-            (self.versions.list[version as usize].writer, version)
-        };
-        if readers.len().min(next.len()) <= 2 {
-            let writers: Vec<(u32, VersionId)> = next.iter().map(writer).collect();
-            for &(_, reader) in readers {
-                for &(writer, version) in &writers {
-                    self.add_edge(reader, writer, kind::RW, version);
-                }
-            }
-            return;
-        }
-        let mut writers: Vec<(u32, VersionId)> = next.iter().map(writer).collect();
-        writers.sort_unstable();
-        writers.dedup_by_key(|(writer, _)| *writer);
-        let first = self.nodes;
-        let count = writers.len() as u32;
-        self.nodes += 2 * count;
-        let (up, down) = (|index| first + index, |index| first + count + index);
-        for (index, &(writer, version)) in (0..).zip(&writers) {
-            self.add_edge(up(index), writer, kind::CONTINUATION, version);
-            self.add_edge(down(index), writer, kind::CONTINUATION, version);
-            if index > 0 {
-                self.add_edge(up(index - 1), up(index), kind::CONTINUATION, version);
-                self.add_edge(down(index), down(index - 1), kind::CONTINUATION, version);
+        writes.sort_unstable();
+        writes.dedup_by_key(|write| write.writer);
+        let count = writes.len() as u32;
+        let upper = self.add_nodes(count);
+        let lower = self.add_nodes(count);
+
+        for (column, &Write { writer, version }) in (0..).zip(&writes) {
+            self.add_edge(upper + column, writer, EdgeKind::Continuation, version);
+            self.add_edge(lower + column, writer, EdgeKind::Continuation, version);
+            if column > 0 {
+                self.add_edge(
+                    upper + column - 1,
+                    upper + column,
+                    EdgeKind::Continuation,
+                    version,
+                );
+                self.add_edge(
+                    lower + column,
+                    lower + column - 1,
+                    EdgeKind::Continuation,
+                    version,
+                );
             }
         }
-        for &(version, reader) in readers {
-            match writers.binary_search_by_key(&reader, |&(writer, _)| writer) {
-                Err(_) => self.add_edge(reader, up(0), kind::RW, version),
-                Ok(own_index) => {
-                    let own_index = own_index as u32;
-                    if own_index + 1 < count {
-                        self.add_edge(reader, up(own_index + 1), kind::RW, version);
-                    }
-                    if own_index > 0 {
-                        self.add_edge(reader, down(own_index - 1), kind::RW, version);
-                    }
-                }
+
+        for &VersionRead { version, reader } in reads {
+            let Ok(own_index) = writes.binary_search_by_key(&reader, |write| write.writer) else {
+                self.add_edge(reader, upper, EdgeKind::Rw, version);
+                continue;
+            };
+
+            let column = own_index as u32;
+            if column + 1 < count {
+                self.add_edge(reader, upper + column + 1, EdgeKind::Rw, version);
+            }
+            if column > 0 {
+                self.add_edge(reader, lower + column - 1, EdgeKind::Rw, version);
             }
         }
     }
 
     /// Adds an edge from each transaction to the next transaction of its process.
     fn add_process_edges(&mut self) {
-        let mut order: Vec<(u64, u32)> = (self.log.transactions.iter().zip(0..))
-            .filter(|(transaction, _)| transaction.outcome != Outcome::Fail)
-            .map(|(transaction, index)| (transaction.process, index))
+        let log = self.log;
+        let mut by_process: Vec<(u64, TransactionId)> = log
+            .ids()
+            .filter(|&id| log.transaction(id).outcome != Outcome::Fail)
+            .map(|id| (log.transaction(id).process, id))
             .collect();
-        order.sort_unstable();
-        for session in order.chunk_by(|a, b| a.0 == b.0) {
+        by_process.sort_unstable();
+
+        for session in by_process.chunk_by(|(a, _), (b, _)| a == b) {
             // An indeterminate transaction may take effect later, so it precedes nothing.
             let mut last_ok = None;
             for &(_, transaction) in session {
                 if let Some(previous) = last_ok {
-                    self.add_edge(previous, transaction, kind::PROCESS, UNKNOWN);
+                    self.add_order_edge(previous, transaction, EdgeKind::Process);
                 }
-                if self.log.transactions[transaction as usize].completed != NEVER {
+                if log.transaction(transaction).outcome == Outcome::Ok {
                     last_ok = Some(transaction);
                 }
             }
@@ -203,39 +263,54 @@ impl Builder<'_> {
 
     /// Adds the real-time order, through barrier nodes.
     fn add_realtime_edges(&mut self) {
-        let transactions = self.log.transactions.iter().zip(0..);
-        let not_failed =
-            transactions.filter(|(transaction, _)| transaction.outcome != Outcome::Fail);
-        // Each event is a position, `true` for an invocation, and a transaction.
-        let mut events: Vec<(u32, bool, u32)> = Vec::with_capacity(2 * self.log.transactions.len());
-        for (transaction, index) in not_failed {
-            events.push((transaction.invoked, true, index));
-            if transaction.completed != NEVER {
-                events.push((transaction.completed, false, index));
-            }
-        }
-        events.sort_unstable();
-        let mut barrier = None;
-        let mut needs_barrier = true;
-        for (_, is_invocation, transaction) in events {
-            match (is_invocation, barrier) {
-                (true, None) => {}
-                (true, Some(barrier)) => {
-                    self.add_edge(barrier, transaction, kind::REALTIME, UNKNOWN);
-                    needs_barrier = true;
+        let mut last_barrier = None;
+        // The last barrier, as long as it leads to no invocation. Further commits can share it.
+        let mut open_barrier = None;
+
+        for event in events(self.log) {
+            if event.is_invocation {
+                if let Some(barrier) = last_barrier {
+                    self.add_order_edge(barrier, event.transaction, EdgeKind::Realtime);
                 }
-                (false, before) => {
-                    if std::mem::take(&mut needs_barrier) {
-                        let next = self.add_node();
-                        if let Some(before) = before {
-                            self.add_edge(before, next, kind::REALTIME, UNKNOWN);
-                        }
-                        barrier = Some(next);
-                    }
-                    let barrier = barrier.expect("the first completion creates a barrier");
-                    self.add_edge(transaction, barrier, kind::REALTIME, UNKNOWN);
-                }
+                open_barrier = None;
+                continue;
             }
+
+            let barrier = open_barrier.unwrap_or_else(|| self.add_barrier(last_barrier));
+            self.add_order_edge(event.transaction, barrier, EdgeKind::Realtime);
+            last_barrier = Some(barrier);
+            open_barrier = Some(barrier);
         }
     }
+
+    fn add_barrier(&mut self, previous: Option<u32>) -> u32 {
+        let barrier = self.add_nodes(1);
+        if let Some(previous) = previous {
+            self.add_order_edge(previous, barrier, EdgeKind::Realtime);
+        }
+        barrier
+    }
+}
+
+/// Returns the events of the transactions that did not fail, in real-time order.
+fn events(log: &TransactionLog) -> Vec<Event> {
+    let mut events = Vec::with_capacity(2 * log.transactions.len());
+    for (id, transaction) in log.ids().zip(&log.transactions) {
+        if transaction.outcome != Outcome::Fail {
+            events.push(Event {
+                position: transaction.invoked,
+                is_invocation: true,
+                transaction: id,
+            });
+        }
+        if transaction.outcome == Outcome::Ok {
+            events.push(Event {
+                position: transaction.completed,
+                is_invocation: false,
+                transaction: id,
+            });
+        }
+    }
+    events.sort_unstable();
+    events
 }

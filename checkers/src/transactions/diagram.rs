@@ -2,12 +2,12 @@
 
 use itertools::Itertools as _;
 
+use super::edge::Edge;
 use super::evidence::Evidence;
-use super::explain::{MAX_CASES, MAX_STEPS, dependency_kind, describe_step};
-use super::log::{DataType, TransactionLog};
+use super::explain::{MAX_CASES, MAX_STEPS, describe_edge};
+use super::log::{DataType, TransactionId, TransactionLog};
 use super::proof::Case;
-use super::search::CycleStep;
-use super::versions::{UNKNOWN, Versions};
+use super::versions::{VersionId, Versions};
 use crate::counterexample::{
     Assumption, Cycle, Dependency, DependencyKind, Origin, Step, Transaction, Transactions,
     value_text,
@@ -22,47 +22,70 @@ pub(super) fn build(
     versions: &Versions,
     evidence: &Evidence,
 ) -> Transactions {
-    let builder = Builder { log, versions };
-    let cases = &evidence.cases[..evidence.cases.len().min(MAX_CASES)];
-    let edges = (cases.iter()).flat_map(|case| case.cycle.iter().take(MAX_STEPS));
-    let mentioned = evidence.transactions.iter().take(MAX_STEPS).copied();
-    let listed = mentioned.chain(edges.flat_map(|edge| [edge.from, edge.to]));
-    let transaction = |transaction: u32| Transaction {
-        origin: Origin::new(history, builder.id(transaction)),
-        steps: (log.steps_of(transaction as usize))
-            .map(|step| builder.step(step))
-            .collect(),
+    let builder = Builder {
+        history,
+        log,
+        versions,
     };
+    let cases = &evidence.cases[..evidence.cases.len().min(MAX_CASES)];
+
+    let mentioned = evidence.transactions.iter().take(MAX_STEPS).copied();
+    let drawn = cases
+        .iter()
+        .flat_map(|case| case.cycle.iter().take(MAX_STEPS))
+        .flat_map(|edge| [edge.from, edge.to]);
+
     Transactions {
         key: evidence.key.map(|key| builder.text(key)),
-        transactions: listed.unique().map(transaction).collect(),
+        transactions: mentioned
+            .chain(drawn)
+            .unique()
+            .map(|id| builder.transaction(id))
+            .collect(),
         cycles: cases.iter().map(|case| builder.cycle(case)).collect(),
         omitted: evidence.cases.len() - cases.len(),
     }
 }
 
 struct Builder<'a> {
+    history: &'a History,
     log: &'a TransactionLog,
     versions: &'a Versions,
 }
 
 impl Builder<'_> {
-    fn id(&self, transaction: u32) -> usize {
-        self.log.transactions[transaction as usize].operation
+    /// Returns the index of a transaction in [`History::operations`].
+    fn operation(&self, transaction: TransactionId) -> usize {
+        self.log.transaction(transaction).operation
     }
 
     fn text(&self, id: ValueId) -> String {
         value_text(self.log.interned.text(id))
     }
 
+    fn transaction(&self, id: TransactionId) -> Transaction {
+        Transaction {
+            origin: Origin::new(self.history, self.operation(id)),
+            steps: self.log.steps_of(id).map(|step| self.step(step)).collect(),
+        }
+    }
+
     fn step(&self, index: usize) -> Step {
-        let (log, step) = (self.log, self.log.steps[index]);
-        let mut values = log.values(index).iter().map(|&id| log.interned.text(id));
-        let (f, value) = match (step.is_write, log.data) {
-            (true, data) => (data.write_name(), values.join(",")),
-            (false, DataType::Lists) => ("r", format!("[{}]", values.join(","))),
-            (false, DataType::Registers) => ("r", values.next().unwrap_or("null").to_owned()),
+        let log = self.log;
+        let step = log.steps[index];
+        let f = if step.is_write {
+            log.data.write_name()
+        } else {
+            "r"
         };
+
+        let mut values = log.values(index).iter().map(|&id| log.interned.text(id));
+        let value = if !step.is_write && log.data == DataType::Lists {
+            format!("[{}]", values.join(","))
+        } else {
+            values.next().unwrap_or("null").to_owned()
+        };
+
         Step {
             f: f.to_owned(),
             key: self.text(step.key),
@@ -71,10 +94,10 @@ impl Builder<'_> {
     }
 
     fn cycle(&self, case: &Case) -> Cycle {
-        let assumptions = case.assumptions.iter().map(|&(earlier, later)| Assumption {
-            key: self.text(self.versions.list[later as usize].key),
-            earlier: self.id(self.versions.writer(earlier)),
-            later: self.id(self.versions.writer(later)),
+        let assumptions = case.assumptions.iter().map(|order| Assumption {
+            key: self.text(self.versions[order.later].key),
+            earlier: self.operation(self.versions.expect_writer(order.earlier)),
+            later: self.operation(self.versions.expect_writer(order.later)),
         });
         let edges = case.cycle.iter().take(MAX_STEPS);
         Cycle {
@@ -84,39 +107,82 @@ impl Builder<'_> {
         }
     }
 
-    fn dependency(&self, edge: &CycleStep) -> Dependency {
-        let (log, versions) = (self.log, self.versions);
-        let kind = dependency_kind(edge.kind);
-        let version = (edge.version != UNKNOWN).then(|| versions.list[edge.version as usize]);
-        // Returns the transaction's read or write of the version `wanted`, or else its last write
-        // or only read of the key. If neither exists, the dependency is attached to no step.
-        let find = |transaction: u32, is_write: bool, wanted| {
-            let (key, steps) = (version?.key, log.steps_of(transaction as usize));
-            let mut matching = (steps.clone())
-                .filter(|&step| log.steps[step].key == key && log.steps[step].is_write == is_write);
-            let exact = (matching.clone())
-                .find(|&step| wanted != UNKNOWN && versions.by_step[step] == wanted);
-            let found = exact.or_else(|| match is_write {
-                true => matching.next_back(),
-                false => matching.exactly_one().ok(),
-            });
-            found.map(|step| step - steps.start)
-        };
-        let previous = version.map_or(UNKNOWN, |_| versions.predecessor[edge.version as usize]);
-        let from_step = match kind {
-            DependencyKind::Wr => find(edge.from, true, edge.version),
-            DependencyKind::Ww => find(edge.from, true, previous),
-            _ => find(edge.from, false, previous),
-        };
-        Dependency {
-            from: self.id(edge.from),
-            to: self.id(edge.to),
+    fn dependency(&self, edge: &Edge) -> Dependency {
+        let kind = edge.kind.dependency_kind();
+        let mut dependency = Dependency {
+            from: self.operation(edge.from),
+            to: self.operation(edge.to),
             kind,
-            key: version.map(|version| self.text(version.key)),
-            value: version.and_then(|version| Some(self.text(version.value?))),
-            from_step,
-            to_step: find(edge.to, kind != DependencyKind::Wr, edge.version),
-            text: describe_step(log, versions, edge),
-        }
+            key: None,
+            value: None,
+            from_step: None,
+            to_step: None,
+            text: describe_edge(self.log, self.versions, edge),
+        };
+        let Some(version) = edge.version else {
+            return dependency;
+        };
+
+        let key = self.versions[version].key;
+        dependency.key = Some(self.text(key));
+        dependency.value = self.versions[version].value.map(|value| self.text(value));
+
+        let previous = self.versions.predecessor(version);
+        dependency.from_step = match kind {
+            DependencyKind::Wr => self.find_write(edge.from, key, Some(version)),
+            DependencyKind::Ww => self.find_write(edge.from, key, previous),
+            _ => self.find_read(edge.from, key, previous),
+        };
+        dependency.to_step = match kind {
+            DependencyKind::Wr => self.find_read(edge.to, key, Some(version)),
+            _ => self.find_write(edge.to, key, Some(version)),
+        };
+        dependency
+    }
+
+    /// Returns the index within a transaction of its write of `version`, or else of its last write
+    /// of `key`.
+    fn find_write(
+        &self,
+        writer: TransactionId,
+        key: ValueId,
+        version: Option<VersionId>,
+    ) -> Option<usize> {
+        let writes = self.on_key(self.log.writes_of(writer), key);
+        let step = self
+            .find_version(&writes, version)
+            .or(writes.last().copied())?;
+        Some(step - self.log.steps_of(writer).start)
+    }
+
+    /// Returns the index within a transaction of its read of `version`, or else of its only read of
+    /// `key`.
+    fn find_read(
+        &self,
+        reader: TransactionId,
+        key: ValueId,
+        version: Option<VersionId>,
+    ) -> Option<usize> {
+        let reads = self.on_key(self.log.reads_of(reader), key);
+        let step = match reads[..] {
+            [only] => only,
+            _ => self.find_version(&reads, version)?,
+        };
+        Some(step - self.log.steps_of(reader).start)
+    }
+
+    fn on_key(&self, steps: impl Iterator<Item = usize>, key: ValueId) -> Vec<usize> {
+        steps
+            .filter(|&step| self.log.steps[step].key == key)
+            .collect()
+    }
+
+    /// Returns the first of `steps` that read or wrote `version`, if that is known.
+    fn find_version(&self, steps: &[usize], version: Option<VersionId>) -> Option<usize> {
+        let version = version?;
+        steps
+            .iter()
+            .copied()
+            .find(|&step| self.versions.by_step[step] == Some(version))
     }
 }

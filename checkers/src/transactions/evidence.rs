@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use super::log::{TransactionId, TransactionLog};
 use super::proof::Case;
+use crate::kinds::AnomalyKind;
 use crate::value_table::ValueId;
 use crate::verdict::{Findings, MAX_EXAMPLES};
 
@@ -11,21 +13,42 @@ use crate::verdict::{Findings, MAX_EXAMPLES};
 pub(super) struct Evidence {
     pub text: String,
     pub key: Option<ValueId>,
-    /// The transactions that the text mentions, as indices into the log.
-    pub transactions: Vec<u32>,
+    /// The transactions that the text mentions.
+    pub transactions: Vec<TransactionId>,
     /// The forbidden cycles, if the anomaly consists of any.
     pub cases: Vec<Case>,
 }
 
-/// The anomalies found in a history, by kind.
+impl Evidence {
+    /// Describes an anomaly on one key that is not a cycle.
+    pub(super) fn new(text: String, key: ValueId, transactions: Vec<TransactionId>) -> Evidence {
+        Evidence {
+            text,
+            key: Some(key),
+            transactions,
+            cases: Vec::new(),
+        }
+    }
+
+    /// Describes an anomaly within the transaction of `step`, which is the subject of `predicate`.
+    pub(super) fn of_step(log: &TransactionLog, step: usize, predicate: &str) -> Evidence {
+        let transaction = log.transaction_of(step);
+        let text = format!("{} {predicate}", log.name(transaction));
+        Evidence::new(text, log.steps[step].key, vec![transaction])
+    }
+}
+
+/// The anomalies found in a history.
 #[derive(Default)]
-pub(super) struct Anomalies(pub BTreeMap<&'static str, Findings<Evidence>>);
+pub(super) struct Anomalies {
+    pub by_kind: BTreeMap<AnomalyKind, Findings<Evidence>>,
+}
 
 impl Anomalies {
     /// Counts an anomaly. Calls `describe` only for the first [`MAX_EXAMPLES`] anomalies of each
     /// kind.
-    pub(super) fn add(&mut self, kind: &'static str, describe: impl FnOnce() -> Evidence) {
-        let findings = self.0.entry(kind).or_default();
+    pub(super) fn add(&mut self, kind: AnomalyKind, describe: impl FnOnce() -> Evidence) {
+        let findings = self.by_kind.entry(kind).or_default();
         if findings.examples.len() < MAX_EXAMPLES {
             findings.push(describe());
         } else {

@@ -1,20 +1,25 @@
 //! Explains cycles and proofs in prose and as diagrams.
 
-use itertools::Itertools as _;
+use std::fmt::Write as _;
 
+use itertools::Itertools as _;
+use swelkie_protocol::text::list;
+
+use super::edge::{Cycle, Edge, EdgeKind};
 use super::evidence::Evidence;
-use super::graph::kind;
-use super::log::{DataType, TransactionLog};
+use super::log::{DataType, TransactionId, TransactionLog};
 use super::proof::{Case, Proof};
-use super::search::{Cycle, CycleStep};
-use super::versions::{UNKNOWN, VersionId, Versions};
-use crate::counterexample::DependencyKind;
+use super::versions::Versions;
+use crate::value_table::ValueId;
 
 /// The maximum number of steps of a cycle that are shown.
 pub(super) const MAX_STEPS: usize = 12;
 
 /// The number of cases of a proof that are shown.
 pub(super) const MAX_CASES: usize = 12;
+
+/// The maximum number of keys that the first line of a proof names.
+const MAX_NAMED_KEYS: usize = 6;
 
 /// Explains why every order of the writes leads to a forbidden cycle.
 ///
@@ -27,57 +32,83 @@ pub(super) fn proof(log: &TransactionLog, versions: &Versions, proof: &Proof) ->
     if let [case] = &proof[..] {
         return cycle(log, versions, &case.cycle);
     }
-    let key = |version: VersionId| versions.list[version as usize].key;
-    let describe = |case: &Case| {
-        let assumptions = case
-            .assumptions
-            .iter()
-            .take(MAX_STEPS)
-            .map(|&(earlier, later)| {
-                let [first, second] = [earlier, later].map(|id| log.name(versions.writer(id)));
-                format!("{first} wrote key {} before {second}", log.text(key(later)))
-            });
-        let mut line = format!("if {}: ", assumptions.format(" and "));
-        line += &log.name(case.cycle[0].from);
-        for step in case.cycle.iter().take(MAX_STEPS) {
-            let on_key = match step.version {
-                UNKNOWN => String::new(),
-                version => format!("({})", log.text(key(version))),
-            };
-            line += &format!(" ─{}{on_key}→ {}", short_name(step.kind), log.name(step.to));
-        }
-        if case.cycle.len() > MAX_STEPS {
-            line += &format!(" and {} more steps", case.cycle.len() - MAX_STEPS);
-        }
-        line
-    };
-    let assumptions = proof.iter().flat_map(|case| &case.assumptions);
-    let keys: Vec<_> = assumptions.map(|&(id, _)| key(id)).unique().collect();
-    let names: Vec<String> = keys.iter().map(|&key| log.text(key)).collect();
+
+    let keys: Vec<ValueId> = proof
+        .iter()
+        .flat_map(|case| &case.assumptions)
+        .map(|order| versions[order.earlier].key)
+        .unique()
+        .collect();
+    let key_names: Vec<String> = keys.iter().map(|&key| log.text(key)).collect();
+    let cases = proof
+        .iter()
+        .take(MAX_CASES)
+        .map(|case| describe_case(log, versions, case));
+
     let mut text = format!(
         "every order of the writes to {} {} leads to a forbidden cycle:\n{}",
         if keys.len() == 1 { "key" } else { "keys" },
-        swelkie_protocol::text::list(&names, 6),
-        proof.iter().take(MAX_CASES).map(describe).format("\n")
+        list(&key_names, MAX_NAMED_KEYS),
+        cases.format("\n")
     );
     if proof.len() > MAX_CASES {
-        text += &format!("\nand {} more cases", proof.len() - MAX_CASES);
+        let _ = write!(text, "\nand {} more cases", proof.len() - MAX_CASES);
     }
-    let cited = proof.iter().flat_map(|case| {
-        let writers = case.assumptions.iter().flat_map(|&(a, b)| [a, b]);
-        let writers = writers.map(|version| versions.writer(version));
-        writers.chain(case.cycle.iter().map(|step| step.from))
-    });
-    // Only the first few are shown, and those should explain the first cases.
-    let mut transactions: Vec<u32> = cited.unique().collect();
-    let shown = transactions.len().min(MAX_STEPS);
-    transactions[..shown].sort_unstable();
+
     Evidence {
         text,
         key: keys.first().copied(),
-        transactions,
+        transactions: cited_transactions(versions, proof),
         cases: proof.clone(),
     }
+}
+
+/// Formats a case on one line: `if T0 wrote key 3 before T1: T1 ─rw(2)→ T0 ─ww(3)→ T1`.
+fn describe_case(log: &TransactionLog, versions: &Versions, case: &Case) -> String {
+    let assumptions = case.assumptions.iter().take(MAX_STEPS).map(|order| {
+        format!(
+            "{} wrote key {} before {}",
+            log.name(versions.expect_writer(order.earlier)),
+            log.text(versions[order.later].key),
+            log.name(versions.expect_writer(order.later)),
+        )
+    });
+    let mut line = format!(
+        "if {}: {}",
+        assumptions.format(" and "),
+        log.name(case.cycle[0].from)
+    );
+
+    for edge in case.cycle.iter().take(MAX_STEPS) {
+        let kind = edge.kind.dependency_kind().name();
+        let key = match edge.version {
+            Some(version) => format!("({})", log.text(versions[version].key)),
+            None => String::new(),
+        };
+        let _ = write!(line, " ─{kind}{key}→ {}", log.name(edge.to));
+    }
+
+    if case.cycle.len() > MAX_STEPS {
+        let _ = write!(line, " and {} more steps", case.cycle.len() - MAX_STEPS);
+    }
+    line
+}
+
+fn cited_transactions(versions: &Versions, proof: &Proof) -> Vec<TransactionId> {
+    let mut cited = Vec::new();
+    for case in proof {
+        for order in &case.assumptions {
+            cited.push(versions.expect_writer(order.earlier));
+            cited.push(versions.expect_writer(order.later));
+        }
+        cited.extend(case.cycle.iter().map(|edge| edge.from));
+    }
+
+    // Only the first few are shown, and those should explain the first cases.
+    let mut transactions: Vec<TransactionId> = cited.into_iter().unique().collect();
+    let shown = transactions.len().min(MAX_STEPS);
+    transactions[..shown].sort_unstable();
+    transactions
 }
 
 /// Explains why a cycle has no valid order.
@@ -88,35 +119,46 @@ pub(super) fn proof(log: &TransactionLog, versions: &Versions, proof: &Proof) ->
 /// T4 ─wr→ T7 ─rw→ T4
 /// ```
 pub(super) fn cycle(log: &TransactionLog, versions: &Versions, cycle: &Cycle) -> Evidence {
-    let mut reasons: Vec<String> = (cycle.iter().take(MAX_STEPS))
-        .map(|step| describe_step(log, versions, step))
-        .collect();
-    let last = reasons.pop().unwrap_or_default();
-    let mut diagram = log.name(cycle[0].from);
-    for step in cycle.iter().take(MAX_STEPS) {
-        diagram += &format!(" ─{}→ {}", short_name(step.kind), log.name(step.to));
-    }
-    let more = match cycle.len().saturating_sub(MAX_STEPS) {
+    let shown = &cycle[..cycle.len().min(MAX_STEPS)];
+    let start = log.name(cycle[0].from);
+    let more = match cycle.len() - shown.len() {
         0 => String::new(),
-        more => format!(" and {more} more steps back to {}", log.name(cycle[0].from)),
+        more => format!(" and {more} more steps back to {start}"),
     };
-    let key = cycle.iter().find(|step| step.version != UNKNOWN);
-    let mut transactions: Vec<u32> = cycle.iter().map(|step| step.from).collect();
-    let readers = cycle
+
+    let mut reasons: Vec<String> = shown
         .iter()
-        .take(MAX_STEPS)
-        .filter_map(|step| later_reader(log, versions, step));
-    for reader in readers {
+        .map(|edge| describe_edge(log, versions, edge))
+        .collect();
+    let last_reason = reasons.pop().unwrap_or_default();
+    let arrows = shown.iter().map(|edge| {
+        format!(
+            "─{}→ {}",
+            edge.kind.dependency_kind().name(),
+            log.name(edge.to)
+        )
+    });
+    let text = format!(
+        "{}, but {last_reason}{more}; no order of these transactions satisfies all of these \
+         dependencies\n{start} {}{more}",
+        reasons.join(", "),
+        arrows.format(" "),
+    );
+
+    let mut transactions: Vec<TransactionId> = cycle.iter().map(|edge| edge.from).collect();
+    for reader in shown
+        .iter()
+        .filter_map(|edge| later_reader(log, versions, edge))
+    {
         if !transactions.contains(&reader) {
             transactions.push(reader);
         }
     }
+
+    let first_version = cycle.iter().find_map(|edge| edge.version);
     Evidence {
-        text: format!(
-            "{}, but {last}{more}; no order of these transactions satisfies all of these dependencies\n{diagram}{more}",
-            reasons.join(", ")
-        ),
-        key: key.map(|step| versions.list[step.version as usize].key),
+        text,
+        key: first_version.map(|version| versions[version].key),
         transactions,
         cases: vec![Case {
             assumptions: Vec::new(),
@@ -125,42 +167,42 @@ pub(super) fn cycle(log: &TransactionLog, versions: &Versions, cycle: &Cycle) ->
     }
 }
 
-pub(super) fn describe_step(log: &TransactionLog, versions: &Versions, step: &CycleStep) -> String {
-    let (from, to) = (log.name(step.from), log.name(step.to));
-    if step.version == UNKNOWN {
-        return match step.kind {
-            kind::PROCESS => format!("the same process ran {from} before {to}"),
+/// Explains in one sentence why the source of `edge` precedes its target.
+pub(super) fn describe_edge(log: &TransactionLog, versions: &Versions, edge: &Edge) -> String {
+    let from = log.name(edge.from);
+    let to = log.name(edge.to);
+    let Some(version) = edge.version else {
+        return match edge.kind {
+            EdgeKind::Process => format!("the same process ran {from} before {to}"),
             _ => format!("{from} completed before {to} was invoked"),
         };
-    }
-    let version = versions.list[step.version as usize];
-    let key = log.text(version.key);
-    let value = version
-        .value
-        .map(|value| log.text(value))
-        .unwrap_or_default();
+    };
+
+    let key = log.text(versions[version].key);
+    let value = versions[version].format_value(log);
     let wrote = log.data.write_verb();
-    match step.kind {
-        kind::WR => format!("{from} {wrote} {value} to key {key} before {to} read it"),
-        kind::WW | kind::WW_INDETERMINATE
-            if log.data == DataType::Lists && versions.index(step.version).is_none() =>
-        {
-            // The order is only inferred: the append may as well have been lost.
-            format!(
-                "{to}'s append of {value} to key {key} can only follow {from}'s (because the longest read lacks it)"
-            )
-        }
-        kind::WW | kind::WW_INDETERMINATE => {
+    let is_unobserved_append =
+        log.data == DataType::Lists && versions.list_index(version).is_none();
+
+    match edge.kind {
+        EdgeKind::Wr => format!("{from} {wrote} {value} to key {key} before {to} read it"),
+        // The order is only inferred: the append may as well have been lost.
+        EdgeKind::Ww | EdgeKind::WwIndeterminate if is_unobserved_append => format!(
+            "{to}'s append of {value} to key {key} can only follow {from}'s \
+             (because the longest read lacks it)"
+        ),
+        EdgeKind::Ww | EdgeKind::WwIndeterminate => {
             format!("{from} {wrote} to key {key} before {to} {wrote} {value} to it")
         }
-        kind::WW_PROCESS | kind::WW_REALTIME => {
-            let later = later_reader(log, versions, step).map(|reader| log.name(reader));
+        EdgeKind::WwProcess | EdgeKind::WwRealtime => {
+            let reader = later_reader(log, versions, edge).map(|reader| log.name(reader));
             format!(
-                "{from} wrote to key {key} before {to} wrote {value} to it (because {} read {value} after {from} completed)",
-                later.unwrap_or_default()
+                "{from} wrote to key {key} before {to} wrote {value} to it \
+                 (because {} read {value} after {from} completed)",
+                reader.unwrap_or_default()
             )
         }
-        kind::RW => format!("{from} read key {key} without the {value} that {to} {wrote}"),
+        EdgeKind::Rw => format!("{from} read key {key} without the {value} that {to} {wrote}"),
         _ => {
             format!("{from} read a version of key {key} that is older than {to}'s write of {value}")
         }
@@ -169,36 +211,22 @@ pub(super) fn describe_step(log: &TransactionLog, versions: &Versions, step: &Cy
 
 /// For an inferred ww edge, returns the transaction that justifies it: one that read the target's
 /// version after the source had completed.
-fn later_reader(log: &TransactionLog, versions: &Versions, edge: &CycleStep) -> Option<u32> {
-    if edge.kind & (kind::WW_PROCESS | kind::WW_REALTIME) == 0 {
+fn later_reader(log: &TransactionLog, versions: &Versions, edge: &Edge) -> Option<TransactionId> {
+    if !matches!(edge.kind, EdgeKind::WwProcess | EdgeKind::WwRealtime) {
         return None;
     }
-    let earlier = &log.transactions[edge.from as usize];
-    let first =
-        (log.transactions).partition_point(|transaction| transaction.invoked < earlier.completed);
-    let reads = |&index: &usize| {
-        let mut steps = log.steps_of(index);
-        let is_ordered =
-            edge.kind == kind::WW_REALTIME || log.transactions[index].process == earlier.process;
-        is_ordered
-            && steps.any(|step| !log.steps[step].is_write && versions.by_step[step] == edge.version)
-    };
-    let found = (first..log.transactions.len()).find(reads);
-    found.map(|index| index as u32)
-}
 
-fn short_name(kind: u16) -> &'static str {
-    dependency_kind(kind).name()
-}
-
-pub(super) fn dependency_kind(kind: u16) -> DependencyKind {
-    match kind {
-        kind::WW | kind::WW_INDETERMINATE | kind::WW_PROCESS | kind::WW_REALTIME => {
-            DependencyKind::Ww
-        }
-        kind::WR => DependencyKind::Wr,
-        kind::PROCESS => DependencyKind::Process,
-        kind::REALTIME => DependencyKind::Realtime,
-        _ => DependencyKind::Rw,
-    }
+    let source = log.transaction(edge.from);
+    let first_later = log
+        .transactions
+        .partition_point(|other| other.invoked < source.completed);
+    log.ids()
+        .skip(first_later)
+        .filter(|&id| {
+            edge.kind == EdgeKind::WwRealtime || log.transaction(id).process == source.process
+        })
+        .find(|&id| {
+            log.reads_of(id)
+                .any(|step| versions.by_step[step] == edge.version)
+        })
 }

@@ -11,46 +11,16 @@
 //!                                       ──rw──✗ an adjacent rw edge is not followed
 //! ```
 
+use std::ops::Range;
+
+use petgraph::Direction;
 use petgraph::visit::{
-    GraphBase, GraphRef, IntoNeighbors, IntoNeighborsDirected, IntoNodeIdentifiers, Visitable,
+    GraphBase, GraphRef, IntoNeighbors, IntoNeighborsDirected, IntoNodeIdentifiers, VisitMap,
+    Visitable,
 };
-use petgraph::{Direction, Graph as Petgraph};
 
-/// Kinds of edges, one bit each.
-pub(super) mod kind {
-    /// The target wrote the next version of a key that the source wrote.
-    pub(crate) const WW: u16 = 1;
-    /// The target read a version that the source wrote.
-    pub(crate) const WR: u16 = 2;
-    /// The target wrote the version after the one that the source read.
-    pub(crate) const RW: u16 = 4;
-    /// One process ran the source and then the target.
-    pub(crate) const PROCESS: u16 = 8;
-    /// The source completed before the target was invoked.
-    pub(crate) const REALTIME: u16 = 16;
-    /// Anti-dependencies inferred from process order or from real time.
-    pub(crate) const RW_PROCESS: u16 = 32;
-    pub(crate) const RW_REALTIME: u16 = 64;
-    /// Write dependencies inferred from process order or from real time.
-    pub(crate) const WW_PROCESS: u16 = 128;
-    pub(crate) const WW_REALTIME: u16 = 256;
-    /// An edge out of an auxiliary node, which continues the anti-dependency that led there.
-    pub(crate) const CONTINUATION: u16 = 512;
-    /// A write dependency that holds only if the indeterminate target committed.
-    pub(crate) const WW_INDETERMINATE: u16 = 1024;
-    /// All anti-dependencies.
-    pub(crate) const ANTI: u16 = RW | RW_PROCESS | RW_REALTIME;
-}
-
-/// A dependency: `from` must precede `to`.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Edge {
-    pub from: u32,
-    pub to: u32,
-    pub kind: u16,
-    /// The version that causes the dependency, or `UNKNOWN` for process order and real time.
-    pub version: u32,
-}
+use super::edge::{Edge, EdgeKind, EdgeKinds};
+use crate::index::Index;
 
 /// A graph in compressed sparse row form, indexed by source and by target.
 pub(super) struct Graph {
@@ -62,42 +32,27 @@ pub(super) struct Graph {
     pub edges: Vec<Edge>,
     in_offsets: Vec<u32>,
     /// The source and kind of each edge, sorted by target.
-    sources: Vec<(u32, u16)>,
+    sources: Vec<(u32, EdgeKind)>,
 }
 
 impl Graph {
-    pub(super) fn new(transactions: u32, nodes: u32, unsorted: Vec<Edge>) -> Graph {
-        let offsets = |endpoint: &dyn Fn(&Edge) -> u32| {
-            let mut starts = vec![0; nodes as usize + 2];
-            for edge in &unsorted {
-                starts[endpoint(edge) as usize + 2] += 1;
-            }
-            for node in 2..starts.len() {
-                starts[node] += starts[node - 1];
-            }
-            starts
-        };
-        // While the arrays are filled, entry n + 1 is the index for the next edge of node n.
-        let (mut out_offsets, mut in_offsets) =
-            (offsets(&|edge| edge.from), offsets(&|edge| edge.to));
-        let mut edges = vec![
-            Edge {
-                from: 0,
-                to: 0,
-                kind: 0,
-                version: 0
-            };
-            unsorted.len()
-        ];
-        let mut sources = vec![(0, 0); unsorted.len()];
-        for edge in unsorted {
-            let index = &mut out_offsets[edge.from as usize + 1];
-            edges[*index as usize] = edge;
-            *index += 1;
-            let index = &mut in_offsets[edge.to as usize + 1];
-            sources[*index as usize] = (edge.from, edge.kind);
-            *index += 1;
+    pub(super) fn new(transactions: u32, nodes: u32, unsorted: &[Edge]) -> Graph {
+        let mut out_offsets = shifted_offsets(nodes, unsorted.iter().map(|edge| edge.from));
+        let mut in_offsets = shifted_offsets(nodes, unsorted.iter().map(|edge| edge.to));
+
+        // Two counting sorts, which overwrite every entry.
+        let mut edges = unsorted.to_vec();
+        let mut sources = vec![(0, EdgeKind::Continuation); unsorted.len()];
+        for &edge in unsorted {
+            let next_out = &mut out_offsets[edge.from as usize + 1];
+            edges[*next_out as usize] = edge;
+            *next_out += 1;
+
+            let next_in = &mut in_offsets[edge.to as usize + 1];
+            sources[*next_in as usize] = (edge.from, edge.kind);
+            *next_in += 1;
         }
+
         Graph {
             nodes,
             transactions,
@@ -108,25 +63,71 @@ impl Graph {
         }
     }
 
-    /// Returns the outgoing edges of `node`, as indices into [`Graph::edges`].
-    pub(crate) fn edges_of(&self, node: u32) -> std::ops::Range<usize> {
-        self.out_offsets[node as usize] as usize..self.out_offsets[node as usize + 1] as usize
+    pub(super) fn is_transaction(&self, node: u32) -> bool {
+        node < self.transactions
     }
 
-    fn sources_of(&self, node: u32) -> &[(u32, u16)] {
-        let range =
-            self.in_offsets[node as usize] as usize..self.in_offsets[node as usize + 1] as usize;
-        &self.sources[range]
+    /// Returns the outgoing edges of `node`, as indices into [`Graph::edges`].
+    pub(super) fn edges_of(&self, node: u32) -> Range<usize> {
+        row(&self.out_offsets, node)
+    }
+
+    fn sources_of(&self, node: u32) -> &[(u32, EdgeKind)] {
+        &self.sources[row(&self.in_offsets, node)]
     }
 }
 
-/// A traversal state: `2 * node`, plus 1 if the node was reached through an anti-dependency.
-pub(super) type State = u32;
+/// Returns a table whose entry n + 1 is the number of `endpoints` below node n.
+///
+/// That is the index for the first edge of node n. Incrementing the entry for each of the node's
+/// edges turns it into the offset of node n + 1, so no second table is needed.
+fn shifted_offsets(nodes: u32, endpoints: impl Iterator<Item = u32>) -> Vec<u32> {
+    let mut offsets = vec![0; nodes as usize + 2];
+    for node in endpoints {
+        offsets[node as usize + 2] += 1;
+    }
+    for index in 2..offsets.len() {
+        offsets[index] += offsets[index - 1];
+    }
+    offsets
+}
+
+fn row(offsets: &[u32], node: u32) -> Range<usize> {
+    offsets[node as usize] as usize..offsets[node as usize + 1] as usize
+}
+
+/// A traversal state: a node, and whether it was reached through an anti-dependency.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct State(u32);
+
+impl State {
+    pub(super) fn new(node: u32, via_anti: bool) -> State {
+        State(2 * node + u32::from(via_anti))
+    }
+
+    /// Returns the number of states of `graph`.
+    pub(super) fn count(graph: &Graph) -> usize {
+        2 * graph.nodes as usize
+    }
+
+    /// Returns a number below [`State::count`].
+    pub(super) fn index(self) -> usize {
+        self.0 as usize
+    }
+
+    pub(super) fn node(self) -> u32 {
+        self.0 / 2
+    }
+
+    pub(super) fn via_anti(self) -> bool {
+        self.0 % 2 == 1
+    }
+}
 
 /// A restriction on the anti-dependencies in a path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum AntiDependencyRule {
-    /// No restriction.
+    /// No restriction. Anti-dependencies are not tracked.
     Any,
     /// No two anti-dependencies are adjacent.
     NonAdjacent,
@@ -138,29 +139,44 @@ pub(super) enum AntiDependencyRule {
 #[derive(Clone, Copy)]
 pub(super) struct GraphView<'a> {
     pub graph: &'a Graph,
-    pub kinds: u16,
+    pub kinds: EdgeKinds,
     pub rule: AntiDependencyRule,
     /// The nodes in the view.
     pub nodes: &'a [u32],
     /// The component of each node. Edges between different components are excluded.
-    pub component_of: &'a [u32],
+    pub component_of: &'a [Option<Index>],
 }
 
 impl GraphView<'_> {
-    /// Returns the anti-dependency flag (0 or 1) after following an edge of this kind from a state
-    /// with flag `via_anti`, or `None` if the edge is not allowed.
-    pub(super) fn follow(&self, via_anti: u32, kind: u16) -> Option<u32> {
-        if kind & (self.kinds | kind::CONTINUATION) == 0 {
+    /// Returns the state after following `edge` from `state`, or `None` if the view excludes that.
+    pub(super) fn follow(&self, state: State, edge: &Edge) -> Option<State> {
+        let via_anti = self.via_anti_after(state.via_anti(), edge.kind)?;
+        self.same_component(edge.from, edge.to)
+            .then_some(State::new(edge.to, via_anti))
+    }
+
+    /// Returns [`State::via_anti`] after following an edge of this kind, or `None` if the edge is
+    /// not allowed.
+    fn via_anti_after(&self, via_anti: bool, kind: EdgeKind) -> Option<bool> {
+        if !(self.kinds | EdgeKind::Continuation).contains(kind) {
             return None;
         }
-        let anti = kind & kind::ANTI != 0;
+
         match self.rule {
-            AntiDependencyRule::Any => Some(0),
-            _ if kind == kind::CONTINUATION => Some(via_anti),
-            _ if anti => (via_anti == 0).then_some(1),
-            AntiDependencyRule::NonAdjacent => Some(0),
+            AntiDependencyRule::Any => Some(false),
+            _ if kind == EdgeKind::Continuation => Some(via_anti),
+            _ if kind.is_anti_dependency() && via_anti => None,
+            _ if kind.is_anti_dependency() => Some(true),
+            AntiDependencyRule::NonAdjacent => Some(false),
             AntiDependencyRule::AtMostOne => Some(via_anti),
         }
+    }
+
+    /// Returns `true` if `from` is a state of the view, and an edge of this kind leads from there
+    /// to `to`.
+    fn leads(&self, from: State, kind: EdgeKind, to: State) -> bool {
+        let exists = !from.via_anti() || self.rule != AntiDependencyRule::Any;
+        exists && self.via_anti_after(from.via_anti(), kind) == Some(to.via_anti())
     }
 
     fn same_component(&self, a: u32, b: u32) -> bool {
@@ -168,13 +184,12 @@ impl GraphView<'_> {
     }
 }
 
-/// An iterator over the neighbors of a [`State`].
+/// An iterator over the successors or the predecessors of a [`State`].
 pub(super) struct Neighbors<'a> {
     view: GraphView<'a>,
-    node: u32,
-    via_anti: u32,
-    outgoing: std::ops::Range<usize>,
-    incoming: std::slice::Iter<'a, (u32, u16)>,
+    state: State,
+    outgoing: std::slice::Iter<'a, Edge>,
+    incoming: std::slice::Iter<'a, (u32, EdgeKind)>,
     /// The second state of the predecessor that was just returned, if that state is a neighbor too.
     twin: Option<State>,
 }
@@ -186,27 +201,28 @@ impl Iterator for Neighbors<'_> {
         if let Some(twin) = self.twin.take() {
             return Some(twin);
         }
+
         for edge in self.outgoing.by_ref() {
-            let edge = self.view.graph.edges[edge];
-            if let Some(via_anti) = self.view.follow(self.via_anti, edge.kind)
-                && self.view.same_component(self.node, edge.to)
-            {
-                return Some(2 * edge.to + via_anti);
+            if let Some(successor) = self.view.follow(self.state, edge) {
+                return Some(successor);
             }
         }
-        for &(from, kind) in self.incoming.by_ref() {
-            if !self.view.same_component(self.node, from) {
+
+        for &(source, kind) in self.incoming.by_ref() {
+            if !self.view.same_component(self.state.node(), source) {
                 continue;
             }
-            let leads_here = |via_anti| self.view.follow(via_anti, kind) == Some(self.via_anti);
-            let twin = self.view.rule != AntiDependencyRule::Any && leads_here(1);
-            match (leads_here(0), twin) {
-                (true, twin) => {
-                    self.twin = twin.then_some(2 * from + 1);
-                    return Some(2 * from);
-                }
-                (false, true) => return Some(2 * from + 1),
-                (false, false) => {}
+
+            let plain = State::new(source, false);
+            let via_anti = State::new(source, true);
+            if self.view.leads(via_anti, kind, self.state) {
+                self.twin = Some(via_anti);
+            }
+            if self.view.leads(plain, kind, self.state) {
+                return Some(plain);
+            }
+            if self.twin.is_some() {
+                return self.twin.take();
             }
         }
         None
@@ -232,16 +248,15 @@ impl<'a> IntoNeighborsDirected for GraphView<'a> {
     type NeighborsDirected = Neighbors<'a>;
 
     fn neighbors_directed(self, state: State, direction: Direction) -> Neighbors<'a> {
-        let (node, via_anti) = (state / 2, state % 2);
+        let graph = self.graph;
         let (outgoing, incoming) = match direction {
-            Direction::Outgoing => (self.graph.edges_of(node), &[][..]),
-            Direction::Incoming => (0..0, self.graph.sources_of(node)),
+            Direction::Outgoing => (&graph.edges[graph.edges_of(state.node())], &[][..]),
+            Direction::Incoming => (&[][..], graph.sources_of(state.node())),
         };
         Neighbors {
             view: self,
-            node,
-            via_anti,
-            outgoing,
+            state,
+            outgoing: outgoing.iter(),
             incoming: incoming.iter(),
             twin: None,
         }
@@ -252,28 +267,44 @@ impl<'a> IntoNodeIdentifiers for GraphView<'a> {
     type NodeIdentifiers = Box<dyn Iterator<Item = State> + 'a>;
 
     fn node_identifiers(self) -> Self::NodeIdentifiers {
-        let states_per_node = if self.rule == AntiDependencyRule::Any {
-            1
+        let nodes = self.nodes.iter();
+        if self.rule == AntiDependencyRule::Any {
+            Box::new(nodes.map(|&node| State::new(node, false)))
         } else {
-            2
-        };
-        Box::new(
-            (self.nodes.iter()).flat_map(move |&node| {
-                (0..states_per_node).map(move |via_anti| 2 * node + via_anti)
-            }),
-        )
+            Box::new(nodes.flat_map(|&node| [State::new(node, false), State::new(node, true)]))
+        }
+    }
+}
+
+/// The bit set of petgraph's own graphs, which it does not export by name.
+type BitSet = <petgraph::Graph<(), ()> as Visitable>::Map;
+
+/// The states that a traversal has visited.
+pub(super) struct Visited(BitSet);
+
+impl VisitMap<State> for Visited {
+    fn visit(&mut self, state: State) -> bool {
+        self.0.visit(state.index())
+    }
+
+    fn is_visited(&self, state: &State) -> bool {
+        self.0.is_visited(&state.index())
+    }
+
+    fn unvisit(&mut self, state: State) -> bool {
+        self.0.unvisit(state.index())
     }
 }
 
 impl Visitable for GraphView<'_> {
-    type Map = <Petgraph<(), ()> as Visitable>::Map;
+    type Map = Visited;
 
-    fn visit_map(&self) -> Self::Map {
-        Self::Map::with_capacity(2 * self.graph.nodes as usize)
+    fn visit_map(&self) -> Visited {
+        Visited(BitSet::with_capacity(State::count(self.graph)))
     }
 
-    fn reset_map(&self, map: &mut Self::Map) {
-        map.clear();
-        map.grow(2 * self.graph.nodes as usize);
+    fn reset_map(&self, visited: &mut Visited) {
+        visited.0.clear();
+        visited.0.grow(State::count(self.graph));
     }
 }

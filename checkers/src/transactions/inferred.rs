@@ -17,169 +17,219 @@
 //! Indeterminate writes precede nothing and can accumulate without bound. They are linked through a
 //! chain of auxiliary nodes, which a reader enters at the first write invoked after V completed.
 
-use super::dependencies::Builder;
-use super::graph::kind;
-use super::log::NEVER;
-use super::versions::{NO_TRANSACTION, UNKNOWN, VersionId};
+use super::dependencies::{Builder, reads_of};
+use super::edge::EdgeKind;
+use super::log::{NEVER, TransactionId};
+use super::versions::{VersionId, VersionRead};
+use crate::value_table::ValueId;
+
+/// A read or write. Sorts by key and process, and then in program order, with reads first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct SessionAccess {
+    key: ValueId,
+    process: u64,
+    transaction: TransactionId,
+    is_write: bool,
+    version: VersionId,
+}
 
 impl Builder<'_> {
-    /// Adds the edges that real time implies. `readers` are sorted pairs of a version and its
-    /// reader.
-    pub(crate) fn infer_from_time(&mut self, readers: &[(VersionId, u32)]) {
+    /// Adds the edges that real time implies. `reads` must be sorted.
+    pub(super) fn infer_from_time(&mut self, reads: &[VersionRead]) {
         let versions = self.versions;
-        for key_readers in readers
-            .chunk_by(|a, b| versions.list[a.0 as usize].key == versions.list[b.0 as usize].key)
-        {
-            let all = versions
-                .for_key(versions.list[key_readers[0].0 as usize].key)
-                .skip(1);
-            let mut written: Vec<VersionId> = all
-                .filter(|&version| versions.predecessor[version as usize] != UNKNOWN)
+        for key_reads in reads.chunk_by(|a, b| versions[a.version].key == versions[b.version].key) {
+            let mut ordered: Vec<VersionId> = versions
+                .written_to(versions[key_reads[0].version].key)
+                .filter(|&version| versions.predecessor(version).is_some())
                 .collect();
-            written.sort_unstable_by_key(|&version| self.invoked(version));
-            let is_indeterminate = |&version: &VersionId| self.completed(version) == NEVER;
-            let (indeterminate, mut written): (Vec<VersionId>, Vec<VersionId>) =
-                written.into_iter().partition(is_indeterminate);
+            ordered.sort_unstable_by_key(|&version| self.invoked(version));
+            let (indeterminate, mut committed): (Vec<VersionId>, Vec<VersionId>) = ordered
+                .into_iter()
+                .partition(|&version| self.completed(version) == NEVER);
+
+            // The readers of the initial version, which sort first, have direct edges already.
+            let initial_reads =
+                key_reads.partition_point(|read| versions[read.version].writer.is_none());
+            let later_reads = &key_reads[initial_reads..];
+
             let chain = self.add_chain(&indeterminate);
-            for &(version, reader) in key_readers {
-                if versions.list[version as usize].writer != NO_TRANSACTION {
-                    self.add_later_writers(&written, version, reader);
-                    let completed = self.completed(version);
-                    let first = indeterminate.partition_point(|&id| self.invoked(id) < completed);
-                    if let Some(&later) = indeterminate.get(first) {
-                        self.add_edge(reader, chain + first as u32, kind::RW_REALTIME, later);
-                    }
-                }
+            for &read in later_reads {
+                self.add_later_writers(&committed, read);
+                self.enter_chain(chain, &indeterminate, read);
             }
-            written.sort_unstable_by_key(|&version| self.completed(version));
-            for version_readers in key_readers.chunk_by(|a, b| a.0 == b.0) {
-                // The last reader to be invoked gives the strongest constraint.
-                let readers = version_readers.iter().map(|&(_, reader)| reader);
-                let invocations =
-                    readers.map(|reader| self.log.transactions[reader as usize].invoked);
-                self.add_earlier_writers(
-                    &written,
-                    version_readers[0].0,
-                    invocations.max().unwrap_or(0),
-                );
+
+            committed.sort_unstable_by_key(|&version| self.completed(version));
+            for version_reads in later_reads.chunk_by(|a, b| a.version == b.version) {
+                self.add_earlier_writers(&committed, version_reads);
             }
         }
     }
 
-    /// Adds a chain of auxiliary nodes, each with an edge to the writer of one of `versions` and to
+    fn invoked(&self, version: VersionId) -> u32 {
+        self.log
+            .transaction(self.versions.expect_writer(version))
+            .invoked
+    }
+
+    fn completed(&self, version: VersionId) -> u32 {
+        self.log
+            .transaction(self.versions.expect_writer(version))
+            .completed
+    }
+
+    /// Returns the index of the first of `writes` that was invoked after the writer of `version`
+    /// completed. `writes` must be sorted by invocation.
+    fn first_invoked_after(&self, writes: &[VersionId], version: VersionId) -> usize {
+        let completed = self.completed(version);
+        writes.partition_point(|&write| self.invoked(write) < completed)
+    }
+
+    /// Adds a chain of auxiliary nodes, each with an edge to the writer of one of `writes` and to
     /// the next node. Returns the first node.
-    fn add_chain(&mut self, versions: &[VersionId]) -> u32 {
-        let first = self.nodes;
-        self.nodes += versions.len() as u32;
-        for (node, &version) in (first..).zip(versions) {
-            let writer = self.versions.list[version as usize].writer;
-            self.add_edge(node, writer, kind::CONTINUATION, version);
-            if node + 1 < self.nodes {
-                self.add_edge(node, node + 1, kind::CONTINUATION, version);
+    fn add_chain(&mut self, writes: &[VersionId]) -> u32 {
+        let count = writes.len() as u32;
+        let first = self.add_nodes(count);
+        for (node, &version) in (first..).zip(writes) {
+            self.add_edge(
+                node,
+                self.versions.expect_writer(version),
+                EdgeKind::Continuation,
+                version,
+            );
+            if node + 1 < first + count {
+                self.add_edge(node, node + 1, EdgeKind::Continuation, version);
             }
         }
         first
     }
 
-    fn invoked(&self, version: VersionId) -> u32 {
-        let writer = self.versions.list[version as usize].writer;
-        self.log.transactions[writer as usize].invoked
+    /// Adds an rw edge from a reader into the `chain` of `writes`, at the first newer write.
+    fn enter_chain(&mut self, chain: u32, writes: &[VersionId], read: VersionRead) {
+        let first = self.first_invoked_after(writes, read.version);
+        if let Some(&later) = writes.get(first) {
+            self.add_edge(
+                read.reader,
+                chain + first as u32,
+                EdgeKind::RwRealtime,
+                later,
+            );
+        }
     }
 
-    fn completed(&self, version: VersionId) -> u32 {
-        let writer = self.versions.list[version as usize].writer;
-        self.log.transactions[writer as usize].completed
-    }
-
-    /// Adds rw edges from `reader` to the writers of the key that were invoked after the writer of
-    /// `version` completed. `written` must be sorted by invocation.
-    fn add_later_writers(&mut self, written: &[VersionId], version: VersionId, reader: u32) {
-        let completed = self.completed(version);
+    /// Adds rw edges from a reader to the writers of the key that were invoked after the writer of
+    /// its version completed. `committed` must be sorted by invocation.
+    fn add_later_writers(&mut self, committed: &[VersionId], read: VersionRead) {
+        let first = self.first_invoked_after(committed, read.version);
         let mut first_end = NEVER;
-        for &later in &written[written.partition_point(|&id| self.invoked(id) < completed)..] {
+        for &later in &committed[first..] {
             if self.invoked(later) > first_end {
                 break;
             }
-            let writer = self.versions.list[later as usize].writer;
-            if writer != reader {
+
+            let writer = self.versions.expect_writer(later);
+            if writer != read.reader {
                 first_end = first_end.min(self.completed(later));
-                self.add_edge(reader, writer, kind::RW_REALTIME, later);
+                self.add_edge(read.reader, writer, EdgeKind::RwRealtime, later);
             }
         }
     }
 
-    /// Adds ww edges to the writer of `version` from the writers of the key that completed before a
-    /// reader of `version` was invoked. `written` must be sorted by completion.
-    fn add_earlier_writers(
-        &mut self,
-        written: &[VersionId],
-        version: VersionId,
-        read_invoked: u32,
-    ) {
-        let writer = self.versions.list[version as usize].writer;
-        if writer == NO_TRANSACTION {
-            return;
-        }
+    /// Adds ww edges to the writer of a version from the writers of the key that completed before
+    /// one of the version's `reads` was invoked. `committed` must be sorted by completion.
+    fn add_earlier_writers(&mut self, committed: &[VersionId], reads: &[VersionRead]) {
+        let version = reads[0].version;
+        let writer = self.versions.expect_writer(version);
+        // The last reader to be invoked gives the strongest constraint.
+        let invocations = reads
+            .iter()
+            .map(|read| self.log.transaction(read.reader).invoked);
+        let read_invoked = invocations.max().unwrap_or(0);
+
+        let count = committed.partition_point(|&write| self.completed(write) < read_invoked);
         let mut last_begin = 0;
-        let count = written.partition_point(|&id| self.completed(id) < read_invoked);
-        for &earlier in written[..count].iter().rev() {
+        for &earlier in committed[..count].iter().rev() {
             if self.completed(earlier) < last_begin {
                 break;
             }
+
             if earlier != version {
                 last_begin = last_begin.max(self.invoked(earlier));
-                let from = self.versions.list[earlier as usize].writer;
-                self.add_edge(from, writer, kind::WW_REALTIME, version);
+                self.add_edge(
+                    self.versions.expect_writer(earlier),
+                    writer,
+                    EdgeKind::WwRealtime,
+                    version,
+                );
             }
         }
     }
 
-    /// Adds the edges that process order implies.
-    pub(crate) fn infer_from_processes(&mut self, readers: &[(VersionId, u32)]) {
-        let versions = self.versions;
-        // Every access as (key, process, transaction, is a write, version).
-        let mut accesses: Vec<(u32, u64, u32, bool, VersionId)> = Vec::with_capacity(readers.len());
-        let mut record = |version: VersionId, transaction: u32, writes: bool| {
-            let key = versions.list[version as usize].key;
-            let process = self.log.transactions[transaction as usize].process;
-            accesses.push((key, process, transaction, writes, version));
-        };
-        for &(version, reader) in readers {
-            record(version, reader, false);
-        }
-        for (version, entry) in (0..).zip(&versions.list) {
-            if versions.predecessor[version as usize] != UNKNOWN {
-                record(version, entry.writer, true);
-            }
-        }
-        accesses.sort_unstable();
-        for session in accesses.chunk_by(|a, b| (a.0, a.1) == (b.0, b.1)) {
-            let mut last: Option<VersionId> = None;
-            for &(_, _, transaction, writes, version) in session {
-                let before = last.filter(|&last| last != version);
-                let writer = before.map(|before| versions.list[before as usize].writer);
-                match (writes, before, writer) {
-                    (true, Some(before), _) => {
-                        let first = readers.partition_point(|&(read, _)| read < before);
-                        let previous_readers =
-                            readers[first..].iter().take_while(|read| read.0 == before);
-                        for &(_, reader) in previous_readers {
-                            self.add_edge(reader, transaction, kind::RW_PROCESS, version);
-                        }
-                    }
-                    (false, Some(_), Some(earlier)) => {
-                        let newer = versions.list[version as usize].writer;
-                        if newer != NO_TRANSACTION {
-                            self.add_edge(earlier, newer, kind::WW_PROCESS, version);
-                        }
-                    }
-                    _ => {}
+    /// Adds the edges that process order implies. `reads` must be sorted.
+    pub(super) fn infer_from_processes(&mut self, reads: &[VersionRead]) {
+        let accesses = self.session_accesses(reads);
+        for session in accesses.chunk_by(|a, b| a.key == b.key && a.process == b.process) {
+            let mut last_write = None;
+            for access in session {
+                if let Some(own_write) = last_write
+                    && own_write != access.version
+                {
+                    self.order_after_own_write(own_write, access, reads);
                 }
+
                 // An indeterminate write may take effect after later operations of its process.
-                if writes && self.completed(version) != NEVER {
-                    last = Some(version);
+                if access.is_write && self.completed(access.version) != NEVER {
+                    last_write = Some(access.version);
                 }
             }
+        }
+    }
+
+    /// Returns `reads` and the writes of all ordered versions, sorted.
+    fn session_accesses(&self, reads: &[VersionRead]) -> Vec<SessionAccess> {
+        let versions = self.versions;
+        let reads = reads.iter().map(|read| (read.version, read.reader, false));
+        let writes = versions
+            .ids()
+            .filter(|&version| versions.predecessor(version).is_some())
+            .map(|version| (version, versions.expect_writer(version), true));
+
+        let mut accesses: Vec<SessionAccess> = reads
+            .chain(writes)
+            .map(|(version, transaction, is_write)| SessionAccess {
+                key: versions[version].key,
+                process: self.log.transaction(transaction).process,
+                transaction,
+                is_write,
+                version,
+            })
+            .collect();
+        accesses.sort_unstable();
+        accesses
+    }
+
+    /// Adds the edges that make the version of `access` newer than an earlier write of its process.
+    fn order_after_own_write(
+        &mut self,
+        own_write: VersionId,
+        access: &SessionAccess,
+        reads: &[VersionRead],
+    ) {
+        if access.is_write {
+            for read in reads_of(reads, own_write) {
+                self.add_edge(
+                    read.reader,
+                    access.transaction,
+                    EdgeKind::RwProcess,
+                    access.version,
+                );
+            }
+        } else if let Some(writer) = self.versions[access.version].writer {
+            self.add_edge(
+                self.versions.expect_writer(own_write),
+                writer,
+                EdgeKind::WwProcess,
+                access.version,
+            );
         }
     }
 }

@@ -11,26 +11,27 @@
 
 use std::iter::successors;
 
-use crate::history::Outcome;
-use crate::value_table::ValueId;
+use itertools::Itertools as _;
 
 use super::evidence::{Anomalies, Evidence};
-use super::log::TransactionLog;
-use super::versions::{UNKNOWN, UNOBSERVED, VersionId, Versions};
+use super::log::{TransactionId, TransactionLog};
+use super::versions::{VersionId, Versions};
 use super::visibility::aborted_read;
-
-/// The step index for a key that was never read.
-const NO_STEP: u32 = u32::MAX;
+use crate::history::Outcome;
+use crate::index::Index;
+use crate::kinds::AnomalyKind;
+use crate::value_table::ValueId;
 
 /// The version order that the longest read of a key reveals.
-#[derive(Clone, Default)]
 struct ListOrder {
+    /// The step of the first longest read, unless the key was never read.
+    longest_read: Option<usize>,
     /// The version at each index. A duplicate or unexpected element repeats the previous version.
     versions: Vec<VersionId>,
     /// The last version whose writer did not fail.
     last: VersionId,
     /// The index and id of the first version whose writer failed.
-    aborted: Option<(usize, VersionId)>,
+    first_aborted: Option<(usize, VersionId)>,
 }
 
 /// Resolves each read to a version, orders the versions, and reports anomalies within the lists.
@@ -39,321 +40,339 @@ pub(super) fn infer_order(
     versions: &mut Versions,
     anomalies: &mut Anomalies,
 ) {
-    let longest = longest_reads(log, versions);
-    // For each version, its index in the longest read.
-    let mut indices = vec![UNOBSERVED; versions.list.len()];
-    let orders: Vec<ListOrder> = (0..)
-        .zip(&longest)
-        .map(|(key, &step)| append_order(log, versions, key, step, &mut indices, anomalies))
+    let mut checker = ListChecker {
+        log,
+        versions,
+        anomalies,
+    };
+
+    // Keys and values share their ids, so most ids have no order.
+    let orders: Vec<Option<ListOrder>> = (0..)
+        .zip(longest_reads(log))
+        .map(|(key, read)| checker.order_key(key, read.map(Index::get)))
         .collect();
-    for (writer, _) in log.transactions.iter().enumerate() {
-        for step in log.steps_of(writer) {
-            let key = log.steps[step].key;
-            if versions.is_ambiguous(key) {
-                continue;
-            }
-            let order = &orders[key as usize];
-            if log.steps[step].is_write {
-                order_unobserved_append(log, versions, step, order, &indices);
-                check_append_order(log, versions, step, &longest, &indices, anomalies);
-            } else {
-                let longest = longest[key as usize] as usize;
-                check_read(log, versions, step, order, longest, anomalies);
-            }
+
+    for (index, step) in log.steps.iter().enumerate() {
+        let Some(order) = &orders[step.key as usize] else {
+            continue;
+        };
+        if step.is_write {
+            checker.order_unobserved_append(index, order);
+            checker.check_append_order(index, order);
+        } else {
+            checker.check_read(index, order);
         }
     }
-    // For each key, the longest read so far in the current transaction.
-    let mut own_longest: Vec<Option<usize>> = vec![None; log.interned.len()];
-    for step in 0..log.steps.len() {
-        let longest = &mut own_longest[log.steps[step].key as usize];
-        *longest = longest.filter(|_| versions.previous_step[step].is_some());
-        check_internal(log, versions, step, &indices, *longest, anomalies);
-        let longer = longest.is_none_or(|read| log.values(read).len() < log.values(step).len());
-        if longer && !log.steps[step].is_write {
-            *longest = Some(step);
-        }
-    }
-    versions.indices = indices;
+
+    checker.check_internal();
 }
 
-/// Returns the step of the first longest read of each key, or [`NO_STEP`].
-fn longest_reads(log: &TransactionLog, versions: &Versions) -> Vec<u32> {
-    let mut longest = vec![NO_STEP; log.interned.len()];
-    for (index, step) in (0..).zip(&log.steps) {
+/// Returns the step of the first longest read of each key.
+fn longest_reads(log: &TransactionLog) -> Vec<Option<Index>> {
+    let mut longest: Vec<Option<Index>> = vec![None; log.interned.len()];
+    for (index, step) in log.steps.iter().enumerate() {
         let best = &mut longest[step.key as usize];
-        let longer = || {
-            *best == NO_STEP || log.values(*best as usize).len() < log.values(index as usize).len()
-        };
-        if !step.is_write && longer() && !versions.is_ambiguous(step.key) {
-            *best = index;
+        if !step.is_write && is_longer(log, index, best.map(Index::get)) {
+            *best = Some(Index::new(index));
         }
     }
     longest
 }
 
-/// Derives the order of a key's versions from its longest read, `step`.
-fn append_order(
-    log: &TransactionLog,
-    versions: &mut Versions,
-    key: ValueId,
-    step: u32,
-    indices: &mut [u32],
-    anomalies: &mut Anomalies,
-) -> ListOrder {
-    let mut order = ListOrder::default();
-    if versions.for_key(key).is_empty() {
-        return order;
+/// Returns `true` if `read` returned a longer list than `other`, or if there is no other read.
+fn is_longer(log: &TransactionLog, read: usize, other: Option<usize>) -> bool {
+    other.is_none_or(|other| log.values(other).len() < log.values(read).len())
+}
+
+struct ListChecker<'a> {
+    log: &'a TransactionLog,
+    versions: &'a mut Versions,
+    anomalies: &'a mut Anomalies,
+}
+
+impl ListChecker<'_> {
+    /// Derives the order of a key's versions. Returns `None` if `key` is not a key, or is ambiguous.
+    fn order_key(&mut self, key: ValueId, longest_read: Option<usize>) -> Option<ListOrder> {
+        if !self.versions.is_key(key) || self.versions.is_ambiguous(key) {
+            return None;
+        }
+
+        let mut order = ListOrder {
+            longest_read,
+            versions: Vec::new(),
+            last: self.versions.initial(key),
+            first_aborted: None,
+        };
+        if let Some(read) = longest_read {
+            self.order_elements(read, &mut order);
+        }
+        Some(order)
     }
-    order.last = versions.initial(key);
-    if step == NO_STEP {
-        return order;
-    }
-    let reader = log.transaction_of(step as usize);
-    let describe = |problem: &str, value| Evidence {
-        text: format!(
-            "{} read key {} as {}, {problem} {}",
-            log.name(reader),
-            log.text(key),
-            log.format_values(step as usize),
-            log.text(value)
-        ),
-        key: Some(key),
-        transactions: vec![reader],
-        cases: Vec::new(),
-    };
-    let (mut latest, mut aborted) = (order.last, None);
-    for (index, &value) in log.values(step as usize).iter().enumerate() {
-        match versions.find(key, value) {
-            None => anomalies.add("unexpected", || {
-                describe("but no transaction appended", value)
-            }),
-            Some(version) if indices[version as usize] != UNOBSERVED => {
-                anomalies.add("duplicate-elements", || {
-                    describe("which contains a duplicate of", value)
+
+    /// Appends the elements of the longest read of a key to its empty `order`.
+    fn order_elements(&mut self, read: usize, order: &mut ListOrder) {
+        let log = self.log;
+        let mut latest = order.last;
+        // The last failed appender since the last committed one.
+        let mut aborted_writer = None;
+
+        for (index, &value) in log.values(read).iter().enumerate() {
+            let Some(version) = self.resolve_element(read, value) else {
+                order.versions.push(latest);
+                continue;
+            };
+            latest = version;
+            order.versions.push(version);
+            self.versions.set_list_index(version, index);
+            self.versions.set_predecessor(version, order.last);
+
+            let writer = self.versions.expect_writer(version);
+            let outcome = log.transaction(writer).outcome;
+            if outcome == Outcome::Fail {
+                order.first_aborted.get_or_insert((index, version));
+                aborted_writer = Some(writer);
+                continue;
+            }
+
+            order.last = version;
+            if outcome == Outcome::Ok
+                && let Some(aborted) = aborted_writer.take()
+            {
+                let key = log.steps[read].key;
+                self.anomalies.add(AnomalyKind::DirtyUpdate, || {
+                    dirty_update(log, key, value, aborted, writer)
                 });
             }
-            Some(version) => {
-                indices[version as usize] = index as u32;
-                versions.predecessor[version as usize] = order.last;
-                latest = version;
-                let writer = versions.list[version as usize].writer;
-                match log.transactions[writer as usize].outcome {
-                    Outcome::Fail => {
-                        order.aborted.get_or_insert((index, version));
-                        aborted = Some(writer);
-                    }
-                    outcome => {
-                        order.last = version;
-                        if let Some(aborted) = aborted.filter(|_| outcome == Outcome::Ok) {
-                            anomalies.add("dirty-update", || {
-                                dirty_update(log, key, value, aborted, writer)
-                            });
-                        }
-                        aborted = aborted.filter(|_| outcome != Outcome::Ok);
-                    }
+        }
+    }
+
+    /// Returns the version of an element of the longest read. Reports an anomaly instead if nobody
+    /// appended the element, or if it occurred before.
+    fn resolve_element(&mut self, read: usize, value: ValueId) -> Option<VersionId> {
+        let log = self.log;
+        let (kind, problem) = match self.versions.find(log.steps[read].key, value) {
+            Some(version) if self.versions.list_index(version).is_none() => return Some(version),
+            Some(_) => (
+                AnomalyKind::DuplicateElements,
+                "which contains a duplicate of",
+            ),
+            None => (AnomalyKind::Unexpected, "but no transaction appended"),
+        };
+
+        self.anomalies.add(kind, || {
+            describe_read(log, read, &format!(", {problem} {}", log.text(value)))
+        });
+        None
+    }
+
+    /// Returns the index in the longest read of the value that `step` appended.
+    fn index_of_append(&self, step: usize) -> Option<usize> {
+        self.versions.list_index(self.versions.by_step[step]?)
+    }
+
+    /// Orders an append that no read observed: it follows all observed appends, and the earlier
+    /// unobserved appends of its own transaction.
+    fn order_unobserved_append(&mut self, step: usize, order: &ListOrder) {
+        let versions = &mut *self.versions;
+        let Some(version) = versions.by_step[step] else {
+            return;
+        };
+        if versions.list_index(version).is_some() || versions[version].aborted {
+            return;
+        }
+
+        let own_unobserved = versions
+            .own_write_before(step)
+            .and_then(|own_write| versions.by_step[own_write])
+            .filter(|&own_version| versions.list_index(own_version).is_none());
+        versions.set_predecessor(version, own_unobserved.unwrap_or(order.last));
+
+        let writer = self.log.transaction(versions.expect_writer(version));
+        versions[version].indeterminate = writer.outcome != Outcome::Ok;
+    }
+
+    /// Checks that two appends of one transaction appear in the list in program order.
+    fn check_append_order(&mut self, step: usize, order: &ListOrder) {
+        let log = self.log;
+        let (Some(own_write), Some(read)) =
+            (self.versions.own_write_before(step), order.longest_read)
+        else {
+            return;
+        };
+        let Some(index) = self.index_of_append(step) else {
+            return;
+        };
+        if self
+            .index_of_append(own_write)
+            .is_some_and(|earlier| earlier <= index)
+        {
+            return;
+        }
+
+        if log.transaction(log.transaction_of(step)).outcome != Outcome::Fail {
+            self.anomalies.add(AnomalyKind::Internal, || {
+                reordered_appends(log, own_write, step, read)
+            });
+        }
+    }
+
+    /// Resolves a read to a version, and checks it for `incompatible-order` and G1a.
+    fn check_read(&mut self, step: usize, order: &ListOrder) {
+        let log = self.log;
+        let versions = &mut *self.versions;
+        let key = log.steps[step].key;
+        let list = log.values(step);
+        if list.is_empty() {
+            versions.by_step[step] = Some(versions.initial(key));
+            return;
+        }
+
+        let longest = order.longest_read.expect("the key was read");
+        let aborted = if log.values(longest).starts_with(list) {
+            versions.by_step[step] = Some(order.versions[list.len() - 1]);
+            match order.first_aborted {
+                Some((index, version)) if index < list.len() => Some(version),
+                _ => None,
+            }
+        } else {
+            self.anomalies.add(AnomalyKind::IncompatibleOrder, || {
+                incompatible(log, step, longest)
+            });
+            list.iter()
+                .filter_map(|&value| versions.find(key, value))
+                .find(|&version| versions[version].aborted)
+        };
+
+        if let Some(version) = aborted {
+            self.anomalies.add(AnomalyKind::G1a, || {
+                aborted_read(log, versions, step, version)
+            });
+        }
+    }
+
+    /// Checks internal consistency: a transaction must observe its own earlier appends but not its
+    /// later ones, and must otherwise read the same list each time.
+    fn check_internal(&mut self) {
+        let log = self.log;
+        // For each key, the longest read so far in the current transaction.
+        let mut own_longest: Vec<Option<usize>> = vec![None; log.interned.len()];
+
+        for (index, step) in log.steps.iter().enumerate() {
+            let longest = &mut own_longest[step.key as usize];
+            if self.versions.step_before(index).is_none() {
+                *longest = None;
+            }
+
+            if !step.is_write {
+                self.check_read_against_own_steps(index);
+                if is_longer(log, index, *longest) {
+                    *longest = Some(index);
                 }
+            } else if let Some(read) = *longest {
+                self.check_future_read(read, index);
             }
         }
-        order.versions.push(latest);
     }
-    order
+
+    /// Checks that `read` does not contain a later `append` of its transaction.
+    fn check_future_read(&mut self, read: usize, append: usize) {
+        let log = self.log;
+        if self
+            .index_of_append(append)
+            .is_some_and(|index| index < log.values(read).len())
+        {
+            self.anomalies.add(AnomalyKind::FutureRead, || {
+                let problem = format!(" before its own append of {}", log.format_value(append));
+                describe_read(log, read, &problem)
+            });
+        }
+    }
+
+    fn check_read_against_own_steps(&mut self, read: usize) {
+        let log = self.log;
+        let versions = &*self.versions;
+        let list = log.values(read);
+
+        let mut elements = list.iter().rev();
+        let ends_with_own_appends = successors(versions.own_write_before(read), |&append| {
+            versions.own_write_before(append)
+        })
+        .all(|append| elements.next() == log.values(append).first());
+        if !ends_with_own_appends {
+            self.anomalies.add(AnomalyKind::Internal, || {
+                describe_read(log, read, ", which does not end with its own appends")
+            });
+            return;
+        }
+
+        // Apart from the appends since then, the read must repeat the previous one.
+        let previous = versions
+            .steps_before(read)
+            .find_position(|&step| !log.steps[step].is_write);
+        if let Some((appends_since, previous_read)) = previous
+            && log.values(previous_read) != &list[..list.len() - appends_since]
+        {
+            self.anomalies.add(AnomalyKind::NonRepeatableRead, || {
+                let problem = format!(" and then as {}", log.format_values(read));
+                describe_read(log, previous_read, &problem)
+            });
+        }
+    }
+}
+
+/// Describes an anomaly as `T3 read key 5 as [1,2]`, followed by `problem`.
+fn describe_read(log: &TransactionLog, read: usize, problem: &str) -> Evidence {
+    let predicate = format!(
+        "read key {} as {}{problem}",
+        log.format_key(read),
+        log.format_values(read)
+    );
+    Evidence::of_step(log, read, &predicate)
 }
 
 fn dirty_update(
     log: &TransactionLog,
     key: ValueId,
     value: ValueId,
-    aborted: u32,
-    writer: u32,
+    aborted: TransactionId,
+    writer: TransactionId,
 ) -> Evidence {
-    Evidence {
-        text: format!(
-            "{} appended {} to key {} on top of an append by {}, which aborted",
-            log.name(writer),
-            log.text(value),
-            log.text(key),
-            log.name(aborted)
-        ),
-        key: Some(key),
-        transactions: vec![aborted, writer],
-        cases: Vec::new(),
-    }
+    let text = format!(
+        "{} appended {} to key {} on top of an append by {}, which aborted",
+        log.name(writer),
+        log.text(value),
+        log.text(key),
+        log.name(aborted)
+    );
+    Evidence::new(text, key, vec![aborted, writer])
 }
 
-/// Orders an append that no read observed: it follows all observed appends, and the earlier
-/// unobserved appends of its own transaction.
-fn order_unobserved_append(
-    log: &TransactionLog,
-    versions: &mut Versions,
-    step: usize,
-    order: &ListOrder,
-    indices: &[u32],
-) {
-    let version = versions.by_step[step];
-    if version == UNKNOWN
-        || indices[version as usize] != UNOBSERVED
-        || versions.is_aborted(log, version)
-    {
-        return;
-    }
-    let own_write = versions.own_write_before(step);
-    let own_write = own_write.map(|own_write| versions.by_step[own_write]);
-    let unobserved = own_write
-        .filter(|&own_write| own_write != UNKNOWN && indices[own_write as usize] == UNOBSERVED);
-    versions.predecessor[version as usize] = unobserved.unwrap_or(order.last);
-    let version = &mut versions.list[version as usize];
-    version.indeterminate = log.transactions[version.writer as usize].outcome != Outcome::Ok;
+/// Describes a `read` that has the `second` append of a transaction without the `first` before it.
+fn reordered_appends(log: &TransactionLog, first: usize, second: usize, read: usize) -> Evidence {
+    let writer = log.transaction_of(first);
+    let reader = log.transaction_of(read);
+    let text = format!(
+        "{} appended {} to key {} and then {}, but {} read it as {}",
+        log.name(writer),
+        log.format_value(first),
+        log.format_key(first),
+        log.format_value(second),
+        log.name(reader),
+        log.format_values(read)
+    );
+    Evidence::new(text, log.steps[read].key, vec![writer, reader])
 }
 
-/// Checks that two appends of one transaction appear in the list in program order.
-fn check_append_order(
-    log: &TransactionLog,
-    versions: &Versions,
-    step: usize,
-    longest: &[u32],
-    indices: &[u32],
-    anomalies: &mut Anomalies,
-) {
-    let index_of = |step: usize| match versions.by_step[step] {
-        UNKNOWN => UNOBSERVED,
-        version => indices[version as usize],
-    };
-    let own_write = versions.own_write_before(step);
-    let Some(own_write) = own_write
-        .filter(|&own_write| index_of(step) != UNOBSERVED && index_of(own_write) > index_of(step))
-    else {
-        return;
-    };
-    let writer = log.transaction_of(step);
-    if log.transactions[writer as usize].outcome == Outcome::Fail {
-        return;
-    }
-    anomalies.add("internal", || {
-        let key = log.steps[step].key;
-        let read = longest[key as usize] as usize;
-        let reader = log.transaction_of(read);
-        let value = |step: usize| log.text(log.values(step)[0]);
-        Evidence {
-            text: format!(
-                "{} appended {} to key {} and then {}, but {} read it as {}",
-                log.name(writer),
-                value(own_write),
-                log.text(key),
-                value(step),
-                log.name(reader),
-                log.format_values(read)
-            ),
-            key: Some(key),
-            transactions: vec![writer, reader],
-            cases: Vec::new(),
-        }
-    });
-}
-
-/// Resolves a read to a version, and checks it for `incompatible-order` and G1a.
-fn check_read(
-    log: &TransactionLog,
-    versions: &mut Versions,
-    step: usize,
-    order: &ListOrder,
-    longest: usize,
-    anomalies: &mut Anomalies,
-) {
-    let (key, list) = (log.steps[step].key, log.values(step));
-    let aborted = if list.is_empty() {
-        versions.by_step[step] = versions.initial(key);
-        None
-    } else if log.values(longest).starts_with(list) {
-        versions.by_step[step] = order.versions[list.len() - 1];
-        let aborted = order.aborted.filter(|&(index, _)| index < list.len());
-        aborted.map(|(_, version)| version)
-    } else {
-        anomalies.add("incompatible-order", || incompatible(log, step, longest));
-        let mut observed = list.iter().filter_map(|&value| versions.find(key, value));
-        observed.find(|&version| versions.is_aborted(log, version))
-    };
-    if let Some(version) = aborted {
-        anomalies.add("G1a", || aborted_read(log, versions, step, version));
-    }
-}
-
-fn incompatible(log: &TransactionLog, step: usize, longest: usize) -> Evidence {
-    let readers = [log.transaction_of(step), log.transaction_of(longest)];
-    Evidence {
-        text: format!(
-            "{} read key {} as {}, but {} read it as {}: neither is a prefix of the other",
-            log.name(readers[0]),
-            log.text(log.steps[step].key),
-            log.format_values(step),
-            log.name(readers[1]),
-            log.format_values(longest)
-        ),
-        key: Some(log.steps[step].key),
-        transactions: readers.into(),
-        cases: Vec::new(),
-    }
-}
-
-/// Checks a step for internal consistency: a transaction must observe its own earlier appends but
-/// not its later ones, and must otherwise read the same list each time.
-fn check_internal(
-    log: &TransactionLog,
-    versions: &Versions,
-    step: usize,
-    indices: &[u32],
-    longest_read: Option<usize>,
-    anomalies: &mut Anomalies,
-) {
-    let key = log.steps[step].key;
-    let describe = |message: String| {
-        let transaction = log.transaction_of(step);
-        Evidence {
-            text: format!("{} {message}", log.name(transaction)),
-            key: Some(key),
-            transactions: vec![transaction],
-            cases: Vec::new(),
-        }
-    };
-    if log.steps[step].is_write {
-        let version = versions.by_step[step];
-        if version != UNKNOWN
-            && let Some(read) = longest_read
-            && (indices[version as usize] as usize) < log.values(read).len()
-        {
-            anomalies.add("future-read", || {
-                let (list, value) = (log.format_values(read), log.text(log.values(step)[0]));
-                let key = log.text(key);
-                describe(format!(
-                    "read key {key} as {list} before its own append of {value}"
-                ))
-            });
-        }
-        return;
-    }
-    let result = log.values(step);
-    let previous_append = |&step: &usize| versions.own_write_before(step);
-    let mut own_appends = successors(previous_append(&step), previous_append);
-    let mut latest_first = result.iter().rev();
-    if !own_appends.all(|write| latest_first.next() == log.values(write).first()) {
-        return anomalies.add("internal", || {
-            let (key, list) = (log.text(key), log.format_values(step));
-            describe(format!(
-                "read key {key} as {list}, which does not end with its own appends"
-            ))
-        });
-    }
-    // Apart from the appends since then, the read must repeat the previous one.
-    let mut earlier = versions.steps_before(step).enumerate();
-    if let Some((appends, read)) = earlier.find(|&(_, earlier)| !log.steps[earlier].is_write)
-        && log.values(read) != &result[..result.len() - appends]
-    {
-        anomalies.add("non-repeatable-read", || {
-            let (key, first, second) = (
-                log.text(key),
-                log.format_values(read),
-                log.format_values(step),
-            );
-            describe(format!("read key {key} as {first} and then as {second}"))
-        });
-    }
+fn incompatible(log: &TransactionLog, read: usize, longest: usize) -> Evidence {
+    let reader = log.transaction_of(read);
+    let other_reader = log.transaction_of(longest);
+    let text = format!(
+        "{} read key {} as {}, but {} read it as {}: neither is a prefix of the other",
+        log.name(reader),
+        log.format_key(read),
+        log.format_values(read),
+        log.name(other_reader),
+        log.format_values(longest)
+    );
+    Evidence::new(text, log.steps[read].key, vec![reader, other_reader])
 }

@@ -44,6 +44,9 @@ impl DataType {
     }
 }
 
+/// An index into [`TransactionLog::transactions`].
+pub(super) type TransactionId = u32;
+
 /// One transaction.
 #[derive(Clone, Debug)]
 pub(super) struct Transaction {
@@ -117,7 +120,7 @@ impl TransactionLog {
     }
 
     /// Adds a step: a write of one value, or a read with the values that it returned.
-    pub(crate) fn push_step(
+    pub(super) fn push_step(
         &mut self,
         key: ValueId,
         is_write: bool,
@@ -131,13 +134,34 @@ impl TransactionLog {
         self.values.extend(values);
     }
 
+    pub(super) fn transaction(&self, id: TransactionId) -> &Transaction {
+        &self.transactions[id as usize]
+    }
+
+    /// Returns the ids of all transactions.
+    pub(super) fn ids(&self) -> Range<TransactionId> {
+        0..u32::try_from(self.transactions.len()).expect("fewer than 2^32 transactions")
+    }
+
+    /// Returns the indices of a transaction's reads.
+    pub(super) fn reads_of(&self, transaction: TransactionId) -> impl Iterator<Item = usize> {
+        self.steps_of(transaction)
+            .filter(|&step| !self.steps[step].is_write)
+    }
+
+    /// Returns the indices of a transaction's writes.
+    pub(super) fn writes_of(&self, transaction: TransactionId) -> impl Iterator<Item = usize> {
+        self.steps_of(transaction)
+            .filter(|&step| self.steps[step].is_write)
+    }
+
     /// Returns the indices of a transaction's steps.
-    pub(crate) fn steps_of(&self, transaction: usize) -> Range<usize> {
-        let end = match self.transactions.get(transaction + 1) {
+    pub(super) fn steps_of(&self, transaction: TransactionId) -> Range<usize> {
+        let end = match self.transactions.get(transaction as usize + 1) {
             Some(next) => next.first_step,
             None => self.next_step(),
         };
-        self.transactions[transaction].first_step as usize..end as usize
+        self.transaction(transaction).first_step as usize..end as usize
     }
 
     /// Returns the values that a step read, or the single value that it wrote.
@@ -150,15 +174,16 @@ impl TransactionLog {
     }
 
     /// Returns the transaction that a step belongs to.
-    pub(crate) fn transaction_of(&self, step: usize) -> u32 {
-        let after = (self.transactions)
+    pub(super) fn transaction_of(&self, step: usize) -> TransactionId {
+        let after = self
+            .transactions
             .partition_point(|transaction| transaction.first_step as usize <= step);
         u32::try_from(after - 1).expect("fewer than 2^32 transactions")
     }
 
     /// Returns the name of a transaction in messages, such as `T7`.
-    pub(super) fn name(&self, transaction: u32) -> String {
-        format!("T{}", self.transactions[transaction as usize].operation)
+    pub(super) fn name(&self, transaction: TransactionId) -> String {
+        format!("T{}", self.transaction(transaction).operation)
     }
 
     /// Returns a key or value, escaped and truncated for display.
@@ -166,8 +191,21 @@ impl TransactionLog {
         short(self.interned.text(id))
     }
 
+    /// Returns the key of a step, escaped and truncated for display.
+    pub(super) fn format_key(&self, step: usize) -> String {
+        self.text(self.steps[step].key)
+    }
+
+    /// Returns the value of a write or of a read of a register, escaped and truncated for display.
+    pub(super) fn format_value(&self, step: usize) -> String {
+        match self.values(step).first() {
+            Some(&value) => self.text(value),
+            None => "null".to_owned(),
+        }
+    }
+
     /// Returns the values of a step as a JSON array, escaped and truncated for display.
-    pub(crate) fn format_values(&self, step: usize) -> String {
+    pub(super) fn format_values(&self, step: usize) -> String {
         let values = self.values(step).iter();
         let list: Vec<&str> = values.map(|&value| self.interned.text(value)).collect();
         short(format!("[{}]", list.join(",")))

@@ -15,13 +15,13 @@
 use itertools::Itertools as _;
 use rustc_hash::FxHashMap;
 
+use super::analysis::Analysis;
 use super::evidence::{Anomalies, Evidence};
-use super::graph::kind;
-use super::log::{DataType, TransactionLog};
-use super::models::Model;
-use super::versions::{UNKNOWN, VersionId, Versions};
-use super::{Analysis, is_forbidden};
+use super::log::{DataType, TransactionId, TransactionLog};
+use super::models::{Model, is_forbidden};
+use super::versions::{VersionId, Versions};
 use crate::history::Outcome;
+use crate::kinds::{AnomalyKind, CycleOrder, Phenomenon};
 use crate::value_table::ValueId;
 
 /// The anomaly kind for a lost append of a transaction of which no append was read.
@@ -39,17 +39,20 @@ pub(super) fn find(analysis: &Analysis, models: &[Model]) -> Anomalies {
 
     let reads = Reads::new(log, &analysis.versions);
     let unread = unread_appends(log, &analysis.versions, &reads);
-    let fractured = if is_forbidden(models, "fractured-read") {
+    let fractured = if is_forbidden(models, &AnomalyKind::FracturedRead) {
         fractured_reads(log, &analysis.versions, &unread)
     } else {
         FxHashMap::default()
     };
-    let respects_real_time = is_forbidden(models, "G-single-item-realtime");
-    let respects_sessions = is_forbidden(models, "causality-violation-process");
+    let respects_real_time = is_forbidden(
+        models,
+        &Phenomenon::GSingle.with_order(CycleOrder::Realtime),
+    );
+    let respects_sessions = is_forbidden(models, &AnomalyKind::CausalityViolationProcess);
     let overtaken = overtaken_versions(analysis, models);
 
     for append in &unread {
-        let process = log.transactions[append.writer as usize].process;
+        let process = log.transaction(append.writer).process;
         let session_read = reads
             .last_by_process
             .get(&(append.key, process))
@@ -70,8 +73,8 @@ pub(super) fn find(analysis: &Analysis, models: &[Model]) -> Anomalies {
 
         let applied = reads.applied_append(log, &analysis.versions, append.writer);
         let kind = match applied {
-            Some(_) => PARTIAL_COMMIT,
-            None => LOST_APPEND,
+            Some(_) => AnomalyKind::PartialCommit,
+            None => AnomalyKind::LostAppend,
         };
         anomalies.add(kind, || describe(log, append, witness, applied));
     }
@@ -81,7 +84,7 @@ pub(super) fn find(analysis: &Analysis, models: &[Model]) -> Anomalies {
 /// A committed append that no other transaction read, although a later one read its key.
 struct UnreadAppend {
     step: usize,
-    writer: u32,
+    writer: TransactionId,
     key: ValueId,
     version: VersionId,
     /// The step of the read of the key that began last.
@@ -92,13 +95,13 @@ struct UnreadAppend {
 #[derive(Clone, Copy)]
 struct AppliedAppend {
     step: usize,
-    reader: u32,
+    reader: TransactionId,
 }
 
 /// An index of the reads of a log.
 struct Reads {
     /// For each version, the first transaction other than its writer that read it.
-    readers: Vec<Option<u32>>,
+    readers: Vec<Option<TransactionId>>,
     /// The step of the read that began last, by key.
     last: FxHashMap<ValueId, usize>,
     /// The same, by key and process.
@@ -108,12 +111,12 @@ struct Reads {
 impl Reads {
     fn new(log: &TransactionLog, versions: &Versions) -> Reads {
         let mut reads = Reads {
-            readers: vec![None; versions.list.len()],
+            readers: vec![None; versions.len()],
             last: FxHashMap::default(),
             last_by_process: FxHashMap::default(),
         };
         for (reader, transaction) in (0..).zip(&log.transactions) {
-            for step in read_steps(log, reader) {
+            for step in log.reads_of(reader) {
                 let key = log.steps[step].key;
                 reads.last.insert(key, step);
                 reads
@@ -121,8 +124,8 @@ impl Reads {
                     .insert((key, transaction.process), step);
 
                 for version in versions_read(log, versions, step) {
-                    if versions.writer(version) != reader {
-                        reads.readers[version as usize].get_or_insert(reader);
+                    if versions[version].writer != Some(reader) {
+                        reads.readers[version.get()].get_or_insert(reader);
                     }
                 }
             }
@@ -135,28 +138,23 @@ impl Reads {
         &self,
         log: &TransactionLog,
         versions: &Versions,
-        writer: u32,
+        writer: TransactionId,
     ) -> Option<AppliedAppend> {
-        append_steps(log, versions, writer).find_map(|step| {
-            let reader = self.readers[versions.by_step[step] as usize]?;
+        appends(log, versions, writer).find_map(|(step, version)| {
+            let reader = self.readers[version.get()]?;
             Some(AppliedAppend { step, reader })
         })
     }
 }
 
-fn read_steps(log: &TransactionLog, transaction: u32) -> impl Iterator<Item = usize> {
-    log.steps_of(transaction as usize)
-        .filter(|&step| !log.steps[step].is_write)
-}
-
-/// Returns the steps of a transaction that append a value that identifies its writer.
-fn append_steps(
+/// Returns the step and the version of each append of a transaction that identifies its writer.
+fn appends(
     log: &TransactionLog,
     versions: &Versions,
-    transaction: u32,
-) -> impl Iterator<Item = usize> {
-    log.steps_of(transaction as usize)
-        .filter(|&step| log.steps[step].is_write && versions.by_step[step] != UNKNOWN)
+    transaction: TransactionId,
+) -> impl Iterator<Item = (usize, VersionId)> {
+    log.writes_of(transaction)
+        .filter_map(|step| Some((step, versions.by_step[step]?)))
 }
 
 /// Returns the version of each element of the list that the step `read` returned.
@@ -172,9 +170,9 @@ fn versions_read(
 }
 
 /// Returns `true` if the transaction of `step` was invoked after `earlier` had committed.
-fn begins_after(log: &TransactionLog, step: usize, earlier: u32) -> bool {
-    let later = &log.transactions[log.transaction_of(step) as usize];
-    log.transactions[earlier as usize].completed < later.invoked
+fn begins_after(log: &TransactionLog, step: usize, earlier: TransactionId) -> bool {
+    let later = log.transaction(log.transaction_of(step));
+    log.transaction(earlier).completed < later.invoked
 }
 
 fn unread_appends(log: &TransactionLog, versions: &Versions, reads: &Reads) -> Vec<UnreadAppend> {
@@ -183,10 +181,9 @@ fn unread_appends(log: &TransactionLog, versions: &Versions, reads: &Reads) -> V
         if transaction.outcome != Outcome::Ok {
             continue;
         }
-        for step in append_steps(log, versions, writer) {
+        for (step, version) in appends(log, versions, writer) {
             let key = log.steps[step].key;
-            let version = versions.by_step[step];
-            if reads.readers[version as usize].is_none()
+            if reads.readers[version.get()].is_none()
                 && let Some(&last_read) = reads.last.get(&key)
                 && begins_after(log, last_read, writer)
             {
@@ -210,20 +207,23 @@ fn fractured_reads(
     versions: &Versions,
     unread: &[UnreadAppend],
 ) -> FxHashMap<VersionId, usize> {
-    let mut by_writer: FxHashMap<u32, Vec<&UnreadAppend>> = FxHashMap::default();
+    let mut by_writer: FxHashMap<TransactionId, Vec<&UnreadAppend>> = FxHashMap::default();
     for append in unread {
         by_writer.entry(append.writer).or_default().push(append);
     }
 
     let mut fractured = FxHashMap::default();
-    for reader in 0..log.transactions.len() as u32 {
-        let missed = read_steps(log, reader)
+    for reader in log.ids() {
+        let missed = log
+            .reads_of(reader)
             .flat_map(|read| versions_read(log, versions, read))
-            .filter_map(|version| by_writer.get(&versions.writer(version)))
+            .filter_map(|version| by_writer.get(&versions.expect_writer(version)))
             .flatten()
             .filter(|append| append.writer != reader);
         for append in missed {
-            let read = read_steps(log, reader).find(|&read| log.steps[read].key == append.key);
+            let read = log
+                .reads_of(reader)
+                .find(|&read| log.steps[read].key == append.key);
             if let Some(read) = read {
                 fractured.insert(append.version, read);
             }
@@ -237,7 +237,7 @@ fn fractured_reads(
 fn overtaken_versions(analysis: &Analysis, models: &[Model]) -> Vec<VersionId> {
     let cases = analysis
         .anomalies
-        .0
+        .by_kind
         .iter()
         .filter(|(kind, _)| is_forbidden(models, kind))
         .flat_map(|(_, findings)| &findings.examples)
@@ -247,12 +247,16 @@ fn overtaken_versions(analysis: &Analysis, models: &[Model]) -> Vec<VersionId> {
     let mut overtaken = Vec::new();
     for case in cases {
         // An anti-dependency elsewhere in the cycle is no dependency on the writer.
-        let anti_dependencies = case.cycle.iter().filter(|step| step.kind & kind::ANTI != 0);
-        match anti_dependencies.at_most_one() {
-            Ok(Some(step)) => overtaken.push(step.version),
-            Ok(None) => overtaken.extend(case.cycle.iter().map(|step| step.version)),
-            Err(_) => {}
-        }
+        let anti_dependencies = case
+            .cycle
+            .iter()
+            .filter(|step| step.kind.is_anti_dependency());
+        let edges = match anti_dependencies.at_most_one() {
+            Ok(Some(edge)) => std::slice::from_ref(edge),
+            Ok(None) => &case.cycle,
+            Err(_) => continue,
+        };
+        overtaken.extend(edges.iter().filter_map(|edge| edge.version));
     }
     overtaken
 }
@@ -287,19 +291,17 @@ fn describe(
         log.format_values(read),
     );
 
-    let mut transactions = vec![append.writer];
-    transactions.extend(applied.map(|applied| applied.reader));
-    transactions.extend([log.transaction_of(witness), reader]);
-    Evidence {
-        text,
-        key: Some(append.key),
-        transactions: transactions.into_iter().unique().collect(),
-        cases: Vec::new(),
-    }
+    let transactions = std::iter::once(append.writer)
+        .chain(applied.map(|applied| applied.reader))
+        .chain([log.transaction_of(witness), reader]);
+    Evidence::new(text, append.key, transactions.unique().collect())
 }
 
 /// Formats an append as `append of 3 to key 5`.
 fn describe_append(log: &TransactionLog, step: usize) -> String {
-    let value = log.text(log.values(step)[0]);
-    format!("append of {value} to key {}", log.text(log.steps[step].key))
+    format!(
+        "append of {} to key {}",
+        log.format_value(step),
+        log.format_key(step)
+    )
 }

@@ -12,9 +12,11 @@ use std::sync::LazyLock;
 use Method::{Adya, Bracket, Polygraph, Saturation};
 use swelkie_protocol::text::{hint, short};
 
-use super::graph::kind::{PROCESS, REALTIME};
 use super::polygraph::Isolation::{self, Prefix, Serializable, Snapshot};
 use super::saturation::Visibility::{self, AllReads, Causal, EarlierReads};
+use crate::kinds::CycleOrder::{self, Data, Process, Realtime};
+use crate::kinds::Phenomenon::{G0, G1c, G2, GNonadjacent, GSingle};
+use crate::kinds::{AnomalyKind, CycleKind};
 
 /// A transactional consistency model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -26,8 +28,8 @@ pub(super) enum Method {
     /// The model is defined by the absence of those anomalies.
     Adya,
     Saturation(Visibility),
-    /// An isolation level, and the kind of edge for the order that it must respect, or 0.
-    Polygraph(Isolation, u16),
+    /// An isolation level, and the order that it must respect.
+    Polygraph(Isolation, CycleOrder),
     /// There is no exact check. The model holds if a stronger one does, and fails if a weaker
     /// one does.
     Bracket,
@@ -39,112 +41,233 @@ struct ModelSpec {
     /// Weaker models that hold wherever this one does.
     implies: &'static [&'static str],
     /// Anomalies that this model forbids, in addition to those that the weaker models forbid.
-    forbids: &'static [&'static str],
-}
-
-const fn row(
-    name: &'static str,
-    method: Method,
-    implies: &'static [&'static str],
-    forbids: &'static [&'static str],
-) -> ModelSpec {
-    ModelSpec {
-        name,
-        method,
-        implies,
-        forbids,
-    }
+    forbids: &'static [AnomalyKind],
 }
 
 /// Weakest first: a model only implies models above it.
-#[rustfmt::skip]
-const MODELS: [ModelSpec; 26] = [
-    row("read-uncommitted", Adya, &[], &["G0", "duplicate-elements", "cyclic-versions", "unexpected"]),
-    row("read-committed", Adya, &["read-uncommitted"], &["G1a", "G1b", "G1c"]),
-    row("strong-session-read-uncommitted", Adya, &["read-uncommitted"], &["G0-process"]),
-    row("strong-session-read-committed", Adya,
-        &["read-committed", "strong-session-read-uncommitted"], &["G1c-process"]),
-    row("strong-read-uncommitted", Adya, &["strong-session-read-uncommitted"], &["G0-realtime"]),
-    row("strong-read-committed", Adya,
-        &["strong-session-read-committed", "strong-read-uncommitted"], &["G1c-realtime"]),
-
-    row("monotonic-atomic-view", Saturation(EarlierReads),
-        &["read-committed"], &["internal", "non-monotonic-view"]),
-    row("read-atomic", Saturation(AllReads),
-        &["monotonic-atomic-view"], &["non-repeatable-read", "fractured-read"]),
-    row("causal-cerone", Saturation(Causal { sessions: false }),
-        &["read-atomic"], &["causality-violation"]),
-    row("causal", Saturation(Causal { sessions: true }),
-        &["causal-cerone", "strong-session-read-committed"], &["causality-violation-process"]),
-
-    row("update-atomic", Bracket, &["read-atomic"], &["lost-update"]),
-    row("parallel-snapshot-isolation", Bracket, &["causal-cerone", "update-atomic"], &["G-single-item"]),
-    row("monotonic-snapshot-read", Bracket, &["read-committed"], &[]),
-    row("monotonic-view", Bracket, &["read-committed"], &[]),
-    row("cursor-stability", Bracket, &["read-committed"], &["lost-update"]),
+const MODELS: &[ModelSpec] = &[
+    ModelSpec {
+        name: "read-uncommitted",
+        method: Adya,
+        implies: &[],
+        forbids: &[
+            G0.with_order(Data),
+            AnomalyKind::DuplicateElements,
+            AnomalyKind::CyclicVersions,
+            AnomalyKind::Unexpected,
+        ],
+    },
+    ModelSpec {
+        name: "read-committed",
+        method: Adya,
+        implies: &["read-uncommitted"],
+        forbids: &[AnomalyKind::G1a, AnomalyKind::G1b, G1c.with_order(Data)],
+    },
+    ModelSpec {
+        name: "strong-session-read-uncommitted",
+        method: Adya,
+        implies: &["read-uncommitted"],
+        forbids: &[G0.with_order(Process)],
+    },
+    ModelSpec {
+        name: "strong-session-read-committed",
+        method: Adya,
+        implies: &["read-committed", "strong-session-read-uncommitted"],
+        forbids: &[G1c.with_order(Process)],
+    },
+    ModelSpec {
+        name: "strong-read-uncommitted",
+        method: Adya,
+        implies: &["strong-session-read-uncommitted"],
+        forbids: &[G0.with_order(Realtime)],
+    },
+    ModelSpec {
+        name: "strong-read-committed",
+        method: Adya,
+        implies: &["strong-session-read-committed", "strong-read-uncommitted"],
+        forbids: &[G1c.with_order(Realtime)],
+    },
+    ModelSpec {
+        name: "monotonic-atomic-view",
+        method: Saturation(EarlierReads),
+        implies: &["read-committed"],
+        forbids: &[AnomalyKind::Internal, AnomalyKind::NonMonotonicView],
+    },
+    ModelSpec {
+        name: "read-atomic",
+        method: Saturation(AllReads),
+        implies: &["monotonic-atomic-view"],
+        forbids: &[AnomalyKind::NonRepeatableRead, AnomalyKind::FracturedRead],
+    },
+    ModelSpec {
+        name: "causal-cerone",
+        method: Saturation(Causal { sessions: false }),
+        implies: &["read-atomic"],
+        forbids: &[AnomalyKind::CausalityViolation],
+    },
+    ModelSpec {
+        name: "causal",
+        method: Saturation(Causal { sessions: true }),
+        implies: &["causal-cerone", "strong-session-read-committed"],
+        forbids: &[AnomalyKind::CausalityViolationProcess],
+    },
+    ModelSpec {
+        name: "update-atomic",
+        method: Bracket,
+        implies: &["read-atomic"],
+        forbids: &[AnomalyKind::LostUpdate],
+    },
+    ModelSpec {
+        name: "parallel-snapshot-isolation",
+        method: Bracket,
+        implies: &["causal-cerone", "update-atomic"],
+        forbids: &[GSingle.with_order(Data)],
+    },
+    ModelSpec {
+        name: "monotonic-snapshot-read",
+        method: Bracket,
+        implies: &["read-committed"],
+        forbids: &[],
+    },
+    ModelSpec {
+        name: "monotonic-view",
+        method: Bracket,
+        implies: &["read-committed"],
+        forbids: &[],
+    },
+    ModelSpec {
+        name: "cursor-stability",
+        method: Bracket,
+        implies: &["read-committed"],
+        forbids: &[AnomalyKind::LostUpdate],
+    },
     // Adya's PL-2+ is equivalent to parallel snapshot isolation (Crooks et al. 2017).
-    row("consistent-view", Bracket,
-        &["cursor-stability", "monotonic-view", "parallel-snapshot-isolation"], &[]),
-    row("forward-consistent-view", Bracket, &["consistent-view"], &[]),
-    row("update-serializable", Bracket, &["forward-consistent-view"], &[]),
-
-    row("prefix", Polygraph(Prefix, 0), &["causal-cerone"], &["long-fork"]),
-    row("snapshot-isolation", Polygraph(Snapshot, 0),
-        &["forward-consistent-view", "monotonic-snapshot-read", "prefix"], &["G-nonadjacent-item"]),
+    ModelSpec {
+        name: "consistent-view",
+        method: Bracket,
+        implies: &[
+            "cursor-stability",
+            "monotonic-view",
+            "parallel-snapshot-isolation",
+        ],
+        forbids: &[],
+    },
+    ModelSpec {
+        name: "forward-consistent-view",
+        method: Bracket,
+        implies: &["consistent-view"],
+        forbids: &[],
+    },
+    ModelSpec {
+        name: "update-serializable",
+        method: Bracket,
+        implies: &["forward-consistent-view"],
+        forbids: &[],
+    },
+    ModelSpec {
+        name: "prefix",
+        method: Polygraph(Prefix, Data),
+        implies: &["causal-cerone"],
+        forbids: &[AnomalyKind::LongFork],
+    },
+    ModelSpec {
+        name: "snapshot-isolation",
+        method: Polygraph(Snapshot, Data),
+        implies: &[
+            "forward-consistent-view",
+            "monotonic-snapshot-read",
+            "prefix",
+        ],
+        forbids: &[GNonadjacent.with_order(Data)],
+    },
     // Repeatable read differs from serializability only for predicate reads, and there are none.
-    row("repeatable-read", Polygraph(Serializable, 0),
-        &["update-serializable", "snapshot-isolation"], &["G2-item"]),
-    row("serializable", Polygraph(Serializable, 0), &["repeatable-read"], &[]),
-    row("strong-session-snapshot-isolation", Polygraph(Snapshot, PROCESS),
-        &["snapshot-isolation", "causal"], &["G-nonadjacent-item-process"]),
-    row("strong-session-serializable", Polygraph(Serializable, PROCESS),
-        &["serializable", "strong-session-snapshot-isolation"], &["G2-item-process"]),
-    row("strong-snapshot-isolation", Polygraph(Snapshot, REALTIME),
-        &["strong-session-snapshot-isolation", "strong-read-committed"], &["G-nonadjacent-item-realtime"]),
-    row("strict-serializable", Polygraph(Serializable, REALTIME),
-        &["strong-session-serializable", "strong-snapshot-isolation"], &["G2-item-realtime"]),
+    ModelSpec {
+        name: "repeatable-read",
+        method: Polygraph(Serializable, Data),
+        implies: &["update-serializable", "snapshot-isolation"],
+        forbids: &[G2.with_order(Data)],
+    },
+    ModelSpec {
+        name: "serializable",
+        method: Polygraph(Serializable, Data),
+        implies: &["repeatable-read"],
+        forbids: &[],
+    },
+    ModelSpec {
+        name: "strong-session-snapshot-isolation",
+        method: Polygraph(Snapshot, Process),
+        implies: &["snapshot-isolation", "causal"],
+        forbids: &[GNonadjacent.with_order(Process)],
+    },
+    ModelSpec {
+        name: "strong-session-serializable",
+        method: Polygraph(Serializable, Process),
+        implies: &["serializable", "strong-session-snapshot-isolation"],
+        forbids: &[G2.with_order(Process)],
+    },
+    ModelSpec {
+        name: "strong-snapshot-isolation",
+        method: Polygraph(Snapshot, Realtime),
+        implies: &["strong-session-snapshot-isolation", "strong-read-committed"],
+        forbids: &[GNonadjacent.with_order(Realtime)],
+    },
+    ModelSpec {
+        name: "strict-serializable",
+        method: Polygraph(Serializable, Realtime),
+        implies: &["strong-session-serializable", "strong-snapshot-isolation"],
+        forbids: &[G2.with_order(Realtime)],
+    },
 ];
 
-/// Anomalies that imply others. In addition, every kind of cycle implies its `-process` variant,
-/// which implies its `-realtime` variant.
-const IMPLIED: [(&str, &str); 7] = [
-    ("G0", "G1c"),
-    ("G-single-item", "G-nonadjacent-item"),
-    ("G-nonadjacent-item", "G2-item"),
-    ("lost-update", "G2-item"),
-    // Both reveal a write of an aborted transaction.
-    ("dirty-update", "G1a"),
-    ("incompatible-order", "G1a"),
-    // Information flows from a transaction to itself.
-    ("future-read", "G1c"),
-];
-
-const PROCESS_SUFFIX: &str = "-process";
-const REALTIME_SUFFIX: &str = "-realtime";
+/// Returns the anomalies that a history with an anomaly of this kind also has, by definition.
+fn consequences(kind: &AnomalyKind) -> Vec<AnomalyKind> {
+    match *kind {
+        AnomalyKind::LostUpdate => vec![G2.with_order(Data)],
+        // Both reveal a write of an aborted transaction.
+        AnomalyKind::DirtyUpdate | AnomalyKind::IncompatibleOrder => vec![AnomalyKind::G1a],
+        // Information flows from a transaction to itself.
+        AnomalyKind::FutureRead => vec![G1c.with_order(Data)],
+        AnomalyKind::Cycle(CycleKind { order, phenomenon }) => {
+            let mut wider = Vec::new();
+            match phenomenon {
+                G0 => wider.push(G1c.with_order(order)),
+                GSingle => wider.push(GNonadjacent.with_order(order)),
+                GNonadjacent => wider.push(G2.with_order(order)),
+                G1c | G2 => {}
+            }
+            if let Some(stronger) = order.stronger() {
+                wider.push(phenomenon.with_order(stronger));
+            }
+            wider
+        }
+        _ => Vec::new(),
+    }
+}
 
 /// Returns the anomalies and all that they imply.
-fn with_implied(anomalies: impl IntoIterator<Item = String>) -> BTreeSet<String> {
+fn with_consequences(mut pending: Vec<AnomalyKind>) -> BTreeSet<AnomalyKind> {
     let mut all = BTreeSet::new();
-    let mut next: Vec<String> = anomalies.into_iter().collect();
-    while let Some(anomaly) = next.pop() {
-        let (kind, order) = match (
-            anomaly.strip_suffix(PROCESS_SUFFIX),
-            anomaly.strip_suffix(REALTIME_SUFFIX),
-        ) {
-            (Some(kind), _) => (kind, PROCESS_SUFFIX),
-            (_, Some(kind)) => (kind, REALTIME_SUFFIX),
-            _ => (&*anomaly, ""),
-        };
-        let implied = IMPLIED.iter().filter(|(cause, _)| *cause == kind);
-        next.extend(implied.map(|(_, effect)| format!("{effect}{order}")));
-        match order {
-            "" if kind.starts_with('G') => next.push(format!("{kind}{PROCESS_SUFFIX}")),
-            PROCESS_SUFFIX => next.push(format!("{kind}{REALTIME_SUFFIX}")),
-            _ => {}
+    while let Some(kind) = pending.pop() {
+        if !all.contains(&kind) {
+            pending.extend(consequences(&kind));
+            all.insert(kind);
         }
-        all.insert(anomaly);
     }
     all
+}
+
+/// Returns, for each model, one bit per model that it implies.
+fn implication_table() -> Vec<u32> {
+    let mut table: Vec<u32> = Vec::new();
+    for (index, spec) in MODELS.iter().enumerate() {
+        let mut implied = 1 << index;
+        for name in spec.implies {
+            let weaker = Model::from_name(name).expect("a model implies only known models");
+            implied |= table[weaker.0];
+        }
+        table.push(implied);
+    }
+    table
 }
 
 impl Model {
@@ -177,17 +300,9 @@ impl Model {
 
     /// Returns `true` if every history that satisfies this model also satisfies `other`.
     #[must_use]
-    pub fn implies(self, effect: Model) -> bool {
-        // For each model, one bit per model that it implies.
-        static IMPLIED_MODELS: LazyLock<Vec<u32>> = LazyLock::new(|| {
-            let mut implied: Vec<u32> = Vec::new();
-            for (index, spec) in MODELS.iter().enumerate() {
-                let weaker = spec.implies.iter().flat_map(|name| Model::from_name(name));
-                implied.push(weaker.fold(1 << index, |bits, model| bits | implied[model.0]));
-            }
-            implied
-        });
-        IMPLIED_MODELS[self.0] >> effect.0 & 1 == 1
+    pub fn implies(self, other: Model) -> bool {
+        static IMPLIED: LazyLock<Vec<u32>> = LazyLock::new(implication_table);
+        IMPLIED[self.0] >> other.0 & 1 == 1
     }
 
     pub(super) fn method(self) -> Method {
@@ -202,22 +317,39 @@ impl Model {
 }
 
 /// Returns the models that a history with these anomalies violates, weakest first.
-pub(super) fn ruled_out<'a>(anomalies: impl IntoIterator<Item = &'a str>) -> Vec<Model> {
-    let anomalies = with_implied(anomalies.into_iter().map(str::to_owned));
-    let violated = |model: &Model| {
-        let mut forbidden = MODELS[model.0].forbids.iter();
-        forbidden.any(|kind| anomalies.contains(*kind))
-    };
-    let violated: Vec<Model> = Model::all().filter(violated).collect();
-    let is_ruled_out = |model: &Model| violated.iter().any(|&weaker| model.implies(weaker));
-    Model::all().filter(is_ruled_out).collect()
+pub(super) fn ruled_out<'a>(anomalies: impl IntoIterator<Item = &'a AnomalyKind>) -> Vec<Model> {
+    let anomalies = with_consequences(anomalies.into_iter().cloned().collect());
+    let violated: Vec<Model> = Model::all()
+        .filter(|model| {
+            MODELS[model.0]
+                .forbids
+                .iter()
+                .any(|kind| anomalies.contains(kind))
+        })
+        .collect();
+
+    Model::all()
+        .filter(|model| violated.iter().any(|&weaker| model.implies(weaker)))
+        .collect()
+}
+
+/// Returns `true` if one of `models` forbids anomalies of this kind.
+pub(super) fn is_forbidden(models: &[Model], kind: &AnomalyKind) -> bool {
+    let ruled_out = ruled_out([kind]);
+    models.iter().any(|model| ruled_out.contains(model))
 }
 
 /// Returns the models that imply no other of `models`.
 pub(super) fn weakest(models: &[Model]) -> Vec<Model> {
-    let minimal =
-        |&model: &Model| (models.iter()).all(|&effect| effect == model || !model.implies(effect));
-    models.iter().copied().filter(minimal).collect()
+    models
+        .iter()
+        .copied()
+        .filter(|&model| {
+            models
+                .iter()
+                .all(|&other| other == model || !model.implies(other))
+        })
+        .collect()
 }
 
 /// An unknown consistency model name.
@@ -251,8 +383,12 @@ mod tests {
 
     #[test]
     fn anomaly_rules_out_stronger_models() {
-        let names =
-            |anomaly| -> Vec<&str> { ruled_out([anomaly]).into_iter().map(Model::name).collect() };
+        let names = |anomaly: &str| -> Vec<&str> {
+            ruled_out([&anomaly.into()])
+                .into_iter()
+                .map(Model::name)
+                .collect()
+        };
         assert_eq!(names("G0").len(), MODELS.len());
         assert_eq!(names("G2-item-realtime"), ["strict-serializable"]);
         assert_eq!(

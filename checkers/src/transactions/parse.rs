@@ -34,51 +34,69 @@ pub(super) enum ParseError {
     NotAList(String),
 }
 
-/// Parses the transactions of a history. Also returns the first error, with its operation index.
+/// An operation that is not a well-formed transaction.
+pub(super) struct Malformed {
+    /// The index in [`History::operations`].
+    pub operation: usize,
+    pub error: ParseError,
+}
+
+struct ParsedStep {
+    key: ValueId,
+    is_write: bool,
+    values: Vec<ValueId>,
+}
+
+/// Parses the transactions of a history. Also returns the first operation that was skipped.
 pub(super) fn parse_history(
     history: &History,
     data: DataType,
-) -> (TransactionLog, Option<(usize, ParseError)>) {
+) -> (TransactionLog, Option<Malformed>) {
     let mut log = TransactionLog::new(data);
     let mut malformed = None;
-    let mut ends = vec![0; history.operations.len()];
-    for (rank, &operation) in (0..).zip(&history.completions) {
-        ends[operation] = 2 * rank + 1;
-    }
+    let completion_ranks = history.completion_ranks();
+
     let mut steps = Vec::new();
     for (index, operation) in history.operations.iter().enumerate() {
         steps.clear();
         if let Err(error) = parse_transaction(operation, data, &mut log.interned, &mut steps) {
-            malformed.get_or_insert((index, error));
+            malformed.get_or_insert(Malformed {
+                operation: index,
+                error,
+            });
             continue;
         }
-        let invoked =
-            u32::try_from(2 * operation.prior_completions).expect("fewer than 2^31 operations");
+
+        // Invocations have even positions, and completions odd ones.
+        let invoked = position(2 * operation.prior_completions);
+        let completed = completion_ranks[index].map_or(0, |rank| position(2 * rank.get() + 1));
         log.begin(
             index,
             operation.process,
             operation.outcome,
             invoked,
-            ends[index],
+            completed,
         );
-        for (key, is_write, values) in steps.drain(..) {
-            log.push_step(key, is_write, values);
+        for step in steps.drain(..) {
+            log.push_step(step.key, step.is_write, step.values);
         }
     }
     (log, malformed)
 }
 
-type Steps = Vec<(ValueId, bool, Vec<ValueId>)>;
+fn position(event: usize) -> u32 {
+    u32::try_from(event).expect("fewer than 2^31 operations")
+}
 
 /// Parses one transaction into `steps`. Skips its reads unless it completed `ok`.
 fn parse_transaction(
     operation: &Operation,
     data: DataType,
     interned: &mut ValueTable,
-    steps: &mut Steps,
+    steps: &mut Vec<ParsedStep>,
 ) -> Result<(), ParseError> {
-    let ok = operation.outcome == Outcome::Ok;
-    let value = if ok {
+    let is_ok = operation.outcome == Outcome::Ok;
+    let value = if is_ok {
         &operation.output
     } else {
         &operation.input
@@ -86,31 +104,42 @@ fn parse_transaction(
     let Value::Json(text) = value else {
         return Err(ParseError::NotATransaction);
     };
+
     let raw_steps: Vec<RawStep> = serde_json::from_str(text)?;
     for RawStep { name, key, value } in raw_steps {
-        let is_write = match name.get() {
-            "\"r\"" => false,
-            name if name.trim_matches('"') == data.write_name() => true,
-            name => {
-                return Err(ParseError::UnknownStep {
-                    name: name.to_owned(),
-                    write: data.write_name(),
-                });
-            }
-        };
-        if !is_write && !ok {
+        let is_write = is_write(name.get(), data)?;
+        if !is_write && !is_ok {
             continue;
         }
+
         let key = interned.intern(key.get())?;
-        let values = match (value, is_write, data) {
-            (None, true, _) => return Err(ParseError::NullWrite),
-            (None, false, _) => Vec::new(),
-            (Some(value), false, DataType::Lists) => parse_list(interned, value)?,
-            (Some(value), ..) => vec![interned.intern(value.get())?],
+        let values = match value {
+            None if is_write => return Err(ParseError::NullWrite),
+            None => Vec::new(),
+            Some(list) if !is_write && data == DataType::Lists => parse_list(interned, list)?,
+            Some(value) => vec![interned.intern(value.get())?],
         };
-        steps.push((key, is_write, values));
+        steps.push(ParsedStep {
+            key,
+            is_write,
+            values,
+        });
     }
     Ok(())
+}
+
+/// Returns `true` if the JSON string `name` names a write, and `false` if it names a read.
+fn is_write(name: &str, data: DataType) -> Result<bool, ParseError> {
+    if name == r#""r""# {
+        Ok(false)
+    } else if name.trim_matches('"') == data.write_name() {
+        Ok(true)
+    } else {
+        Err(ParseError::UnknownStep {
+            name: name.to_owned(),
+            write: data.write_name(),
+        })
+    }
 }
 
 fn parse_list(interned: &mut ValueTable, text: &RawValue) -> Result<Vec<ValueId>, ParseError> {

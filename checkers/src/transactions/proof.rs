@@ -4,9 +4,9 @@ use rustc_hash::FxHashSet;
 
 use super::budget::Exhausted;
 use super::dag::{Dag, Label, Link, WriteOrder};
-use super::graph::kind;
-use super::search::{Cycle, CycleStep};
-use super::versions::{NO_TRANSACTION, UNKNOWN, Versions};
+use super::edge::{Cycle, Edge, EdgeKind};
+use super::log::TransactionId;
+use super::versions::Versions;
 
 /// A forbidden cycle that exists under every order of the writes that has these `assumptions`.
 #[derive(Clone, Debug)]
@@ -25,6 +25,16 @@ pub(super) enum Failure<P = Proof> {
     Exhausted,
 }
 
+impl<P> Failure<P> {
+    /// Converts the reason of a refutation.
+    pub(super) fn map<Q>(self, convert: impl FnOnce(P) -> Q) -> Failure<Q> {
+        match self {
+            Failure::Refuted(reason) => Failure::Refuted(convert(reason)),
+            Failure::Exhausted => Failure::Exhausted,
+        }
+    }
+}
+
 impl<P> From<Exhausted> for Failure<P> {
     fn from(_: Exhausted) -> Self {
         Failure::Exhausted
@@ -35,59 +45,78 @@ impl Case {
     /// Contracts a cycle of `dag`, or a path between transactions, to dependencies between
     /// transactions.
     pub(super) fn new(dag: &Dag, versions: &Versions, links: &[Link]) -> Case {
-        let is_event = |node| dag.transaction(node) != NO_TRANSACTION;
         let mut links = links.to_vec();
-        let first = links.iter().position(|link| is_event(link.from));
+        let first = links
+            .iter()
+            .position(|link| dag.transaction(link.from).is_some());
         links.rotate_left(first.expect("auxiliary nodes alone form no cycle"));
+
         let mut case = Case {
             assumptions: Vec::new(),
             cycle: Vec::new(),
         };
-        for segment in links.split_inclusive(|link| is_event(link.to)) {
-            let mut step = CycleStep {
-                from: dag.transaction(segment[0].from),
-                to: dag.transaction(segment[segment.len() - 1].to),
-                kind: kind::CONTINUATION,
-                version: UNKNOWN,
-            };
-            if step.from == step.to {
-                continue;
+        for segment in links.split_inclusive(|link| dag.transaction(link.to).is_some()) {
+            let from = dag.transaction(segment[0].from);
+            let to = dag.transaction(segment[segment.len() - 1].to);
+            let (from, to) = from.zip(to).expect("a segment connects two transactions");
+
+            // A segment from the begin of a transaction to its commit is no dependency.
+            if from != to {
+                case.push_segment(versions, from, to, segment);
             }
-            for link in segment {
-                match link.label {
-                    Label::Known(kind, version) => {
-                        if kind != kind::CONTINUATION {
-                            step.kind = kind;
-                        }
-                        if version != UNKNOWN {
-                            step.version = version;
-                        }
-                    }
-                    Label::Assumed(order @ (earlier, later)) => {
-                        let overwritten = versions.writer(earlier) == step.from;
-                        step.kind = if overwritten { kind::WW } else { kind::RW };
-                        step.version = later;
-                        case.assumptions.push(order);
-                    }
-                }
-            }
-            case.push(step);
         }
         case
     }
 
     /// Returns `false` if the case assumes both orders of two writes.
-    pub(crate) fn is_possible(&self) -> bool {
+    pub(super) fn is_possible(&self) -> bool {
         let orders: FxHashSet<&WriteOrder> = self.assumptions.iter().collect();
-        !(self.assumptions.iter()).any(|&(earlier, later)| orders.contains(&(later, earlier)))
+        !self
+            .assumptions
+            .iter()
+            .any(|order| orders.contains(&order.opposite()))
     }
 
-    fn push(&mut self, step: CycleStep) {
+    /// Appends the dependency for a path whose inner nodes are all auxiliary.
+    fn push_segment(
+        &mut self,
+        versions: &Versions,
+        from: TransactionId,
+        to: TransactionId,
+        segment: &[Link],
+    ) {
+        let mut edge = Edge {
+            from,
+            to,
+            kind: EdgeKind::Continuation,
+            version: None,
+        };
+        for link in segment {
+            match link.label {
+                Label::Known(kind, version) => {
+                    if kind != EdgeKind::Continuation {
+                        edge.kind = kind;
+                    }
+                    edge.version = version.or(edge.version);
+                }
+                Label::Assumed(order) => {
+                    let is_overwritten = versions[order.earlier].writer == Some(from);
+                    edge.kind = if is_overwritten {
+                        EdgeKind::Ww
+                    } else {
+                        EdgeKind::Rw
+                    };
+                    edge.version = Some(order.later);
+                    self.assumptions.push(order);
+                }
+            }
+        }
+
         // Process order and real time are transitive, so the transactions in between are noise.
-        let transitive = step.kind & (kind::PROCESS | kind::REALTIME) != 0;
+        let is_transitive = matches!(edge.kind, EdgeKind::Process | EdgeKind::Realtime);
         match self.cycle.last_mut() {
-            Some(last) if transitive && last.kind == step.kind => last.to = step.to,
-            _ => self.cycle.push(step),
+            Some(last) if is_transitive && last.kind == edge.kind => last.to = edge.to,
+            _ => self.cycle.push(edge),
         }
     }
 }

@@ -5,11 +5,12 @@
 //! A window limits how far. Most anomalies involve transactions that are close in time, so
 //! callers start with a small window and widen it while their budget lasts.
 
-use crate::value_table::ValueId;
+use std::ops::Range;
 
 use super::budget::{Budget, EDGE, Exhausted};
 use super::dag::{Dag, Node};
 use super::versions::VersionId;
+use crate::value_table::ValueId;
 
 /// A set of the sources in a [`Block`].
 pub(super) type Bits = u128;
@@ -22,11 +23,24 @@ pub(super) struct Site<const N: usize> {
     pub version: VersionId,
 }
 
+impl<const N: usize> Site<N> {
+    /// Returns the position of the first node.
+    fn position(&self, dag: &Dag) -> usize {
+        position(dag, self.nodes[0])
+    }
+}
+
+fn position(dag: &Dag, node: Node) -> usize {
+    dag.position(node) as usize
+}
+
 /// The descendants of up to 128 consecutive sources.
 pub(super) struct Block<'a, const N: usize> {
     dag: &'a Dag,
     sources: &'a [Site<N>],
+    /// The position of the first source.
     start: usize,
+    /// For each position from `start` on, the result of [`Block::reaching`].
     rows: &'a [[Bits; N]],
 }
 
@@ -34,8 +48,11 @@ impl<const N: usize> Block<'_, N> {
     /// Returns, for each `i`, the sources whose node `i` is `node` or has a path to it.
     /// The sets are empty beyond the window.
     pub(super) fn reaching(&self, node: Node) -> [Bits; N] {
-        let index = (self.dag.position(node) as usize).checked_sub(self.start);
-        (index.and_then(|index| self.rows.get(index))).map_or([0; N], |row| *row)
+        let offset = position(self.dag, node).checked_sub(self.start);
+        match offset.and_then(|offset| self.rows.get(offset)) {
+            Some(&row) => row,
+            None => [0; N],
+        }
     }
 
     /// Removes the latest source from `set` and returns it.
@@ -58,53 +75,45 @@ pub(super) fn sweep<const N: usize, E: From<Exhausted>>(
     budget: &mut Budget,
     mut visit: impl FnMut(&Block<N>, Site<1>, Bits, &mut Budget) -> Result<(), E>,
 ) -> Result<bool, E> {
-    let position = |node: Node| dag.position(node) as usize;
     sources.sort_by_cached_key(|source| dag.position(source.nodes[0]));
     targets.sort_by_cached_key(|target| dag.position(target.nodes[0]));
-    let keys = sources.iter().map(|source| source.key);
-    let keys = keys.chain(targets.iter().map(|target| target.key)).max();
-    let keys = keys.map_or(0, |key| key as usize + 1);
-    let mut last_target = vec![0; keys];
-    for target in &*targets {
-        last_target[target.key as usize] = position(target.nodes[0]);
-    }
+    let last_targets = last_target_by_key(dag, sources, targets);
     let successors = Successors::new(dag);
 
     let mut exhaustive = true;
-    let mut sources_by_key: Vec<Bits> = vec![0; keys];
+    // Both tables are reused by all blocks.
+    let mut sources_by_key: Vec<Bits> = vec![0; last_targets.len()];
     let mut rows: Vec<[Bits; N]> = Vec::new();
+
     for sources in sources.chunks(Bits::BITS as usize) {
-        let start = position(sources[0].nodes[0]);
-        let limit = position(sources[sources.len() - 1].nodes[0]).saturating_add(window);
-        let needed = (sources.iter()).fold(start, |needed, source| {
-            needed.max(last_target[source.key as usize])
-        });
+        let start = sources[0].position(dag);
+        let limit = sources[sources.len() - 1]
+            .position(dag)
+            .saturating_add(window);
+        let needed = sources
+            .iter()
+            .map(|source| last_targets[source.key as usize])
+            .fold(start, usize::max);
         exhaustive &= needed <= limit;
-        let end = needed.min(limit) + 1;
+        let span = start..needed.min(limit) + 1;
 
-        rows.clear();
-        rows.resize(end - start, [0; N]);
-        for (bit, source) in sources.iter().enumerate() {
-            sources_by_key[source.key as usize] |= 1 << bit;
-            for (word, &node) in source.nodes.iter().enumerate() {
-                if let Some(row) = rows.get_mut(position(node) - start) {
-                    row[word] |= 1 << bit;
-                }
-            }
-        }
+        mark_sources(dag, sources, span.clone(), &mut rows);
         budget.spend(successors.propagate(start, &mut rows))?;
-
         let block = Block {
             dag,
             sources,
             start,
             rows: &rows,
         };
-        let index = |bound| targets.partition_point(|target| position(target.nodes[0]) < bound);
-        for &target in &targets[index(start)..index(end)] {
-            if sources_by_key[target.key as usize] != 0 {
+
+        for (bit, source) in sources.iter().enumerate() {
+            sources_by_key[source.key as usize] |= 1 << bit;
+        }
+        for &target in targets_within(dag, targets, span) {
+            let same_key = sources_by_key[target.key as usize];
+            if same_key != 0 {
                 budget.spend(EDGE)?;
-                visit(&block, target, sources_by_key[target.key as usize], budget)?;
+                visit(&block, target, same_key, budget)?;
             }
         }
         for source in sources {
@@ -112,6 +121,51 @@ pub(super) fn sweep<const N: usize, E: From<Exhausted>>(
         }
     }
     Ok(exhaustive)
+}
+
+/// Returns, for each key up to the highest one in use, the position of its last target or else 0.
+/// `targets` must be sorted by position.
+fn last_target_by_key<const N: usize>(
+    dag: &Dag,
+    sources: &[Site<N>],
+    targets: &[Site<1>],
+) -> Vec<usize> {
+    let source_keys = sources.iter().map(|source| source.key);
+    let target_keys = targets.iter().map(|target| target.key);
+    let key_count = source_keys
+        .chain(target_keys)
+        .max()
+        .map_or(0, |key| key as usize + 1);
+
+    let mut last_targets = vec![0; key_count];
+    for target in targets {
+        last_targets[target.key as usize] = target.position(dag);
+    }
+    last_targets
+}
+
+/// Resets `rows` to one row per position in `span`, in which each source reaches only itself.
+fn mark_sources<const N: usize>(
+    dag: &Dag,
+    sources: &[Site<N>],
+    span: Range<usize>,
+    rows: &mut Vec<[Bits; N]>,
+) {
+    rows.clear();
+    rows.resize(span.len(), [0; N]);
+    for (bit, source) in sources.iter().enumerate() {
+        for (column, &node) in source.nodes.iter().enumerate() {
+            if let Some(row) = rows.get_mut(position(dag, node) - span.start) {
+                row[column] |= 1 << bit;
+            }
+        }
+    }
+}
+
+fn targets_within<'a>(dag: &Dag, targets: &'a [Site<1>], span: Range<usize>) -> &'a [Site<1>] {
+    let first = targets.partition_point(|target| target.position(dag) < span.start);
+    let end = targets.partition_point(|target| target.position(dag) < span.end);
+    &targets[first..end]
 }
 
 /// The edges in compressed sparse row form, with nodes numbered by position.
@@ -129,6 +183,8 @@ impl Successors {
         for position in 1..offsets.len() {
             offsets[position] += offsets[position - 1];
         }
+
+        // Each offset is now the end of its row. Filling the rows backward moves it to the start.
         let mut targets = vec![0; dag.edge_count()];
         for edge in dag.edges() {
             let offset = &mut offsets[dag.position(edge.from) as usize];
@@ -147,6 +203,7 @@ impl Successors {
             if row.iter().all(|&bits| bits == 0) {
                 continue;
             }
+
             let edges =
                 self.offsets[start + index] as usize..self.offsets[start + index + 1] as usize;
             steps += edges.len();

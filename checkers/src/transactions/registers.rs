@@ -6,12 +6,14 @@
 //!
 //! [`inferred`]: super::inferred
 
-use crate::value_table::ValueId;
+use itertools::Itertools as _;
 
 use super::evidence::{Anomalies, Evidence};
 use super::log::TransactionLog;
-use super::versions::{UNKNOWN, VersionId, Versions};
+use super::versions::{VersionId, Versions};
 use super::visibility::aborted_read;
+use crate::kinds::AnomalyKind;
+use crate::verdict::MAX_EXAMPLES;
 
 /// Resolves each read to a version, orders the versions, and reports anomalies of single reads.
 pub(super) fn infer_order(
@@ -20,31 +22,30 @@ pub(super) fn infer_order(
     anomalies: &mut Anomalies,
 ) {
     // For each version, whether the steps so far include its write.
-    let mut is_written = vec![false; versions.list.len()];
-    for transaction in 0..log.transactions.len() as u32 {
-        for step in log.steps_of(transaction as usize) {
-            let key = log.steps[step].key;
-            if versions.is_ambiguous(key) {
+    let mut is_written = vec![false; versions.len()];
+
+    for transaction in log.ids() {
+        for step in log.steps_of(transaction) {
+            if versions.is_ambiguous(log.steps[step].key) {
                 continue;
             }
+
             if log.steps[step].is_write {
-                order_write(log, versions, step);
-            } else {
-                check_read(log, versions, step, anomalies);
-            }
-            let version = versions.by_step[step];
-            if version == UNKNOWN || versions.writer(version) != transaction {
+                if let Some(version) = versions.by_step[step] {
+                    is_written[version.get()] = true;
+                    order_write(log, versions, step, version);
+                }
                 continue;
             }
-            is_written[version as usize] |= log.steps[step].is_write;
-            if !is_written[version as usize] {
-                anomalies.add("future-read", || {
-                    let (key, value) = (log.text(key), format_value(log, step));
-                    step_evidence(
-                        log,
-                        step,
-                        &format!("read key {key} as {value} before its own write of that value"),
-                    )
+
+            versions.by_step[step] = resolve_read(log, versions, step);
+            check_read(log, versions, step, anomalies);
+            if let Some(version) = versions.by_step[step]
+                && versions[version].writer == Some(transaction)
+                && !is_written[version.get()]
+            {
+                anomalies.add(AnomalyKind::FutureRead, || {
+                    describe_read(log, step, " before its own write of that value")
                 });
             }
         }
@@ -52,148 +53,144 @@ pub(super) fn infer_order(
     break_cycles(log, versions, anomalies);
 }
 
-fn step_evidence(log: &TransactionLog, step: usize, message: &str) -> Evidence {
-    let transaction = log.transaction_of(step);
-    Evidence {
-        text: format!("{} {message}", log.name(transaction)),
-        key: Some(log.steps[step].key),
-        transactions: vec![transaction],
-        cases: Vec::new(),
-    }
+/// Describes an anomaly as `T3 read key 5 as 2`, followed by `problem`.
+fn describe_read(log: &TransactionLog, read: usize, problem: &str) -> Evidence {
+    let predicate = format!(
+        "read key {} as {}{problem}",
+        log.format_key(read),
+        log.format_value(read)
+    );
+    Evidence::of_step(log, read, &predicate)
 }
 
-/// Formats the value of a step for display, or `null` for a read of the initial version.
-fn format_value(log: &TransactionLog, step: usize) -> String {
-    let value = log.values(step).first();
-    value.map_or_else(|| "null".to_owned(), |&value| log.text(value))
-}
-
-fn check_read(
-    log: &TransactionLog,
-    versions: &mut Versions,
-    step: usize,
-    anomalies: &mut Anomalies,
-) {
-    let key = log.steps[step].key;
-    let version = match log.values(step).first() {
-        None => Some(versions.initial(key)),
-        Some(&value) => {
-            let written = versions.find(key, value);
-            // In many languages an unset number defaults to 0, so accept 0 as the initial value.
-            let unset = written.is_none() && log.interned.text(value) == "0";
-            written.or_else(|| unset.then(|| versions.initial(key)))
-        }
+/// Returns the version that `read` observed, or `None` if nobody wrote its value.
+fn resolve_read(log: &TransactionLog, versions: &Versions, read: usize) -> Option<VersionId> {
+    let key = log.steps[read].key;
+    let Some(&value) = log.values(read).first() else {
+        return Some(versions.initial(key));
     };
-    versions.by_step[step] = version.unwrap_or(UNKNOWN);
-    if version.is_none() {
-        anomalies.add("unexpected", || {
-            let (key, value) = (log.text(key), format_value(log, step));
-            step_evidence(
-                log,
-                step,
-                &format!("read key {key} as {value}, which no transaction wrote"),
-            )
-        });
+
+    match versions.find(key, value) {
+        // In many languages an unset number defaults to 0, so accept 0 as the initial value.
+        None if log.interned.text(value) == "0" => Some(versions.initial(key)),
+        written => written,
     }
-    if let Some(version) = version.filter(|&version| versions.is_aborted(log, version)) {
-        anomalies.add("G1a", || aborted_read(log, versions, step, version));
+}
+
+/// Checks a resolved read against its writer, and against the earlier steps of its transaction.
+fn check_read(log: &TransactionLog, versions: &Versions, read: usize, anomalies: &mut Anomalies) {
+    let observed = versions.by_step[read];
+    match observed {
+        None => anomalies.add(AnomalyKind::Unexpected, || {
+            describe_read(log, read, ", which no transaction wrote")
+        }),
+        Some(version) if versions[version].aborted => {
+            anomalies.add(AnomalyKind::G1a, || {
+                aborted_read(log, versions, read, version)
+            });
+        }
+        Some(_) => {}
     }
-    let own_write = versions.own_write_before(step);
-    let Some(earlier) = own_write.or(versions.steps_before(step).next()) else {
+
+    let (earlier, kind, verb) = if let Some(own_write) = versions.own_write_before(read) {
+        (own_write, AnomalyKind::Internal, "written")
+    } else if let Some(own_read) = versions.step_before(read) {
+        (own_read, AnomalyKind::NonRepeatableRead, "read")
+    } else {
         return;
     };
+
     let expected = versions.by_step[earlier];
-    if expected != UNKNOWN && versions.by_step[step] != expected {
-        let (kind, verb) = match own_write {
-            Some(_) => ("internal", "written"),
-            None => ("non-repeatable-read", "read"),
-        };
+    if expected.is_some() && observed != expected {
         anomalies.add(kind, || {
-            let (key, actual, previous) = (
-                log.text(key),
-                format_value(log, step),
-                format_value(log, earlier),
-            );
-            step_evidence(
-                log,
-                step,
-                &format!("read key {key} as {actual} after it had {verb} {previous}"),
-            )
+            let problem = format!(" after it had {verb} {}", log.format_value(earlier));
+            describe_read(log, read, &problem)
         });
     }
 }
 
 /// Orders a transaction's final write of a key after the version that it read before writing.
 /// Intermediate writes are not ordered, because no other transaction should observe them.
-fn order_write(log: &TransactionLog, versions: &mut Versions, step: usize) {
-    let (key, version) = (log.steps[step].key, versions.by_step[step]);
-    if version == UNKNOWN || versions.is_aborted(log, version) {
+fn order_write(log: &TransactionLog, versions: &mut Versions, step: usize, version: VersionId) {
+    if versions[version].aborted || versions[version].intermediate {
         return;
     }
-    let seen = |step: usize| versions.by_step[step];
-    if versions.list[version as usize].intermediate {
-        return;
+
+    let mut predecessor = versions.initial(log.steps[step].key);
+    if let Some(first_step) = versions.steps_before(step).last()
+        && !log.steps[first_step].is_write
+        && let Some(observed) = versions.by_step[first_step]
+        && observed != version
+        && !versions[observed].aborted
+    {
+        predecessor = observed;
     }
-    let first = versions.steps_before(step).last();
-    let first = first.filter(|&step| !log.steps[step].is_write);
-    let known = first
-        .map(seen)
-        .filter(|&known| known != version && known != UNKNOWN && !versions.is_aborted(log, known));
-    versions.predecessor[version as usize] = known.unwrap_or_else(|| versions.initial(key));
+    versions.set_predecessor(version, predecessor);
 }
 
 /// Reports each cycle in the version order, and resets its versions to follow the initial version.
 fn break_cycles(log: &TransactionLog, versions: &mut Versions, anomalies: &mut Anomalies) {
-    // For each version, the start of the walk toward the initial version that visited it.
-    let mut walks: Vec<VersionId> = vec![UNKNOWN; versions.list.len()];
-    for start in 0..versions.list.len() as VersionId {
-        let mut version = start;
-        while version != UNKNOWN && walks[version as usize] == UNKNOWN {
-            walks[version as usize] = start;
-            version = versions.predecessor[version as usize];
-        }
-        if version == UNKNOWN || walks[version as usize] != start {
+    let mut visited_from = vec![None; versions.len()];
+    for start in versions.ids() {
+        let Some(cycle) = walk(versions, start, &mut visited_from) else {
             continue;
-        }
-        let mut cycle = Vec::new();
-        while versions.predecessor[version as usize] != UNKNOWN {
-            cycle.push(version);
-            version = std::mem::replace(&mut versions.predecessor[version as usize], UNKNOWN);
-        }
-        let key = versions.list[version as usize].key;
+        };
+
+        let initial = versions.initial(versions[start].key);
         for &version in &cycle {
-            versions.predecessor[version as usize] = versions.initial(key);
+            versions.set_predecessor(version, initial);
         }
-        anomalies.add("cyclic-versions", || {
-            cyclic_versions(log, versions, key, &cycle)
+        anomalies.add(AnomalyKind::CyclicVersions, || {
+            cyclic_versions(log, versions, &cycle)
         });
     }
 }
 
-fn cyclic_versions(
-    log: &TransactionLog,
+/// Follows the predecessors of `start`, and returns the cycle that they end in, if no earlier walk
+/// has found it. `visited_from` holds, for each version, the start of the walk that visited it.
+fn walk(
     versions: &Versions,
-    key: ValueId,
-    cycle: &[VersionId],
-) -> Evidence {
-    let writers = cycle.iter().map(|&version| versions.list[version as usize]);
-    let entries = writers.clone().map(|version| {
-        let value = version.value.map(|value| log.text(value));
-        format!(
-            "{} ({})",
-            value.unwrap_or_default(),
-            log.name(version.writer)
-        )
-    });
-    let entries: Vec<String> = entries.take(8).collect();
-    Evidence {
-        text: format!(
-            "the versions of key {} form a cycle, in which each value's writer had read the next value: {}",
-            log.text(key),
-            entries.join(", ")
-        ),
-        key: Some(key),
-        transactions: writers.map(|version| version.writer).collect(),
-        cases: Vec::new(),
+    start: VersionId,
+    visited_from: &mut [Option<VersionId>],
+) -> Option<Vec<VersionId>> {
+    let mut version = start;
+    while visited_from[version.get()].is_none() {
+        visited_from[version.get()] = Some(start);
+        version = versions.predecessor(version)?;
     }
+    if visited_from[version.get()] != Some(start) {
+        return None;
+    }
+
+    let cycle = std::iter::successors(Some(version), |&member| {
+        versions.predecessor(member).filter(|&next| next != version)
+    });
+    Some(cycle.collect())
+}
+
+fn cyclic_versions(log: &TransactionLog, versions: &Versions, cycle: &[VersionId]) -> Evidence {
+    let key = versions[cycle[0]].key;
+    let writers: Vec<_> = cycle
+        .iter()
+        .map(|&version| versions.expect_writer(version))
+        .collect();
+    let entries = cycle
+        .iter()
+        .zip(&writers)
+        .take(MAX_EXAMPLES)
+        .map(|(&version, &writer)| {
+            format!(
+                "{} ({})",
+                versions[version].format_value(log),
+                log.name(writer)
+            )
+        });
+
+    let text = format!(
+        "the versions of key {} form a cycle, in which each value's writer had read the next \
+         value: {}",
+        log.text(key),
+        entries.format(", ")
+    );
+    Evidence::new(text, key, writers)
 }

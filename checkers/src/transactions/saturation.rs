@@ -12,17 +12,16 @@ use std::iter::successors;
 
 use rustc_hash::FxHashMap;
 
-use crate::value_table::ValueId;
-
 use super::accesses::{Access, Accesses};
 use super::budget::{Budget, EDGE, RECORD};
 use super::dag::{Dag, Label, Node, WriteOrder};
-use super::graph::{Graph, kind};
-use super::log::{DataType, TransactionLog};
-use super::proof::{Case, Failure};
-use super::reachability::{Site, sweep};
-use super::search::CycleStep;
-use super::versions::{NO_TRANSACTION, UNKNOWN, VersionId, Versions};
+use super::edge::{Edge, EdgeKind, EdgeKinds};
+use super::graph::Graph;
+use super::log::{DataType, NEVER, TransactionId, TransactionLog};
+use super::proof::{Case, Failure, Proof};
+use super::reachability::{Bits, Block, Site, sweep};
+use super::versions::{VersionId, Versions};
+use crate::value_table::ValueId;
 
 /// The first window of the causal check, in nodes, and the factor by which it grows.
 const WINDOW: usize = 1024;
@@ -66,6 +65,73 @@ enum Conflict {
     Cycle(Case),
 }
 
+/// The key of a read, and its index among the reads of its transaction. Sorts by key.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct KeyedRead {
+    key: ValueId,
+    index: usize,
+}
+
+/// The external reads of one transaction.
+#[derive(Default)]
+struct Reader<'a> {
+    /// The reads, in program order.
+    reads: &'a [Access],
+    /// The reads that have to be checked, sorted.
+    by_key: Vec<KeyedRead>,
+}
+
+impl<'a> Reader<'a> {
+    /// Switches to another transaction, and keeps the allocation.
+    fn reset(&mut self, reads: &'a [Access]) {
+        self.reads = reads;
+        self.by_key.clear();
+        self.by_key
+            .extend(reads.iter().enumerate().map(|(index, read)| KeyedRead {
+                key: read.key,
+                index,
+            }));
+        self.by_key.sort_unstable();
+
+        // Of consecutive reads of one version, the last sees the most.
+        self.by_key.dedup_by(|next, kept| {
+            let is_repeat = reads[next.index].version == reads[kept.index].version;
+            if is_repeat {
+                kept.index = next.index;
+            }
+            is_repeat
+        });
+    }
+
+    /// Returns the reads of `key` from index `first` on that a visible write constrains.
+    ///
+    /// The first may be a read of that write. Reads after the second follow by transitivity,
+    /// because they see the writers of earlier ones.
+    fn affected(&self, key: ValueId, first: usize) -> impl Iterator<Item = Access> {
+        let start = self
+            .by_key
+            .partition_point(|&read| read < KeyedRead { key, index: first });
+        self.by_key[start..]
+            .iter()
+            .take(2)
+            .filter(move |read| read.key == key)
+            .map(|read| self.reads[read.index])
+    }
+
+    /// Returns the final writes of `writer`, at least those whose key was read. Iterates over the
+    /// smaller side, which gives AWDIT's O(n^1.5) bound.
+    fn overlap(&self, accesses: &Accesses, writer: TransactionId) -> Vec<Access> {
+        let writes = accesses.writes_of(writer);
+        if writes.len() <= self.by_key.len() {
+            return writes.to_vec();
+        }
+        self.by_key
+            .iter()
+            .filter_map(|read| accesses.write_of(writer, read.key).copied())
+            .collect()
+    }
+}
+
 /// Checks a history that satisfies read committed and has no internal anomalies.
 pub(super) fn check(
     log: &TransactionLog,
@@ -76,68 +142,77 @@ pub(super) fn check(
     budget: &mut Budget,
 ) -> Result<(), Failure> {
     budget.spend(2 * EDGE * log.steps.len())?;
-    let sessions = match visibility {
-        Visibility::Causal { sessions: true } => kind::PROCESS,
-        _ => 0,
+    let session_order = match visibility {
+        Visibility::Causal { sessions: true } => EdgeKind::Process.into(),
+        _ => EdgeKinds::NONE,
     };
+
+    let mut commits = select(graph, EdgeKinds::COMMITTED | session_order);
+    commits.prefer(|node| log.transaction(node).completed);
     let mut saturation = Saturation {
         log,
         versions,
         accesses,
-        commits: select(
-            graph,
-            kind::WW | kind::WW_INDETERMINATE | kind::WR | sessions,
-        ),
+        commits,
         reasons: FxHashMap::default(),
     };
-    (saturation.commits).prefer(|node| log.transactions[node as usize].completed);
-    let mut result = saturation.add_direct(visibility, budget);
+
+    // Only the causal models need the happens-before relation.
     let mut causality = Dag::default();
+    let mut result = saturation.add_direct(visibility, budget);
     if result.is_ok() && matches!(visibility, Visibility::Causal { .. }) {
         budget.spend(2 * RECORD * (log.transactions.len() + accesses.reads.len()))?;
-        causality = saturation.causality(select(graph, sessions));
+        causality = saturation.causality(select(graph, session_order));
         result = saturation.add_transitive(&causality, budget);
     }
-    result.map_err(|failure| match failure {
-        Failure::Refuted(conflict) => Failure::Refuted(saturation.prove(conflict, &causality)),
-        Failure::Exhausted => Failure::Exhausted,
-    })
+
+    result.map_err(|failure| failure.map(|conflict| saturation.prove(conflict, &causality)))
 }
 
 /// Returns the transactions of `graph` with its edges of these `kinds`.
-fn select(graph: &Graph, kinds: u16) -> Dag {
+fn select(graph: &Graph, kinds: EdgeKinds) -> Dag {
     let mut dag = Dag::default();
     for transaction in 0..graph.transactions {
-        dag.add_node(transaction);
+        dag.add_node(Some(transaction));
     }
-    for edge in graph.edges.iter().filter(|edge| edge.kind & kinds != 0) {
+    for edge in graph.edges.iter().filter(|edge| kinds.contains(edge.kind)) {
         dag.add_edge(edge.from, edge.to, Label::Known(edge.kind, edge.version));
     }
     dag
 }
 
-impl Saturation<'_> {
+impl<'a> Saturation<'a> {
     /// Orders a visible write before the version that was read.
     fn require(
         &mut self,
         reason: Superseded,
         budget: &mut Budget,
     ) -> Result<(), Failure<Conflict>> {
-        let (write, read) = (reason.write, reason.read.version);
-        let (earlier, later) = (self.versions.writer(write), self.versions.writer(read));
+        let order = WriteOrder {
+            earlier: reason.write,
+            later: reason.read.version,
+        };
         let stale = Err(Failure::Refuted(Conflict::Stale(reason)));
-        if later == NO_TRANSACTION {
+
+        // No write precedes the initial version.
+        let Some(later_writer) = self.versions[order.later].writer else {
             return stale;
-        }
+        };
+
+        // The order of a list is known: the read has to contain the write.
         if self.log.data == DataType::Lists {
-            let contained = (self.versions.index(write))
-                .is_some_and(|index| Some(index) <= self.versions.index(read));
-            return if contained { Ok(()) } else { stale };
+            let written = self.versions.list_index(order.earlier);
+            let read = self.versions.list_index(order.later);
+            let is_contained = written.is_some() && written <= read;
+            return if is_contained { Ok(()) } else { stale };
         }
-        if earlier != later && !self.reasons.contains_key(&(write, read)) {
+
+        let earlier_writer = self.versions.expect_writer(order.earlier);
+        if earlier_writer != later_writer && !self.reasons.contains_key(&order) {
             budget.spend(4 * RECORD)?;
-            self.reasons.insert((write, read), reason);
-            (self.commits).add_edge(earlier, later, Label::Assumed((write, read)));
+            self.reasons.insert(order, reason);
+            self.commits
+                .add_edge(earlier_writer, later_writer, Label::Assumed(order));
         }
         Ok(())
     }
@@ -155,100 +230,121 @@ impl Saturation<'_> {
         visibility: Visibility,
         budget: &mut Budget,
     ) -> Result<(), Failure<Conflict>> {
-        let (versions, accesses) = (self.versions, self.accesses);
-        let is_list = self.log.data == DataType::Lists;
-        let mut last_observer = vec![NO_TRANSACTION; self.log.transactions.len()];
-        let mut by_key = Vec::new();
-        for reads in (accesses.reads).chunk_by(|a, b| a.transaction == b.transaction) {
+        // For each writer, the last transaction that observed it.
+        let mut last_observers = vec![None; self.log.transactions.len()];
+        let mut reader = Reader::default();
+
+        for reads in self
+            .accesses
+            .reads
+            .chunk_by(|a, b| a.transaction == b.transaction)
+        {
             // One read cannot contradict itself.
             if reads.len() < 2 {
                 continue;
             }
-            by_key.clear();
-            by_key.extend(reads.iter().enumerate().map(|(i, read)| (read.key, i)));
-            by_key.sort_unstable();
-            // Of consecutive reads of one version, the last sees the most.
-            by_key.dedup_by(|next, kept| {
-                let is_repeat = reads[next.1].version == reads[kept.1].version;
-                kept.1 = if is_repeat { next.1 } else { kept.1 };
-                is_repeat
-            });
+            reader.reset(reads);
+
             for (index, read) in reads.iter().enumerate() {
                 let first_affected = match visibility {
                     Visibility::EarlierReads => index + 1,
-                    _ => 0,
+                    Visibility::AllReads | Visibility::Causal { .. } => 0,
                 };
-                let observed = successors(Some(read.version), |&version| {
-                    Some(versions.predecessor[version as usize])
-                        .filter(|&id| is_list && id != UNKNOWN)
-                });
-                for observed in observed {
-                    let writer = versions.writer(observed);
-                    if writer == NO_TRANSACTION
-                        || last_observer[writer as usize] == read.transaction
+                for observed in self.observed_by(read) {
+                    if let Some(writer) = self.versions[observed].writer
+                        && last_observers[writer as usize] != Some(read.transaction)
                     {
-                        continue;
+                        last_observers[writer as usize] = Some(read.transaction);
+                        self.observe(&reader, first_affected, observed, budget)?;
                     }
-                    last_observer[writer as usize] = read.transaction;
-                    for (key, write) in overlap(accesses, writer, &by_key) {
-                        // The first affected read may be of this write. Reads after the second
-                        // follow by transitivity, because they see the writers of earlier ones.
-                        let first = by_key.partition_point(|&entry| entry < (key, first_affected));
-                        for &(_, affected) in by_key[first..]
-                            .iter()
-                            .take(2)
-                            .filter(|entry| entry.0 == key)
-                        {
-                            let reason = Superseded {
-                                write,
-                                read: reads[affected],
-                                observed: Some(observed),
-                            };
-                            self.require(reason, budget)?;
-                        }
-                    }
-                    budget.spend(EDGE * accesses.writes_of(writer).len().min(reads.len()))?;
                 }
             }
         }
         self.ensure_acyclic()
     }
 
+    /// Returns the version that `read` returned and, for a list, all earlier ones.
+    fn observed_by(&self, read: &Access) -> impl Iterator<Item = VersionId> + use<'a> {
+        let versions = self.versions;
+        let data = self.log.data;
+        successors(Some(read.version), move |&version| match data {
+            DataType::Lists => versions.predecessor(version),
+            DataType::Registers => None,
+        })
+    }
+
+    /// Makes the writer of `observed` visible to the reads of `reader` from `first_affected` on.
+    fn observe(
+        &mut self,
+        reader: &Reader,
+        first_affected: usize,
+        observed: VersionId,
+        budget: &mut Budget,
+    ) -> Result<(), Failure<Conflict>> {
+        let writer = self.versions.expect_writer(observed);
+        for write in reader.overlap(self.accesses, writer) {
+            for read in reader.affected(write.key, first_affected) {
+                let reason = Superseded {
+                    write: write.version,
+                    read,
+                    observed: Some(observed),
+                };
+                self.require(reason, budget)?;
+            }
+        }
+
+        let compared = self
+            .accesses
+            .writes_of(writer)
+            .len()
+            .min(reader.reads.len());
+        Ok(budget.spend(EDGE * compared)?)
+    }
+
     /// Adds the reads to a graph of the session order, which gives the happens-before relation.
     fn causality(&self, mut dag: Dag) -> Dag {
         let versions = self.versions;
+
         // The node that a reader of each version depends on. For lists it is an auxiliary node
         // that follows every appender so far.
-        let mut sources: Vec<Node> = versions.list.iter().map(|version| version.writer).collect();
-        let listed =
-            || (0..versions.list.len() as VersionId).filter(|&id| versions.index(id).is_some());
-        for version in listed() {
-            sources[version as usize] = dag.add_node(NO_TRANSACTION);
+        let mut sources: Vec<Option<Node>> = versions
+            .ids()
+            .map(|version| versions[version].writer)
+            .collect();
+        let appends: Vec<(VersionId, Node)> = versions
+            .listed()
+            .map(|version| (version, dag.add_node(None)))
+            .collect();
+        for &(version, node) in &appends {
+            sources[version.get()] = Some(node);
         }
-        for version in listed() {
-            let node = sources[version as usize];
+
+        for (version, node) in appends {
             dag.add_edge(
-                versions.writer(version),
+                versions.expect_writer(version),
                 node,
-                Label::Known(kind::WR, version),
+                Label::Known(EdgeKind::Wr, Some(version)),
             );
-            let previous = sources[versions.predecessor[version as usize] as usize];
-            if previous != NO_TRANSACTION {
+            if let Some(predecessor) = versions.predecessor(version)
+                && let Some(previous) = sources[predecessor.get()]
+            {
                 dag.add_edge(previous, node, Label::CONTINUATION);
             }
         }
+
         for read in &self.accesses.reads {
             let label = match self.log.data {
                 DataType::Lists => Label::CONTINUATION,
-                DataType::Registers => Label::Known(kind::WR, read.version),
+                DataType::Registers => Label::Known(EdgeKind::Wr, Some(read.version)),
             };
-            if sources[read.version as usize] != NO_TRANSACTION {
-                dag.add_edge(sources[read.version as usize], read.transaction, label);
+            if let Some(source) = sources[read.version.get()] {
+                dag.add_edge(source, read.transaction, label);
             }
         }
-        let transactions = &self.log.transactions;
+
         dag.prefer(|node| {
-            (transactions.get(node as usize)).map_or(u32::MAX, |transaction| transaction.completed)
+            let transaction = self.log.transactions.get(node as usize);
+            transaction.map_or(NEVER, |transaction| transaction.completed)
         });
         dag.sort()
             .expect("the commit order contains happens-before");
@@ -256,92 +352,126 @@ impl Saturation<'_> {
     }
 
     /// Applies the axiom to every transaction that happens before a reader.
-    fn add_transitive(&mut self, dag: &Dag, budget: &mut Budget) -> Result<(), Failure<Conflict>> {
-        let site = |access: &Access| Site {
-            nodes: [access.transaction],
-            key: access.key,
-            version: access.version,
-        };
-        let mut writes: Vec<_> = self.accesses.writes().iter().map(site).collect();
-        let mut reads: Vec<_> = self.accesses.reads.iter().map(site).collect();
+    fn add_transitive(
+        &mut self,
+        causality: &Dag,
+        budget: &mut Budget,
+    ) -> Result<(), Failure<Conflict>> {
+        let mut writes: Vec<Site<1>> = self.accesses.writes.iter().map(site).collect();
+        let mut reads: Vec<Site<1>> = self.accesses.reads.iter().map(site).collect();
+
         let mut window = WINDOW;
         loop {
-            budget.spend(2 * EDGE * (dag.node_count() + dag.edge_count()))?;
+            budget.spend(2 * EDGE * (causality.node_count() + causality.edge_count()))?;
             let swept = sweep(
-                dag,
+                causality,
                 &mut writes,
                 &mut reads,
                 window,
                 budget,
-                |block, site, same_key, budget| {
-                    let read = Access {
-                        transaction: site.nodes[0],
-                        key: site.key,
-                        version: site.version,
-                    };
-                    let mut visible = same_key & block.reaching(read.transaction)[0];
-                    // Writes that happen before an ordered write need no edge of their own.
-                    if self.versions.writer(read.version) != NO_TRANSACTION {
-                        visible &= !block.reaching(self.versions.writer(read.version))[0];
-                    }
-                    while let Some(write) = block.pop(&mut visible) {
-                        if write.nodes[0] != read.transaction {
-                            visible &= !block.reaching(write.nodes[0])[0];
-                            let reason = Superseded {
-                                write: write.version,
-                                read,
-                                observed: None,
-                            };
-                            budget.spend(4 * EDGE)?;
-                            self.require(reason, budget)?;
-                        }
-                    }
-                    Ok(())
-                },
+                |block, read, same_key, budget| self.require_visible(block, read, same_key, budget),
             );
-            if !matches!(swept, Err(Failure::Refuted(_))) {
-                self.ensure_acyclic()?;
-            }
-            if swept? {
+
+            let is_exhaustive = match swept {
+                Ok(is_exhaustive) => is_exhaustive,
+                Err(refuted @ Failure::Refuted(_)) => return Err(refuted),
+                Err(Failure::Exhausted) => {
+                    // The edges so far may already form a cycle.
+                    self.ensure_acyclic()?;
+                    return Err(Failure::Exhausted);
+                }
+            };
+
+            self.ensure_acyclic()?;
+            if is_exhaustive {
                 return Ok(());
             }
             window = window.saturating_mul(GROWTH);
         }
     }
 
-    fn prove(&self, conflict: Conflict, causality: &Dag) -> Vec<Case> {
-        match conflict {
-            Conflict::Stale(reason) => vec![self.stale_read(reason, causality)],
-            Conflict::Cycle(cycle) => {
-                let reversed = cycle.assumptions.iter().map(|&(write, read)| Case {
-                    assumptions: vec![(read, write)],
-                    ..self.stale_read(self.reasons[&(write, read)], causality)
-                });
-                reversed.chain([cycle.clone()]).collect()
-            }
+    /// Applies the axiom to a read, and to the writes of its key in `block` that happen before it.
+    fn require_visible(
+        &mut self,
+        block: &Block<1>,
+        read: Site<1>,
+        same_key: Bits,
+        budget: &mut Budget,
+    ) -> Result<(), Failure<Conflict>> {
+        let [reader] = read.nodes;
+        let mut visible = same_key & block.reaching(reader)[0];
+        // Writes that happen before an ordered write need no edge of their own.
+        if let Some(writer) = self.versions[read.version].writer {
+            visible &= !block.reaching(writer)[0];
         }
+
+        while let Some(write) = block.pop(&mut visible) {
+            let [writer] = write.nodes;
+            if writer == reader {
+                continue;
+            }
+            visible &= !block.reaching(writer)[0];
+
+            budget.spend(4 * EDGE)?;
+            let reason = Superseded {
+                write: write.version,
+                read: Access {
+                    transaction: reader,
+                    key: read.key,
+                    version: read.version,
+                },
+                observed: None,
+            };
+            self.require(reason, budget)?;
+        }
+        Ok(())
+    }
+
+    fn prove(&self, conflict: Conflict, causality: &Dag) -> Proof {
+        let cycle = match conflict {
+            Conflict::Stale(reason) => return vec![self.stale_read(reason, causality)],
+            Conflict::Cycle(cycle) => cycle,
+        };
+
+        // Either one of the cycle's assumptions is false, which makes a read stale, or all hold.
+        let mut proof: Proof = cycle
+            .assumptions
+            .iter()
+            .map(|order| Case {
+                assumptions: vec![order.opposite()],
+                ..self.stale_read(self.reasons[order], causality)
+            })
+            .collect();
+        proof.push(cycle);
+        proof
     }
 
     /// Returns the cycle that arises if the version that was read precedes the visible write.
     fn stale_read(&self, reason: Superseded, causality: &Dag) -> Case {
-        let (writer, reader) = (self.versions.writer(reason.write), reason.read.transaction);
-        let step = |from, to, kind, version| CycleStep {
-            from,
-            to,
-            kind,
-            version,
+        let writer = self.versions.expect_writer(reason.write);
+        let reader = reason.read.transaction;
+
+        let mut cycle = if reason.observed.is_some() {
+            vec![Edge {
+                from: writer,
+                to: reader,
+                kind: EdgeKind::Wr,
+                version: reason.observed,
+            }]
+        } else {
+            let bound = causality.position(reader);
+            let path = causality
+                .path(writer, reader, |edge| causality.position(edge.to) <= bound)
+                .expect("the writer happens before the reader");
+            Case::new(causality, self.versions, &path).cycle
         };
-        let mut cycle = match reason.observed {
-            Some(version) => vec![step(writer, reader, kind::WR, version)],
-            None => {
-                let bound = causality.position(reader);
-                let path =
-                    causality.path(writer, reader, |edge| causality.position(edge.to) <= bound);
-                let path = path.expect("the writer happens before the reader");
-                Case::new(causality, self.versions, &path).cycle
-            }
-        };
-        cycle.push(step(reader, writer, kind::RW, reason.write));
+
+        cycle.push(Edge {
+            from: reader,
+            to: writer,
+            kind: EdgeKind::Rw,
+            version: Some(reason.write),
+        });
         Case {
             assumptions: Vec::new(),
             cycle,
@@ -349,20 +479,10 @@ impl Saturation<'_> {
     }
 }
 
-/// Returns the keys and versions that `writer` installed, at least those that occur in `reads`.
-/// Iterates over the smaller side, which gives AWDIT's O(n^1.5) bound.
-fn overlap(
-    accesses: &Accesses,
-    writer: u32,
-    reads: &[(ValueId, usize)],
-) -> Vec<(ValueId, VersionId)> {
-    let writes = accesses.writes_of(writer);
-    if writes.len() <= reads.len() {
-        return writes
-            .iter()
-            .map(|write| (write.key, write.version))
-            .collect();
+fn site(access: &Access) -> Site<1> {
+    Site {
+        nodes: [access.transaction],
+        key: access.key,
+        version: access.version,
     }
-    let written = |&(key, _): &(ValueId, usize)| Some((key, accesses.written(writer, key)?));
-    reads.iter().filter_map(written).collect()
 }

@@ -2,38 +2,31 @@
 
 use std::collections::VecDeque;
 
-use super::graph::{AntiDependencyRule, Graph, GraphView, State, kind};
+use super::edge::{Cycle, EdgeKind};
+use super::graph::{AntiDependencyRule, Graph, GraphView, State};
 
 /// The number of edges that may be visited per history, beyond the first cycle of each component.
 const BUDGET: usize = 20_000_000;
 
-/// A dependency between two consecutive transactions of a cycle.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct CycleStep {
-    pub from: u32,
-    pub to: u32,
-    pub kind: u16,
-    /// The version that causes the dependency, or `UNKNOWN` for process order and real time.
-    pub version: u32,
-}
-
-/// A cycle of dependencies. The last step leads back to the source of the first.
-pub(super) type Cycle = Vec<CycleStep>;
+/// The number of transactions in the shortest possible cycle.
+const MIN_LENGTH: u32 = 2;
 
 /// A breadth-first search for cycles, which reuses its tables between searches.
 pub(super) struct CycleSearch<'a> {
     pub graph: &'a Graph,
-    transactions: u32,
-    /// For each state, the last search that reached it, with the distance, edge and previous state.
+    /// For each state, the best path to it in the last search that reached it.
     reached: Vec<Reached>,
-    searches: u32,
+    /// The number of the current search, starting at 1.
+    search: u32,
     spent: usize,
 }
 
 #[derive(Clone, Copy, Default)]
 struct Reached {
     search: u32,
+    /// The number of transactions on the path, without the start.
     length: u32,
+    /// The last edge of the path, as an index into [`Graph::edges`].
     edge: u32,
     from: State,
 }
@@ -42,38 +35,37 @@ impl<'a> CycleSearch<'a> {
     pub(super) fn new(graph: &'a Graph) -> CycleSearch<'a> {
         CycleSearch {
             graph,
-            transactions: graph.transactions,
-            reached: vec![Reached::default(); 2 * graph.nodes as usize],
-            searches: 0,
+            reached: vec![Reached::default(); State::count(graph)],
+            search: 0,
             spent: 0,
         }
     }
 
     /// Returns `true` if the budget is exhausted.
-    pub(crate) fn is_exhausted(&self) -> bool {
+    pub(super) fn is_exhausted(&self) -> bool {
         self.spent >= BUDGET
     }
 
     /// Returns the shortest cycle through `states` that can be found within the budget.
     pub(super) fn shortest(&mut self, view: GraphView, states: &[State]) -> Option<Cycle> {
         let mut best: Option<Cycle> = None;
-        let transactions = self.transactions;
-        let starts = states
-            .iter()
-            .filter(|&state| state % 2 == 0 && state / 2 < transactions);
-        for &start in starts {
+        for &start in states {
+            if start.via_anti() || !self.graph.is_transaction(start.node()) {
+                continue;
+            }
+
             let max_length = best
                 .as_ref()
                 .map_or(u32::MAX, |cycle| cycle.len() as u32 - 1);
-            // A cycle has at least two transactions.
-            if max_length < 2 {
+            // A component always has a cycle, but need not have one with a single anti-dependency.
+            let may_give_up = best.is_some() || view.rule == AntiDependencyRule::AtMostOne;
+            if max_length < MIN_LENGTH || (may_give_up && self.is_exhausted()) {
                 break;
             }
-            if self.is_exhausted() && (best.is_some() || view.rule == AntiDependencyRule::AtMostOne)
-            {
-                break;
+
+            if let Some(shorter) = self.shortest_through(view, start, max_length) {
+                best = Some(shorter);
             }
-            best = self.shortest_through(view, start, max_length).or(best);
         }
         best
     }
@@ -85,77 +77,82 @@ impl<'a> CycleSearch<'a> {
         start: State,
         max_length: u32,
     ) -> Option<Cycle> {
-        self.searches += 1;
-        let search = self.searches;
+        self.search += 1;
         // When looking for G-single, the cycle must contain its one anti-dependency.
-        let end = start + u32::from(view.rule == AntiDependencyRule::AtMostOne);
+        let end = State::new(start.node(), view.rule == AntiDependencyRule::AtMostOne);
+
         let mut queue = VecDeque::from([(start, 0)]);
         while let Some((state, length)) = queue.pop_front() {
-            let known = self.reached[state as usize];
-            if known.search == search && known.length < length {
+            if self.distance(state).is_some_and(|known| known < length) {
                 continue;
             }
             if state == end && length > 0 {
                 return Some(self.reconstruct(start, end));
             }
-            for edge in self.graph.edges_of(state / 2) {
+
+            for edge in self.graph.edges_of(state.node()) {
                 self.spent += 1;
-                let to = self.graph.edges[edge].to;
-                let same_component =
-                    view.component_of[to as usize] == view.component_of[(state / 2) as usize];
-                let via_anti = view.follow(state % 2, self.graph.edges[edge].kind);
-                let Some(via_anti) = via_anti.filter(|_| same_component) else {
+                let Some(next) = view.follow(state, &self.graph.edges[edge]) else {
                     continue;
                 };
+
                 // Auxiliary nodes do not count toward the length.
-                let step = u32::from(to < self.transactions);
-                let (to, length) = (2 * to + via_anti, length + step);
-                let reached = &mut self.reached[to as usize];
-                if length > max_length || reached.search == search && reached.length <= length {
+                let is_transaction = self.graph.is_transaction(next.node());
+                let next_length = length + u32::from(is_transaction);
+                if next_length > max_length
+                    || self
+                        .distance(next)
+                        .is_some_and(|known| known <= next_length)
+                {
                     continue;
                 }
-                *reached = Reached {
-                    search,
-                    length,
+
+                self.reached[next.index()] = Reached {
+                    search: self.search,
+                    length: next_length,
                     edge: edge as u32,
                     from: state,
                 };
-                match step {
-                    0 => queue.push_front((to, length)),
-                    _ => queue.push_back((to, length)),
+                if is_transaction {
+                    queue.push_back((next, next_length));
+                } else {
+                    queue.push_front((next, next_length));
                 }
             }
         }
         None
     }
 
+    /// Returns the length of the best path to `state` that the current search has found.
+    fn distance(&self, state: State) -> Option<u32> {
+        let reached = &self.reached[state.index()];
+        (reached.search == self.search).then_some(reached.length)
+    }
+
     /// Reconstructs the cycle by following the predecessors from `end`.
     fn reconstruct(&self, start: State, end: State) -> Cycle {
-        let mut links: Cycle = Vec::new();
+        let mut cycle = Cycle::new();
         let mut state = end;
         loop {
-            let reached = self.reached[state as usize];
+            let reached = self.reached[state.index()];
             let edge = self.graph.edges[reached.edge as usize];
-            if edge.to < self.transactions {
-                links.push(CycleStep {
-                    from: edge.from,
-                    to: edge.to,
-                    kind: edge.kind,
-                    version: edge.version,
-                });
+            if self.graph.is_transaction(edge.to) {
+                cycle.push(edge);
             } else {
-                let link = links.last_mut().expect("a cycle begins at a transaction");
-                link.from = edge.from;
-                if edge.kind != kind::CONTINUATION {
-                    link.kind = edge.kind;
+                // A path through auxiliary nodes is one dependency, of the kind of its first edge.
+                let dependency = cycle.last_mut().expect("a cycle begins at a transaction");
+                dependency.from = edge.from;
+                if edge.kind != EdgeKind::Continuation {
+                    dependency.kind = edge.kind;
                 }
             }
+
             state = reached.from;
             if state == start {
                 break;
             }
         }
-        links.reverse();
-        links
+        cycle.reverse();
+        cycle
     }
 }

@@ -1,7 +1,7 @@
 //! The versions of each key, and their known order.
 //!
 //! Each key starts with an initial version, and each write creates a new one. A version has at most
-//! one known direct predecessor, so the order is a forest, stored in [`Versions::predecessor`]:
+//! one known direct predecessor, so the order is a forest (see [`Versions::predecessor`]):
 //!
 //! ```text
 //!   lists      [1 2 3] was read, 4 was never observed    initial ◄─ 1 ◄─ 2 ◄─ 3 ◄─ 4
@@ -11,22 +11,13 @@
 //!
 //! An aborted write is never a predecessor.
 
+use super::log::{TransactionId, TransactionLog};
 use crate::history::Outcome;
+use crate::index::Index;
 use crate::value_table::ValueId;
 
-use super::log::TransactionLog;
-
-/// An index into [`Versions::list`].
-pub(super) type VersionId = u32;
-
-/// A placeholder for a version that is unknown or does not exist.
-pub(super) const UNKNOWN: VersionId = VersionId::MAX;
-
-/// A placeholder for a transaction, such as the writer of an initial version.
-pub(super) const NO_TRANSACTION: u32 = u32::MAX;
-
-/// The index of an appended value that is not in the key's longest read.
-pub(super) const UNOBSERVED: u32 = u32::MAX;
+/// The index of a version in [`Versions`].
+pub(super) type VersionId = Index;
 
 /// One version of a key.
 #[derive(Clone, Copy, Debug)]
@@ -34,8 +25,10 @@ pub(super) struct Version {
     pub key: ValueId,
     /// The written value, or `None` for the initial version.
     pub value: Option<ValueId>,
-    /// The transaction that wrote the version, or [`NO_TRANSACTION`].
-    pub writer: u32,
+    /// The transaction that wrote the version, or `None` for the initial version.
+    pub writer: Option<TransactionId>,
+    /// `true` if the writer definitely failed.
+    pub aborted: bool,
     /// `true` if the writer later wrote the same key again.
     pub intermediate: bool,
     /// `true` if the writer is indeterminate and no read observed the version, so it may have
@@ -43,71 +36,81 @@ pub(super) struct Version {
     pub indeterminate: bool,
 }
 
+impl Version {
+    /// Returns the value, escaped and truncated for display.
+    pub(super) fn format_value(&self, log: &TransactionLog) -> String {
+        match self.value {
+            Some(value) => log.text(value),
+            None => "null".to_owned(),
+        }
+    }
+
+    fn initial(key: ValueId) -> Version {
+        Version {
+            key,
+            value: None,
+            writer: None,
+            aborted: false,
+            intermediate: false,
+            indeterminate: false,
+        }
+    }
+}
+
+/// A read of a version by a transaction. Sorts by version.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct VersionRead {
+    pub version: VersionId,
+    pub reader: TransactionId,
+}
+
+/// The earlier steps of a step's transaction that have the same key.
+#[derive(Clone, Copy, Debug, Default)]
+struct EarlierSteps {
+    last: Option<Index>,
+    last_write: Option<Index>,
+}
+
 /// All versions of a history, and the version that each step read or wrote.
 #[derive(Debug)]
 pub(super) struct Versions {
     /// The versions, sorted by key and then by value. A key's initial version comes first.
-    pub list: Vec<Version>,
-    /// For each version, its direct predecessor that did not abort. [`UNKNOWN`] for initial
-    /// versions and for those that are not part of the order.
-    pub predecessor: Vec<VersionId>,
-    /// For each step, the version that it wrote or read. For a list, that is the last element.
-    pub by_step: Vec<VersionId>,
-    /// For each step, the previous step of its transaction with the same key.
-    pub previous_step: Vec<Option<u32>>,
-    /// For each step, its transaction's last earlier write of the same key.
-    own_writes: Vec<Option<u32>>,
-    /// For each version of a list, its index in the key's longest read, or [`UNOBSERVED`].
-    /// Empty for registers.
-    pub indices: Vec<u32>,
+    list: Vec<Version>,
+    /// For each key, the index in `list` of its first version.
+    first: Vec<u32>,
+    predecessors: Vec<Option<VersionId>>,
+    /// For each version of a list, its index in the key's longest read.
+    list_indices: Vec<Option<Index>>,
+    /// For each step, the version that it wrote or read, if that is known. For a list, that is the
+    /// last element.
+    pub by_step: Vec<Option<VersionId>>,
+    earlier_steps: Vec<EarlierSteps>,
     /// The keys to which some value was written twice, sorted. Their reads do not identify a
     /// writer.
     pub ambiguous: Vec<ValueId>,
-    /// For each key, the index in `list` of its first version.
-    first: Vec<VersionId>,
+}
+
+impl std::ops::Index<VersionId> for Versions {
+    type Output = Version;
+
+    fn index(&self, id: VersionId) -> &Version {
+        &self.list[id.get()]
+    }
+}
+
+impl std::ops::IndexMut<VersionId> for Versions {
+    fn index_mut(&mut self, id: VersionId) -> &mut Version {
+        &mut self.list[id.get()]
+    }
 }
 
 impl Versions {
     /// Collects the versions that `log` writes, without ordering them or resolving reads.
-    pub(crate) fn from_writes(log: &TransactionLog) -> Versions {
-        let mut list: Vec<Version> = Vec::new();
-        let mut has_initial = vec![false; log.interned.len()];
-        let mut last = vec![(NO_TRANSACTION, 0); log.interned.len()];
-        let mut previous_step = vec![None; log.steps.len()];
-        let mut own_writes = vec![None; log.steps.len()];
-        for (writer, _) in (0..).zip(&log.transactions) {
-            for step in log.steps_of(writer as usize) {
-                let key = log.steps[step].key;
-                if !std::mem::replace(&mut has_initial[key as usize], true) {
-                    list.push(Version {
-                        key,
-                        value: None,
-                        writer: NO_TRANSACTION,
-                        intermediate: false,
-                        indeterminate: false,
-                    });
-                }
-                let previous = std::mem::replace(&mut last[key as usize], (writer, step as u32));
-                previous_step[step] = (previous.0 == writer).then_some(previous.1);
-                own_writes[step] = previous_step[step].and_then(|earlier| {
-                    match log.steps[earlier as usize].is_write {
-                        true => Some(earlier),
-                        false => own_writes[earlier as usize],
-                    }
-                });
-                if log.steps[step].is_write {
-                    list.push(Version {
-                        key,
-                        value: Some(log.values(step)[0]),
-                        writer,
-                        intermediate: false,
-                        indeterminate: false,
-                    });
-                }
-            }
-        }
+    pub(super) fn from_writes(log: &TransactionLog) -> Versions {
+        let mut list = collect_versions(log);
         list.sort_by_key(|version| (version.key, version.value));
-        let ambiguous = dedup_retries(log, &mut list);
+        let ambiguous = dedup_retries(&mut list);
+
         let mut first = vec![0; log.interned.len() + 1];
         for version in &list {
             first[version.key as usize + 1] += 1;
@@ -115,15 +118,15 @@ impl Versions {
         for key in 1..first.len() {
             first[key] += first[key - 1];
         }
+
         let mut versions = Versions {
-            predecessor: vec![UNKNOWN; list.len()],
-            by_step: vec![UNKNOWN; log.steps.len()],
-            list,
-            previous_step,
-            own_writes,
-            indices: Vec::new(),
-            ambiguous,
             first,
+            predecessors: vec![None; list.len()],
+            list_indices: vec![None; list.len()],
+            list,
+            by_step: vec![None; log.steps.len()],
+            earlier_steps: link_steps(log),
+            ambiguous,
         };
         versions.match_writes(log);
         versions
@@ -131,106 +134,193 @@ impl Versions {
 
     /// Resolves each write to its version, and marks the intermediate versions.
     fn match_writes(&mut self, log: &TransactionLog) {
-        for writer in 0..log.transactions.len() {
-            for step in log
-                .steps_of(writer)
-                .filter(|&step| log.steps[step].is_write)
-            {
+        for writer in log.ids() {
+            for step in log.writes_of(writer) {
+                // The version belongs to another transaction if that one retried a failed write.
                 let version = self.find(log.steps[step].key, log.values(step)[0]);
-                let is_own = |&id: &VersionId| self.list[id as usize].writer as usize == writer;
-                self.by_step[step] = version.filter(is_own).unwrap_or(UNKNOWN);
-                if let Some(replaced) = self.own_write_before(step)
-                    && self.by_step[replaced] != UNKNOWN
+                self.by_step[step] =
+                    version.filter(|&version| self[version].writer == Some(writer));
+
+                if let Some(own_write) = self.own_write_before(step)
+                    && let Some(replaced) = self.by_step[own_write]
                 {
-                    self.list[self.by_step[replaced] as usize].intermediate = true;
+                    self[replaced].intermediate = true;
                 }
             }
         }
     }
 
-    /// Returns the last write of the same key that precedes `step` in its transaction.
-    pub(crate) fn own_write_before(&self, step: usize) -> Option<usize> {
-        self.own_writes[step].map(|step| step as usize)
+    pub(super) fn len(&self) -> usize {
+        self.list.len()
     }
 
-    /// Returns the earlier steps of a step's transaction that have the same key, latest first.
-    pub(crate) fn steps_before(&self, step: usize) -> impl Iterator<Item = usize> {
-        let earlier = |&step: &usize| self.previous_step[step].map(|step| step as usize);
-        std::iter::successors(earlier(&step), earlier)
-    }
-
-    /// Returns the transaction that wrote a version, or [`NO_TRANSACTION`].
-    pub(super) fn writer(&self, version: VersionId) -> u32 {
-        self.list[version as usize].writer
-    }
-
-    /// Returns the index of an appended value in its list, if a read observed it.
-    pub(super) fn index(&self, version: VersionId) -> Option<u32> {
-        (self.indices.get(version as usize).copied()).filter(|&index| index != UNOBSERVED)
+    /// Returns the ids of all versions.
+    pub(super) fn ids(&self) -> impl Iterator<Item = VersionId> + use<> {
+        (0..self.list.len()).map(VersionId::new)
     }
 
     /// Returns the initial version of `key`.
     pub(super) fn initial(&self, key: ValueId) -> VersionId {
-        self.first[key as usize]
+        VersionId::new(self.first[key as usize] as usize)
     }
 
-    /// Returns all versions of `key`, starting with the initial version.
-    pub(crate) fn for_key(&self, key: ValueId) -> std::ops::Range<VersionId> {
-        self.first[key as usize]..self.first[key as usize + 1]
+    /// Returns the versions of `key` that some transaction wrote.
+    pub(super) fn written_to(&self, key: ValueId) -> impl Iterator<Item = VersionId> + use<> {
+        self.range(key).skip(1).map(VersionId::new)
+    }
+
+    /// Returns `true` if some step has `id` as its key.
+    pub(super) fn is_key(&self, id: ValueId) -> bool {
+        !self.range(id).is_empty()
+    }
+
+    fn range(&self, key: ValueId) -> std::ops::Range<usize> {
+        self.first[key as usize] as usize..self.first[key as usize + 1] as usize
     }
 
     /// Returns the version that a write of `value` to `key` created.
     pub(super) fn find(&self, key: ValueId, value: ValueId) -> Option<VersionId> {
-        let range = self.for_key(key);
-        let versions = &self.list[range.start as usize..range.end as usize];
-        let found = versions.binary_search_by_key(&Some(value), |version| version.value);
-        found.ok().map(|index| range.start + index as VersionId)
+        let range = self.range(key);
+        let found =
+            self.list[range.clone()].binary_search_by_key(&Some(value), |version| version.value);
+        found.ok().map(|index| VersionId::new(range.start + index))
+    }
+
+    /// Returns the writer of a version that is not an initial version.
+    pub(super) fn expect_writer(&self, version: VersionId) -> TransactionId {
+        self[version]
+            .writer
+            .expect("the version was written by a transaction")
+    }
+
+    /// Returns the direct predecessor of a version that did not abort. Returns `None` for an initial
+    /// version, and for one that is not part of the order.
+    pub(super) fn predecessor(&self, version: VersionId) -> Option<VersionId> {
+        self.predecessors[version.get()]
+    }
+
+    pub(super) fn set_predecessor(&mut self, version: VersionId, predecessor: VersionId) {
+        self.predecessors[version.get()] = Some(predecessor);
+    }
+
+    /// Returns the index of an appended value in the longest read of its list, if it is there.
+    pub(super) fn list_index(&self, version: VersionId) -> Option<usize> {
+        self.list_indices[version.get()].map(Index::get)
+    }
+
+    pub(super) fn set_list_index(&mut self, version: VersionId, index: usize) {
+        self.list_indices[version.get()] = Some(Index::new(index));
+    }
+
+    /// Returns the appended values that are in the longest read of their list.
+    pub(super) fn listed(&self) -> impl Iterator<Item = VersionId> {
+        self.ids()
+            .filter(|&version| self.list_index(version).is_some())
     }
 
     /// Returns the version that a read of `version` counts as in the version order: `version`
-    /// itself, or its predecessor if the writer aborted. Returns [`UNKNOWN`] if it is not ordered.
-    pub(super) fn effective(&self, log: &TransactionLog, version: VersionId) -> VersionId {
-        let known = version != UNKNOWN && self.list[version as usize].writer != NO_TRANSACTION;
-        match known.then(|| self.predecessor[version as usize]) {
-            Some(UNKNOWN) => UNKNOWN,
-            Some(predecessor) if self.is_aborted(log, version) => predecessor,
-            _ => version,
+    /// itself, or its predecessor if the writer aborted. Returns `None` if it is not ordered.
+    pub(super) fn effective(&self, version: VersionId) -> Option<VersionId> {
+        if self[version].writer.is_none() {
+            return Some(version);
         }
+        let predecessor = self.predecessor(version)?;
+        Some(if self[version].aborted {
+            predecessor
+        } else {
+            version
+        })
     }
 
     /// Returns `true` if some value was written to `key` twice.
-    pub(crate) fn is_ambiguous(&self, key: ValueId) -> bool {
+    pub(super) fn is_ambiguous(&self, key: ValueId) -> bool {
         !self.ambiguous.is_empty() && self.ambiguous.binary_search(&key).is_ok()
     }
 
-    /// Returns `true` if the writer of `version` definitely failed.
-    pub(crate) fn is_aborted(&self, log: &TransactionLog, version: VersionId) -> bool {
-        let writer = self.list[version as usize].writer;
-        writer != NO_TRANSACTION && log.transactions[writer as usize].outcome == Outcome::Fail
+    /// Returns the last step with the same key that precedes `step` in its transaction.
+    pub(super) fn step_before(&self, step: usize) -> Option<usize> {
+        self.earlier_steps[step].last.map(Index::get)
     }
+
+    /// Returns the earlier steps of a step's transaction that have the same key, latest first.
+    pub(super) fn steps_before(&self, step: usize) -> impl Iterator<Item = usize> {
+        std::iter::successors(self.step_before(step), |&step| self.step_before(step))
+    }
+
+    /// Returns the last write of the same key that precedes `step` in its transaction.
+    pub(super) fn own_write_before(&self, step: usize) -> Option<usize> {
+        self.earlier_steps[step].last_write.map(Index::get)
+    }
+}
+
+/// Returns the initial version of each key, and a version for each write.
+fn collect_versions(log: &TransactionLog) -> Vec<Version> {
+    let mut list = Vec::new();
+    let mut has_initial = vec![false; log.interned.len()];
+    for writer in log.ids() {
+        for step in log.steps_of(writer) {
+            let key = log.steps[step].key;
+            if !has_initial[key as usize] {
+                has_initial[key as usize] = true;
+                list.push(Version::initial(key));
+            }
+
+            if log.steps[step].is_write {
+                list.push(Version {
+                    value: Some(log.values(step)[0]),
+                    writer: Some(writer),
+                    aborted: log.transaction(writer).outcome == Outcome::Fail,
+                    ..Version::initial(key)
+                });
+            }
+        }
+    }
+    list
+}
+
+/// Links each step to the earlier steps of its transaction that have the same key.
+fn link_steps(log: &TransactionLog) -> Vec<EarlierSteps> {
+    let mut links = vec![EarlierSteps::default(); log.steps.len()];
+    // For each key, its last step so far, in any transaction.
+    let mut last_steps: Vec<Option<Index>> = vec![None; log.interned.len()];
+
+    for transaction in log.ids() {
+        let steps = log.steps_of(transaction);
+        for step in steps.clone() {
+            let last = last_steps[log.steps[step].key as usize].replace(Index::new(step));
+            if let Some(previous) = last.map(Index::get)
+                && steps.contains(&previous)
+            {
+                let last_write = if log.steps[previous].is_write {
+                    last
+                } else {
+                    links[previous].last_write
+                };
+                links[step] = EarlierSteps { last, last_write };
+            }
+        }
+    }
+    links
 }
 
 /// Keeps one version per key and value, dropping failed attempts that were retried.
 ///
 /// Returns the keys to which a value may have been written more than once. These keys keep only
 /// their initial version.
-fn dedup_retries(log: &TransactionLog, list: &mut Vec<Version>) -> Vec<ValueId> {
-    let failed = |version: &Version| {
-        version.writer != NO_TRANSACTION
-            && log.transactions[version.writer as usize].outcome == Outcome::Fail
-    };
+fn dedup_retries(list: &mut Vec<Version>) -> Vec<ValueId> {
     let mut ambiguous = Vec::new();
     list.dedup_by(|next, kept| {
-        if (next.key, next.value) != (kept.key, kept.value) {
+        if next.key != kept.key || next.value != kept.value {
             return false;
         }
-        if failed(kept) {
+        if kept.aborted {
             *kept = *next;
-        } else if !failed(next) {
+        } else if !next.aborted {
             ambiguous.push(next.key);
         }
         true
     });
+
     ambiguous.dedup();
     if !ambiguous.is_empty() {
         list.retain(|version| {

@@ -1,51 +1,55 @@
 //! Anomalies that do not depend on the order of transactions: aborted reads (G1a), intermediate
 //! reads (G1b) and lost updates.
 
-use crate::history::Outcome;
+use swelkie_protocol::text::list;
 
 use super::evidence::{Anomalies, Evidence};
 use super::log::TransactionLog;
-use super::versions::{NO_TRANSACTION, UNKNOWN, VersionId, Versions};
+use super::versions::{VersionId, VersionRead, Versions};
+use crate::history::Outcome;
+use crate::kinds::AnomalyKind;
+use crate::verdict::MAX_EXAMPLES;
+
+/// The maximum number of transactions that the text of a lost update names.
+const MAX_NAMED_UPDATERS: usize = 4;
 
 /// Reports the intermediate reads and lost updates of committed transactions.
 pub(super) fn check(log: &TransactionLog, versions: &Versions, anomalies: &mut Anomalies) {
-    // Pairs of a version and a transaction that read it and then wrote the same key.
-    let mut updates: Vec<(VersionId, u32)> = Vec::new();
-    for (reader, transaction) in (0..).zip(&log.transactions) {
-        if transaction.outcome != Outcome::Ok {
+    // The reads whose transaction went on to write the same key.
+    let mut updates = Vec::new();
+    for reader in log.ids() {
+        if log.transaction(reader).outcome != Outcome::Ok {
             continue;
         }
-        for step in log.steps_of(reader as usize) {
-            let version = match (log.steps[step].is_write, versions.previous_step[step]) {
-                (false, _) => versions.by_step[step],
-                (true, Some(read)) if !log.steps[read as usize].is_write => {
-                    updates.push((versions.by_step[read as usize], reader));
-                    continue;
+
+        for step in log.steps_of(reader) {
+            if log.steps[step].is_write {
+                if let Some(previous) = versions.step_before(step)
+                    && !log.steps[previous].is_write
+                    && let Some(version) = versions.by_step[previous]
+                {
+                    updates.push(VersionRead { version, reader });
                 }
-                (true, _) => continue,
-            };
-            if version == UNKNOWN {
-                continue;
-            }
-            let observed = versions.list[version as usize];
-            if observed.intermediate && observed.writer != reader {
-                anomalies.add("G1b", || intermediate_read(log, versions, step, version));
+            } else if let Some(version) = versions.by_step[step]
+                && versions[version].intermediate
+                && versions[version].writer != Some(reader)
+            {
+                anomalies.add(AnomalyKind::G1b, || {
+                    intermediate_read(log, versions, step, version)
+                });
             }
         }
     }
-    updates.retain(|&(version, _)| version != UNKNOWN);
+
     updates.sort_unstable();
     updates.dedup();
-    for group in updates.chunk_by(|a, b| a.0 == b.0) {
+    for group in updates.chunk_by(|a, b| a.version == b.version) {
         if group.len() > 1 {
-            anomalies.add("lost-update", || lost_update(log, versions, group));
+            anomalies.add(AnomalyKind::LostUpdate, || {
+                lost_update(log, versions, group)
+            });
         }
     }
-}
-
-fn format_value(log: &TransactionLog, versions: &Versions, version: VersionId) -> String {
-    let value = versions.list[version as usize].value;
-    value.map_or_else(|| "null".to_owned(), |value| log.text(value))
 }
 
 /// Describes a read of a version whose writer aborted (G1a).
@@ -56,20 +60,15 @@ pub(super) fn aborted_read(
     version: VersionId,
 ) -> Evidence {
     let reader = log.transaction_of(step);
-    let writer = versions.list[version as usize].writer;
-    let key = log.steps[step].key;
-    Evidence {
-        text: format!(
-            "{} read key {} and observed {}, written by {}, which aborted",
-            log.name(reader),
-            log.text(key),
-            format_value(log, versions, version),
-            log.name(writer)
-        ),
-        key: Some(key),
-        transactions: vec![writer, reader],
-        cases: Vec::new(),
-    }
+    let writer = versions.expect_writer(version);
+    let text = format!(
+        "{} read key {} and observed {}, written by {}, which aborted",
+        log.name(reader),
+        log.format_key(step),
+        versions[version].format_value(log),
+        log.name(writer)
+    );
+    Evidence::new(text, log.steps[step].key, vec![writer, reader])
 }
 
 fn intermediate_read(
@@ -79,45 +78,44 @@ fn intermediate_read(
     version: VersionId,
 ) -> Evidence {
     let reader = log.transaction_of(step);
-    let writer = versions.list[version as usize].writer;
-    let key = log.steps[step].key;
-    Evidence {
-        text: format!(
-            "{} read key {} and observed {}'s intermediate write of {}, which was not its final write of that key",
-            log.name(reader),
-            log.text(key),
-            log.name(writer),
-            format_value(log, versions, version)
-        ),
-        key: Some(key),
-        transactions: vec![writer, reader],
-        cases: Vec::new(),
-    }
+    let writer = versions.expect_writer(version);
+    let text = format!(
+        "{} read key {} and observed {}'s intermediate write of {}, which was not its final \
+         write of that key",
+        log.name(reader),
+        log.format_key(step),
+        log.name(writer),
+        versions[version].format_value(log)
+    );
+    Evidence::new(text, log.steps[step].key, vec![writer, reader])
 }
 
-fn lost_update(log: &TransactionLog, versions: &Versions, group: &[(VersionId, u32)]) -> Evidence {
-    let version = group[0].0;
-    let (key, writer) = (
-        versions.list[version as usize].key,
-        versions.list[version as usize].writer,
-    );
-    let names: Vec<String> = group.iter().map(|&(_, reader)| log.name(reader)).collect();
-    let source = match writer {
-        NO_TRANSACTION => "the initial value".to_owned(),
-        writer => format!(
+/// Describes several `updates` that are based on the same version.
+fn lost_update(log: &TransactionLog, versions: &Versions, updates: &[VersionRead]) -> Evidence {
+    let version = &versions[updates[0].version];
+    let source = match version.writer {
+        Some(writer) => format!(
             "the value {} (written by {})",
-            format_value(log, versions, version),
+            version.format_value(log),
             log.name(writer)
         ),
+        None => "the initial value".to_owned(),
     };
-    Evidence {
-        text: format!(
-            "{} each read {source} of key {} and then wrote that key: all but one of them missed another's update",
-            swelkie_protocol::text::list(&names, 4),
-            log.text(key),
-        ),
-        key: Some(key),
-        transactions: group.iter().map(|&(_, reader)| reader).take(8).collect(),
-        cases: Vec::new(),
-    }
+
+    let names: Vec<String> = updates
+        .iter()
+        .map(|update| log.name(update.reader))
+        .collect();
+    let text = format!(
+        "{} each read {source} of key {} and then wrote that key: all but one of them missed \
+         another's update",
+        list(&names, MAX_NAMED_UPDATERS),
+        log.text(version.key),
+    );
+
+    let cited = updates
+        .iter()
+        .take(MAX_EXAMPLES)
+        .map(|update| update.reader);
+    Evidence::new(text, version.key, cited.collect())
 }

@@ -22,43 +22,56 @@
 //! the order that the zones give, or into a local variation of it, which may use an otherwise
 //! unneeded indeterminate write. The remaining cases require a full search.
 
+mod linearization;
 mod rejections;
 mod sessions;
 
-pub(crate) use sessions::is_sequentially_consistent;
+pub(super) use sessions::is_sequentially_consistent;
 
-use super::models::{Access, Value};
-use super::{Call, Position};
+use super::register::{Access, Call, INITIAL, Position, Value};
+use crate::index::Index;
 
 /// The result of comparing the zones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ZoneResult {
+pub(super) enum ZoneResult {
     /// The history is linearizable.
     Linearizable,
     /// The history is not linearizable.
     NotLinearizable,
-    /// The history is linearizable without its rejected cas. Checking those requires a search.
+    /// Only a search can tell. If the values are unique, the history is linearizable without its
+    /// rejected cas.
     Inconclusive,
 }
 
-/// The initial value of a register.
-pub(crate) const INITIAL: Value = 0;
-
-const NONE: u32 = u32::MAX;
+/// The calls rule out every order.
+struct Conflict;
 
 /// The operations on one value.
 #[derive(Clone, Copy)]
 struct ValueFacts {
-    /// The index of the call that wrote the value, or [`NONE`].
-    writer: u32,
+    /// The index of the call that wrote the value.
+    writer: Option<Index>,
     /// `true` if a completed operation depends on the value having been written.
     needed: bool,
-    /// The value's successor and predecessor in its chain, or [`NONE`].
-    next: Value,
-    previous: Value,
-    /// The earliest completion and the latest invocation among the reads of the value.
+    /// The value's successor in its chain.
+    next: Option<Value>,
+    /// `true` unless the value replaces another one in its chain.
+    is_head: bool,
+    /// The earliest completion among the reads of the value.
     first_end: Position,
+    /// The latest invocation among the reads of the value.
     last_begin: Position,
+}
+
+impl ValueFacts {
+    const UNWRITTEN: ValueFacts = ValueFacts {
+        writer: None,
+        needed: false,
+        next: None,
+        is_head: true,
+        first_end: Position::MAX,
+        last_begin: 0,
+    };
 }
 
 /// The zone of a value or chain. If the zone is forward, the register holds the value at least from
@@ -70,61 +83,57 @@ struct Zone {
 }
 
 impl Zone {
+    /// The zone of a value that the register need not have held.
+    const EMPTY: Zone = Zone {
+        from: Position::MAX,
+        to: 0,
+    };
+
     fn is_forward(self) -> bool {
         self.from < self.to
     }
 }
 
 /// The history of one register with unique values, grouped into chains.
-pub(crate) struct Chains<'a> {
-    calls: &'a [Call<Access>],
+pub(super) struct Chains<'a> {
+    calls: &'a [Call],
     values: Vec<ValueFacts>,
     /// The zone of each value.
     zones: Vec<Zone>,
     /// The forward zones of the chains, sorted by start.
     forward: Vec<Zone>,
-    /// The intervals in which the zones of different chains conflict.
-    conflicts: Vec<Zone>,
 }
 
 impl<'a> Chains<'a> {
     /// Indexes `calls`. Returns `None` if some value was, or may have been, written more than once.
     ///
     /// `calls` must be in invocation order, with positions starting at 1. All values must be less
-    /// than `values`, and the register starts with [`INITIAL`].
+    /// than `value_count`, and the register starts with [`INITIAL`].
     #[must_use]
-    pub(crate) fn new(calls: &'a [Call<Access>], values: usize) -> Option<Chains<'a>> {
-        let unwritten = ValueFacts {
-            writer: NONE,
-            needed: false,
-            next: NONE,
-            previous: NONE,
-            first_end: Position::MAX,
-            last_begin: 0,
-        };
-        let mut facts = vec![unwritten; values.max(1)];
-        for (index, call) in (0..).zip(calls) {
-            if let Access::Write(value) | Access::Cas(_, value) = call.operation {
-                let writer = &mut facts[value as usize].writer;
-                if value == INITIAL || *writer != NONE {
+    pub(super) fn new(calls: &'a [Call], value_count: usize) -> Option<Chains<'a>> {
+        let mut values = vec![ValueFacts::UNWRITTEN; value_count.max(1)];
+        for (index, call) in calls.iter().enumerate() {
+            if let Some(value) = call.operation.written() {
+                let writer = &mut values[value as usize].writer;
+                if value == INITIAL || writer.is_some() {
                     return None;
                 }
-                *writer = index;
+                *writer = Some(Index::new(index));
             }
         }
+
         Some(Chains {
             calls,
-            values: facts,
+            values,
             zones: Vec::new(),
             forward: Vec::new(),
-            conflicts: Vec::new(),
         })
     }
 
     /// Checks the history. The local searches around rejected cas subtract their steps from
     /// `budget`.
     #[must_use]
-    pub(crate) fn check(mut self, budget: &mut u64) -> ZoneResult {
+    pub(super) fn check(mut self, budget: &mut u64) -> ZoneResult {
         if self.has_conflict() {
             ZoneResult::NotLinearizable
         } else if self.rejections_fit(budget) {
@@ -136,178 +145,195 @@ impl<'a> Chains<'a> {
 
     /// Returns the end of a short prefix that is not linearizable, by bisection. The result for
     /// `calls` must be [`ZoneResult::NotLinearizable`].
-    pub(super) fn locate_conflict(calls: &[Call<Access>], values: usize) -> Position {
+    pub(super) fn locate_conflict(calls: &[Call], value_count: usize) -> Position {
         let mut ends: Vec<Position> = calls.iter().filter_map(|call| call.end).collect();
         ends.sort_unstable();
+
         let mut prefix = Vec::new();
-        let first = ends.partition_point(|&prefix_end| {
+        let first_conflict = ends.partition_point(|&prefix_end| {
             let invoked = calls.iter().take_while(|call| call.begin < prefix_end);
             prefix.clear();
-            prefix.extend(invoked.map(|call| Call {
-                end: call.end.filter(|&end| end <= prefix_end),
-                ..*call
-            }));
-            let mut chains = Chains::new(&prefix, values).expect("values are unique");
+            prefix.extend(invoked.map(|call| call.truncated(prefix_end)));
+
+            let mut chains = Chains::new(&prefix, value_count).expect("values are unique");
             !chains.has_conflict()
         });
-        ends[first]
+        ends[first_conflict]
     }
 
     /// Computes the zones, and returns `true` if they rule out every order.
     fn has_conflict(&mut self) -> bool {
-        self.link_chains()
-            .and_then(|()| self.compare_zones())
-            .is_none()
+        self.link_chains().is_err()
+            || self.compare_zones().is_err()
             || self.has_impossible_rejection()
     }
 
-    /// Marks the needed values and links them into chains. Returns `None` if a needed value was
-    /// never written, or if two cas replaced the same value.
-    fn link_chains(&mut self) -> Option<()> {
-        let mut possible = Some(());
-        for call in self.calls.iter().filter(|call| call.end.is_some()) {
-            if let Access::Read(value) | Access::Cas(value, _) = call.operation {
-                possible = possible.and(self.mark_needed(value));
+    /// Marks the needed values and links them into chains. Fails if a needed value was never
+    /// written, or if two cas replaced the same value.
+    fn link_chains(&mut self) -> Result<(), Conflict> {
+        for call in self.calls {
+            if call.end.is_some()
+                && let Some(value) = call.operation.expected()
+            {
+                self.mark_needed(value)?;
             }
         }
-        for index in 0..self.calls.len() {
-            let call = &self.calls[index];
-            match call.operation {
-                Access::Read(value) if call.end.is_some() => {
+
+        for call in self.calls {
+            match (call.operation, call.end) {
+                (Access::Read(value), Some(end)) => {
                     let facts = &mut self.values[value as usize];
-                    facts.first_end = facts.first_end.min(call.end.unwrap_or(Position::MAX));
+                    facts.first_end = facts.first_end.min(end);
                     facts.last_begin = facts.last_begin.max(call.begin);
                 }
-                Access::Cas(from, to) if self.took_effect(call) => {
-                    if self.values[from as usize].next != NONE {
-                        possible = None;
+                (Access::Cas(from, to), _) if self.took_effect(call) => {
+                    if self.values[from as usize].next.is_some() {
+                        return Err(Conflict);
                     }
-                    self.values[from as usize].next = to;
-                    self.values[to as usize].previous = from;
+                    self.values[from as usize].next = Some(to);
+                    self.values[to as usize].is_head = false;
                 }
                 _ => {}
             }
         }
-        possible
+        Ok(())
     }
 
-    /// Marks `value` as needed, along with the values that precede it in its chain. Returns `None`
-    /// if one of them was never written.
-    fn mark_needed(&mut self, mut value: Value) -> Option<()> {
-        while !std::mem::replace(&mut self.values[value as usize].needed, true) && value != INITIAL
-        {
-            let writer = self.values[value as usize].writer;
-            let call = self.calls.get(writer as usize)?;
-            let Access::Cas(from, _) = call.operation else {
-                break;
-            };
-            value = from;
+    /// Marks `value` as needed, along with the values that precede it in its chain. Fails if one of
+    /// them was never written.
+    fn mark_needed(&mut self, mut value: Value) -> Result<(), Conflict> {
+        while value != INITIAL && !self.values[value as usize].needed {
+            self.values[value as usize].needed = true;
+            match self.writer(value).ok_or(Conflict)?.operation {
+                Access::Cas(from, _) => value = from,
+                _ => break,
+            }
         }
-        Some(())
+        Ok(())
+    }
+
+    fn writer(&self, value: Value) -> Option<&'a Call> {
+        let index = self.values[value as usize].writer?;
+        Some(&self.calls[index.get()])
     }
 
     /// Returns `true` if `call` must have taken effect: it completed, or its value is needed.
-    fn took_effect(&self, call: &Call<Access>) -> bool {
-        match call.operation {
-            Access::Write(value) | Access::Cas(_, value) => {
-                call.end.is_some() || self.values[value as usize].needed
-            }
-            Access::Read(_) | Access::FailedCas(_) => call.end.is_some(),
+    fn took_effect(&self, call: &Call) -> bool {
+        call.end.is_some()
+            || call
+                .operation
+                .written()
+                .is_some_and(|value| self.values[value as usize].needed)
+    }
+
+    /// Returns `true` if the register must have held `value` at some point.
+    fn was_held(&self, value: Value) -> bool {
+        match self.writer(value) {
+            Some(writer) => self.took_effect(writer),
+            None => value == INITIAL,
         }
     }
 
-    /// Computes and compares the zones of all chains. Returns `None` if they rule out every order.
-    fn compare_zones(&mut self) -> Option<()> {
-        let empty = Zone {
-            from: Position::MAX,
-            to: 0,
-        };
-        self.zones = vec![empty; self.values.len()];
+    /// Returns the values of the chain that starts at `head`, in order.
+    fn chain(&self, head: Value) -> impl Iterator<Item = Value> {
+        std::iter::successors(Some(head), |&value| self.values[value as usize].next)
+    }
+
+    /// Computes and compares the zones of all chains.
+    fn compare_zones(&mut self) -> Result<(), Conflict> {
+        self.zones = vec![Zone::EMPTY; self.values.len()];
         let mut backward = Vec::new();
         let mut chain = Vec::new();
-        let (mut present, mut visited) = (0, 0);
-        for head in 0..self.values.len() as Value {
-            let facts = &self.values[head as usize];
-            let is_present = match self.calls.get(facts.writer as usize) {
-                Some(writer) => self.took_effect(writer),
-                None => head == INITIAL,
-            };
-            present += usize::from(is_present);
-            if !is_present || facts.previous != NONE {
+        let mut held = 0;
+        let mut chained = 0;
+
+        for value in 0..self.values.len() as Value {
+            if !self.was_held(value) {
                 continue;
             }
+            held += 1;
+            if !self.values[value as usize].is_head {
+                continue;
+            }
+
             chain.clear();
-            let zone = self.chain_zone(head, &mut chain)?;
-            visited += chain.len();
+            chain.extend(self.chain(value));
+            chained += chain.len();
+
+            let zone = self.chain_zone(&chain)?;
             if zone.is_forward() {
                 self.forward.push(zone);
             } else {
                 backward.push(zone);
             }
         }
+
         // Values that are not reachable from the head of a chain form a cycle of cas.
-        if visited < present {
-            return None;
+        if chained < held {
+            return Err(Conflict);
         }
+
         self.forward.sort_unstable_by_key(|zone| zone.from);
-        let overlaps = self
+        let any_overlap = self
             .forward
             .windows(2)
-            .filter(|pair| pair[1].from < pair[0].to);
-        let overlaps = overlaps.map(|pair| Zone {
-            from: pair[0].from,
-            to: pair[1].to.max(pair[0].to),
-        });
-        let around = |zone: &Zone| self.forward_zone_around(zone.to, zone.from);
-        let within = backward.iter().filter_map(around);
-        self.conflicts = overlaps.chain(within).collect();
-        self.conflicts.is_empty().then_some(())
+            .any(|pair| pair[1].from < pair[0].to);
+        let any_enclosed = backward
+            .iter()
+            .any(|zone| self.forward_zone_around(zone.to, zone.from).is_some());
+        if any_overlap || any_enclosed {
+            return Err(Conflict);
+        }
+        Ok(())
     }
 
+    /// Returns the forward zone that strictly contains the interval from `begin` to `end`.
     fn forward_zone_around(&self, begin: Position, end: Position) -> Option<Zone> {
-        let next = self.forward.partition_point(|zone| zone.from < begin);
-        let last = self.forward.get(next.checked_sub(1)?).copied();
-        last.filter(|zone| end < zone.to)
+        let started = self.forward.partition_point(|zone| zone.from < begin);
+        let last_started = *self.forward[..started].last()?;
+        (end < last_started.to).then_some(last_started)
     }
 
-    /// Computes the zone of the chain that starts at `head`, and appends its values to `chain`.
-    /// Returns `None` if the order of the chain contradicts real time.
-    fn chain_zone(&mut self, head: Value, chain: &mut Vec<Value>) -> Option<Zone> {
-        let mut value = head;
+    /// Computes the zone of each value of `chain`, and returns the zone of the whole chain. Fails
+    /// if the order of the chain contradicts real time.
+    fn chain_zone(&mut self, chain: &[Value]) -> Result<Zone, Conflict> {
+        // The latest invocation of an operation so far. No later operation may complete before it.
         let mut last_begin = 0;
-        while value != NONE {
-            chain.push(value);
-            let facts = self.values[value as usize];
-            if let Some(writer) = self.calls.get(facts.writer as usize) {
-                let end = writer.end.unwrap_or(Position::MAX);
-                if end < last_begin {
-                    return None;
+        for (index, &value) in chain.iter().enumerate() {
+            // The initial value is in place from the start.
+            let mut written_by = 0;
+            if let Some(writer) = self.writer(value) {
+                written_by = writer.deadline();
+                if written_by < last_begin {
+                    return Err(Conflict);
                 }
                 last_begin = last_begin.max(writer.begin);
-                // The previous value lasts until this one is written.
-                if facts.previous != NONE {
-                    self.zones[facts.previous as usize].to = last_begin;
-                }
-                self.zones[value as usize].from = end;
-            } else {
-                self.zones[value as usize].from = 0;
             }
-            if facts.first_end < last_begin {
-                return None;
+
+            // The previous value lasts until this one is written.
+            if index > 0 {
+                self.zones[chain[index - 1] as usize].to = last_begin;
             }
-            last_begin = last_begin.max(facts.last_begin);
-            let zone = &mut self.zones[value as usize];
-            zone.from = zone.from.min(facts.first_end);
-            zone.to = last_begin;
-            value = facts.next;
+
+            let reads = self.values[value as usize];
+            if reads.first_end < last_begin {
+                return Err(Conflict);
+            }
+            last_begin = last_begin.max(reads.last_begin);
+            self.zones[value as usize] = Zone {
+                from: written_by.min(reads.first_end),
+                to: last_begin,
+            };
         }
+
+        // A value has also been written once an operation on a later value has completed.
         let mut first_end = Position::MAX;
         for &value in chain.iter().rev() {
             let zone = &mut self.zones[value as usize];
             first_end = first_end.min(zone.from);
             zone.from = first_end;
         }
-        Some(Zone {
+        Ok(Zone {
             from: first_end,
             to: last_begin,
         })

@@ -11,11 +11,13 @@
 //! starts and ends with the same values as the old one, so the rest of the history is unaffected.
 //! The local searches may use indeterminate writes that are otherwise unneeded, each at most once.
 
-use std::iter;
 use std::ops::Range;
 
-use super::{Access, Call, Chains, INITIAL, NONE, Position, Value, Zone};
-use crate::linearizable::search::{SearchResult, search_register, with_limit};
+use super::Chains;
+use super::linearization::{Gap, Linearization};
+use crate::linearizable::register::{Access, Call, Position};
+use crate::linearizable::search::{SearchResult, with_limit};
+use crate::linearizable::search_register;
 
 /// The initial and the maximum number of calls on each side of a rejection that may be reordered.
 /// Tests start with a small radius because their histories are short.
@@ -24,58 +26,45 @@ const MAX_RADIUS: u32 = 1_024;
 /// The maximum number of search steps for one segment.
 const SEGMENT_BUDGET: u64 = 1_000_000;
 
-/// A total order of the calls that took effect. A *gap* is a point between two calls, identified by
-/// the number of calls before it.
-struct Linearization<'a> {
-    chains: &'a Chains<'a>,
-    order: Vec<u32>,
-    /// For each value, the gap after the last call that writes or reads it.
-    value_end: Vec<u32>,
-    /// For each call, the gap after it. For a rejected cas, the gap that it is assigned to.
-    gaps: Vec<u32>,
-}
-
 /// A rejected cas that must lie in one of the gaps `first..=last`, but fits in none of them.
 struct Misfit {
-    rejection: u32,
-    first: u32,
-    last: u32,
+    /// The index of the call.
+    rejection: usize,
+    first: Gap,
+    last: Gap,
     radius: u32,
 }
 
 /// The calls between two gaps, which a local search may reorder.
 struct Segment {
-    from: u32,
-    to: u32,
+    from: Gap,
+    to: Gap,
     misfits: Range<usize>,
-}
-
-/// The indeterminate writes and cas that no completed operation needs.
-struct SpareWrites {
-    /// For each value, the first such cas that replaces it.
-    cas: Vec<u32>,
-    writes: Vec<u32>,
 }
 
 impl Chains<'_> {
     /// Returns `true` if a cas was rejected while the register certainly held the expected value.
     pub(super) fn has_impossible_rejection(&self) -> bool {
         self.calls.iter().any(|call| {
-            let (Access::FailedCas(value), Some(end)) = (call.operation, call.end) else {
+            let Some(value) = call.operation.excluded() else {
                 return false;
             };
             let zone = self.zones[value as usize];
-            zone.from < call.begin && end < zone.to
+            zone.from < call.begin && call.ends_before(zone.to)
         })
     }
 
     /// Returns `true` if the rejections fit into the order that the zones give, or into a local
     /// variation of it. `false` is inconclusive.
     pub(super) fn rejections_fit(&self, budget: &mut u64) -> bool {
-        let is_rejection = |call: &Call<Access>| call.operation.excluded().is_some();
-        if !self.calls.iter().any(is_rejection) {
+        if self
+            .calls
+            .iter()
+            .all(|call| call.operation.excluded().is_none())
+        {
             return true;
         }
+
         let mut linearization = Linearization::new(self);
         let mut misfits = linearization.insert_rejections();
         while misfits.iter().all(|misfit| misfit.radius <= MAX_RADIUS) {
@@ -85,167 +74,78 @@ impl Chains<'_> {
         }
         false
     }
-
-    /// Returns the values that the register held, in an order that is consistent with the zones.
-    fn values_in_order(&self) -> Vec<Value> {
-        let mut heads = Vec::new();
-        for head in 0..self.values.len() as Value {
-            let zone = self.zones[head as usize];
-            if zone.from == Position::MAX || self.values[head as usize].previous != NONE {
-                continue;
-            }
-            let last = self.chain(head).last().expect("the head");
-            let to = self.zones[last as usize].to;
-            let is_forward = Zone { to, ..zone }.is_forward();
-            // A backward chain goes as late as possible, but not inside a forward zone.
-            let enclosing = self.forward_zone_around(zone.from, zone.from);
-            let enclosing = enclosing.filter(|_| !is_forward);
-            heads.push((
-                enclosing.map_or(zone.from, |forward| forward.from),
-                is_forward,
-                head,
-            ));
-        }
-        heads.sort_unstable();
-        let heads = heads.into_iter();
-        heads.flat_map(|(_, _, head)| self.chain(head)).collect()
-    }
-
-    /// Returns the values of the chain that starts at `head`, in order.
-    fn chain(&self, head: Value) -> impl Iterator<Item = Value> {
-        iter::successors(Some(head), |&value| {
-            Some(self.values[value as usize].next).filter(|&next| next != NONE)
-        })
-    }
 }
 
-impl<'a> Linearization<'a> {
-    fn new(chains: &'a Chains<'a>) -> Linearization<'a> {
-        let effective = || {
-            let calls = (0..).zip(chains.calls);
-            let calls = calls.filter(|(_, call)| chains.took_effect(call));
-            calls.filter_map(|(index, call)| Some((index, call, call.operation.result()?)))
-        };
-        let mut value_end = vec![0; chains.values.len()];
-        for (_, _, value) in effective() {
-            value_end[value as usize] += 1;
-        }
-        let mut count = 0;
-        for value in chains.values_in_order() {
-            let value_calls = std::mem::replace(&mut value_end[value as usize], count);
-            count += value_calls;
-        }
-        let mut linearization = Linearization {
-            chains,
-            order: vec![NONE; count as usize],
-            value_end,
-            gaps: vec![NONE; chains.calls.len()],
-        };
-        // The write of a value precedes its reads, regardless of invocation order.
-        for reads in [false, true] {
-            let calls = effective();
-            let calls =
-                calls.filter(|(_, call, _)| reads == matches!(call.operation, Access::Read(_)));
-            for (index, _, value) in calls {
-                let value_end = &mut linearization.value_end[value as usize];
-                linearization.order[*value_end as usize] = index;
-                *value_end += 1;
-                linearization.gaps[index as usize] = *value_end;
-            }
-        }
-        linearization
-    }
-
-    /// Returns the value of the register at `gap`.
-    fn value(&self, gap: u32) -> Value {
-        let before = gap.checked_sub(1).map(|last| self.order[last as usize]);
-        let value = before.and_then(|call| self.chains.calls[call as usize].operation.result());
-        value.unwrap_or(INITIAL)
-    }
-
+impl Linearization<'_> {
     /// Assigns each rejected cas to the first gap in which it fits, and returns the misfits.
     fn insert_rejections(&mut self) -> Vec<Misfit> {
         let calls = self.chains.calls;
-        let ends = (0..).zip(calls);
-        let mut ends: Vec<(Position, u32)> = ends
-            .filter_map(|(index, call)| Some((call.end?, index)))
-            .collect();
-        ends.sort_unstable();
-        let mut ends = ends.into_iter().peekable();
-        // For each call, the earliest gap that precedes this call or a call invoked later.
-        let mut before = vec![self.order.len() as u32; calls.len() + 1];
-        for (index, &gap) in self.gaps.iter().enumerate().rev() {
-            let gap_before = if gap == NONE { NONE } else { gap - 1 };
-            before[index] = before[index + 1].min(gap_before);
-        }
-        let (mut first, mut misfits) = (0, Vec::new());
-        for (rejection, call) in (0..).zip(calls) {
-            let (Some(value), Some(end)) = (call.operation.excluded(), call.end) else {
+        let mut completions = completions(calls).into_iter().peekable();
+        let latest_gaps = self.latest_gaps();
+
+        let mut misfits = Vec::new();
+        // The first gap that follows every call that has completed so far.
+        let mut first = 0;
+        for (rejection, call) in calls.iter().enumerate() {
+            let (Some(excluded), Some(end)) = (call.operation.excluded(), call.end) else {
                 continue;
             };
-            while let Some((_, completed)) = ends.next_if(|&(end, _)| end < call.begin) {
-                first = first.max(self.gaps[completed as usize]);
+
+            while let Some((_, completed)) = completions.next_if(|&(end, _)| end < call.begin) {
+                let gap = self.gaps[completed as usize].expect("a completed call has a gap");
+                first = first.max(gap);
             }
-            let last = before[calls.partition_point(|other| other.begin < end)];
-            let gap = match self.value(first) == value {
-                true => self.value_end[value as usize] + 1,
-                false => first,
+            let last = latest_gaps[calls.partition_point(|other| other.begin < end)];
+
+            let first_fit = if self.value_at(first) == excluded {
+                // The gap after the write of the next value.
+                self.value_end[excluded as usize] + 1
+            } else {
+                first
             };
-            if gap <= last {
-                self.gaps[rejection as usize] = gap;
-                continue;
+            if first_fit <= last {
+                self.gaps[rejection] = Some(first_fit);
+            } else {
+                self.gaps[rejection] = Some(first);
+                misfits.push(Misfit {
+                    rejection,
+                    first,
+                    last,
+                    radius: INITIAL_RADIUS,
+                });
             }
-            self.gaps[rejection as usize] = first;
-            misfits.push(Misfit {
-                rejection,
-                first,
-                last,
-                radius: INITIAL_RADIUS,
-            });
         }
         misfits
     }
 
+    /// Returns, for each call, the last gap that precedes this call and all that are invoked later.
+    /// The result has one more entry, for the end of the history.
+    fn latest_gaps(&self) -> Vec<Gap> {
+        let mut latest = vec![self.end(); self.gaps.len() + 1];
+        for (index, gap_after) in self.gaps.iter().enumerate().rev() {
+            latest[index] = match gap_after {
+                Some(gap) => latest[index + 1].min(gap - 1),
+                None => latest[index + 1],
+            };
+        }
+        latest
+    }
+
     /// Searches for a linearization of the history segment around each [`Misfit`], and returns
     /// `true` if all searches succeed. If a search fails, widens that segment for the next attempt.
-    fn search_segments(&self, misfits: &mut [Misfit], steps: &mut u64) -> bool {
-        let mut all_succeeded = true;
-        let calls = self.chains.calls;
-        let rejections = (0..).zip(calls);
-        let rejections = rejections
-            .filter(|(_, call)| call.operation.excluded().is_some() && call.end.is_some());
-        let mut rejections: Vec<(u32, u32)> = rejections
-            .map(|(index, _)| (self.gaps[index as usize], index))
-            .collect();
-        rejections.sort_unstable();
+    fn search_segments(&self, misfits: &mut [Misfit], budget: &mut u64) -> bool {
+        let rejections = self.rejections_by_gap();
         let mut spares = SpareWrites::new(self.chains);
+
+        let mut all_succeeded = true;
         for segment in self.segments(misfits) {
             let misfits = &mut misfits[segment.misfits.clone()];
-            let taken = spares.take(calls, misfits);
-            // Rejections on the boundary of the segment keep their gaps.
-            let first =
-                rejections.partition_point(|&(gap, _)| gap <= segment.from && segment.from > 0);
-            let len = self.order.len() as u32;
-            let last =
-                rejections.partition_point(|&(gap, _)| gap < segment.to || segment.to == len);
-            let rejections = rejections[first..last].iter().map(|&(_, index)| index);
-            let order = self.order[segment.from as usize..segment.to as usize]
-                .iter()
-                .copied();
-            let local_calls = order.chain(rejections).chain(taken);
-            let mut local_calls: Vec<_> = local_calls
-                .map(|index| calls[index as usize].clone())
-                .collect();
-            if segment.to < len {
-                local_calls.push(Call {
-                    operation: Access::Read(self.value(segment.to)),
-                    begin: Position::MAX - 1,
-                    end: Some(Position::MAX),
-                });
-            }
-            let initial = self.value(segment.from);
-            let result = with_limit(steps, SEGMENT_BUDGET, |steps| {
-                search_register(initial, &local_calls, steps)
+            let spare_calls = spares.take(self.chains.calls, misfits);
+            let calls = self.segment_calls(&segment, &rejections, &spare_calls);
+
+            let initial = self.value_at(segment.from);
+            let result = with_limit(budget, SEGMENT_BUDGET, |steps| {
+                search_register(initial, &calls, steps)
             });
             if result != SearchResult::Linearizable {
                 all_succeeded = false;
@@ -257,15 +157,30 @@ impl<'a> Linearization<'a> {
         all_succeeded
     }
 
+    /// Returns the gap and the index of each rejected cas, sorted.
+    fn rejections_by_gap(&self) -> Vec<(Gap, u32)> {
+        let mut rejections = Vec::new();
+        for (index, call) in (0..).zip(self.chains.calls) {
+            if call.operation.excluded().is_some()
+                && let Some(gap) = self.gaps[index as usize]
+            {
+                rejections.push((gap, index));
+            }
+        }
+        rejections.sort_unstable();
+        rejections
+    }
+
     /// Returns the segments around `misfits` in order, merging those that overlap.
     fn segments(&self, misfits: &[Misfit]) -> Vec<Segment> {
         let mut segments: Vec<Segment> = Vec::new();
         for (index, misfit) in misfits.iter().enumerate() {
             let mut segment = Segment {
                 from: misfit.first.saturating_sub(misfit.radius),
-                to: (misfit.last + misfit.radius).min(self.order.len() as u32),
+                to: self.end().min(misfit.last + misfit.radius),
                 misfits: index..index + 1,
             };
+
             while let Some(last) = segments.pop_if(|last| segment.from <= last.to) {
                 segment.from = segment.from.min(last.from);
                 segment.to = segment.to.max(last.to);
@@ -275,24 +190,75 @@ impl<'a> Linearization<'a> {
         }
         segments
     }
+
+    /// Returns the history that the local search of `segment` has to linearize.
+    fn segment_calls(
+        &self,
+        segment: &Segment,
+        rejections: &[(Gap, u32)],
+        spare_calls: &[u32],
+    ) -> Vec<Call> {
+        let is_first = segment.from == 0;
+        let is_last = segment.to == self.end();
+
+        // Rejections on a boundary with the rest of the history keep their gaps.
+        let start = rejections.partition_point(|&(gap, _)| !is_first && gap <= segment.from);
+        let end = rejections.partition_point(|&(gap, _)| is_last || gap < segment.to);
+        let inner_rejections = rejections[start..end].iter().map(|(_, index)| index);
+
+        let mut calls: Vec<Call> = self.order[segment.from as usize..segment.to as usize]
+            .iter()
+            .chain(inner_rejections)
+            .chain(spare_calls)
+            .map(|&index| self.chains.calls[index as usize])
+            .collect();
+
+        // A read after all other calls forces the new order to end with the same value.
+        if !is_last {
+            calls.push(Call {
+                operation: Access::Read(self.value_at(segment.to)),
+                begin: Position::MAX - 1,
+                end: Some(Position::MAX),
+            });
+        }
+        calls
+    }
+}
+
+/// Returns the position and the call of each completion, in order.
+fn completions(calls: &[Call]) -> Vec<(Position, u32)> {
+    let mut completions: Vec<(Position, u32)> = (0..)
+        .zip(calls)
+        .filter_map(|(index, call)| Some((call.end?, index)))
+        .collect();
+    completions.sort_unstable();
+    completions
+}
+
+/// The indeterminate writes and cas that no completed operation needs, as indices of calls.
+struct SpareWrites {
+    /// For each value, the first such cas that replaces it.
+    cas: Vec<Option<u32>>,
+    /// The writes, in invocation order.
+    writes: Vec<u32>,
 }
 
 impl SpareWrites {
     fn new(chains: &Chains) -> SpareWrites {
         let mut spares = SpareWrites {
-            cas: vec![NONE; chains.values.len()],
+            cas: vec![None; chains.values.len()],
             writes: Vec::new(),
         };
-        let unneeded = (0..)
-            .zip(chains.calls)
-            .filter(|(_, call)| !chains.took_effect(call));
-        for (index, call) in unneeded {
+        for (index, call) in (0..).zip(chains.calls) {
+            if chains.took_effect(call) {
+                continue;
+            }
             match call.operation {
-                Access::Cas(from, _) if spares.cas[from as usize] == NONE => {
-                    spares.cas[from as usize] = index;
+                Access::Cas(from, _) => {
+                    spares.cas[from as usize].get_or_insert(index);
                 }
                 Access::Write(_) => spares.writes.push(index),
-                _ => {}
+                Access::Read(_) | Access::FailedCas(_) => {}
             }
         }
         spares
@@ -300,21 +266,23 @@ impl SpareWrites {
 
     /// Removes and returns the calls that could explain `misfits`. For each misfit, these are the
     /// last write invoked before it completed, and a cas that replaces its expected value.
-    fn take(&mut self, calls: &[Call<Access>], misfits: &[Misfit]) -> Vec<u32> {
+    fn take(&mut self, calls: &[Call], misfits: &[Misfit]) -> Vec<u32> {
         let mut taken = Vec::new();
-        for rejected in misfits
-            .iter()
-            .map(|misfit| &calls[misfit.rejection as usize])
-        {
-            let is_invoked = |&write: &u32| Some(calls[write as usize].begin) < rejected.end;
-            let count = self.writes.partition_point(is_invoked);
-            taken.extend(count.checked_sub(1).map(|last| self.writes.remove(last)));
-            let cas = rejected
-                .operation
-                .excluded()
-                .map(|value| &mut self.cas[value as usize]);
-            let cas = cas.map(|cas| std::mem::replace(cas, NONE));
-            taken.extend(cas.filter(|&index| index != NONE));
+        for misfit in misfits {
+            let rejected = &calls[misfit.rejection];
+
+            let invoked = self
+                .writes
+                .partition_point(|&write| calls[write as usize].begins_before_end_of(rejected));
+            if invoked > 0 {
+                taken.push(self.writes.remove(invoked - 1));
+            }
+
+            if let Some(value) = rejected.operation.excluded()
+                && let Some(cas) = self.cas[value as usize].take()
+            {
+                taken.push(cas);
+            }
         }
         taken
     }

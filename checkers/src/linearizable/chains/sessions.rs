@@ -9,45 +9,47 @@
 //!   process 2   read b   read a        b before a: a cycle, so no order exists
 //! ```
 
+use petgraph::algo::toposort;
+use petgraph::graph::DiGraph;
 use rustc_hash::FxHashMap;
 
-use super::{Call, Chains, INITIAL, NONE, Value};
-use crate::linearizable::models::Access;
+use super::Chains;
+use crate::linearizable::register::{Call, INITIAL, Value};
 
-/// A read or write of one value.
+/// The place of a value in its chain.
 #[derive(Clone, Copy)]
-struct Step {
-    value: Value,
-    writes: bool,
+struct Location {
+    /// The first value of the chain.
+    head: Value,
+    index: usize,
 }
 
 /// Returns `true` if some valid order of `calls` agrees with the order of each process, or `None`
 /// if some value was written more than once. Rejected cas are ignored.
 ///
 /// `calls` must be in invocation order, and `processes` gives the process of each call. All values
-/// must be less than `values`.
+/// must be less than `value_count`.
 #[must_use]
-pub(crate) fn is_sequentially_consistent(
-    calls: &[Call<Access>],
+pub(in crate::linearizable) fn is_sequentially_consistent(
+    calls: &[Call],
     processes: &[u64],
-    values: usize,
+    value_count: usize,
 ) -> Option<bool> {
-    let mut chains = Chains::new(calls, values)?;
-    if chains.link_chains().is_none() {
-        return Some(false);
-    }
-    Some(chains.can_be_ordered(|constrain| chains.for_each_constraint(processes, constrain)))
+    let mut chains = Chains::new(calls, value_count)?;
+    Some(chains.link_chains().is_ok() && chains.respect_process_order(processes))
 }
 
 impl Chains<'_> {
-    /// Calls `constrain(before, after)` for each pair of consecutive steps of a process. Stops and
-    /// returns `false` as soon as `constrain` does.
-    fn for_each_constraint(
-        &self,
-        processes: &[u64],
-        constrain: &mut dyn FnMut(Step, Step) -> bool,
-    ) -> bool {
-        let mut last_steps: FxHashMap<u64, Step> = FxHashMap::default();
+    /// Returns `true` if some order of the chains agrees with the order of each process.
+    fn respect_process_order(&self, processes: &[u64]) -> bool {
+        let Some(locations) = self.locations() else {
+            return false;
+        };
+
+        // The location of the value that each process read or wrote last.
+        let mut last_seen: FxHashMap<u64, Location> = FxHashMap::default();
+        // Pairs of chains, of which the first must precede the second.
+        let mut edges: Vec<(Value, Value)> = Vec::new();
         for (call, &process) in self.calls.iter().zip(processes) {
             let Some(value) = call.operation.result() else {
                 continue;
@@ -56,81 +58,47 @@ impl Chains<'_> {
                 continue;
             }
 
-            let writes = call.operation.written().is_some();
-            let step = Step { value, writes };
-            if let Some(&before) = last_steps.get(&process)
-                && !constrain(before, step)
-            {
-                return false;
+            let location = locations[value as usize];
+            if let Some(&previous) = last_seen.get(&process) {
+                if !can_follow(previous, location, call) {
+                    return false;
+                }
+                if previous.head != location.head {
+                    edges.push((previous.head, location.head));
+                }
             }
+
             // An indeterminate write may take effect after the later calls of its process.
             if call.end.is_some() {
-                last_steps.insert(process, step);
+                last_seen.insert(process, location);
             }
         }
-        true
+        toposort(&DiGraph::<(), ()>::from_edges(edges), None).is_ok()
     }
 
-    /// Returns `true` if some order of the chains satisfies all `constraints`.
-    fn can_be_ordered(
-        &self,
-        constraints: impl FnOnce(&mut dyn FnMut(Step, Step) -> bool) -> bool,
-    ) -> bool {
-        // For each value, the head of its chain and its index in that chain.
-        let mut locations = vec![(NONE, 0); self.values.len()];
-        for head in 0..self.values.len() as Value {
-            if self.values[head as usize].previous != NONE {
-                continue;
-            }
-            let (mut value, mut index) = (head, 0);
-            while value != NONE {
-                locations[value as usize] = (head, index);
-                value = self.values[value as usize].next;
-                index += 1;
+    /// Returns the location of each value, or `None` if cas form a cycle, which has no head.
+    fn locations(&self) -> Option<Vec<Location>> {
+        let mut locations = vec![None; self.values.len()];
+        for (head, facts) in (0..).zip(&self.values) {
+            if facts.is_head {
+                for (index, value) in self.chain(head).enumerate() {
+                    locations[value as usize] = Some(Location { head, index });
+                }
             }
         }
-        // Values in a cycle of cas have no head.
-        if locations.iter().any(|&(chain, _)| chain == NONE) {
-            return false;
-        }
-        let mut edges: Vec<(Value, Value)> = Vec::new();
-        let possible = constraints(&mut |before, after| {
-            let ((chain, index), (other, other_index)) = (
-                locations[before.value as usize],
-                locations[after.value as usize],
-            );
-            if chain == other {
-                return index < other_index || (index == other_index && !after.writes);
-            }
-            edges.push((chain, other));
-            other != locations[INITIAL as usize].0
-        });
-        possible && is_acyclic(&mut edges, self.values.len())
+        locations.into_iter().collect()
     }
 }
 
-/// Returns `true` if the graph has no cycle, using Kahn's algorithm.
-fn is_acyclic(edges: &mut [(Value, Value)], nodes: usize) -> bool {
-    edges.sort_unstable();
-    let mut in_degree = vec![0_u32; nodes];
-    for &(_, after) in &*edges {
-        in_degree[after as usize] += 1;
+/// Returns `true` if `call`, which leaves the value at `location`, can take effect after a call
+/// that left the value at `previous`.
+fn can_follow(previous: Location, location: Location, call: &Call) -> bool {
+    if previous.head != location.head {
+        // The chain of the initial value precedes all others.
+        location.head != INITIAL
+    } else if call.operation.is_read_only() {
+        previous.index <= location.index
+    } else {
+        previous.index < location.index
     }
-    let is_source = |&node: &Value| in_degree[node as usize] == 0;
-    let mut ready: Vec<Value> = (0..nodes as Value).filter(is_source).collect();
-    let mut removed = 0;
-    while let Some(node) = ready.pop() {
-        removed += 1;
-        let first = edges.partition_point(|&(before, _)| before < node);
-        for &(_, after) in edges[first..]
-            .iter()
-            .take_while(|(before, _)| *before == node)
-        {
-            in_degree[after as usize] -= 1;
-            if in_degree[after as usize] == 0 {
-                ready.push(after);
-            }
-        }
-    }
-    removed == nodes
 }

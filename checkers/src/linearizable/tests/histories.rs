@@ -5,27 +5,26 @@ use std::collections::BTreeSet;
 use proptest::prelude::*;
 
 use super::searches::Workload;
-use super::{CASES, access, brute_force, calls, sequence, with_unique_values};
+use super::{
+    access, brute_force, brute_force_from, calls, config, sequence, step, with_unique_values,
+};
 use crate::counterexample::{Counterexample, Reason};
 use crate::history::{Cause, History, NodeRecord, Operation, Outcome, Phase, Value};
-use crate::linearizable::models::{Access, Register};
+use crate::linearizable::keys;
+use crate::linearizable::register::{Access, Call};
 use crate::linearizable::slots::events;
-use crate::linearizable::{Call, Model as _, keys};
+use crate::testing::scaled;
 use crate::verdict::{Anomaly, Validity};
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: CASES, ..ProptestConfig::default() })]
+    #![proptest_config(config())]
 
     #[test]
     fn register_map_matches_brute_force(
-        calls in calls((0..2_u32, access(4), any::<bool>()), 9),
+        mut accesses in calls(access(4), 9),
+        keys in proptest::collection::vec(0..2_u32, 9),
         unique in any::<bool>(),
     ) {
-        let mut accesses: Vec<Call<Access>> = calls.iter().map(|call| Call {
-            operation: call.operation.1,
-            begin: call.begin,
-            end: call.end,
-        }).collect();
         if unique {
             with_unique_values(&mut accesses);
         }
@@ -37,18 +36,18 @@ proptest! {
         }
         let mut expected = Vec::new();
         for key in 0..2 {
-            let key_calls = calls.iter().zip(&accesses).filter(|(call, _)| call.operation.0 == key);
-            let key_calls: Vec<_> = key_calls.map(|(_, access)| access.clone()).collect();
-            let rejected = |call: &Call<Access>| matches!(call.operation, Access::FailedCas(_));
-            let accepted: Vec<_> = key_calls.iter().filter(|call| !rejected(call)).cloned().collect();
-            let register = Register { initial: 0 };
-            if !brute_force(&register, &accepted) {
+            let key_calls: Vec<Call> = accesses.iter().zip(&keys)
+                .filter_map(|(&call, &call_key)| (call_key == key).then_some(call))
+                .collect();
+            let rejected = |call: &Call| matches!(call.operation, Access::FailedCas(_));
+            let accepted: Vec<_> = key_calls.iter().filter(|call| !rejected(call)).copied().collect();
+            if !brute_force(&accepted) {
                 expected.push("not-linearizable");
-            } else if !brute_force(&register, &key_calls) {
+            } else if !brute_force(&key_calls) {
                 expected.push("wrongly-rejected");
             }
         }
-        let history = history(&accesses, |index| calls[index].operation.0);
+        let history = history(&accesses, |index| keys[index]);
         let verdict = keys::check(&history);
         let found = verdict.anomalies.iter().map(|anomaly| &*anomaly.kind);
         let mut found: Vec<&str> = found.filter(|kind| !["never-succeeded", "no-operations"].contains(kind)).collect();
@@ -71,7 +70,7 @@ proptest! {
             operation.node = index % 3;
         }
         let verdict = keys::check(&history);
-        let invalid = !brute_force(&Register { initial: 0 }, &calls);
+        let invalid = !brute_force(&calls);
         prop_assert_eq!(verdict.validity == Validity::Invalid, invalid);
         if invalid {
             assert_counterexample(&calls, &verdict.anomalies[0], |index| restored >> index & 1 == 1);
@@ -84,11 +83,7 @@ proptest! {
 ///
 /// A read without its write would pass that test, so the operations must also stay a counterexample
 /// when the omitted operations that `restore` selects are put back.
-fn assert_counterexample(
-    calls: &[Call<Access>],
-    anomaly: &Anomaly,
-    restore: impl Fn(usize) -> bool,
-) {
+fn assert_counterexample(calls: &[Call], anomaly: &Anomaly, restore: impl Fn(usize) -> bool) {
     let any_initial_value = anomaly.text.contains("any initial value");
     assert!(any_initial_value || anomaly.text.contains("the initial value null"));
     let values = calls.iter().filter_map(|call| call.operation.result());
@@ -97,9 +92,9 @@ fn assert_counterexample(
     for restoring in [false, true] {
         let selected = (0..calls.len())
             .filter(|&index| anomaly.operations.contains(&index) || (restoring && restore(index)));
-        let excerpt: Vec<_> = selected.map(|index| calls[index].clone()).collect();
+        let excerpt: Vec<_> = selected.map(|index| calls[index]).collect();
         for &initial in &initial {
-            let valid = brute_force(&Register { initial }, &excerpt);
+            let valid = brute_force_from(initial, &excerpt);
             assert!(!valid, "from {initial}: {anomaly:#?} {calls:#?}");
         }
     }
@@ -107,7 +102,7 @@ fn assert_counterexample(
 
 /// Asserts that the order of an anomaly's counterexample is valid, that its operations are not
 /// linearizable, and that its reason is true.
-fn assert_timeline(calls: &[Call<Access>], anomaly: &Anomaly) {
+fn assert_timeline(calls: &[Call], anomaly: &Anomaly) {
     let Some(Counterexample::Register(timeline)) = anomaly.counterexample.as_deref() else {
         panic!("{anomaly:#?}");
     };
@@ -126,9 +121,10 @@ fn assert_timeline(calls: &[Call<Access>], anomaly: &Anomaly) {
         .chain([0])
         .collect();
     let replay = |&initial: &u32| {
-        let step =
-            |value, &index: &usize| Register { initial }.step(&value, &calls[index].operation);
-        timeline.order.iter().try_fold(initial, step)
+        timeline
+            .order
+            .iter()
+            .try_fold(initial, |value, &index| step(value, calls[index].operation))
     };
     assert!(
         initial.iter().any(|value| replay(value).is_some()),
@@ -137,10 +133,10 @@ fn assert_timeline(calls: &[Call<Access>], anomaly: &Anomaly) {
     let listed = timeline
         .operations
         .iter()
-        .map(|listed| calls[listed.origin.index].clone());
+        .map(|listed| calls[listed.origin.index]);
     let listed: Vec<_> = listed.collect();
     for &initial in &initial {
-        assert!(!brute_force(&Register { initial }, &listed), "{context}");
+        assert!(!brute_force_from(initial, &listed), "{context}");
     }
 
     let offender = timeline.offender;
@@ -168,7 +164,7 @@ fn assert_timeline(calls: &[Call<Access>], anomaly: &Anomaly) {
 }
 
 /// Returns the history of `calls`, whose keys `key` gives by index.
-fn history(calls: &[Call<Access>], key: impl Fn(usize) -> u32) -> History {
+fn history(calls: &[Call], key: impl Fn(usize) -> u32) -> History {
     let json = |value: u32| match value {
         0 => "null".to_owned(),
         value => value.to_string(),
@@ -231,7 +227,7 @@ fn hard_workloads() -> impl Iterator<Item = Workload> {
     let shapes = [(10, 30), (10, 10), (5, 5), (25, 2), (50, 0), (50, 30)];
     shapes.into_iter().flat_map(|(clients, timeouts)| {
         [Some(5), None].map(|values| Workload {
-            operations: 1_000,
+            operations: scaled(200, 1_000),
             clients,
             values,
             timeouts,

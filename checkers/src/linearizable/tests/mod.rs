@@ -7,51 +7,98 @@ mod searches;
 use proptest::prelude::*;
 
 use super::chains::{Chains, ZoneResult, is_sequentially_consistent};
-use super::models::{
-    Access, Counter, CounterOp, Mutex, MutexOp, Queue, QueueOp, Register, Set, SetOp,
-};
-use super::{Call, Model, SearchResult, search, session_guarantees};
+use super::register::{Access, Call, INITIAL, Value};
+use super::search::{SearchResult, interleave};
+use super::{breadth_first, session_guarantees};
+use crate::testing::scaled;
 
-/// The number of cases per property. The tests have also been run once with over 1,000,000.
-const CASES: u32 = 3_000;
+/// Returns the configuration of each property. The tests have also been run once with over
+/// 1,000,000 cases.
+fn config() -> ProptestConfig {
+    ProptestConfig::with_cases(scaled(200, 3_000))
+}
+
+/// Returns the value after `access`, or `None` if its result is impossible. This is the oracle's
+/// own specification of a register.
+fn step(current: Value, access: Access) -> Option<Value> {
+    match access {
+        Access::Read(value) if value == current => Some(current),
+        Access::Write(value) => Some(value),
+        Access::Cas(from, to) if from == current => Some(to),
+        Access::FailedCas(value) if value != current => Some(current),
+        _ => None,
+    }
+}
 
 /// Returns `true` if `calls` are linearizable, by trying every order.
-fn brute_force<M: Model>(model: &M, calls: &[Call<M::Operation>]) -> bool {
-    fn extend<M: Model>(
-        model: &M,
-        calls: &[Call<M::Operation>],
-        remaining: u32,
-        state: &M::State,
-    ) -> bool {
-        let open = |index: &usize| remaining >> index & 1 == 1;
-        let indices = || (0..calls.len()).filter(open);
-        if indices().all(|index| calls[index].end.is_none()) {
+fn brute_force(calls: &[Call]) -> bool {
+    brute_force_from(INITIAL, calls)
+}
+
+fn brute_force_from(initial: Value, calls: &[Call]) -> bool {
+    brute_force_order(initial, calls, |earlier, later| {
+        calls[earlier]
+            .end
+            .is_some_and(|end| end <= calls[later].begin)
+    })
+}
+
+/// Returns `true` if some valid order respects `precedes`, by trying every order. Indeterminate
+/// calls may be left out.
+fn brute_force_order(
+    initial: Value,
+    calls: &[Call],
+    precedes: impl Fn(usize, usize) -> bool,
+) -> bool {
+    // Sets of calls have one bit per call.
+    fn extend(calls: &[Call], predecessors: &[u32], remaining: u32, value: Value) -> bool {
+        let mut indices = (0..calls.len()).filter(|index| remaining >> index & 1 == 1);
+        if indices.clone().all(|index| calls[index].end.is_none()) {
             return true;
         }
-        let earliest = indices().filter_map(|index| calls[index].end).min();
-        indices().any(|index| {
-            let first = earliest.is_none_or(|end| calls[index].begin < end);
-            let next = first
-                .then(|| model.step(state, &calls[index].operation))
-                .flatten();
-            next.is_some_and(|state| extend(model, calls, remaining & !(1 << index), &state))
+
+        indices.any(|index| {
+            predecessors[index] & remaining == 0
+                && step(value, calls[index].operation).is_some_and(|next| {
+                    extend(calls, predecessors, remaining & !(1 << index), next)
+                })
         })
     }
-    extend(model, calls, (1 << calls.len()) - 1, &model.init())
+
+    let predecessors: Vec<u32> = (0..calls.len())
+        .map(|later| {
+            (0..calls.len())
+                .filter(|&earlier| precedes(earlier, later))
+                .map(|earlier| 1 << earlier)
+                .sum()
+        })
+        .collect();
+    extend(calls, &predecessors, (1 << calls.len()) - 1, initial)
+}
+
+/// Runs only the breadth-first search.
+fn search(calls: &[Call], budget: &mut u64) -> SearchResult {
+    interleave(breadth_first::start(INITIAL, calls), budget)
+}
+
+fn is_linearizable_by_search(calls: &[Call]) -> bool {
+    search(calls, &mut { u64::MAX }) == SearchResult::Linearizable
 }
 
 /// Returns the history up to `prefix_end`. Calls that are open there become indeterminate.
-fn prefix(calls: &[Call<Access>], prefix_end: u32) -> Vec<Call<Access>> {
-    let invoked = calls.iter().filter(|call| call.begin < prefix_end);
-    let truncate = |call: &Call<Access>| Call {
-        end: call.end.filter(|&end| end <= prefix_end),
-        ..*call
-    };
-    invoked.map(truncate).collect()
+fn prefix(calls: &[Call], prefix_end: u32) -> Vec<Call> {
+    calls
+        .iter()
+        .filter(|call| call.begin < prefix_end)
+        .map(|call| Call {
+            end: call.end.filter(|&end| end <= prefix_end),
+            ..*call
+        })
+        .collect()
 }
 
 /// Returns calls that do not overlap. Those marked `false` are indeterminate.
-fn sequence(accesses: &[(Access, bool)]) -> Vec<Call<Access>> {
+fn sequence(accesses: &[(Access, bool)]) -> Vec<Call> {
     let call = |(index, &(operation, completes)): (u32, &(Access, bool))| Call {
         operation,
         begin: 2 * index,
@@ -61,10 +108,10 @@ fn sequence(accesses: &[(Access, bool)]) -> Vec<Call<Access>> {
 }
 
 /// Generates up to `max_len` calls in invocation order. All events have distinct positions.
-fn calls<O: Clone + std::fmt::Debug>(
-    operation: impl Strategy<Value = O>,
+fn calls(
+    operation: impl Strategy<Value = Access>,
     max_len: usize,
-) -> impl Strategy<Value = Vec<Call<O>>> {
+) -> impl Strategy<Value = Vec<Call>> {
     let call_spec = (operation, 0..40_u32, 1..16_u32, 0..4_u8);
     proptest::collection::vec(call_spec, 0..=max_len).prop_map(|specs| {
         let mut events = Vec::new();
@@ -75,14 +122,14 @@ fn calls<O: Clone + std::fmt::Debug>(
             }
         }
         events.sort_unstable();
-        let mut calls: Vec<Call<O>> = Vec::new();
+        let mut calls: Vec<Call> = Vec::new();
         let mut call_index = vec![0; specs.len()];
         for (position, (_, index, ends)) in (1..).zip(events) {
             if ends {
                 calls[call_index[index]].end = Some(position);
             } else {
                 call_index[index] = calls.len();
-                let operation = specs[index].0.clone();
+                let operation = specs[index].0;
                 calls.push(Call {
                     operation,
                     begin: position,
@@ -92,31 +139,6 @@ fn calls<O: Clone + std::fmt::Debug>(
         }
         calls
     })
-}
-
-fn assert_matches_brute_force<M: Model>(
-    model: &M,
-    calls: &[Call<M::Operation>],
-) -> Result<(), TestCaseError>
-where
-    M::Operation: std::fmt::Debug,
-    M::State: std::fmt::Debug,
-{
-    let result = search(model, calls, &mut u64::MAX.clone());
-    // Each partition, such as one element of a set, is checked separately.
-    let partition_of = |call: &Call<M::Operation>| model.partition(&call.operation);
-    let expected = calls.iter().map(partition_of).all(|partition| {
-        let in_partition = calls.iter().filter(|call| partition_of(call) == partition);
-        brute_force(model, &in_partition.cloned().collect::<Vec<_>>())
-    });
-    prop_assert_eq!(
-        result == SearchResult::Linearizable,
-        expected,
-        "{:?} of {:#?}",
-        result,
-        calls
-    );
-    Ok(())
 }
 
 fn access(values: u32) -> impl Strategy<Value = Access> {
@@ -131,7 +153,7 @@ fn access(values: u32) -> impl Strategy<Value = Access> {
 
 /// Gives every write a unique value, and maps the expected values into the same range. Returns the
 /// number of values.
-fn with_unique_values(calls: &mut [Call<Access>]) -> usize {
+fn with_unique_values(calls: &mut [Call]) -> usize {
     let mut last = 0;
     for call in calls.iter_mut() {
         if let Access::Write(value) | Access::Cas(_, value) = &mut call.operation {
@@ -151,15 +173,15 @@ fn with_unique_values(calls: &mut [Call<Access>]) -> usize {
 
 /// Asserts that the result of [`Chains`] agrees with `oracle`. `calls` must have unique values.
 fn assert_chains_match(
-    calls: &[Call<Access>],
+    calls: &[Call],
     values: usize,
-    oracle: &dyn Fn(&[Call<Access>]) -> bool,
+    oracle: &dyn Fn(&[Call]) -> bool,
 ) -> Result<(), TestCaseError> {
     let Some(chains) = Chains::new(calls, values) else {
         // A cas whose new value equals its expected value.
         return Ok(());
     };
-    let rejected = |call: &Call<Access>| matches!(call.operation, Access::FailedCas(_));
+    let rejected = |call: &Call| matches!(call.operation, Access::FailedCas(_));
     let mut base = calls.to_vec();
     base.retain(|call| !rejected(call));
     match chains.check(&mut { u64::MAX }) {
@@ -184,8 +206,8 @@ fn assert_chains_match(
 /// Each step is a client and a random number below 64. It invokes, applies or completes that
 /// client's operation. Some replies are lost. Numbers above 61 make the register wrongly reject a
 /// cas.
-fn simulate_register(steps: &[(usize, u32)]) -> (Vec<Call<Access>>, usize) {
-    let mut calls: Vec<Call<Access>> = Vec::new();
+fn simulate_register(steps: &[(usize, u32)]) -> (Vec<Call>, usize) {
+    let mut calls: Vec<Call> = Vec::new();
     let (mut current, mut last) = (0, 0);
     // For each client, its open call and `true` if that call has been applied.
     let mut open = [None; 4];
@@ -205,7 +227,7 @@ fn simulate_register(steps: &[(usize, u32)]) -> (Vec<Call<Access>>, usize) {
             });
             continue;
         };
-        let call: &mut Call<Access> = &mut calls[index];
+        let call: &mut Call = &mut calls[index];
         if applied {
             call.end = Some(position);
             open[client] = None;
@@ -232,11 +254,11 @@ fn simulate_register(steps: &[(usize, u32)]) -> (Vec<Call<Access>>, usize) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: CASES, ..ProptestConfig::default() })]
+    #![proptest_config(config())]
 
     #[test]
     fn register_search_matches_brute_force(calls in calls(access(3), 7)) {
-        assert_matches_brute_force(&Register { initial: 0 }, &calls)?;
+        prop_assert_eq!(is_linearizable_by_search(&calls), brute_force(&calls));
     }
 
     #[test]
@@ -244,9 +266,8 @@ proptest! {
         mut calls in calls(access(7), 7),
     ) {
         let values = with_unique_values(&mut calls);
-        let register = Register { initial: 0 };
-        assert_matches_brute_force(&register, &calls)?;
-        assert_chains_match(&calls, values, &|calls| brute_force(&register, calls))?;
+        prop_assert_eq!(is_linearizable_by_search(&calls), brute_force(&calls));
+        assert_chains_match(&calls, values, &brute_force)?;
     }
 
     #[test]
@@ -254,69 +275,8 @@ proptest! {
         steps in proptest::collection::vec((0..3_usize, 0..64_u32), 0..600),
     ) {
         let (calls, values) = simulate_register(&steps);
-        let register = Register { initial: 0 };
-        let oracle = |calls: &[_]| search(&register, calls, &mut u64::MAX.clone()) == SearchResult::Linearizable;
-        assert_chains_match(&calls, values, &oracle)?;
+        assert_chains_match(&calls, values, &is_linearizable_by_search)?;
     }
-
-    #[test]
-    fn other_models_match_brute_force(
-        set in calls(prop_oneof![
-            (0..2_u64).prop_map(SetOp::Add),
-            (0..2_u64).prop_map(SetOp::Remove),
-            (0..2_u64, any::<bool>()).prop_map(|(element, present)| SetOp::Contains(element, present)),
-        ], 6),
-        queue in calls(prop_oneof![
-            (0..3_u64).prop_map(QueueOp::Enqueue),
-            proptest::option::of(0..3_u64).prop_map(QueueOp::Dequeue),
-            Just(QueueOp::DequeueUnknown),
-        ], 6),
-        counter in calls(prop_oneof![
-            (-1..3_i64).prop_map(CounterOp::Add),
-            (0..4_i64).prop_map(CounterOp::Read),
-        ], 6),
-        mutex in calls(prop_oneof![
-            (0..2_u64).prop_map(MutexOp::Acquire),
-            (0..2_u64).prop_map(MutexOp::Release),
-        ], 6),
-    ) {
-        assert_matches_brute_force(&Set, &set)?;
-        assert_matches_brute_force(&Queue, &queue)?;
-        assert_matches_brute_force(&Counter, &counter)?;
-        assert_matches_brute_force(&Mutex, &mutex)?;
-    }
-}
-
-/// Returns `true` if some valid order respects `precedes`, by trying every order. Ignores real
-/// time.
-fn brute_force_order(calls: &[Call<Access>], precedes: impl Fn(usize, usize) -> bool) -> bool {
-    fn extend(calls: &[Call<Access>], after: &[u32], remaining: u32, state: u32) -> bool {
-        let indices = || (0..calls.len()).filter(|index| remaining >> index & 1 == 1);
-        if indices().all(|index| calls[index].end.is_none()) {
-            return true;
-        }
-        indices().any(|index| {
-            let free = after[index] & remaining == 0;
-            let operation = &calls[index].operation;
-            let next = free
-                .then(|| Register { initial: 0 }.step(&state, operation))
-                .flatten();
-            next.is_some_and(|state| extend(calls, after, remaining & !(1 << index), state))
-        })
-    }
-    let all = 0..calls.len();
-    let before = |index| {
-        all.clone()
-            .filter(|&other| precedes(other, index))
-            .map(|other| 1 << other)
-            .sum()
-    };
-    let after: Vec<u32> = all.clone().map(before).collect();
-    extend(calls, &after, (1 << calls.len()) - 1, 0)
-}
-
-proptest! {
-    #![proptest_config(ProptestConfig { cases: CASES, ..ProptestConfig::default() })]
 
     #[test]
     fn weaker_guarantees_match_brute_force(
@@ -338,14 +298,14 @@ proptest! {
         };
         if let Some(is_consistent) = is_sequentially_consistent(&calls, &processes, values) {
             let context = format!("{processes:?} {calls:#?}");
-            prop_assert_eq!(is_consistent, brute_force_order(&calls, in_session), "{}", context);
+            prop_assert_eq!(is_consistent, brute_force_order(INITIAL, &calls, in_session), "{}", context);
 
             let violations = session_guarantees::find_violations(&calls, &processes);
-            let monotonic_reads = brute_force_order(&calls, |earlier, later| {
+            let monotonic_reads = brute_force_order(INITIAL, &calls, |earlier, later| {
                 in_session(earlier, later) && reads(earlier) == reads(later)
             });
             prop_assert!(violations.monotonic_reads.is_none() || !monotonic_reads, "{}", context);
-            let read_your_writes = brute_force_order(&calls, |earlier, later| {
+            let read_your_writes = brute_force_order(INITIAL, &calls, |earlier, later| {
                 in_session(earlier, later) && !reads(earlier)
             });
             prop_assert!(violations.read_your_writes.is_none() || !read_your_writes, "{}", context);
@@ -362,7 +322,7 @@ fn rejections_fit_in_long_lossy_history() {
             .wrapping_add(1);
         (state >> 33) as u32 % bound
     };
-    let steps: Vec<_> = (0..200_000)
+    let steps: Vec<_> = (0..scaled(20_000, 200_000))
         .map(|_| (random_below(4) as usize, random_below(60)))
         .collect();
     let (calls, values) = simulate_register(&steps);
@@ -372,56 +332,6 @@ fn rejections_fit_in_long_lossy_history() {
     assert!(result == ZoneResult::Linearizable);
 }
 
-/// The example histories of a queue with two clients from Herlihy and Wing (1990).
-#[test]
-fn herlihy_wing_queue_examples() {
-    use QueueOp::{Dequeue, Enqueue};
-    let call = |operation, begin, end| Call {
-        operation,
-        begin,
-        end,
-    };
-    for (calls, expected) in [
-        (
-            vec![
-                call(Enqueue(1), 1, Some(4)),
-                call(Enqueue(2), 2, Some(3)),
-                call(Dequeue(Some(1)), 5, Some(6)),
-                call(Dequeue(Some(2)), 7, Some(8)),
-                call(Enqueue(3), 9, None),
-            ],
-            true,
-        ),
-        (
-            vec![
-                call(Enqueue(1), 1, Some(2)),
-                call(Enqueue(2), 3, Some(4)),
-                call(Dequeue(Some(2)), 5, Some(6)),
-            ],
-            false,
-        ),
-        (
-            vec![
-                call(Enqueue(1), 1, None),
-                call(Dequeue(Some(1)), 2, Some(3)),
-            ],
-            true,
-        ),
-        (
-            vec![
-                call(Enqueue(1), 1, Some(4)),
-                call(Enqueue(2), 2, Some(3)),
-                call(Dequeue(Some(2)), 5, Some(7)),
-                call(Dequeue(Some(2)), 6, Some(8)),
-            ],
-            false,
-        ),
-    ] {
-        let result = search(&Queue, &calls, &mut 1_000);
-        assert_eq!(result == SearchResult::Linearizable, expected, "{calls:#?}");
-    }
-}
-
 #[test]
 fn search_is_unknown_when_budget_runs_out() {
     let open = |value| Call {
@@ -429,7 +339,7 @@ fn search_is_unknown_when_budget_runs_out() {
         begin: value,
         end: Some(100 + value),
     };
-    let calls: Vec<Call<Access>> = (1..40).map(open).collect();
-    let result = search(&Register { initial: 0 }, &calls, &mut 10_000);
+    let calls: Vec<Call> = (1..40).map(open).collect();
+    let result = search(&calls, &mut 10_000);
     assert!(matches!(result, SearchResult::Unknown { .. }), "{result:?}");
 }

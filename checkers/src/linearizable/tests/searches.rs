@@ -2,12 +2,14 @@
 
 use proptest::prelude::*;
 
-use super::{CASES, access, brute_force, calls, prefix, sequence};
-use crate::linearizable::models::{Access, Register};
-use crate::linearizable::search::{interleave, search_register};
-use crate::linearizable::{Call, Model, SearchResult, depth_first, excerpt, keys, search, stale};
-
-const REGISTER: Register = Register { initial: 0 };
+use super::{
+    access, brute_force, calls, config, is_linearizable_by_search, prefix, search, sequence, step,
+};
+use crate::linearizable::decide::check_register;
+use crate::linearizable::depth_first::{self, Effect};
+use crate::linearizable::register::{Access, Call};
+use crate::linearizable::search::{SearchResult, interleave};
+use crate::linearizable::{excerpt, search_register, stale};
 
 /// A simulated workload against a correct register.
 #[derive(Clone, Copy, Debug)]
@@ -32,7 +34,7 @@ impl Workload {
     }
 
     /// Returns a linearizable history.
-    pub(super) fn run(self, seed: u64) -> Vec<Call<Access>> {
+    pub(super) fn run(self, seed: u64) -> Vec<Call> {
         let mut state = seed;
         let mut below = |bound: u32| {
             state = state
@@ -40,7 +42,7 @@ impl Workload {
                 .wrapping_add(1);
             (state >> 33) as u32 % bound
         };
-        let mut calls: Vec<Call<Access>> = Vec::new();
+        let mut calls: Vec<Call> = Vec::new();
         // For each client, its open call and `true` if that call has been applied.
         let mut open = vec![None; self.clients as usize];
         let (mut value, mut position) = (0, 0);
@@ -65,10 +67,10 @@ impl Workload {
                 Some((index, false)) => {
                     let replied = below(100) >= self.timeouts;
                     let operation = &mut calls[index].operation;
-                    match (*operation, REGISTER.step(&value, operation)) {
+                    match (*operation, step(value, *operation)) {
                         (Access::Read(_), _) => *operation = Access::Read(value),
                         (Access::Cas(from, _), None) if replied => {
-                            *operation = Access::FailedCas(from)
+                            *operation = Access::FailedCas(from);
                         }
                         (_, Some(next)) if replied || below(2) == 0 => value = next,
                         _ => {}
@@ -86,7 +88,7 @@ impl Workload {
 
     /// Generates histories in which up to three operations saw the value of an earlier operation.
     /// Unlike random histories, these are close to the boundary between valid and invalid.
-    pub(crate) fn corrupted(self) -> impl Strategy<Value = Vec<Call<Access>>> {
+    pub(crate) fn corrupted(self) -> impl Strategy<Value = Vec<Call>> {
         let changes = proptest::collection::vec((0..self.operations, 0..6_usize), 0..=3);
         (any::<u64>(), changes).prop_map(move |(seed, changes)| {
             let mut calls = self.run(seed);
@@ -103,23 +105,27 @@ impl Workload {
     }
 }
 
-fn depth_first(calls: &[Call<Access>], optional: impl Fn(usize) -> bool) -> SearchResult {
-    let calls = calls.iter().enumerate();
-    let search = depth_first::start(0, calls.map(|(index, call)| (call, optional(index))));
+fn depth_first(calls: &[Call], optional: impl Fn(usize) -> bool) -> SearchResult {
+    let calls = calls.iter().enumerate().map(|(index, &call)| {
+        let effect = if optional(index) {
+            Effect::Optional
+        } else {
+            Effect::Required
+        };
+        (call, effect)
+    });
+    let search = depth_first::start(0, calls);
     interleave(search, &mut { u64::MAX })
 }
 
 /// Asserts that every algorithm agrees with `oracle`, also about the prefix that it blames.
-fn assert_agreement(calls: &[Call<Access>], oracle: impl Fn(&[Call<Access>]) -> bool) {
+fn assert_agreement(calls: &[Call], oracle: impl Fn(&[Call]) -> bool) {
     const VALUES: usize = 64;
     let results = [
         ("depth-first", depth_first(calls, |_| false)),
-        ("breadth-first", search(&REGISTER, calls, &mut { u64::MAX })),
+        ("breadth-first", search(calls, &mut { u64::MAX })),
         ("interleaved", search_register(0, calls, &mut { u64::MAX })),
-        (
-            "all",
-            keys::check_register(calls, VALUES, &mut { u64::MAX }),
-        ),
+        ("all", check_register(calls, VALUES, &mut { u64::MAX })),
     ];
     let scan = stale::first_stale_read(calls, VALUES)
         .map(|prefix_end| ("scan", SearchResult::NotLinearizable { prefix_end }));
@@ -145,7 +151,7 @@ fn assert_agreement(calls: &[Call<Access>], oracle: impl Fn(&[Call<Access>]) -> 
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: CASES, ..ProptestConfig::default() })]
+    #![proptest_config(config())]
 
     #[test]
     fn algorithms_match_brute_force(
@@ -155,7 +161,7 @@ proptest! {
         unique in Workload::small(None).corrupted(),
     ) {
         for calls in [random, repeated, concurrent, unique] {
-            assert_agreement(&calls, |calls| brute_force(&REGISTER, calls));
+            assert_agreement(&calls, brute_force);
         }
     }
 
@@ -165,8 +171,7 @@ proptest! {
             Workload { operations: 50, clients, values: Some(values), timeouts }.corrupted()
         }),
     ) {
-        let oracle = |calls: &[_]| search(&REGISTER, calls, &mut { u64::MAX }) == SearchResult::Linearizable;
-        assert_agreement(&calls, oracle);
+        assert_agreement(&calls, is_linearizable_by_search);
     }
 
     /// Every read needs indeterminate calls, so a wrong choice among them shows only later.
@@ -185,7 +190,7 @@ proptest! {
             _ => (Access::Read(value), true),
         });
         let calls = sequence(&scarce.chain(observers).collect::<Vec<_>>());
-        assert_agreement(&calls, |calls| brute_force(&REGISTER, calls));
+        assert_agreement(&calls, brute_force);
     }
 
     #[test]
@@ -196,7 +201,7 @@ proptest! {
         let valid = (0..1_u32 << optional.len()).any(|subset| {
             let omitted = |index| optional.iter().zip(0..).any(|(&i, bit)| i == index && subset >> bit & 1 == 1);
             let kept = (0..calls.len()).filter(|&index| !omitted(index));
-            brute_force(&REGISTER, &kept.map(|index| calls[index].clone()).collect::<Vec<_>>())
+            brute_force(&kept.map(|index| calls[index]).collect::<Vec<_>>())
         });
         let result = depth_first(&calls, |index| optional.contains(&index));
         prop_assert_eq!(result == SearchResult::Linearizable, valid);
@@ -231,10 +236,7 @@ fn dominance_scans_are_charged() {
     let rounds = [(Access::Write(1), true), (Access::FailedCas(1), true)].repeat(7);
     let calls = sequence(&writes.chain(rounds).collect::<Vec<_>>());
     let mut budget = u64::MAX;
-    assert_eq!(
-        search(&REGISTER, &calls, &mut budget),
-        SearchResult::Linearizable
-    );
+    assert_eq!(search(&calls, &mut budget), SearchResult::Linearizable);
     assert!(u64::MAX - budget > 20_000_000, "{}", u64::MAX - budget);
 }
 
@@ -253,7 +255,7 @@ fn backtracks_when_indeterminate_calls_run_out() {
     ]);
     // The search first orders these two writes so that the first read wastes an indeterminate one.
     (calls[2].end, calls[3].begin) = (Some(8), 7);
-    assert_agreement(&calls, |calls| brute_force(&REGISTER, calls));
+    assert_agreement(&calls, brute_force);
 }
 
 #[test]
@@ -262,7 +264,7 @@ fn stale_reads_need_no_search() {
         let accesses = [1, 1, 2].map(|value| (Access::Write(value), true));
         let calls = sequence(&[&accesses[..], &[(Access::Read(value), true)]].concat());
         assert_eq!(
-            keys::check_register(&calls, 4, &mut 0),
+            check_register(&calls, 4, &mut 0),
             SearchResult::NotLinearizable { prefix_end: 9 }
         );
     }

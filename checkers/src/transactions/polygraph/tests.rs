@@ -7,7 +7,11 @@ use petgraph::graph::DiGraph;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_xoshiro::Xoshiro256PlusPlus;
 
+use super::lifetimes::Lifetime;
 use super::*;
+use crate::testing::scaled;
+use crate::transactions::dag::Dag;
+use crate::transactions::versions::VersionId;
 
 const KEYS: u32 = 9;
 
@@ -17,12 +21,12 @@ fn random_polygraph(seed: u64) -> Polygraph {
     let mut dag = Dag::default();
     let mut lifetimes = Vec::new();
     for version in 0..=2 * KEYS {
-        let commit = dag.add_node(version);
-        let release = dag.add_node(NO_TRANSACTION);
+        let commit = dag.add_node(Some(version));
+        let release = dag.add_node(None);
         dag.add_edge(commit, release, Label::CONTINUATION);
         let mut begin = commit;
         if rng.random_bool(0.3) {
-            begin = dag.add_node(version);
+            begin = dag.add_node(Some(version));
             dag.add_edge(begin, commit, Label::CONTINUATION);
         }
         lifetimes.push(Lifetime {
@@ -43,7 +47,7 @@ fn random_polygraph(seed: u64) -> Polygraph {
     dag.prefer(|node| times[node as usize]);
     Polygraph {
         dag,
-        unordered: (0..lifetimes.len() as VersionId).collect(),
+        unordered: (0..lifetimes.len()).map(VersionId::new).collect(),
         lifetimes,
     }
 }
@@ -51,15 +55,16 @@ fn random_polygraph(seed: u64) -> Polygraph {
 /// Returns every total order of each key's versions, as the pairs that it orders.
 fn choices(polygraph: &Polygraph) -> impl Iterator<Item = Vec<WriteOrder>> {
     let per_key = (0..KEYS).map(|key| {
-        let versions: Vec<VersionId> = (key..polygraph.lifetimes.len() as VersionId)
+        let versions: Vec<VersionId> = (key as usize..polygraph.lifetimes.len())
             .step_by(KEYS as usize)
+            .map(VersionId::new)
             .collect();
         let orders = versions.iter().copied().permutations(versions.len());
         let pairs = |order: Vec<VersionId>| {
             order
                 .into_iter()
                 .array_combinations()
-                .map(|[a, b]| (a, b))
+                .map(|[earlier, later]| WriteOrder { earlier, later })
                 .collect_vec()
         };
         orders.map(pairs).collect_vec()
@@ -71,9 +76,13 @@ fn choices(polygraph: &Polygraph) -> impl Iterator<Item = Vec<WriteOrder>> {
 
 fn is_acyclic(polygraph: &Polygraph, choice: &[WriteOrder]) -> bool {
     let known = polygraph.dag.edges().map(|edge| (edge.from, edge.to));
-    let chosen = choice.iter().flat_map(|&(a, b)| {
-        let [a, b] = [a, b].map(|version| polygraph.lifetimes[version as usize]);
-        [(a.commit, b.begin), (a.release, b.commit)]
+    let chosen = choice.iter().flat_map(|order| {
+        let earlier = polygraph.lifetime(order.earlier);
+        let later = polygraph.lifetime(order.later);
+        [
+            (earlier.commit, later.begin),
+            (earlier.release, later.commit),
+        ]
     });
     !is_cyclic_directed(&DiGraph::<(), ()>::from_edges(known.chain(chosen)))
 }
@@ -81,18 +90,19 @@ fn is_acyclic(polygraph: &Polygraph, choice: &[WriteOrder]) -> bool {
 #[test]
 fn search_agrees_with_brute_force() {
     let (mut solved, mut refuted) = (0, 0);
-    for seed in 0..400 {
+    let seeds = scaled(24, 400);
+    for seed in 0..seeds {
         let mut polygraph = random_polygraph(seed);
         polygraph.sort().unwrap();
         match solve::solve(&mut polygraph, &mut Budget(usize::MAX)) {
             Ok(()) => {
-                let position = |id: VersionId| {
-                    polygraph
-                        .dag
-                        .position(polygraph.lifetimes[id as usize].commit)
-                };
-                let witness = choices(&polygraph)
-                    .find(|choice| choice.iter().all(|&(a, b)| position(a) < position(b)));
+                let position =
+                    |id: VersionId| polygraph.dag.position(polygraph.lifetime(id).commit);
+                let witness = choices(&polygraph).find(|choice| {
+                    choice
+                        .iter()
+                        .all(|order| position(order.earlier) < position(order.later))
+                });
                 assert!(is_acyclic(&polygraph, &witness.unwrap()), "seed {seed}");
                 solved += 1;
             }
@@ -114,7 +124,7 @@ fn search_agrees_with_brute_force() {
         }
     }
     assert!(
-        solved > 50 && refuted > 50,
+        solved > seeds / 8 && refuted > seeds / 8,
         "{solved} solved, {refuted} refuted"
     );
 }
@@ -122,7 +132,8 @@ fn search_agrees_with_brute_force() {
 #[test]
 fn pruning_preserves_the_result() {
     let mut inferred = 0;
-    for seed in 0..2_000 {
+    let seeds = scaled(100, 2_000);
+    for seed in 0..seeds {
         let decide = |window: Option<usize>| {
             let (mut polygraph, mut budget) = (random_polygraph(seed), Budget(usize::MAX));
             // Force one choice, so that there is something to infer.
@@ -145,5 +156,5 @@ fn pruning_preserves_the_result() {
             inferred += edges;
         }
     }
-    assert!(inferred > 10_000, "{inferred}");
+    assert!(inferred > 5 * seeds as usize, "{inferred}");
 }

@@ -5,17 +5,25 @@ use rand::{RngExt as _, SeedableRng as _};
 use rand_xoshiro::Xoshiro256PlusPlus;
 
 use crate::history::Outcome;
+use crate::kinds::AnomalyKind;
+use crate::testing::scaled;
 use crate::transactions::decide::{BUDGET, Decider, Status};
 use crate::transactions::log::{DataType, TransactionLog};
 use crate::transactions::models::{Method, Model};
 use crate::transactions::{Analysis, is_forbidden};
 use crate::value_table::ValueId;
 
-use super::oracle::Axiom::{self, *};
+use super::oracle::Axiom::{
+    self, Atomic, Monotonic, NoConflict, Prefix, RealTime, Session, Total, Transitive,
+};
 use super::oracle::satisfies;
 use super::{format_log, model, status};
 
-const HISTORIES: u64 = 10_000;
+const FULL_HISTORIES: u64 = 10_000;
+
+fn history_count() -> u64 {
+    scaled(150, FULL_HISTORIES)
+}
 
 #[rustfmt::skip]
 const DEFINITIONS: [(&str, &[Axiom]); 18] = [
@@ -144,7 +152,8 @@ fn schedule(
             .filter(|step| step.1 || *outcome == Outcome::Ok)
         {
             let key = log.interned.intern_int(*key);
-            let values: Vec<ValueId> = (values.iter())
+            let values: Vec<ValueId> = values
+                .iter()
                 .map(|&value| log.interned.intern_int(value))
                 .collect();
             log.push_step(key, *writes, values);
@@ -156,7 +165,7 @@ fn schedule(
 fn compare_with_oracle(data: DataType) {
     // For each model, how often it holds, and how often only its exact check finds a violation.
     let mut counts = [(0, 0); DEFINITIONS.len()];
-    for seed in 0..HISTORIES {
+    for seed in 0..history_count() {
         let log = random_history(data, seed);
         let first_stage = Analysis::new(&log);
         let statuses: Vec<Status> = Model::all().map(|model| status(&log, model)).collect();
@@ -164,7 +173,12 @@ fn compare_with_oracle(data: DataType) {
         for (&(name, axioms), (valid, subtle)) in DEFINITIONS.iter().zip(&mut counts) {
             // Like Elle, the read committed check ignores a transaction's reads of its own writes.
             let method = model(name).method();
-            if method == Method::Adya && first_stage.anomalies.0.contains_key("internal") {
+            if method == Method::Adya
+                && first_stage
+                    .anomalies
+                    .by_kind
+                    .contains_key(&AnomalyKind::Internal)
+            {
                 continue;
             }
             let (holds, status) = (satisfies(&log, axioms), status_of(model(name)));
@@ -187,10 +201,15 @@ fn compare_with_oracle(data: DataType) {
             }
         }
     }
+
+    // Only the full sample has every rare kind of violation.
+    if history_count() < FULL_HISTORIES {
+        return;
+    }
     for ((name, _), (valid, subtle)) in DEFINITIONS.iter().zip(counts) {
         println!("{name}: {valid} valid, {subtle} violations beyond the cycle search");
         assert!(
-            (HISTORIES / 10..HISTORIES * 98 / 100).contains(&valid),
+            (FULL_HISTORIES / 10..FULL_HISTORIES * 98 / 100).contains(&valid),
             "{name}: {valid}"
         );
         let has_exact_check = !matches!(model(name).method(), Method::Adya | Method::Bracket);
@@ -230,7 +249,7 @@ fn excerpt(log: &TransactionLog, cited: &[u32]) -> TransactionLog {
             transaction.invoked,
             transaction.completed,
         );
-        for step in log.steps_of(index).filter(kept) {
+        for step in log.steps_of(index as u32).filter(kept) {
             let values = log.values(step).iter().copied();
             excerpt.push_step(log.steps[step].key, log.steps[step].is_write, values);
         }
@@ -241,10 +260,14 @@ fn excerpt(log: &TransactionLog, cited: &[u32]) -> TransactionLog {
 #[test]
 fn cited_transactions_are_a_counterexample() {
     let mut proofs = 0;
-    for seed in 0..HISTORIES {
+    for seed in 0..history_count() {
         let log = random_history(DataType::Registers, seed);
         // The read of an indeterminate write shows that it committed, and may not be cited.
-        if (log.transactions.iter()).any(|transaction| transaction.outcome == Outcome::Info) {
+        if log
+            .transactions
+            .iter()
+            .any(|transaction| transaction.outcome == Outcome::Info)
+        {
             continue;
         }
         for (name, axioms) in DEFINITIONS {
@@ -253,7 +276,7 @@ fn cited_transactions_are_a_counterexample() {
                 continue;
             }
             Decider::new(&mut analysis).decide(model(name), BUDGET);
-            for (kind, findings) in &analysis.anomalies.0 {
+            for (kind, findings) in &analysis.anomalies.by_kind {
                 if is_forbidden(&[model(name)], kind) {
                     let evidence = &findings.examples[0];
                     let excerpt = excerpt(&log, &evidence.transactions);
@@ -268,5 +291,5 @@ fn cited_transactions_are_a_counterexample() {
             }
         }
     }
-    assert!(proofs > 1_000, "{proofs}");
+    assert!(proofs > history_count() / 10, "{proofs}");
 }

@@ -4,8 +4,9 @@ use itertools::Itertools as _;
 
 use super::model;
 use crate::history::Value;
+use crate::kinds::AnomalyKind::{LostAppend, PartialCommit};
 use crate::testing::{HistoryBuilder, info, ok};
-use crate::transactions::{DataType, LOST_APPEND, PARTIAL_COMMIT, check};
+use crate::transactions::{DataType, check};
 use crate::verdict::{Validity, Verdict};
 
 /// Checks transactions that run one after the other, separated by `|`.
@@ -44,14 +45,14 @@ const HALF_A_COMMIT: &str = "x+1 y+1 | y+2 x=1 | x=1 y=2";
 #[test]
 fn loss_is_the_first_anomaly() {
     for (transactions, name, kind) in [
-        (HALF_A_COMMIT, "strict-serializable", PARTIAL_COMMIT),
-        (HALF_A_COMMIT, "serializable", PARTIAL_COMMIT),
-        (HALF_A_COMMIT, "read-committed", PARTIAL_COMMIT),
-        ("x+1 y+1 | x=1 y=", "read-atomic", PARTIAL_COMMIT),
-        ("x+1 | x+2 | x=2", "strict-serializable", LOST_APPEND),
-        ("x+1 | x+2 | x=2", "strong-read-committed", LOST_APPEND),
-        ("x+1 x=1 | x+2 | x=2", "strict-serializable", LOST_APPEND),
-        ("x+1 | @ x=", "strong-session-serializable", LOST_APPEND),
+        (HALF_A_COMMIT, "strict-serializable", PartialCommit),
+        (HALF_A_COMMIT, "serializable", PartialCommit),
+        (HALF_A_COMMIT, "read-committed", PartialCommit),
+        ("x+1 y+1 | x=1 y=", "read-atomic", PartialCommit),
+        ("x+1 | x+2 | x=2", "strict-serializable", LostAppend),
+        ("x+1 | x+2 | x=2", "strong-read-committed", LostAppend),
+        ("x+1 x=1 | x+2 | x=2", "strict-serializable", LostAppend),
+        ("x+1 | @ x=", "strong-session-serializable", LostAppend),
     ] {
         let verdict = verdict(transactions, name);
         assert_eq!(verdict.validity, Validity::Invalid, "{transactions} {name}");
@@ -93,7 +94,7 @@ fn unproved_loss_is_not_claimed() {
         let verdict = verdict(&format!("{transactions} | z=7"), name);
         assert_eq!(verdict.validity, Validity::Invalid);
         for anomaly in &verdict.anomalies {
-            let is_loss = [LOST_APPEND, PARTIAL_COMMIT].contains(&&*anomaly.kind);
+            let is_loss = [LostAppend, PartialCommit].contains(&anomaly.kind);
             assert!(!is_loss, "{transactions} {name}: {}", anomaly.text);
         }
     }

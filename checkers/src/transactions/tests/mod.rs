@@ -13,6 +13,7 @@ use super::Analysis;
 use super::decide::{BUDGET, Decider, Status};
 use super::log::{DataType, TransactionLog};
 use super::models::Model;
+use crate::kinds::AnomalyKind;
 
 fn model(name: &str) -> Model {
     Model::from_name(name).unwrap()
@@ -23,14 +24,14 @@ fn status(log: &TransactionLog, model: Model) -> Status {
 }
 
 /// Returns the kinds of anomalies that the first stage finds.
-fn kinds(log: &TransactionLog) -> BTreeSet<&'static str> {
-    Analysis::new(log).anomalies.0.into_keys().collect()
+fn kinds(log: &TransactionLog) -> BTreeSet<AnomalyKind> {
+    Analysis::new(log).anomalies.by_kind.into_keys().collect()
 }
 
 /// Formats a log for assertion messages.
 fn format_log(log: &TransactionLog) -> String {
-    let mut format_log = String::new();
-    for (index, transaction) in log.transactions.iter().enumerate() {
+    let mut text = String::new();
+    for (index, transaction) in log.ids().zip(&log.transactions) {
         let steps = log.steps_of(index).map(|step| {
             let name = if log.steps[step].is_write {
                 log.data.write_name()
@@ -44,7 +45,7 @@ fn format_log(log: &TransactionLog) -> String {
             )
         });
         let steps: Vec<String> = steps.collect();
-        format_log += &format!(
+        text += &format!(
             "T{index} p{} {}–{} {:?}: {}\n",
             transaction.process,
             transaction.invoked,
@@ -53,7 +54,7 @@ fn format_log(log: &TransactionLog) -> String {
             steps.join(", ")
         );
     }
-    format_log
+    text
 }
 
 const DATA_TYPES: [DataType; 2] = [DataType::Lists, DataType::Registers];

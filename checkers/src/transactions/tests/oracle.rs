@@ -43,8 +43,8 @@ pub(crate) enum Axiom {
 pub(super) fn satisfies(log: &TransactionLog, axioms: &[Axiom]) -> bool {
     let has = |axiom| axioms.contains(&axiom);
     let all = || 0..log.transactions.len();
-    let written_keys = |index| {
-        let steps = log.steps_of(index).map(|step| log.steps[step]);
+    let written_keys = |index: usize| {
+        let steps = log.steps_of(index as u32).map(|step| log.steps[step]);
         steps.filter(|step| step.is_write).map(|step| step.key)
     };
     let precedes = |earlier: usize, later: usize| {
@@ -122,8 +122,10 @@ impl Execution<'_> {
                 _ => 0,
             };
             let (log, length) = (self.log, self.writes.len());
-            let writes = log.steps_of(next).filter(|&step| log.steps[step].is_write);
-            (self.writes)
+            let writes = log
+                .steps_of(next as u32)
+                .filter(|&step| log.steps[step].is_write);
+            self.writes
                 .extend(writes.map(|step| (next, log.steps[step].key, log.values(step)[0])));
             self.commits.push((next, implied));
             if self.extend(committed | 1 << next) {
@@ -137,7 +139,10 @@ impl Execution<'_> {
 
     /// Returns the transactions that `index` sees, if its reads can be explained.
     fn visible(&self, index: usize, committed: Set) -> Option<Set> {
-        let mut reads = (self.log.steps_of(index)).filter(|&step| !self.log.steps[step].is_write);
+        let mut reads = self
+            .log
+            .steps_of(index as u32)
+            .filter(|&step| !self.log.steps[step].is_write);
         if self.has(Axiom::Atomic) {
             return between(self.must_see[index] & committed, committed).find(|&seen| {
                 let closed = |&(other, implied): &(usize, Set)| {
@@ -161,9 +166,11 @@ impl Execution<'_> {
     fn returns(&self, index: usize, read: usize, seen: Set) -> bool {
         let (log, key) = (self.log, self.log.steps[read].key);
         let values = |seen: Set| {
-            let others = (self.writes.iter())
+            let others = self
+                .writes
+                .iter()
                 .filter(move |write| write.1 == key && seen >> write.0 & 1 == 1);
-            let own = (log.steps_of(index).start..read)
+            let own = (log.steps_of(index as u32).start..read)
                 .filter(|&step| log.steps[step].is_write && log.steps[step].key == key);
             others
                 .map(|write| &write.2)

@@ -80,7 +80,10 @@ fn published_anomalies_are_classified() {
     ] {
         for (notation, kind) in cases {
             let found = kinds(&log(data, notation));
-            assert!(found.contains(kind), "{data:?} {notation}: {found:?}");
+            assert!(
+                found.contains(&(*kind).into()),
+                "{data:?} {notation}: {found:?}"
+            );
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Checks histories from a simulated in-memory store with known isolation levels.
 
 use crate::history::Outcome;
+use crate::testing::scaled;
 use crate::transactions::log::{DataType, TransactionLog};
 use crate::value_table::ValueId;
 
@@ -305,7 +306,8 @@ fn verdicts_match_the_isolation_level() {
         for data in DATA_TYPES {
             let (satisfied, violated) = expected_models(isolation);
             let mut detected = 0;
-            for seed in 0..400 {
+            let seeds = scaled(15, 400);
+            for seed in 0..seeds {
                 let log = history(isolation, data, SIZE, seed);
                 assert!(
                     satisfied.is_empty() || status(&log, model(satisfied)) == Status::Holds,
@@ -313,11 +315,11 @@ fn verdicts_match_the_isolation_level() {
                     format_log(&log)
                 );
                 let violates = |name| status(&log, model(name)) == Status::Violated;
-                detected += usize::from(violated.is_some_and(violates));
+                detected += u64::from(violated.is_some_and(violates));
             }
-            println!("{isolation:?} {data:?}: {detected} of 400");
+            println!("{isolation:?} {data:?}: {detected} of {seeds}");
             assert!(
-                violated.is_none() || detected > 40,
+                violated.is_none() || detected > seeds / 10,
                 "{isolation:?} {data:?}: {detected}"
             );
         }
@@ -326,9 +328,9 @@ fn verdicts_match_the_isolation_level() {
 
 #[test]
 fn long_histories_are_checked_completely() {
-    const LONG: Size = Size {
+    let size = Size {
         clients: 12,
-        transactions: 2_000,
+        transactions: scaled(300, 2_000),
         keys: 8,
         steps: 4,
     };
@@ -337,7 +339,7 @@ fn long_histories_are_checked_completely() {
         (Isolation::StaleReads, "serializable"),
         (Isolation::Snapshot, "strong-snapshot-isolation"),
     ] {
-        let log = history(isolation, DataType::Registers, LONG, 1);
+        let log = history(isolation, DataType::Registers, size, 1);
         for weaker in Model::all().filter(|&other| model(strongest).implies(other)) {
             let name = weaker.name();
             assert_eq!(status(&log, weaker), Status::Holds, "{isolation:?} {name}");

@@ -5,7 +5,7 @@ use itertools::Itertools as _;
 use crate::history::{History, Value};
 use crate::testing::{HistoryBuilder, ok};
 use crate::transactions::{DataType, check, check_with_budget};
-use crate::verdict::{Metric, Validity, Verdict};
+use crate::{Metric, Validity, Verdict};
 
 use super::model;
 

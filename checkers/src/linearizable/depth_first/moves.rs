@@ -1,0 +1,213 @@
+//! The configurations of the depth-first search, and the moves between them.
+
+use super::pools::{LOOKUP, PoolId, Pools};
+use super::schedule::Schedule;
+use crate::linearizable::register::{Access, Position, Value};
+use crate::linearizable::slots::Slots;
+
+/// The cost in steps of sorting and ranking one candidate.
+const CANDIDATE: u64 = 6;
+
+#[derive(Clone, Copy)]
+pub(super) struct Configuration<const W: usize> {
+    /// The index of the target's completion.
+    pub event: usize,
+    pub value: Value,
+    /// The open calls that must still take effect.
+    pub required: Slots<W>,
+    /// The open writes and cas that can still take effect.
+    pub usable: Slots<W>,
+}
+
+/// The extent to which the moves from a configuration are tried.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Scope {
+    /// All moves are tried.
+    Full,
+    /// The last move was a write that nothing has observed. Overwriting it is pointless, so only
+    /// some moves are tried, and their failure must not be memoized.
+    AfterUnobservedWrite,
+}
+
+pub(super) enum Move {
+    /// Linearizes the write or cas in a slot.
+    Apply(u32),
+    /// Lets an optional target complete without effect.
+    Skip,
+    Bridge(Bridge),
+    /// Expands to a bridge to each value that one indeterminate call can write next.
+    AnyBridge,
+}
+
+/// Linearizes indeterminate calls until the register holds `goal`.
+#[derive(Clone)]
+pub(super) struct Bridge {
+    pub goal: Value,
+    /// The slot of a cas to linearize afterwards.
+    pub then: Option<u32>,
+    /// The pools that must not be used, because using them has failed.
+    pub avoid: Vec<PoolId>,
+}
+
+impl Move {
+    pub(super) fn bridge(goal: Value, then: Option<u32>) -> Move {
+        Move::Bridge(Bridge {
+            goal,
+            then,
+            avoid: Vec::new(),
+        })
+    }
+}
+
+/// The order in which moves are tried. It affects speed, never the answer.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Priority {
+    SkipUnneeded,
+    Cas,
+    WriteForTarget,
+    SkipNeeded,
+    WriteForOther,
+    BridgeForTarget,
+    UnneededWrite,
+    BridgeForOther,
+}
+
+/// An open call that has not taken effect. Sorts by operation, and then by urgency.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Candidate {
+    operation: Access,
+    /// A required cas is not interchangeable with an optional one. Writes are, because either
+    /// makes the other optional.
+    is_optional_cas: bool,
+    deadline: Position,
+    slot: u32,
+}
+
+/// Pushes the moves from `from` onto `stack`, the most promising one last. The cursor of `schedule`
+/// must be at the configuration's event.
+pub(super) fn push_moves<const W: usize>(
+    stack: &mut Vec<Move>,
+    from: &Configuration<W>,
+    scope: Scope,
+    schedule: &Schedule,
+    pools: &Pools,
+    steps: &mut u64,
+) {
+    let candidates = candidates(from, schedule, steps);
+    let target = schedule.current().slot;
+    let ranking = Ranking::new(target, schedule.operation(target), &candidates);
+
+    let mut moves = Vec::with_capacity(candidates.len() + 1);
+    if scope == Scope::Full && !from.required.contains(target) {
+        moves.push((ranking.of_skip(), 0, Move::Skip));
+    }
+
+    for &Candidate {
+        operation,
+        deadline,
+        slot,
+        ..
+    } in &candidates
+    {
+        let (priority, next) = match operation {
+            Access::Write(_) if scope == Scope::AfterUnobservedWrite => continue,
+            Access::Write(value) => (ranking.of_write(slot, value), Move::Apply(slot)),
+            Access::Cas(value, _) if value == from.value => (Priority::Cas, Move::Apply(slot)),
+            // The other calls need another value, which takes indeterminate calls.
+            _ if pools.all.is_empty() => continue,
+            Access::Cas(value, _) => (ranking.of_bridge(slot), Move::bridge(value, Some(slot))),
+            Access::Read(value) => (ranking.of_bridge(slot), Move::bridge(value, None)),
+            Access::FailedCas(_) => (ranking.of_bridge(slot), Move::AnyBridge),
+        };
+        moves.push((priority, deadline, next));
+    }
+
+    moves.sort_by_key(|&(priority, deadline, _)| (priority, deadline));
+    stack.extend(moves.into_iter().rev().map(|(_, _, next)| next));
+}
+
+/// Returns the calls that can take effect next. Of equal calls, only the one that completes first
+/// is included.
+fn candidates<const W: usize>(
+    from: &Configuration<W>,
+    schedule: &Schedule,
+    steps: &mut u64,
+) -> Vec<Candidate> {
+    let reads = from
+        .required
+        .iter()
+        .filter(|&slot| !from.usable.contains(slot));
+    let mut candidates: Vec<Candidate> = from
+        .usable
+        .iter()
+        .chain(reads)
+        .map(|slot| {
+            let operation = schedule.operation(slot);
+            Candidate {
+                operation,
+                is_optional_cas: !operation.is_blind_write() && !from.required.contains(slot),
+                deadline: schedule.deadline(slot),
+                slot,
+            }
+        })
+        .collect();
+    *steps += LOOKUP + CANDIDATE * candidates.len() as u64;
+
+    candidates.sort_unstable();
+    candidates.dedup_by_key(|candidate| (candidate.operation, candidate.is_optional_cas));
+    candidates
+}
+
+/// The facts that determine the [`Priority`] of a move.
+struct Ranking {
+    target: u32,
+    target_operation: Access,
+    /// The values that the candidates expect, sorted.
+    needed: Vec<Value>,
+}
+
+impl Ranking {
+    fn new(target: u32, target_operation: Access, candidates: &[Candidate]) -> Ranking {
+        let mut needed: Vec<Value> = candidates
+            .iter()
+            .filter_map(|candidate| candidate.operation.expected())
+            .collect();
+        needed.sort_unstable();
+        Ranking {
+            target,
+            target_operation,
+            needed,
+        }
+    }
+
+    fn is_needed(&self, value: Value) -> bool {
+        self.needed.binary_search(&value).is_ok()
+    }
+
+    fn of_skip(&self) -> Priority {
+        match self.target_operation.written() {
+            Some(value) if self.is_needed(value) => Priority::SkipNeeded,
+            _ => Priority::SkipUnneeded,
+        }
+    }
+
+    fn of_write(&self, slot: u32, value: Value) -> Priority {
+        let serves_target = self.target_operation.observes(value)
+            || self.target_operation.expected() == Some(value);
+        if slot == self.target || serves_target {
+            Priority::WriteForTarget
+        } else if self.is_needed(value) {
+            Priority::WriteForOther
+        } else {
+            Priority::UnneededWrite
+        }
+    }
+
+    fn of_bridge(&self, slot: u32) -> Priority {
+        if slot == self.target {
+            Priority::BridgeForTarget
+        } else {
+            Priority::BridgeForOther
+        }
+    }
+}

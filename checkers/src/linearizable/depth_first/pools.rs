@@ -1,0 +1,126 @@
+//! Pools of equal indeterminate calls, and the conditions on their use under which a search fails.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use crate::linearizable::register::{Access, Position, Value};
+
+/// The cost in steps of an allocation, or of a lookup in a large table.
+pub(super) const LOOKUP: u64 = 16;
+
+/// An index into [`Pools::all`].
+pub(super) type PoolId = usize;
+
+/// Equal indeterminate calls. They are interchangeable, so they are used in invocation order.
+pub(super) struct Pool {
+    pub operation: Access,
+    /// The positions of the invocations, in ascending order. Never empty.
+    pub invocations: Vec<Position>,
+    /// The number of calls that have taken effect.
+    pub used: u32,
+}
+
+impl Pool {
+    /// Returns `true` if an unused call has been invoked by `position`.
+    pub(super) fn is_available(&self, position: Position) -> bool {
+        let next = self.invocations.get(self.used as usize);
+        next.is_some_and(|&invocation| invocation <= position)
+    }
+}
+
+/// A number of calls that were used from one pool.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct Usage {
+    pub pool: PoolId,
+    pub count: u32,
+}
+
+/// The condition of a failure: the failure recurs whenever at least that many calls of each pool
+/// are used. An empty shortage means that the failure is unconditional.
+pub(super) type Shortage = Vec<Usage>;
+
+pub(super) struct Pools {
+    pub all: Vec<Pool>,
+    /// The pools that write each value.
+    by_value: FxHashMap<Value, Vec<PoolId>>,
+}
+
+impl Pools {
+    /// Creates the pools from the invocations of each write or cas.
+    pub(super) fn new(calls: BTreeMap<Access, Vec<Position>>) -> Pools {
+        let mut all = Vec::new();
+        let mut by_value: FxHashMap<Value, Vec<PoolId>> = FxHashMap::default();
+
+        // In reverse, cas precedes write. A write applies to any value, so it is worth saving.
+        for (operation, mut invocations) in calls.into_iter().rev() {
+            invocations.sort_unstable();
+            let value = operation.written().expect("reads are not pooled");
+            by_value.entry(value).or_default().push(all.len());
+            all.push(Pool {
+                operation,
+                invocations,
+                used: 0,
+            });
+        }
+        Pools { all, by_value }
+    }
+
+    /// Returns the pools whose calls write `value`.
+    pub(super) fn writing(&self, value: Value) -> &[PoolId] {
+        self.by_value.get(&value).map_or(&[], Vec::as_slice)
+    }
+
+    pub(super) fn usage(&self, pool: PoolId) -> Usage {
+        Usage {
+            pool,
+            count: self.all[pool].used,
+        }
+    }
+
+    /// Returns the pools of a shortest sequence of calls that takes the register from `from` to
+    /// `goal`, or the shortage that prevents every such sequence.
+    ///
+    /// Only calls that were invoked by `now` are used, and none from the pools in `avoid`.
+    pub(super) fn path(
+        &self,
+        from: Value,
+        goal: Value,
+        avoid: &[PoolId],
+        now: Position,
+        steps: &mut u64,
+    ) -> Result<Vec<PoolId>, Shortage> {
+        let mut shortage = Shortage::new();
+        let mut seen = FxHashSet::default();
+
+        // Searches backwards. Each entry is a value and the path from there to the goal.
+        let mut queue = VecDeque::from([(goal, Vec::new())]);
+        while let Some((value, rest)) = queue.pop_front() {
+            *steps += LOOKUP;
+            for &id in self.writing(value) {
+                *steps += 1 + avoid.len() as u64;
+                if avoid.contains(&id) {
+                    continue;
+                }
+
+                let pool = &self.all[id];
+                if !pool.is_available(now) {
+                    if pool.used > 0 {
+                        shortage.push(self.usage(id));
+                    }
+                    continue;
+                }
+
+                let source = pool.operation.expected().unwrap_or(from);
+                if source == from {
+                    return Ok([&rest[..], &[id]].concat());
+                }
+                if source != goal && seen.insert(source) {
+                    *steps += LOOKUP + rest.len() as u64;
+                    queue.push_back((source, [&rest[..], &[id]].concat()));
+                }
+            }
+        }
+        Err(shortage)
+    }
+}

@@ -1,0 +1,94 @@
+//! The calls that complete, with a cursor that moves through their events in both directions.
+
+use rustc_hash::FxHashMap;
+
+use crate::linearizable::register::{Access, Call, Position};
+use crate::linearizable::slots::{Event, events};
+
+/// The obligation of a call to take effect.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::linearizable) enum Effect {
+    /// The call takes effect, unless it is indeterminate.
+    Required,
+    /// The call takes effect between its invocation and its completion, or never.
+    Optional,
+}
+
+pub(super) struct Schedule {
+    calls: Vec<Call>,
+    effects: Vec<Effect>,
+    /// For each call, the last invocation before its completion that writes the value it expects,
+    /// or 0 if there is none.
+    last_writer: Vec<Position>,
+    pub events: Vec<Event>,
+    /// For each slot, the call that is open at the cursor.
+    open: Vec<u32>,
+    pub cursor: usize,
+}
+
+impl Schedule {
+    /// `effects` has an entry for each of `calls`, all of which must complete.
+    pub(super) fn new(calls: Vec<Call>, effects: Vec<Effect>) -> Schedule {
+        let (events, slot_count) = events(&calls);
+
+        let mut last_writer = vec![0; calls.len()];
+        let mut last_writer_of_value = FxHashMap::default();
+        for event in &events {
+            let operation = calls[event.call as usize].operation;
+            if event.is_invocation {
+                if let Some(value) = operation.written() {
+                    last_writer_of_value.insert(value, event.position);
+                }
+            } else if let Some(value) = operation.expected()
+                && let Some(&position) = last_writer_of_value.get(&value)
+            {
+                last_writer[event.call as usize] = position;
+            }
+        }
+
+        Schedule {
+            calls,
+            effects,
+            last_writer,
+            events,
+            open: vec![0; slot_count],
+            cursor: 0,
+        }
+    }
+
+    pub(super) fn slot_count(&self) -> usize {
+        self.open.len()
+    }
+
+    /// Puts the call of an invocation into its slot, and returns the call's obligation.
+    pub(super) fn open(&mut self, invocation: Event) -> Effect {
+        self.open[invocation.slot as usize] = invocation.call;
+        self.effects[invocation.call as usize]
+    }
+
+    /// Moves the cursor back to an earlier event.
+    pub(super) fn rewind(&mut self, to: usize) {
+        for event in self.events[to..self.cursor].iter().rev() {
+            self.open[event.slot as usize] = event.call;
+        }
+        self.cursor = to;
+    }
+
+    pub(super) fn current(&self) -> &Event {
+        &self.events[self.cursor]
+    }
+
+    pub(super) fn operation(&self, slot: u32) -> Access {
+        self.calls[self.open[slot as usize] as usize].operation
+    }
+
+    pub(super) fn deadline(&self, slot: u32) -> Position {
+        self.calls[self.open[slot as usize] as usize].deadline()
+    }
+
+    /// Returns `true` if a write of the value that the call in `slot` expects is invoked between
+    /// the cursor and that call's completion.
+    pub(super) fn has_upcoming_writer(&self, slot: u32) -> bool {
+        self.last_writer[self.open[slot as usize] as usize] > self.current().position
+    }
+}

@@ -1,0 +1,184 @@
+//! Compares the values that were sent with those that clients found in the logs.
+
+use std::collections::BTreeMap;
+
+use super::clients::{self, EmptyPolls};
+use super::evidence::{Finding, LogFindings};
+use super::order::LogOrder;
+use super::parse::{Key, LogEntry, LogParser, ParseError, Record};
+use crate::history::{History, Nanos, Outcome};
+use crate::verdict::Verdict;
+
+/// The send of a record, and its fate.
+struct SendRecord {
+    operation: usize,
+    /// The offset of the record, if the send was acknowledged.
+    offset: Option<i64>,
+    /// The earliest completion time of a poll that returned the record.
+    first_polled: Option<Nanos>,
+}
+
+/// The sends and the anomalies of a history.
+pub(super) struct Analysis<'a> {
+    history: &'a History,
+    parser: LogParser,
+    sends: BTreeMap<Record, SendRecord>,
+    findings: LogFindings,
+}
+
+impl<'a> Analysis<'a> {
+    pub(super) fn new(history: &'a History) -> Analysis<'a> {
+        let mut analysis = Analysis {
+            history,
+            parser: LogParser::default(),
+            sends: BTreeMap::new(),
+            findings: LogFindings::default(),
+        };
+        analysis.collect_entries();
+
+        let order = LogOrder::new(&analysis.parser.entries);
+        analysis.check_offsets(&order);
+        let empty_polls = clients::check(
+            history,
+            &order,
+            &mut analysis.parser,
+            &mut analysis.findings,
+        );
+        let highest_polled = analysis.check_polled(&order);
+        analysis.check_unpolled(&highest_polled, &empty_polls);
+        analysis
+    }
+
+    pub(super) fn verdict(&self) -> Verdict {
+        self.findings.verdict(self.history, &self.parser)
+    }
+
+    /// Returns the result of [`lags`](super::lags), ordered by record.
+    pub(super) fn lags(&self) -> Vec<(usize, Option<Nanos>)> {
+        let mut lags = Vec::new();
+        for send in self.sends.values() {
+            if send.offset.is_some()
+                && let Some(acknowledged) = self.history.operations[send.operation].completed
+            {
+                let lag = send
+                    .first_polled
+                    .map(|polled| polled.saturating_sub(acknowledged));
+                lags.push((send.operation, lag));
+            }
+        }
+        lags
+    }
+
+    /// Collects all sends, and all log entries that clients observed.
+    fn collect_entries(&mut self) {
+        for (index, operation) in self.history.operations.iter().enumerate() {
+            let result = match operation.f {
+                "send" => self.collect_send(index),
+                "poll" if operation.outcome == Outcome::Ok => {
+                    self.parser.parse_poll(index, &operation.output)
+                }
+                _ => Ok(()),
+            };
+            if let Err(error) = result {
+                self.findings.add_unreadable(index, error);
+            }
+        }
+    }
+
+    fn collect_send(&mut self, index: usize) -> Result<(), ParseError> {
+        let operation = &self.history.operations[index];
+        let record = self.parser.parse_send(&operation.input)?;
+
+        let mut send = SendRecord {
+            operation: index,
+            offset: None,
+            first_polled: None,
+        };
+        if operation.outcome == Outcome::Ok {
+            let entry = self.parser.parse_send_result(index, &operation.output)?;
+            if entry.record() != record {
+                return Err(ParseError::MismatchedResult);
+            }
+            send.offset = Some(entry.offset);
+        }
+
+        if self.sends.insert(record, send).is_some() {
+            let record = self.parser.describe_record(record);
+            return Err(ParseError::DuplicateSend { record });
+        }
+        Ok(())
+    }
+
+    /// Finds offsets with several values, and values with several offsets.
+    fn check_offsets(&mut self, order: &LogOrder) {
+        for (first, second) in order.conflicts() {
+            self.findings
+                .add(Finding::InconsistentOffsets(first, second));
+        }
+        for (first, second) in order.duplicates() {
+            self.findings.add(Finding::Duplicate(first, second));
+        }
+    }
+
+    /// Checks that a send explains each polled value, and records when each was first polled.
+    /// Returns the polled entry with the highest offset of each key.
+    fn check_polled(&mut self, order: &LogOrder) -> BTreeMap<Key, LogEntry> {
+        let mut highest_polled: BTreeMap<Key, LogEntry> = BTreeMap::new();
+        for &entry in &self.parser.entries {
+            let poll = &self.history.operations[entry.operation()];
+            if poll.f != "poll" {
+                continue;
+            }
+
+            let highest = highest_polled.entry(entry.key).or_insert(entry);
+            if entry.offset > highest.offset {
+                *highest = entry;
+            }
+
+            let Some(send) = self.sends.get_mut(&entry.record()) else {
+                if order.is_first(&entry) {
+                    self.findings.add(Finding::Unexpected(entry));
+                }
+                continue;
+            };
+
+            let failed = self.history.operations[send.operation].outcome == Outcome::Fail;
+            if failed && send.first_polled.is_none() {
+                self.findings.add(Finding::AbortedRead {
+                    polled: entry,
+                    send: send.operation,
+                });
+            }
+            let time = poll.end_time();
+            send.first_polled = Some(send.first_polled.map_or(time, |first| first.min(time)));
+        }
+        highest_polled
+    }
+
+    /// Classifies the acknowledged values that no poll returned.
+    fn check_unpolled(
+        &mut self,
+        highest_polled: &BTreeMap<Key, LogEntry>,
+        empty_polls: &EmptyPolls,
+    ) {
+        let completion_ranks = self.history.completion_ranks();
+        for (record, send) in &self.sends {
+            let (Some(offset), None) = (send.offset, send.first_polled) else {
+                continue;
+            };
+            let sent = LogEntry::new(*record, offset, send.operation);
+
+            if let Some(&later) = highest_polled.get(&record.key)
+                && later.offset >= offset
+            {
+                self.findings.add(Finding::LostWrite { sent, later });
+            } else if let Some(rank) = completion_ranks[send.operation]
+                && empty_polls.any_missed(&sent, rank.get())
+            {
+                self.findings.add(Finding::Unseen(sent));
+            } else {
+                self.findings.add(Finding::NotPolled(sent));
+            }
+        }
+    }
+}

@@ -1,0 +1,195 @@
+//! Checks that the sends and the polls of each process follow the order of the log.
+
+use std::collections::BTreeMap;
+
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use super::evidence::{Finding, LogFindings, Succession};
+use super::order::LogOrder;
+use super::parse::{Assignment, Key, LogEntry, LogParser, Record};
+use crate::history::{History, Outcome};
+use crate::kinds::AnomalyKind;
+use crate::value_table::ValueId;
+
+/// For each key and offset, the `prior_completions` of the last poll from that offset that returned
+/// nothing for the key.
+#[derive(Default)]
+pub(super) struct EmptyPolls(BTreeMap<(Key, i64), usize>);
+
+impl EmptyPolls {
+    /// Returns `true` if a poll that should have returned `entry` returned nothing, although it was
+    /// invoked after the completion with index `rank`.
+    pub(super) fn any_missed(&self, entry: &LogEntry, rank: usize) -> bool {
+        self.0
+            .range((entry.key, i64::MIN)..=(entry.key, entry.offset))
+            .any(|(_, &prior_completions)| prior_completions > rank)
+    }
+}
+
+/// A value, and the operation that sent or polled it.
+#[derive(Clone, Copy)]
+struct Observation {
+    value: ValueId,
+    operation: usize,
+}
+
+/// The read position of a process.
+#[derive(Default)]
+struct Consumer {
+    /// The next offset to read, for each assigned key.
+    next: BTreeMap<Key, i64>,
+    /// The last value read from each key.
+    last: FxHashMap<Key, Observation>,
+}
+
+impl Consumer {
+    fn assign(&mut self, assignment: Assignment) {
+        let previous = std::mem::replace(&mut self.next, assignment.offsets);
+        if !assignment.resumes {
+            self.last.clear();
+            return;
+        }
+
+        self.last.retain(|key, _| self.next.contains_key(key));
+        for (key, offset) in &mut self.next {
+            if let Some(&reached) = previous.get(key) {
+                *offset = reached;
+            }
+        }
+    }
+}
+
+/// Adds the anomalies in the order of each process's operations to `findings`.
+pub(super) fn check(
+    history: &History,
+    order: &LogOrder,
+    parser: &mut LogParser,
+    findings: &mut LogFindings,
+) -> EmptyPolls {
+    let mut checker = ClientChecker {
+        history,
+        order,
+        findings,
+        last_sent: FxHashMap::default(),
+        reported: FxHashSet::default(),
+        empty_polls: EmptyPolls::default(),
+    };
+    let mut consumers: FxHashMap<u64, Consumer> = FxHashMap::default();
+
+    for (index, operation) in history.completed() {
+        // Another tool's history may reuse a process whose position is no longer known.
+        if operation.f == "crash" || operation.outcome == Outcome::Info {
+            consumers.remove(&operation.process);
+        }
+        if operation.outcome != Outcome::Ok {
+            continue;
+        }
+
+        let consumer = consumers.entry(operation.process).or_default();
+        match operation.f {
+            "assign" => match parser.parse_assign(&operation.input, &operation.output) {
+                Ok(assignment) => consumer.assign(assignment),
+                Err(error) => checker.findings.add_unreadable(index, error),
+            },
+            "send" => {
+                // An unreadable send was reported when the entries were collected.
+                if let Ok(record) = parser.parse_send(&operation.input) {
+                    checker.check_send(index, record);
+                }
+            }
+            "poll" => checker.check_poll(index, parser.entries_of(index), consumer),
+            _ => {}
+        }
+    }
+    checker.empty_polls
+}
+
+struct ClientChecker<'a> {
+    history: &'a History,
+    order: &'a LogOrder,
+    findings: &'a mut LogFindings,
+    /// The last acknowledged send of each process to each key.
+    last_sent: FxHashMap<(u64, Key), Observation>,
+    /// The pairs of values that were polled out of order. Each is reported once per kind.
+    reported: FxHashSet<(AnomalyKind, Key, ValueId, ValueId)>,
+    empty_polls: EmptyPolls,
+}
+
+impl ClientChecker<'_> {
+    fn check_send(&mut self, index: usize, record: Record) {
+        let process = self.history.operations[index].process;
+        let sent = Observation {
+            value: record.value,
+            operation: index,
+        };
+        let Some(previous) = self.last_sent.insert((process, record.key), sent) else {
+            return;
+        };
+
+        let distance = self.order.distance(record.key, previous.value, sent.value);
+        if distance.is_some_and(|distance| distance < 1) {
+            let sends = succession(record.key, previous, sent);
+            self.findings.add(Finding::NonmonotonicSend(sends));
+        }
+    }
+
+    /// Checks the poll at `index`, which returned `entries`, and advances its consumer.
+    fn check_poll(&mut self, index: usize, entries: &[LogEntry], consumer: &mut Consumer) {
+        let mut polled_keys: FxHashSet<Key> = FxHashSet::default();
+        for entry in entries {
+            let polled = Observation {
+                value: entry.value,
+                operation: index,
+            };
+            if let Some(previous) = consumer.last.insert(entry.key, polled) {
+                self.check_consecutive(succession(entry.key, previous, polled));
+            }
+
+            polled_keys.insert(entry.key);
+            if let Some(next) = consumer.next.get_mut(&entry.key) {
+                *next = entry.offset.saturating_add(1).max(*next);
+            }
+        }
+
+        let prior_completions = self.history.operations[index].prior_completions;
+        for (&key, &next) in &consumer.next {
+            if !polled_keys.contains(&key) {
+                let latest = self.empty_polls.0.entry((key, next)).or_default();
+                *latest = prior_completions.max(*latest);
+            }
+        }
+    }
+
+    /// Checks that two values that were polled one after the other are consecutive in the log.
+    fn check_consecutive(&mut self, polls: Succession) {
+        let Succession {
+            key,
+            first_value,
+            second_value,
+            ..
+        } = polls;
+        let distance = self.order.distance(key, first_value, second_value);
+        if distance.is_none_or(|distance| distance == 1) {
+            return;
+        }
+
+        let skipped = self.order.between(key, first_value, second_value).copied();
+        let finding = Finding::PollOutOfOrder { polls, skipped };
+        if self
+            .reported
+            .insert((finding.kind(), key, first_value, second_value))
+        {
+            self.findings.add(finding);
+        }
+    }
+}
+
+fn succession(key: Key, first: Observation, second: Observation) -> Succession {
+    Succession {
+        key,
+        first_value: first.value,
+        first_operation: first.operation,
+        second_value: second.value,
+        second_operation: second.operation,
+    }
+}

@@ -1,0 +1,172 @@
+//! Finds the anomalies of a set history, in one pass over the reads of each node.
+
+use rustc_hash::FxHashSet;
+
+use super::audience::Audiences;
+use super::ledger::{Ledger, Reads};
+use super::rules::{Duplicates, Rules};
+use super::scan::{Monotonicity, ReadScan, Vanished};
+use crate::history::History;
+use crate::index::Index;
+use crate::kinds::AnomalyKind;
+use crate::value_table::ValueId;
+use crate::verdict::Findings;
+
+/// The maximum number of missing values for which the affected nodes are recorded.
+const MAX_MISSING: usize = 1000;
+
+/// A value and a read that returned it.
+#[derive(Clone, Copy)]
+pub(super) struct Sighting {
+    pub value: ValueId,
+    pub read: Index,
+}
+
+/// The anomalies of a history, grouped by kind.
+#[derive(Default)]
+pub(super) struct SetFindings {
+    pub lost: Findings<ValueId>,
+    pub partial: Findings<ValueId>,
+    /// The first [`MAX_MISSING`] lost or partial values, each with its kind.
+    pub missing: Vec<(AnomalyKind, ValueId)>,
+    pub vanished: Findings<Vanished>,
+    /// The first read of each value that had not been sent by then.
+    pub unexpected: Findings<Sighting>,
+    /// The first read of each value whose adds all failed, and the first of those adds.
+    pub failed: Findings<(Sighting, Index)>,
+    /// The reads that listed a value more than once.
+    pub duplicate: Findings<Sighting>,
+    /// The first read of a value on each node outside its audience.
+    pub leaked: Findings<Sighting>,
+}
+
+/// The number of successful final reads of each checked node.
+pub(super) struct FinalReadCounts(pub Vec<usize>);
+
+impl FinalReadCounts {
+    pub(super) fn new(history: &History) -> FinalReadCounts {
+        FinalReadCounts(vec![0; history.nodes.len()])
+    }
+
+    /// Returns the number of final reads in the audience of `value`.
+    pub(super) fn in_audience(&self, audiences: &Audiences, value: ValueId) -> usize {
+        match audiences.get(value) {
+            None => self.0.iter().sum(),
+            Some(nodes) => nodes.iter().map(|&node| self.0[node]).sum(),
+        }
+    }
+}
+
+impl SetFindings {
+    pub(super) fn find(
+        history: &History,
+        rules: &Rules,
+        ledger: &Ledger,
+        reads: &Reads,
+    ) -> SetFindings {
+        let mut found = SetFindings::default();
+        let mut finals = FinalReadCounts::new(history);
+        // For each value, the number of final reads of checked nodes that omit it.
+        let mut omissions = vec![0_u32; ledger.len()];
+
+        for node in 0..history.nodes.len() {
+            let mut scan = ReadScan::new(ledger, node);
+            let mut monotonicity = Monotonicity::new(ledger.len());
+            for read in reads.for_node(history, node) {
+                scan.apply(&read);
+                monotonicity.check(history, &read, &scan, &mut found.vanished);
+
+                if rules.duplicates == Duplicates::Forbid {
+                    for &value in &read.diff.repeated {
+                        found.duplicate.push(Sighting {
+                            value,
+                            read: read.index,
+                        });
+                    }
+                }
+
+                if read.is_final() && history.nodes[node].checked {
+                    finals.0[node] += 1;
+                    if !scan.is_complete() {
+                        for value in scan.missing() {
+                            omissions[value as usize] += 1;
+                        }
+                    }
+                }
+            }
+        }
+
+        for (value, omissions) in ledger.values().zip(omissions) {
+            if omissions > 0 {
+                found.add_missing(ledger, value, omissions as usize, &finals);
+            }
+            found.check_first_read(history, ledger, value);
+        }
+
+        if ledger.audiences.any_restricted() {
+            found.leaked = find_leaks(history, ledger.audiences, reads);
+        }
+        found
+    }
+
+    /// Classifies a required value that is absent from `omissions` final reads.
+    fn add_missing(
+        &mut self,
+        ledger: &Ledger,
+        value: ValueId,
+        omissions: usize,
+        finals: &FinalReadCounts,
+    ) {
+        let is_in_some = omissions < finals.in_audience(ledger.audiences, value);
+        let kind = if is_in_some && ledger.entry(value).acked.is_none() {
+            self.partial.push(value);
+            AnomalyKind::Partial
+        } else {
+            self.lost.push(value);
+            AnomalyKind::Lost
+        };
+
+        if self.missing.len() < MAX_MISSING {
+            self.missing.push((kind, value));
+        }
+    }
+
+    /// Checks that an add can explain the first read of `value`.
+    fn check_first_read(&mut self, history: &History, ledger: &Ledger, value: ValueId) {
+        let entry = ledger.entry(value);
+        let Some(read) = entry.first_read else {
+            return;
+        };
+
+        let sighting = Sighting { value, read };
+        match (entry.sent, entry.failed) {
+            (None, None) => self.unexpected.push(sighting),
+            (None, Some(failed)) => self.failed.push((sighting, failed)),
+            (Some(sent), _) => {
+                let sent_at = history.operations[sent.get()].invoked;
+                if history.operations[read.get()].completed < Some(sent_at) {
+                    self.unexpected.push(sighting);
+                }
+            }
+        }
+    }
+}
+
+/// Returns one leak for each value and each node outside its audience that returned it.
+fn find_leaks(history: &History, audiences: &Audiences, reads: &Reads) -> Findings<Sighting> {
+    let mut leaks = Findings::default();
+    for node in 0..history.nodes.len() {
+        let mut reported = FxHashSet::default();
+        for read in reads.for_node(history, node) {
+            for &value in &read.diff.added {
+                if !audiences.includes(value, node) && reported.insert(value) {
+                    leaks.push(Sighting {
+                        value,
+                        read: read.index,
+                    });
+                }
+            }
+        }
+    }
+    leaks
+}
