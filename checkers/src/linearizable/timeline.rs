@@ -24,6 +24,15 @@ struct Selection {
     optional: Vec<usize>,
 }
 
+/// The calls that a counterexample lists.
+struct Listing {
+    calls: BTreeSet<usize>,
+    /// The number of calls at the start of the order that do not fit into the list.
+    cut: usize,
+    /// The number of needed calls that are not listed.
+    omitted: usize,
+}
+
 /// A proof that a call observed an overwritten value.
 #[derive(Clone, Copy)]
 struct Stale {
@@ -64,26 +73,13 @@ impl Builder<'_> {
             &selection.required,
             &selection.optional,
         );
-        let unplaced = selection
-            .required
-            .iter()
-            .filter(|index| !order.contains(index));
-        let needed: Vec<usize> = order.iter().chain(unplaced).copied().collect();
-
-        // A suffix of the order is still valid, from the value that the omitted calls left.
-        let cut = needed.len().saturating_sub(MAX_NEEDED);
-        let initial = if cut == 0 { selection.initial } else { None };
-        let mut listed: BTreeSet<usize> = needed[cut..].iter().copied().collect();
-        if matches!(selection.reason, Reason::Stale { .. }) {
-            listed.extend(&selection.required);
-        }
-        let omitted = needed.len() - listed.len();
-
-        let alternatives = sources(calls, offender)
-            .rev()
-            .filter(|&index| calls[index].end.is_none() && !order.contains(&index));
-        listed.extend(alternatives.take(MAX_ALTERNATIVES));
-        listed.insert(offender);
+        let listing = self.list(&selection, &order);
+        // A suffix of the order is still valid, but from the value that the omitted calls left.
+        let initial = if listing.cut == 0 {
+            selection.initial
+        } else {
+            None
+        };
 
         let failed_write = self
             .reduction
@@ -96,19 +92,51 @@ impl Builder<'_> {
                 .key_name(self.reduction.blamed().key)
                 .map(value_text),
             initial: initial.map(|value| self.text(value)),
-            operations: listed
+            operations: listing
+                .calls
                 .into_iter()
                 .map(|index| self.operation(self.id(index), &calls[index]))
                 .collect(),
             failed_write: failed_write.map(|write| self.operation(write.operation, &write.call)),
-            omitted,
+            omitted: listing.omitted,
             offender: self.id(offender),
             reason: selection.reason,
             order: order
                 .iter()
-                .skip(cut)
+                .skip(listing.cut)
                 .map(|&index| self.id(index))
                 .collect(),
+        }
+    }
+
+    /// Lists the end of `order`, the other required calls, the offender, and the indeterminate
+    /// writes that seem to explain the offender.
+    fn list(&self, selection: &Selection, order: &[usize]) -> Listing {
+        let unplaced = selection
+            .required
+            .iter()
+            .filter(|index| !order.contains(index));
+        let needed: Vec<usize> = order.iter().chain(unplaced).copied().collect();
+
+        let cut = needed.len().saturating_sub(MAX_NEEDED);
+        let mut listed: BTreeSet<usize> = needed[cut..].iter().copied().collect();
+        if matches!(selection.reason, Reason::Stale { .. }) {
+            listed.extend(&selection.required);
+        }
+        let omitted = needed.len() - listed.len();
+
+        let calls = &self.reduction.calls;
+        let offender = self.reduction.excerpt.blamed;
+        let alternatives = sources(calls, offender)
+            .rev()
+            .filter(|&index| calls[index].end.is_none() && !order.contains(&index));
+        listed.extend(alternatives.take(MAX_ALTERNATIVES));
+        listed.insert(offender);
+
+        Listing {
+            calls: listed,
+            cut,
+            omitted,
         }
     }
 

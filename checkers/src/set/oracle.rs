@@ -5,52 +5,64 @@ use std::collections::{BTreeMap, BTreeSet};
 use proptest::prelude::*;
 
 use super::*;
-use crate::Validity;
 use crate::history::{Operation, Outcome, Phase};
 use crate::testing::{HistoryBuilder, Span, fail, info, ok, pending, scaled};
+use crate::{MAX_EXAMPLES, Metric, Validity, Value};
 
 const RULES: Rules = Rules::G_SET;
 
-/// The adds and successful reads of a history.
-struct Facts<'a> {
-    adds: Vec<(&'a Operation, ValueId)>,
-    reads: Vec<(&'a Operation, &'a [ValueId])>,
-    /// The audience of each restricted value.
+/// An upper bound on the generated values.
+const VALUES: ValueId = 8;
+
+/// The audience of each restricted value.
+type AudienceMap = BTreeMap<ValueId, BTreeSet<usize>>;
+
+/// A successful read, with its full result.
+struct FullRead<'a> {
+    operation: &'a Operation,
+    list: &'a [ValueId],
+}
+
+/// The naive checker.
+struct Oracle<'a> {
+    history: &'a History,
+    reads: Vec<FullRead<'a>>,
     restricted: &'a AudienceMap,
 }
 
-type AudienceMap = BTreeMap<ValueId, BTreeSet<usize>>;
-
-impl Facts<'_> {
-    fn outcomes(&self, value: ValueId) -> Vec<Outcome> {
-        self.adds
+impl Oracle<'_> {
+    fn adds(&self, value: ValueId) -> impl Iterator<Item = &Operation> {
+        self.history
+            .operations
             .iter()
-            .filter(|(_, added)| *added == value)
-            .map(|(add, _)| add.outcome)
-            .collect()
+            .filter(move |add| add.input == Value::Interned(value))
     }
 
     fn acknowledged(&self, value: ValueId) -> bool {
-        self.outcomes(value).contains(&Outcome::Ok)
-    }
-
-    fn only_failed(&self, value: ValueId) -> bool {
-        let outcomes = self.outcomes(value);
-        !outcomes.is_empty() && outcomes.iter().all(|&outcome| outcome == Outcome::Fail)
+        self.adds(value).any(|add| add.outcome == Outcome::Ok)
     }
 
     fn sent(&self, value: ValueId) -> bool {
-        self.outcomes(value)
+        self.adds(value).any(|add| add.outcome != Outcome::Fail)
+    }
+
+    fn only_failed(&self, value: ValueId) -> bool {
+        self.adds(value).next().is_some() && !self.sent(value)
+    }
+
+    fn reads_with(&self, value: ValueId) -> impl Iterator<Item = &Operation> {
+        self.reads
             .iter()
-            .any(|&outcome| outcome != Outcome::Fail)
+            .filter(move |read| read.list.contains(&value))
+            .map(|read| read.operation)
     }
 
     fn was_read(&self, value: ValueId) -> bool {
-        self.reads.iter().any(|(_, list)| list.contains(&value))
+        self.reads_with(value).next().is_some()
     }
 
-    fn known(&self, value: ValueId) -> bool {
-        self.acknowledged(value) || self.was_read(value)
+    fn required(&self, value: ValueId) -> bool {
+        self.sent(value) && (self.acknowledged(value) || self.was_read(value))
     }
 
     fn in_audience(&self, value: ValueId, node: usize) -> bool {
@@ -59,125 +71,119 @@ impl Facts<'_> {
             .is_none_or(|nodes| nodes.contains(&node))
     }
 
-    fn finals<'a>(
-        &'a self,
-        builder: &'a HistoryBuilder,
-    ) -> impl Iterator<Item = (usize, &'a [ValueId])> {
-        let finals = self
-            .reads
-            .iter()
-            .filter(|(read, _)| read.phase == Phase::Final);
-        finals
-            .filter(|(read, _)| builder.nodes[read.node].checked)
-            .map(|(read, list)| (read.node, *list))
+    /// Returns the final reads of the checked nodes.
+    fn finals(&self) -> impl Iterator<Item = &FullRead<'_>> {
+        self.reads.iter().filter(|read| {
+            read.operation.phase == Phase::Final && self.history.nodes[read.operation.node].checked
+        })
     }
-}
 
-/// Counts the anomalies of each kind, in the same units as the metrics.
-fn expected(builder: &HistoryBuilder, facts: &Facts) -> BTreeMap<&'static str, usize> {
-    let mut kinds: BTreeMap<&'static str, usize> = kinds(facts.restricted)
-        .into_iter()
-        .map(|kind| (kind, 0))
-        .collect();
-    let mut count_if = |kind: &'static str, violated: bool| {
-        if violated {
-            *kinds.get_mut(kind).expect("unknown anomaly kind") += 1;
+    /// Returns, for each final read in the audience of `value`, whether it contains the value.
+    fn presence(&self, value: ValueId) -> Vec<bool> {
+        self.finals()
+            .filter(|read| self.in_audience(value, read.operation.node))
+            .map(|read| read.list.contains(&value))
+            .collect()
+    }
+
+    /// Returns the number of checked nodes without a final read.
+    fn unread_nodes(&self) -> usize {
+        (0..self.history.nodes.len())
+            .filter(|&node| self.history.nodes[node].checked)
+            .filter(|&node| self.finals().all(|read| read.operation.node != node))
+            .count()
+    }
+
+    fn read_before_sent(&self, value: ValueId) -> bool {
+        self.reads_with(value).any(|read| {
+            self.adds(value)
+                .all(|add| add.outcome == Outcome::Fail || read.completed.unwrap() < add.invoked)
+        })
+    }
+
+    fn vanished(&self, value: ValueId, node: usize) -> bool {
+        self.reads_with(value)
+            .filter(|earlier| earlier.node == node)
+            .any(|earlier| {
+                self.reads.iter().any(|later| {
+                    later.operation.node == node
+                        && later.operation.incarnation == earlier.incarnation
+                        && earlier.completed.unwrap() < later.operation.invoked
+                        && !later.list.contains(&value)
+                })
+            })
+    }
+
+    fn duplicated(&self, value: ValueId, node: usize) -> bool {
+        self.reads.iter().any(|read| {
+            read.operation.node == node
+                && read.list.iter().filter(|&&listed| listed == value).count() > 1
+        })
+    }
+
+    /// Returns the kind of each anomaly of `value`, in the same units as the metrics.
+    fn anomalies(&self, value: ValueId) -> Vec<&'static str> {
+        let presence = self.presence(value);
+        let missing = self.required(value) && presence.contains(&false);
+        let partial = !self.acknowledged(value) && presence.contains(&true);
+        let mut conditions = vec![
+            ("lost", missing && !partial),
+            ("partial", missing && partial),
+            (
+                "unexpected",
+                self.read_before_sent(value) && !self.only_failed(value),
+            ),
+            (
+                "failed-but-visible",
+                self.only_failed(value) && self.was_read(value),
+            ),
+        ];
+
+        for node in 0..self.history.nodes.len() {
+            let was_read = self.reads_with(value).any(|read| read.node == node);
+            conditions.extend([
+                ("vanished", self.vanished(value, node)),
+                ("leaked", was_read && !self.in_audience(value, node)),
+                ("duplicate", self.duplicated(value, node)),
+            ]);
         }
-    };
-    let finals: Vec<_> = facts.finals(builder).collect();
-    for value in 0..8 {
-        let mut audience_reads = finals
-            .iter()
-            .filter(|(node, _)| facts.in_audience(value, *node));
-        let missing = audience_reads
-            .clone()
-            .any(|(_, list)| !list.contains(&value));
-        let present = audience_reads.any(|(_, list)| list.contains(&value));
-        let required = facts.sent(value) && facts.known(value) && missing;
-        let partial = !facts.acknowledged(value) && present;
-        count_if("lost", required && !partial);
-        count_if("partial", required && partial);
-        let early = facts.reads.iter().any(|(read, list)| {
-            let mut sent = facts
-                .adds
-                .iter()
-                .filter(|(add, added)| *added == value && add.outcome != Outcome::Fail);
-            list.contains(&value) && sent.all(|(add, _)| read.completed.unwrap() < add.invoked)
-        });
-        count_if("unexpected", early && !facts.only_failed(value));
-        count_if(
+        conditions
+            .into_iter()
+            .filter_map(|(kind, holds)| holds.then_some(kind))
+            .collect()
+    }
+
+    /// Counts the anomalies of each kind for which the checker reports a count. `leaked` is included
+    /// only if some value has a restricted audience.
+    fn counts(&self) -> BTreeMap<&'static str, usize> {
+        let kinds = [
+            "lost",
+            "partial",
+            "vanished",
+            "unexpected",
             "failed-but-visible",
-            facts.only_failed(value) && facts.was_read(value),
-        );
-        for node in 0..builder.nodes.len() {
-            let on_node = |read: &&(&Operation, &[ValueId])| read.0.node == node;
-            let vanished = facts.reads.iter().filter(on_node).any(|(before, list)| {
-                let later = |after: &&(&Operation, &[ValueId])| {
-                    after.0.incarnation == before.incarnation
-                        && before.completed.unwrap() < after.0.invoked
-                };
-                let mut after = facts.reads.iter().filter(on_node).filter(later);
-                list.contains(&value) && after.any(|(_, list)| !list.contains(&value))
-            });
-            count_if("vanished", vanished);
-            let was_read = facts
-                .reads
-                .iter()
-                .filter(on_node)
-                .any(|(_, list)| list.contains(&value));
-            count_if("leaked", was_read && !facts.in_audience(value, node));
-            let has_duplicate =
-                |list: &&[ValueId]| list.iter().filter(|&&listed| listed == value).count() > 1;
-            count_if(
-                "duplicate",
-                facts
-                    .reads
-                    .iter()
-                    .filter(on_node)
-                    .any(|(_, list)| has_duplicate(list)),
-            );
+            "duplicate",
+        ];
+        let mut counts = BTreeMap::from(kinds.map(|kind| (kind, 0)));
+        if !self.restricted.is_empty() {
+            counts.insert("leaked", 0);
         }
-    }
-    kinds
-}
 
-/// Returns the anomaly kinds for which the checker reports a count. `leaked` is included only if
-/// some value has a restricted audience.
-fn kinds(restricted: &AudienceMap) -> Vec<&'static str> {
-    let mut kinds = vec![
-        "lost",
-        "partial",
-        "vanished",
-        "unexpected",
-        "failed-but-visible",
-        "duplicate",
-    ];
-    if !restricted.is_empty() {
-        kinds.push("leaked");
+        for kind in (0..VALUES).flat_map(|value| self.anomalies(value)) {
+            *counts.get_mut(kind).expect("unknown anomaly kind") += 1;
+        }
+        counts
     }
-    kinds
-}
 
-/// Returns `true` if each value is in all final reads of its audience, or is in none and is not
-/// required.
-fn naive_converged(builder: &HistoryBuilder, facts: &Facts) -> bool {
-    let mut checked = (0..builder.nodes.len()).filter(|&node| builder.nodes[node].checked);
-    let answered = checked.all(|node| {
-        facts
-            .finals(builder)
-            .any(|(read_node, _)| read_node == node)
-    });
-    let required = |value: ValueId| facts.sent(value) && facts.known(value);
-    let converged = |value: ValueId| {
-        let presence = facts
-            .finals(builder)
-            .filter(|(node, _)| facts.in_audience(value, *node))
-            .map(|(_, list)| list.contains(&value));
-        let presence: Vec<bool> = presence.collect();
-        let all = presence.iter().all(|&present| present);
-        all || (!required(value) && presence.iter().all(|&present| !present))
-    };
-    answered && (0..8).all(converged)
+    /// Returns `true` if each value is in all final reads of its audience, or is in none and is not
+    /// required.
+    fn converged(&self) -> bool {
+        self.unread_nodes() == 0
+            && (0..VALUES).all(|value| {
+                let presence = self.presence(value);
+                !presence.contains(&false) || (!self.required(value) && !presence.contains(&true))
+            })
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -220,27 +226,28 @@ fn build_history(steps: &[Step], checked: &[bool]) -> HistoryBuilder {
     for (record, &checked) in builder.nodes.iter_mut().zip(checked) {
         record.checked = checked;
     }
-    let shifted = |span: Span, incarnation: u32| {
-        let shift = u64::from(incarnation) * 40;
-        Span {
-            invoked: span.invoked + shift,
-            completed: span.completed.map(|time| time + shift),
-            ..span
-        }
-    };
+
     for step in steps {
-        match step {
-            Step::Restart(node) => builder.incarnations[*node] += 1,
+        match *step {
+            Step::Restart(node) => builder.incarnations[node] += 1,
             Step::Add(node, value, span) => {
-                builder.add(*node, *value, shifted(*span, builder.incarnations[*node]));
+                builder.add(node, value, shifted(span, builder.incarnations[node]));
             }
-            Step::Read(node, phase, span, list) => {
-                let span = shifted(*span, builder.incarnations[*node]);
-                builder.read(*node, *phase, span, list);
+            Step::Read(node, phase, span, ref list) => {
+                builder.read(node, phase, shifted(span, builder.incarnations[node]), list);
             }
         }
     }
     builder
+}
+
+fn shifted(span: Span, incarnation: u32) -> Span {
+    let shift = u64::from(incarnation) * 40;
+    Span {
+        invoked: span.invoked + shift,
+        completed: span.completed.map(|time| time + shift),
+        ..span
+    }
 }
 
 /// Generates audiences. Often there are none, and some are empty.
@@ -267,79 +274,78 @@ fn assert_matches_oracle(
     }
     let history = builder.build();
     let lists = builder.lists();
-    let adds = history
+    let reads = history
         .operations
         .iter()
-        .filter_map(|operation| match operation.input {
-            crate::Value::Interned(value) => Some((operation, value)),
-            _ => None,
+        .zip(&lists)
+        .filter_map(|(operation, list)| {
+            Some(FullRead {
+                operation,
+                list: list.as_deref()?,
+            })
         });
-    let reads = history.operations.iter().zip(&lists);
-    let reads = reads.filter_map(|(operation, list)| Some((operation, list.as_deref()?)));
-    let facts = Facts {
-        adds: adds.collect(),
+    let oracle = Oracle {
+        history: &history,
         reads: reads.collect(),
         restricted,
     };
+
     let verdict = check_with_audiences(&history, &RULES, &audiences);
     if restricted.is_empty() {
         prop_assert_eq!(&verdict, &check(&history, &RULES));
         prop_assert!(verdict.metrics.get("g-set.anomalies.leaked").is_none());
     }
-    let kinds = kinds(restricted);
-    let counted: BTreeMap<&str, usize> = kinds
-        .iter()
-        .map(|&kind| {
-            let metric = verdict
-                .metrics
-                .get(&format!("g-set.anomalies.{kind}"))
-                .unwrap();
-            (kind, metric.as_f64() as usize)
-        })
-        .collect();
-    let expected = expected(builder, &facts);
-    prop_assert_eq!(&counted, &expected, "{:#?}", verdict.anomalies);
-    for (kind, count) in expected {
-        let reported = verdict
-            .anomalies
-            .iter()
-            .filter(|anomaly| anomaly.kind == kind)
-            .count();
+    assert_verdict(&verdict, &oracle)?;
+
+    let converged = has_converged_with_audiences(&history, &RULES, &audiences);
+    prop_assert_eq!(converged, oracle.converged());
+    Ok(())
+}
+
+fn assert_verdict(verdict: &Verdict, oracle: &Oracle) -> Result<(), TestCaseError> {
+    let counts = oracle.counts();
+    for (&kind, &count) in &counts {
+        let metric = verdict.metrics.get(&format!("g-set.anomalies.{kind}"));
         prop_assert_eq!(
-            reported,
-            count.min(crate::MAX_EXAMPLES) + usize::from(count > crate::MAX_EXAMPLES),
+            metric,
+            Some(Metric::Count(count as u64)),
+            "{}: {:#?}",
+            kind,
+            verdict.anomalies
+        );
+        // One more entry stands for those that are not listed.
+        prop_assert_eq!(
+            listed(verdict, kind),
+            count.min(MAX_EXAMPLES + 1),
             "{}",
             kind
         );
     }
-    let unanswered = (0..builder.nodes.len())
-        .filter(|&node| {
-            builder.nodes[node].checked
-                && !facts
-                    .finals(builder)
-                    .any(|(read_node, _)| read_node == node)
-        })
-        .count();
-    let all_unchecked = usize::from(builder.nodes.iter().all(|node| !node.checked));
-    let reported = verdict
-        .anomalies
-        .iter()
-        .filter(|anomaly| matches!(&*anomaly.kind, "no-final-read" | "unresponsive"))
-        .count();
-    prop_assert_eq!(reported, unanswered + all_unchecked);
-    let violated = verdict
-        .anomalies
-        .iter()
-        .any(|anomaly| kinds.contains(&&*anomaly.kind) || anomaly.kind == "unresponsive");
-    let validity = match (violated, verdict.anomalies.is_empty()) {
-        (true, _) => Validity::Invalid,
-        (false, false) => Validity::Unknown,
-        (false, true) => Validity::Valid,
+
+    let none_checked = oracle.history.nodes.iter().all(|node| !node.checked);
+    let unresponsive = listed(verdict, "unresponsive");
+    prop_assert_eq!(
+        listed(verdict, "no-final-read") + unresponsive,
+        oracle.unread_nodes() + usize::from(none_checked)
+    );
+
+    let validity = if unresponsive > 0 || counts.values().any(|&count| count > 0) {
+        Validity::Invalid
+    } else if verdict.anomalies.is_empty() {
+        Validity::Valid
+    } else {
+        Validity::Unknown
     };
     prop_assert_eq!(verdict.validity, validity);
-    let converged = has_converged_with_audiences(&history, &RULES, &audiences);
-    prop_assert_eq!(converged, naive_converged(builder, &facts));
     Ok(())
+}
+
+fn listed(verdict: &Verdict, kind: &str) -> usize {
+    verdict
+        .anomalies
+        .iter()
+        .filter(|anomaly| anomaly.kind == kind)
+        .count()
 }
 
 proptest! {

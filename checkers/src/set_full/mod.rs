@@ -306,7 +306,7 @@ impl SetFull {
     }
 
     /// Returns the verdict that Maelstrom would give.
-    fn validity(&self) -> Validity {
+    pub(crate) fn validity(&self) -> Validity {
         if self.lost_count > 0 {
             Validity::Invalid
         } else if self.stable_count == 0 {
