@@ -6,12 +6,24 @@ mod reactive;
 mod resolution;
 mod roundtrip;
 mod schema;
+mod values;
 
 use std::time::Duration;
 
-use swelkie_protocol::Seed;
+use swelkie_network::{Latency, Links};
+use swelkie_protocol::diagnostic::Diagnostic;
+use swelkie_protocol::{NodeId, Seed};
 
 use super::*;
+
+/// Returns the size of a slow test: `full` if CI asks for that, and `quick` otherwise.
+fn test_size<T>(quick: T, full: T) -> T {
+    if std::env::var_os("SWELKIE_FULL_TESTS").is_some() {
+        full
+    } else {
+        quick
+    }
+}
 
 /// Returns a cluster of `n` nodes and the services `lin-kv` and `seq-kv`, with a 60 s limit.
 fn cluster(n: usize) -> Participants {
@@ -44,6 +56,15 @@ fn nemesis_options(kinds: &str, interval: Duration) -> Result<RandomOptions, Nem
 fn error(text: &str) -> Diagnostic {
     let resolved = parse("faults.toml", text).and_then(|file| resolve(&file, &cluster(5), Seed(7)));
     resolved.expect_err(text)
+}
+
+/// Returns `schedule` as it is restored from a saved file, in which every fault has a name.
+fn with_names(schedule: &Schedule) -> Schedule {
+    let mut named = schedule.clone();
+    for fault in &mut named.faults {
+        fault.origin = Origin::Named;
+    }
+    named
 }
 
 /// Returns the warnings of a plan, one line each.

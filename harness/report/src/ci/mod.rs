@@ -19,8 +19,6 @@ mod github;
 mod gitlab;
 mod junit;
 mod markdown;
-#[cfg(test)]
-mod tests;
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -29,6 +27,8 @@ use std::path::{Component, Path, PathBuf};
 use std::time::Duration;
 
 use swelkie_checkers::Validity;
+use swelkie_engine::FaultRecord;
+use swelkie_faults::Origin;
 use swelkie_store::ExitStatus;
 use swelkie_store::archive::Archive;
 use swelkie_store::regular_file;
@@ -247,7 +247,7 @@ impl Case {
     pub fn kind(&self) -> &str {
         let anomaly = self.report().and_then(|report| report.anomalies.first());
         match (anomaly, self.status()) {
-            (Some(anomaly), Status::Failed) => &anomaly.kind,
+            (Some(anomaly), Status::Failed) => anomaly.kind.as_str(),
             _ => self.verdict(),
         }
     }
@@ -325,49 +325,31 @@ pub fn class_name(workload: &str, target: &str) -> String {
     format!("{workload}.{}", file.unwrap_or(target).replace('.', "_"))
 }
 
-/// Returns the sorted, distinct fault names of a run without their generated prefixes and numbers,
-/// such as `kill, partition`.
+/// Returns the sorted, distinct labels of the faults of a run, such as `kill, partition`.
 #[must_use]
 pub(crate) fn fault_summary(report: &Report) -> String {
     /// Further names are only counted.
     const MAX_NAMES: usize = 6;
-    let names = report
-        .faults
-        .iter()
-        .map(|fault| base_fault_name(&fault.name));
-    let mut names: Vec<&str> = names.collect();
-    names.sort_by(Ord::cmp);
-    names.dedup();
-    match names.len() {
-        0 => "no faults".to_owned(),
-        count if count > MAX_NAMES => {
-            format!(
-                "{} and {} more",
-                names[..MAX_NAMES].join(", "),
-                count - MAX_NAMES
-            )
-        }
-        _ => names.join(", "),
+
+    let mut labels: Vec<&str> = report.faults.iter().map(fault_label).collect();
+    labels.sort_unstable();
+    labels.dedup();
+    if labels.is_empty() {
+        return "no faults".to_owned();
     }
+    if labels.len() <= MAX_NAMES {
+        return labels.join(", ");
+    }
+    let (named, rest) = labels.split_at(MAX_NAMES);
+    format!("{} and {} more", named.join(", "), rest.len())
 }
 
-/// Strips the generated prefix and number from a fault name: `nemesis-partition-1` becomes
-/// `partition` and `kill-1.2` becomes `kill`, while `slow-disk` is unchanged.
-fn base_fault_name(name: &str) -> &str {
-    let name = ["nemesis-", "random-"]
-        .iter()
-        .find_map(|prefix| name.strip_prefix(prefix))
-        .unwrap_or(name);
-    match name.rsplit_once('-') {
-        Some((kind, number)) if is_number(number) && !kind.is_empty() => kind,
-        _ => name,
+/// Returns the name that the user gave to a fault, or else its kind.
+fn fault_label(fault: &FaultRecord) -> &str {
+    match fault.origin {
+        Origin::Named => fault.scheduled_name(),
+        Origin::Unnamed | Origin::Random => fault.scope.action.name(),
     }
-}
-
-/// Returns `true` if `text` is a fault number such as `1` or `1.2`.
-fn is_number(text: &str) -> bool {
-    text.starts_with(|first: char| first.is_ascii_digit())
-        && text.chars().all(|c| c.is_ascii_digit() || c == '.')
 }
 
 /// The CI system that receives the log.
@@ -387,10 +369,9 @@ impl Provider {
     /// looks up a variable by name.
     #[must_use]
     pub fn detect(env_var: impl Fn(&str) -> Option<OsString>) -> Provider {
-        let is_true = |name| env_var(name).is_some_and(|value| value == "true");
-        if is_true("GITHUB_ACTIONS") {
+        if env_var("GITHUB_ACTIONS").is_some_and(|value| value == "true") {
             Provider::GitHub
-        } else if is_true("GITLAB_CI") {
+        } else if env_var("GITLAB_CI").is_some_and(|value| value == "true") {
             Provider::GitLab
         } else {
             Provider::Other
@@ -462,4 +443,27 @@ fn truncate_chars(text: &str, max_chars: usize) -> String {
 #[must_use]
 pub fn escape_json_for_log(json: &str) -> String {
     json.replace("##", "#\\u0023")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn fault_label_is_the_given_name_or_else_the_kind() {
+        use swelkie_faults::{FaultKind, Scope};
+
+        for (name, origin, expected) in [
+            ("nemesis-one-way-12", Origin::Random, "one-way"),
+            ("one-way-1.2", Origin::Unnamed, "one-way"),
+            ("slow-disk", Origin::Named, "slow-disk"),
+            ("random-kill-1", Origin::Named, "random-kill-1"),
+        ] {
+            let fault = FaultRecord {
+                origin,
+                ..FaultRecord::new(name, "", Scope::new(FaultKind::OneWay))
+            };
+            assert_eq!(fault_label(&fault), expected);
+        }
+    }
 }

@@ -384,7 +384,7 @@ impl<'a> Anomalies<'a> {
                 @if let Some(figure) = counterexample::figure(anomaly, self.cluster) {
                     (figure)
                 } @else {
-                    p { strong.kind { (safe_line(&anomaly.kind)) } " " (first_line(&anomaly.text)) }
+                    p { strong.kind { (safe_line(anomaly.kind.as_str())) } " " (first_line(&anomaly.text)) }
                     (further_lines(&anomaly.text))
                 }
                 @if self.has_diagram { (jump_button(anomaly)) }
@@ -510,7 +510,7 @@ fn fault_row(fault: &FaultRecord) -> Markup {
             th scope="row" { (safe_line(&fault.name)) }
             td {
                 (safe_line(&fault.summary))
-                @for note in &fault.notes { br; small { (safe_line(note)) } }
+                @for note in &fault.notes { br; small { (safe_line(&note.to_string())) } }
             }
             @match fault.start {
                 Some(start) => {

@@ -9,7 +9,7 @@
 use std::fs;
 
 use swelkie_engine::FaultRecord;
-use swelkie_faults::Scope;
+use swelkie_faults::{FaultKind, Scope};
 use swelkie_protocol::Time;
 use swelkie_store::archive::Archive;
 use swelkie_store::report::{PlanSummary, Report, RunInfo};
@@ -56,24 +56,16 @@ const MESSAGES: &str = r#"{"time":0,"event":"send","id":1,"src":"c0","dest":"n1"
 {"time":2000000000,"event":"deliver","id":8}
 {"time":2000000000,"event":"se"#;
 
-fn fault(name: &str, summary: &str, action: &'static str, span: (u64, u64)) -> FaultRecord {
-    let ms = |ms: u64| Some(Time(ms * 1_000_000));
+fn fault(name: &str, summary: &str, kind: FaultKind, span: (u64, u64)) -> FaultRecord {
+    let scope = Scope {
+        nodes: vec!["n1".to_owned()],
+        ..Scope::new(kind)
+    };
     FaultRecord {
-        index: 0,
-        name: name.to_owned(),
-        summary: summary.to_owned(),
-        scope: Scope {
-            action: action.into(),
-            nodes: vec!["n1".to_owned()],
-            ..Scope::default()
-        },
-        start: ms(span.0),
-        end: ms(span.1),
+        start: Some(Time(span.0 * 1_000_000)),
+        end: Some(Time(span.1 * 1_000_000)),
         affected: 2,
-        affected_nodes: Default::default(),
-        on_links: action == "partition",
-        optional: false,
-        notes: Vec::new(),
+        ..FaultRecord::new(name, summary, scope)
     }
 }
 
@@ -103,10 +95,10 @@ fn store_run(finished: bool, messages: &str) -> (tempfile::TempDir, Archive) {
             fault(
                 "partition-1",
                 "partition n2 | n0 n1",
-                "partition",
+                FaultKind::Partition,
                 (1050, 3000),
             ),
-            fault("kill-1", "kill n1", "kill", (1800, 2000)),
+            fault("kill-1", "kill n1", FaultKind::Kill, (1800, 2000)),
         ];
     }
     // Write the raw character instead of its JSON escape.
@@ -163,7 +155,7 @@ fn trace_shows_where_a_value_was_lost() {
     let (_directory, archive) = store_run(true, MESSAGES);
     let trace = ValueTrace::read(&archive, "7", None).expect("the value exists");
     assert_lines_eq(
-        &follow::render(&trace, &TERMINAL, false),
+        &follow::render(&trace, &TERMINAL, Detail::Abridged),
         "
 7
 invoked       1.000 s by c1 on n0 (operation 0)
@@ -194,7 +186,7 @@ fn trace_can_be_restricted_to_one_node() {
     let (_directory, archive) = store_run(true, MESSAGES);
     let trace = ValueTrace::read(&archive, "7", Some("n2")).expect("the value exists");
     assert_lines_eq(
-        &follow::render(&trace, &TERMINAL, false),
+        &follow::render(&trace, &TERMINAL, Detail::Abridged),
         "
 7 (path to n2)
 invoked       1.000 s by c1 on n0 (operation 0)
@@ -219,7 +211,7 @@ fn trace_without_journal_shows_requests_and_reads() {
     let (_directory, archive) = store_run(true, "");
     let trace = ValueTrace::read(&archive, "7", None).expect("the value exists");
     assert_lines_eq(
-        &follow::render(&trace, &TERMINAL, false),
+        &follow::render(&trace, &TERMINAL, Detail::Abridged),
         "
 7
 invoked       1.000 s by c1 on n0 (operation 0)
@@ -241,7 +233,7 @@ fn color_and_ascii_modes_preserve_the_text() {
     let render_all = |terminal: &Terminal| {
         [
             progress::render(&archive, terminal, Detail::Abridged).expect("read"),
-            follow::render(&trace, terminal, false),
+            follow::render(&trace, terminal, Detail::Abridged),
         ]
     };
     let colored = render_all(&Terminal {
@@ -273,7 +265,7 @@ fn read_before_a_restart_does_not_show_what_survived() {
         read.at_ns = 1_500_000_000;
         read.contains_value = Some(true);
     }
-    let text = follow::render(&trace, &TERMINAL, false);
+    let text = follow::render(&trace, &TERMINAL, Detail::Abridged);
     assert!(text.contains("n1  may have lost the value"), "{text}");
 }
 
@@ -285,7 +277,7 @@ fn path_that_contradicts_a_read_is_withheld() {
         .replace(r#""messages":[7]"#, r#""payload":"Nw==""#);
     let (_directory, archive) = store_run(true, &messages);
     let trace = ValueTrace::read(&archive, "7", None).expect("the value exists");
-    let text = follow::render(&trace, &TERMINAL, false);
+    let text = follow::render(&trace, &TERMINAL, Detail::Abridged);
     assert!(text.contains("path is unknown: n0 returned"), "{text}");
     assert!(!text.contains("never received"), "{text}");
 }
