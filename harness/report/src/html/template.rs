@@ -154,7 +154,7 @@ pub(super) fn render_history(
     let badge = Badge::for_validity(verdict.validity);
     let anomalies = Anomalies {
         all: &verdict.anomalies,
-        causes: &group_by_kind(Vec::new(), &verdict.anomalies, &verdict.metrics),
+        causes: &group_by_kind(&verdict.anomalies),
         cluster,
         has_diagram: false,
     };

@@ -43,6 +43,7 @@ pub(crate) fn valid() -> Report {
     metrics.set("harness.lateness.p99", Metric::Duration(80_000));
     Report {
         version: swelkie_store::report::VERSION,
+        in_progress: false,
         validity: Validity::Valid,
         headline: "all 52 acknowledged values reached all 5 nodes".into(),
         exit_status: ExitStatus::Success,
@@ -142,7 +143,7 @@ fn invalid() -> Report {
     metrics.count("net.duplicates", 1);
     metrics.0.remove("time.recovery");
     metrics.count("recovery.rounds", 27);
-    report.causes = group_by_kind(Vec::new(), &report.anomalies, metrics);
+    report.causes = group_by_kind(&report.anomalies);
     report
 }
 
@@ -270,7 +271,7 @@ fn violations_are_grouped_by_kind() {
     let mut strict = Anomaly::new("forged-src", "n2 did forged-src");
     strict.node_name = Some("n2".to_owned());
     report.anomalies = vec![strict];
-    report.causes = group_by_kind(Vec::new(), &report.anomalies, &report.metrics);
+    report.causes = group_by_kind(&report.anomalies);
     let text = summary(&report, false);
     let expected = "  not-json: n0 did not-json (36 times, first at 0.227 s; also n1 and n2)\n\n\
                 3 replies from 2 nodes arrived after the client's timeout or as duplicates\n";
@@ -283,7 +284,7 @@ fn narrow_terminal_wraps_text_but_not_commands() {
     let mut report = valid();
     let text = "value 404 was acknowledged by n2 at 1.609 s, but is missing on n4";
     report.anomalies = vec![Anomaly::new("lost", text.to_owned())];
-    report.causes = group_by_kind(Vec::new(), &report.anomalies, &report.metrics);
+    report.causes = group_by_kind(&report.anomalies);
     report.run.command = "swelkie test -w broadcast --bin ./node --nemesis partition".into();
     let colored = wrapped_summary(&report, true, 40, Detail::Abridged);
     let plain = anstream::adapter::strip_str(&colored).to_string();

@@ -1,8 +1,8 @@
 //! Reads the starts and ends of faults from `history.jsonl`.
 
+use swelkie_engine::journal::HistoryRecord;
+use swelkie_faults::FaultEdge;
 use swelkie_protocol::Time;
-
-use super::HistoryLine;
 
 /// A fault that has started, as far as the history describes it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,24 +21,22 @@ pub struct StartedFault {
 pub(super) fn from_history(history: &[u8]) -> Vec<StartedFault> {
     let mut faults: Vec<StartedFault> = Vec::new();
     for line in history.split(|&byte| byte == b'\n') {
-        let Some(line) = HistoryLine::parse(line) else {
+        let Some(HistoryRecord::Fault(event)) = HistoryRecord::parse(line) else {
             continue;
         };
-        let Some(name) = line.fault.as_deref() else {
-            continue;
-        };
-        if line.f != "begin" {
-            if let Some(fault) = faults.iter_mut().rfind(|fault| fault.name == name) {
-                fault.end = Some(Time(line.time));
+        match event.edge {
+            FaultEdge::Start => faults.push(StartedFault {
+                name: event.name.into_owned(),
+                summary: event.summary.into_owned(),
+                start: Time(event.time),
+                end: None,
+            }),
+            FaultEdge::End => {
+                if let Some(fault) = faults.iter_mut().rfind(|fault| fault.name == event.name) {
+                    fault.end = Some(Time(event.time));
+                }
             }
-            continue;
         }
-        faults.push(StartedFault {
-            name: name.to_owned(),
-            summary: line.summary(),
-            start: Time(line.time),
-            end: None,
-        });
     }
     faults
 }
