@@ -148,6 +148,7 @@ fn canonical_number(json: &str) -> serde_json::Result<String> {
 #[cfg(test)]
 mod tests {
     use super::canonical;
+    use crate::testing::scaled;
 
     #[test]
     fn equal_values_have_equal_text() {
@@ -192,6 +193,6 @@ mod tests {
         }
         let deep = |depth| "[".repeat(depth) + &"]".repeat(depth);
         assert!(canonical(&deep(100)).is_ok());
-        assert!(canonical(&deep(100_000)).is_err());
+        assert!(canonical(&deep(scaled(1_000, 100_000))).is_err());
     }
 }

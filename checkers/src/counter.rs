@@ -310,7 +310,7 @@ impl PossibleSums {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{HistoryBuilder, Span, fail, info, ok, pending};
+    use crate::testing::{HistoryBuilder, Span, fail, info, ok, pending, scaled};
     use proptest::prelude::*;
 
     fn add(builder: &mut HistoryBuilder, delta: i64, span: Span) {
@@ -426,11 +426,13 @@ mod tests {
         );
         // With equal deltas, only multiples of that delta are possible.
         let mut builder = HistoryBuilder::new(1);
-        for _ in 0..3_000 {
+        let adds = scaled(300, 3_000);
+        for _ in 0..adds {
             add(&mut builder, 4, pending(1));
         }
         let sums = PossibleSums::new(&builder.build(), &mut Findings::default());
-        assert!(sums.contains(4 * 1_717) && !sums.contains(4 * 1_717 + 2));
+        let multiple = 4 * (adds / 2 + 1);
+        assert!(sums.contains(multiple) && !sums.contains(multiple + 2));
     }
 
     #[test]

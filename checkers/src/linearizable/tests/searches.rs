@@ -10,6 +10,7 @@ use crate::linearizable::depth_first::{self, Effect};
 use crate::linearizable::register::{Access, Call};
 use crate::linearizable::search::{SearchResult, interleave};
 use crate::linearizable::{excerpt, search_register, stale};
+use crate::testing::scaled;
 
 /// A simulated workload against a correct register.
 #[derive(Clone, Copy, Debug)]
@@ -230,14 +231,18 @@ fn searches_handle_hundreds_of_open_calls() {
 
 #[test]
 fn dominance_scans_are_charged() {
-    // Each rejection needs one of 14 indeterminate writes, and no choice of 7 dominates another.
-    // The search makes fewer than 200,000 moves, but compares each result with hundreds of others.
-    let writes = (2..16).map(|value| (Access::Write(value), false));
-    let rounds = [(Access::Write(1), true), (Access::FailedCas(1), true)].repeat(7);
-    let calls = sequence(&writes.chain(rounds).collect::<Vec<_>>());
+    // Each rejection needs one of the indeterminate writes, and no choice of half of them dominates
+    // another. The search makes few moves, but compares each result with very many others.
+    let (rounds, min_steps) = scaled((5, 1), (7, 20_000_000));
+    let writes = (0..2 * rounds).map(|index| (Access::Write(2 + index), false));
+    let rejections =
+        [(Access::Write(1), true), (Access::FailedCas(1), true)].repeat(rounds as usize);
+    let calls = sequence(&writes.chain(rejections).collect::<Vec<_>>());
+
     let mut budget = u64::MAX;
     assert_eq!(search(&calls, &mut budget), SearchResult::Linearizable);
-    assert!(u64::MAX - budget > 20_000_000, "{}", u64::MAX - budget);
+    let steps = u64::MAX - budget;
+    assert!(steps > min_steps, "{steps}");
 }
 
 #[test]

@@ -291,5 +291,5 @@ fn cited_transactions_are_a_counterexample() {
             }
         }
     }
-    assert!(proofs > history_count() / 10, "{proofs}");
+    assert!(proofs > scaled(10, 1_000), "{proofs}");
 }

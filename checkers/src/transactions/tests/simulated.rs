@@ -306,7 +306,7 @@ fn verdicts_match_the_isolation_level() {
         for data in DATA_TYPES {
             let (satisfied, violated) = expected_models(isolation);
             let mut detected = 0;
-            let seeds = scaled(15, 400);
+            let seeds = scaled(25, 400);
             for seed in 0..seeds {
                 let log = history(isolation, data, SIZE, seed);
                 assert!(
@@ -319,7 +319,7 @@ fn verdicts_match_the_isolation_level() {
             }
             println!("{isolation:?} {data:?}: {detected} of {seeds}");
             assert!(
-                violated.is_none() || detected > seeds / 10,
+                violated.is_none() || detected > scaled(0, 40),
                 "{isolation:?} {data:?}: {detected}"
             );
         }
