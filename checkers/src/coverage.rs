@@ -18,7 +18,8 @@ use crate::history::{History, Operation, Outcome, Phase};
 use crate::kinds::{AnomalyKind, CauseKind};
 use crate::verdict::{Anomaly, Validity, Verdict};
 
-/// The anomaly kind for an operation that never got a meaningful answer.
+/// The kind of [warning](crate::Warning) for an auxiliary operation that never got a meaningful
+/// answer.
 pub const NEVER_SUCCEEDED: &str = "never-succeeded";
 
 /// The number of failed operations cited as evidence.
@@ -332,7 +333,7 @@ mod tests {
         ] {
             let verdict = verdict(&[("get", "ok"), ("put", first), ("put", second)]);
             assert_eq!(verdict.validity, expected, "{first}, {second}");
-            assert_eq!(verdict.anomalies[0].kind, NEVER_SUCCEEDED);
+            assert_eq!(verdict.anomalies[0].kind, AnomalyKind::NeverSucceeded);
         }
     }
 

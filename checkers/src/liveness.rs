@@ -20,10 +20,6 @@ use crate::history::{History, Nanos, Operation, Outcome, Phase};
 use crate::kinds::{AnomalyKind, CauseKind};
 use crate::verdict::{Anomaly, MAX_EXAMPLES, Validity, Verdict};
 
-/// The kinds of anomaly that report a node that does not answer.
-pub const KINDS: [&str; 3] = ["unresponsive", "unavailable", "no-final-read"];
-/// The kind of anomaly that reports a cluster that did not work again after its faults.
-pub const NO_PROGRESS: &str = "no-progress";
 /// The number of unanswered requests needed to conclude that a node has hung.
 pub const MIN_UNANSWERED: usize = 3;
 /// The number of timeout periods that those requests must span.

@@ -34,10 +34,6 @@ pub use outcome::{Evidence, Kind, NodeAssertion, Origin};
 
 /// A substring of every line that reports an assertion. Other lines need not be recorded.
 pub const MARKER: &str = "assert";
-/// The kind of anomaly that reports a failed assertion.
-pub const FAILED: &str = "node-assertion";
-/// The kind of anomaly that reports assertions that could not be checked.
-pub const UNCHECKED: &str = "unchecked-node-assertions";
 /// The metric that counts the reports that could have failed a run.
 pub const EVALUATED: &str = "assertions.evaluated";
 

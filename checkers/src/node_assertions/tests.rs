@@ -196,7 +196,11 @@ fn unreadable_failures_are_unknown() {
     ] {
         let verdict = recorded([line]).check();
         assert_eq!(verdict.validity, Validity::Unknown, "{line}");
-        assert_eq!(verdict.anomalies[0].kind, UNCHECKED, "{line}");
+        assert_eq!(
+            verdict.anomalies[0].kind,
+            AnomalyKind::UncheckedNodeAssertions,
+            "{line}"
+        );
     }
 }
 

@@ -24,11 +24,6 @@ use crate::history::Outcome;
 use crate::kinds::{AnomalyKind, CycleOrder, Phenomenon};
 use crate::value_table::ValueId;
 
-/// The anomaly kind for a lost append of a transaction of which no append was read.
-pub const LOST_APPEND: &str = "lost-append";
-/// The anomaly kind for a lost append of a transaction of which another append was read.
-pub const PARTIAL_COMMIT: &str = "partial-commit";
-
 /// Returns the lost appends of a history that violates one of `models`.
 pub(super) fn find(analysis: &Analysis, models: &[Model]) -> Anomalies {
     let mut anomalies = Anomalies::default();

@@ -53,7 +53,6 @@ use models::{Method, is_forbidden};
 use report::Reporter;
 
 pub use log::DataType;
-pub use lost::{LOST_APPEND, PARTIAL_COMMIT};
 pub use models::{Model, UnknownModel};
 
 /// Checks that the `txn` operations of a history satisfy each of `models`.

@@ -233,7 +233,7 @@ fn searches_handle_hundreds_of_open_calls() {
 fn dominance_scans_are_charged() {
     // Each rejection needs one of the indeterminate writes, and no choice of half of them dominates
     // another. The search makes few moves, but compares each result with very many others.
-    let (rounds, min_steps) = scaled((5, 1), (7, 20_000_000));
+    let (rounds, min_steps) = scaled((5, 1_000_000), (7, 20_000_000));
     let writes = (0..2 * rounds).map(|index| (Access::Write(2 + index), false));
     let rejections =
         [(Access::Write(1), true), (Access::FailedCas(1), true)].repeat(rounds as usize);

@@ -29,7 +29,7 @@ pub(super) fn extract(
         let Some(&returned) = never_added.get(&*converted) else {
             return true;
         };
-        cases.push((case.kind.into(), case.value));
+        cases.push((case.kind.clone(), case.value));
         cases.push((AnomalyKind::Unexpected, returned));
         false
     });

@@ -41,7 +41,7 @@ pub(super) fn find(
         let mut nodes = classifier.classify(&path, &value.nodes);
         if let Some(cause) = nodes.iter().map(|evidence| evidence.cause).min() {
             nodes.retain(|evidence| evidence.cause == cause);
-            let cases = groups.entry((cause, value.kind.into())).or_default();
+            let cases = groups.entry((cause, value.kind.clone())).or_default();
             cases.push(Case { path, nodes });
         }
     }
