@@ -1,3 +1,5 @@
+use swelkie_protocol::Time;
+
 use super::*;
 
 /// Records `lines`. Line `i` is from node `n{i % 2}`, at `i` seconds.
@@ -194,7 +196,11 @@ fn unreadable_failures_are_unknown() {
     ] {
         let verdict = recorded([line]).check();
         assert_eq!(verdict.validity, Validity::Unknown, "{line}");
-        assert_eq!(verdict.anomalies[0].kind, UNCHECKED, "{line}");
+        assert_eq!(
+            verdict.anomalies[0].kind,
+            AnomalyKind::UncheckedNodeAssertions,
+            "{line}"
+        );
     }
 }
 

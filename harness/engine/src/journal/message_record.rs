@@ -9,7 +9,7 @@ use swelkie_checkers::Nanos;
 use swelkie_protocol::json::Str;
 
 use super::json::{write_json, write_name, write_raw, write_u64};
-use crate::DropReason;
+use crate::messaging::DropReason;
 
 /// The name that takes the place of a fault's for the baseline loss or duplication of the network.
 pub const BASELINE_FAULT: &str = "network";

@@ -2,6 +2,5 @@
 
 mod archive;
 mod interruption;
-mod pacing;
 mod recovery;
 mod storms;
