@@ -21,7 +21,7 @@ use std::time::{Duration, Instant};
 
 use rustix::event::{PollFd, PollFlags, poll};
 use rustix::time::{ClockId, clock_gettime};
-use swelkie::options::{Concurrency, Options, Target};
+use swelkie::{Concurrency, RunSpec};
 use swelkie_engine::Rate;
 use swelkie_network::node_names;
 
@@ -142,9 +142,9 @@ fn measure_relay() -> io::Result<Sample> {
 }
 
 /// Performs a live run, and measures the rate of the given counter metric.
-fn measure_harness(options: &Options, metric: &str) -> Sample {
+fn measure_harness(options: &RunSpec, metric: &str) -> Sample {
     let before = cpu_seconds();
-    let report = options.run().expect("the run completes");
+    let report = swelkie::run(&options).expect("the run completes");
     assert_eq!(report.exit_status.code(), 0, "{:?}", report.anomalies);
     let cpu = cpu_seconds() - before;
     let milestones = report.milestones;
@@ -161,18 +161,18 @@ fn measure_harness(options: &Options, metric: &str) -> Sample {
     new_sample(count, wall, cpu)
 }
 
-fn options(spec: &str, nodes: usize, store: &std::path::Path) -> Options {
-    let mut options = Options::new("echo", Target::Builtin(spec.to_owned()));
-    options.report = false;
-    options.nodes = node_names(nodes);
-    options.time_limit = RUN_DURATION;
-    options.store = store.to_owned();
+fn options(spec: &str, nodes: usize, store: &std::path::Path) -> RunSpec {
+    let mut options = RunSpec::builder("echo").builtin(spec).build();
+    options.no_report = Some(true);
+    options.node_count = Some(nodes);
+    options.time_limit = Some(RUN_DURATION);
+    options.store = Some(store.to_owned());
     options
 }
 
 fn throughput(store: &std::path::Path) {
     let mut options = options("circulate:window=64", NODES, store);
-    options.rate = Rate::PerSecond(5.0);
+    options.rate = Some(Rate::PerSecond(5.0));
     let (mut relays, mut harnesses) = (Vec::new(), Vec::new());
     for _ in 0..SAMPLES {
         relays.push(measure_relay().expect("the relay runs"));
@@ -201,7 +201,7 @@ fn throughput(store: &std::path::Path) {
 fn echo(store: &std::path::Path) {
     for clients in [1, 10, 50] {
         let mut options = options("echo", 1, store);
-        options.rate = Rate::Max;
+        options.rate = Some(Rate::Max);
         options.concurrency = Some(Concurrency::Clients(clients));
         let samples: Vec<Sample> = (0..SAMPLES)
             .map(|_| measure_harness(&options, "ops.ok"))

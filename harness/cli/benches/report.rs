@@ -12,7 +12,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use divan::Bencher;
-use swelkie::options::{Options, Target, TopologyChoice};
+use swelkie::FaultKind;
+use swelkie::{RunSpec, TopologyChoice};
 use swelkie_engine::Rate;
 use swelkie_network::Latency;
 use swelkie_network::node_names;
@@ -23,20 +24,20 @@ use swelkie_workloads::topology::Shape;
 
 /// Records a run of about `messages` messages.
 fn record(store: &Path, messages: f64) {
-    let mut options = Options::new("broadcast", Target::Builtin("flood".to_owned()));
-    options.sim = true;
-    options.nodes = node_names(25);
-    options.topology = TopologyChoice::Shape(Shape::Total);
-    options.latency = Latency::constant(Duration::from_millis(20));
-    options.time_limit = Duration::from_secs(10);
+    let mut options = RunSpec::builder("broadcast").builtin("flood").build();
+    options.sim = Some(true);
+    options.node_count = Some(25);
+    options.topology = Some(TopologyChoice::Shape(Shape::Total));
+    options.latency = Some(Duration::from_millis(20));
+    options.time_limit = Some(Duration::from_secs(10));
     // Each value is sent between all pairs of nodes, and half of the operations are reads.
-    options.rate = Rate::PerSecond(messages / 10.0 / 290.0);
-    options.nemesis = vec!["partition".to_owned()];
-    options.nemesis_interval = Duration::from_secs(2);
-    options.seed = Seed(3);
-    options.report = false;
-    options.store = store.to_owned();
-    options.run().expect("the run completes");
+    options.rate = Some(Rate::PerSecond(messages / 10.0 / 290.0));
+    options.nemesis = Some(vec![FaultKind::Partition]);
+    options.nemesis_interval = Some(Duration::from_secs(2));
+    options.seed = Some(Seed(3));
+    options.no_report = Some(true);
+    options.store = Some(store.to_owned());
+    swelkie::run(&options).expect("the run completes");
 }
 
 fn main() {

@@ -1,36 +1,35 @@
-//! The flags of `swelkie test`, and the flags of every command that runs many tests.
+//! The arguments of `swelkie test`, and the flags of every command that runs many tests.
 //!
-//! The options that describe a test are in [`TestOptions`].
+//! The flags that describe a test are in [`TestFlags`].
 
+use std::hash::{BuildHasher as _, RandomState};
 use std::path::PathBuf;
 
 use anyhow::Result;
 use clap::{Args, ValueEnum};
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
-use swelkie_lab::experiment::shard::Shard;
-
-use super::error::bail_usage;
-use super::maelstrom::MaelstromFlags;
-use super::test::random_seed;
-use super::test_options::{OUTPUT, SWEEPS, TestOptions};
-use super::{cores, values};
-use swelkie::options::{Keep, Options, Target};
 use swelkie::suite::Seeds;
+use swelkie::{Key, RunSpec, Seed};
+use swelkie_lab::experiment::shard::Shard;
+use swelkie_spec::parse;
+
+use crate::error::bail_usage;
+use crate::flags::{OUTPUT, STRESS_COUNT, STRESS_DURATION, SWEEPS, TestFlags};
+use crate::maelstrom::MaelstromFlags;
 
 /// Returns the default directory of stored runs.
 pub(crate) fn default_store() -> String {
-    let defaults = Options::new("", Target::Builtin(String::new()));
-    defaults.store.display().to_string()
+    RunSpec::default().store().display().to_string()
 }
 
 /// The arguments of `swelkie test`.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct TestArguments {
     #[command(flatten)]
-    pub options: TestOptions,
+    pub flags: TestFlags,
     /// Run up to N seeds, and stop at the first run that is not valid
-    #[arg(long, value_name = "N", default_value = "1", allow_negative_numbers = true, value_parser = values::count, conflicts_with_all = ["stress_count", "stress_duration"], help_heading = SWEEPS)]
+    #[arg(long, value_name = "N", default_value = "1", help_heading = SWEEPS)]
+    #[arg(allow_negative_numbers = true, value_parser = parse::count)]
+    #[arg(conflicts_with_all = [STRESS_COUNT, STRESS_DURATION])]
     pub test_count: usize,
     #[command(flatten)]
     pub runner: RunnerArguments,
@@ -39,31 +38,47 @@ pub(crate) struct TestArguments {
 }
 
 impl TestArguments {
+    /// Returns the arguments for a single run of `spec`, with the default output.
+    pub(crate) fn for_spec(spec: RunSpec) -> TestArguments {
+        TestArguments {
+            flags: TestFlags {
+                spec,
+                ..TestFlags::default()
+            },
+            test_count: 1,
+            runner: RunnerArguments::default(),
+            maelstrom: MaelstromFlags::default(),
+        }
+    }
+
     /// Returns the seeds starting at `first` if the arguments request a sweep.
     pub(crate) fn sweep_seeds(&self, first: u64) -> Option<Seeds> {
-        let counted = Seeds::Consecutive {
+        if let Some(seeds) = self.flags.stress.seeds(first) {
+            return Some(seeds);
+        }
+        if self.test_count == 1 && self.runner.shard.is_none() {
+            return None;
+        }
+        Some(Seeds::Consecutive {
             first,
             count: Some(self.test_count as u64),
             duration: None,
-        };
-        let is_sweep = self.test_count > 1 || self.runner.shard.is_some();
-        self.options
-            .stress_seeds(first)
-            .or(is_sweep.then_some(counted))
+        })
     }
 }
 
 /// The flags that `test`, `suite`, `compare` and `hunt` share.
-#[derive(Args, Clone, Debug)]
+#[derive(Args, Clone, Debug, Default)]
 pub(crate) struct RunnerArguments {
     /// Run N simulations in parallel [default: one per core]
-    #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = values::count, help_heading = SWEEPS, hide_short_help = true)]
+    #[arg(long, value_name = "N", help_heading = SWEEPS, hide_short_help = true)]
+    #[arg(allow_negative_numbers = true, value_parser = parse::count)]
     pub jobs: Option<usize>,
     /// Run only shard I of N disjoint shards, for a CI matrix or a Slurm array
     #[arg(long, value_name = "I/N", help_heading = SWEEPS, hide_short_help = true)]
     pub shard: Option<Shard>,
     /// Minimize the first invalid run afterward, as `swelkie shrink` does
-    #[arg(long, conflicts_with_all = ["json", "no_store"], help_heading = SWEEPS)]
+    #[arg(long, conflicts_with_all = ["json", Key::NoStore.name()], help_heading = SWEEPS)]
     pub shrink: bool,
     /// Print the plan without running anything
     #[arg(long, help_heading = OUTPUT, hide_short_help = true)]
@@ -79,68 +94,49 @@ pub(crate) struct RunnerArguments {
     pub junit: Option<PathBuf>,
     /// Report to this CI system: auto, github (annotations, job summary), gitlab (collapsible
     /// sections) or none
-    #[arg(long, value_name = "SYSTEM", default_value = "auto", hide_possible_values = true, help_heading = OUTPUT, hide_short_help = true)]
+    #[arg(long, value_name = "SYSTEM", default_value = "auto", hide_possible_values = true)]
+    #[arg(help_heading = OUTPUT, hide_short_help = true)]
     pub ci: CiRule,
 }
 
 impl RunnerArguments {
     /// Returns the number of parallel simulations.
     pub(crate) fn jobs(&self) -> usize {
-        self.jobs.unwrap_or_else(cores)
+        self.jobs.unwrap_or_else(|| std::thread::available_parallelism().map_or(1, usize::from))
     }
 
-    /// Returns the `given` seed, or else a random one.
+    /// Returns `spec` with a random seed, unless it has a seed.
     ///
     /// # Errors
     /// Returns an error if `--shard` is used without a seed.
-    pub(crate) fn base_seed(&self, given: Option<u64>) -> Result<u64> {
-        match (given, self.shard) {
-            (Some(seed), _) => Ok(seed),
-            (None, None) => Ok(random_seed()),
-            (None, Some(_)) => bail_usage!(
+    pub(crate) fn with_seed(&self, spec: &RunSpec) -> Result<RunSpec> {
+        let mut spec = spec.clone();
+        if spec.seed.is_none() {
+            spec.seed = Some(Seed(self.random_seed()?));
+        }
+        Ok(spec)
+    }
+
+    /// Returns a random seed that is short enough to type.
+    ///
+    /// # Errors
+    /// Returns an error with `--shard`.
+    pub(crate) fn random_seed(&self) -> Result<u64> {
+        if self.shard.is_some() {
+            bail_usage!(
                 "--shard requires a seed, because all shards must split the same runs\n\
                  help: pass the same --seed to every shard"
-            ),
+            );
         }
-    }
-}
-
-/// The treatment of reads that contain a value twice.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Deserialize, Serialize, JsonSchema)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum DuplicateRule {
-    /// Report duplicates as an anomaly
-    Forbid,
-    /// Accept duplicates
-    Allow,
-}
-
-/// The retention policy for the records of runs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Deserialize, JsonSchema)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum KeepRule {
-    /// Keep the records of runs that are not valid
-    Failed,
-    /// Keep the records of all runs
-    All,
-    /// Keep no records
-    None,
-}
-
-impl From<KeepRule> for Keep {
-    fn from(rule: KeepRule) -> Keep {
-        match rule {
-            KeepRule::Failed => Keep::Failed,
-            KeepRule::All => Keep::All,
-            KeepRule::None => Keep::None,
-        }
+        Ok(RandomState::new().hash_one("seed") % 1_000_000_000)
     }
 }
 
 /// The CI system to report to.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub(crate) enum CiRule {
     /// Detect the system from the environment
+    #[default]
     Auto,
     /// GitHub Actions
     Github,
@@ -148,14 +144,4 @@ pub(crate) enum CiRule {
     Gitlab,
     /// No CI system
     None,
-}
-
-/// The format of a profile.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Deserialize, Serialize, JsonSchema)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum TraceRule {
-    /// Write a flame graph
-    Flame,
-    /// Write trace events for ui.perfetto.dev
-    Chrome,
 }

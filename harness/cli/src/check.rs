@@ -5,20 +5,19 @@ use std::io::{self, Read};
 use std::path::PathBuf;
 
 use anyhow::{Context as _, Result};
-use clap::Args;
-use swelkie::ExitStatus;
+use clap::{Args, ValueEnum};
+use swelkie::{ExitStatus, ModelName, RunSpec};
+use swelkie_spec::parse;
 use swelkie_analysis::histories::{self, InitialValue};
 use swelkie_checkers::set::Duplicates;
-use swelkie_checkers::transactions::Model;
 use swelkie_report::{html, summary};
 use swelkie_store::archive::Archive;
 use swelkie_store::report::Report;
 use swelkie_workloads::registry::{self, Options};
 
-use super::arguments::DuplicateRule;
 use super::error::{bail_usage, usage_error};
-use super::values::{self, NameParser};
-use super::{lists, print, terminal};
+use super::flags::workload_parser;
+use super::{print, terminal};
 
 /// The text at the end of `swelkie check --help`.
 pub(crate) const EXAMPLES: &str = "\
@@ -35,14 +34,14 @@ An invoke is followed by an ok, fail or info event of the same process.";
 #[derive(Args, Clone, Debug)]
 pub(crate) struct CheckArguments {
     /// Check the history against this workload
-    #[arg(short = 'w', long, value_name = "NAME", value_parser = NameParser { known: lists::known_workloads, check: lists::check_workload })]
+    #[arg(short = 'w', long, value_name = "NAME", value_parser = workload_parser())]
     workload: String,
     /// The history file, or - for stdin
     file: PathBuf,
     /// Check transactions against these models: serializable, snapshot-isolation, read-committed,
     /// … [default: as in the stored run, or strict-serializable]
-    #[arg(long, value_name = "MODELS", value_delimiter = ',', value_parser = values::model)]
-    consistency_models: Vec<values::ModelName>,
+    #[arg(long, value_name = "MODELS", value_delimiter = ',', value_parser = parse::model)]
+    consistency_models: Vec<ModelName>,
     /// Forbid or allow reads that contain a value twice [default: as in the stored run, or forbid]
     #[arg(long, value_name = "RULE")]
     duplicates: Option<DuplicateRule>,
@@ -57,6 +56,15 @@ pub(crate) struct CheckArguments {
     json: bool,
 }
 
+/// The treatment of reads that contain a value twice.
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum DuplicateRule {
+    /// Report duplicates as an anomaly
+    Forbid,
+    /// Accept duplicates
+    Allow,
+}
+
 impl CheckArguments {
     /// Returns the report of the run whose history is being checked, if there is such a run.
     fn stored_run(&self) -> Option<Report> {
@@ -65,32 +73,26 @@ impl CheckArguments {
             .ends_with("history.jsonl")
             .then(|| self.file.with_file_name("."))?;
         let report = Archive::open(&directory).ok()?.report;
-        (report.plan.workload == self.workload).then_some(report)
+        (report.spec.workload() == self.workload).then_some(report)
     }
 
     /// Returns the workload's options. Flags take precedence over a stored run's options.
     fn options(&self, run: Option<&Report>) -> Result<Options> {
-        let stored = run.map(|run| run.plan.checker.clone()).unwrap_or_default();
-        let mut options = Options::default();
-        let mut models = values::isolation_levels(&self.consistency_models, &self.workload)?;
-        if models.is_empty() {
-            models.extend(
-                stored
-                    .consistency_models
-                    .iter()
-                    .flat_map(|name| Model::from_name(name)),
-            );
+        swelkie::check_models(&self.consistency_models, &self.workload)?;
+        let mut spec = RunSpec::default();
+        if let Some(run) = run {
+            spec.consistency_models.clone_from(&run.spec.consistency_models);
+            spec.duplicates = run.spec.duplicates;
         }
-        if !models.is_empty() {
-            options.transactions.models = models;
+        if !self.consistency_models.is_empty() {
+            spec.consistency_models = Some(self.consistency_models.clone());
         }
-        if self
-            .duplicates
-            .map_or(stored.allow_duplicates, |rule| rule == DuplicateRule::Allow)
-        {
-            options.duplicates = Duplicates::Allow;
+        match self.duplicates {
+            Some(DuplicateRule::Forbid) => spec.duplicates = Some(Duplicates::Forbid),
+            Some(DuplicateRule::Allow) => spec.duplicates = Some(Duplicates::Allow),
+            None => {}
         }
-        Ok(options)
+        Ok(spec.workload_options())
     }
 }
 
@@ -121,7 +123,7 @@ pub(crate) fn run(arguments: &CheckArguments) -> Result<ExitStatus> {
                 .map_err(usage_error)?,
         ),
     };
-    let verdict = swelkie::run::timed("check", || {
+    let verdict = swelkie::timed("check", || {
         histories::check_from(&mut *input, &*workload, initial)
     })
     .with_context(|| name.clone())

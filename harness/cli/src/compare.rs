@@ -1,22 +1,26 @@
 //! `swelkie compare`: runs several nodes on one workload, as a suite with one test per node.
 
-use std::ffi::{OsStr, OsString};
 use std::fs::File;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
 use clap::Args;
-use swelkie::ExitStatus;
+use swelkie::suite::{self, Ranking, Seeds, SuiteFile};
+use swelkie::{ExitStatus, Harness, Key, RunSpec, ValueLabels};
 use swelkie_nodes::registry;
 
-use super::arguments::TestArguments;
-use super::error::{bail_usage, usage_error};
-use super::lists;
-use super::progress::SuiteProgress;
-use super::runner::{Runner, Suite};
-use super::suite::{SuiteFile, hide_overridden_defaults};
-use super::test_options::{OUTPUT, Setting, TARGET, TestOptions, value};
-use swelkie::suite::{self, Ranking, Seeds};
+use crate::arguments::TestArguments;
+use crate::error::{bail_usage, usage_error};
+use crate::flags::{OUTPUT, TARGET, hide_defaults};
+use crate::lists;
+use crate::progress::SuiteProgress;
+use crate::runner::{Runner, Suite, plan_test};
+
+/// The built-in suite whose defaults define the workload.
+const SCOREBOARD: &str = "scoreboard";
+
+/// The options that built-in nodes do not accept.
+const PROGRAM_OPTIONS: [Key; 5] = [Key::Env, Key::Cwd, Key::Home, Key::Wrap, Key::Args];
 
 /// Returns the text at the end of `swelkie compare --help`.
 pub(crate) fn examples() -> String {
@@ -36,13 +40,20 @@ Exit status: 0 every run is valid, 1 a run is invalid, 2 unknown or incomplete, 
     )
 }
 
-/// The built-in suite whose defaults define the workload.
-const SCOREBOARD: &str = "scoreboard";
+fn scoreboard_defaults() -> RunSpec {
+    SuiteFile::builtin(SCOREBOARD).expect("the suite is built in").defaults
+}
+
+/// Returns the options for which the scoreboard has its own defaults.
+fn overridden_keys() -> Vec<Key> {
+    let defaults = scoreboard_defaults();
+    Key::ALL.iter().copied().filter(|&key| defaults.is_set(key)).collect()
+}
 
 /// The arguments of `swelkie compare`.
 #[derive(Args, Clone, Debug)]
 #[command(
-    mut_args(hide_overridden_defaults(SCOREBOARD)),
+    mut_args(hide_defaults(overridden_keys())),
     mut_arg("quiet", |argument| argument.help("Hide progress")),
 )]
 pub(crate) struct CompareArguments {
@@ -50,37 +61,42 @@ pub(crate) struct CompareArguments {
     #[arg(long, help_heading = TARGET)]
     all: bool,
     /// Run built-in nodes as real processes instead of simulating them
-    #[arg(long, help_heading = TARGET, conflicts_with = "sim")]
+    #[arg(long, help_heading = TARGET, conflicts_with = Key::Sim.name())]
     live: bool,
     #[command(flatten)]
     test: TestArguments,
     /// Sort the table by msgs, median, max, bytes or lost
-    #[arg(long, help_heading = OUTPUT, value_name = "METRIC", default_value = "msgs", value_parser = suite::sort_keys(), hide_possible_values = true)]
+    #[arg(long, help_heading = OUTPUT, value_name = "METRIC", default_value = "msgs")]
+    #[arg(value_parser = suite::sort_keys(), hide_possible_values = true)]
     sort: String,
     /// Also write the table to this file as CSV
     #[arg(long, help_heading = OUTPUT, value_name = "FILE")]
     csv: Option<PathBuf>,
 }
 
+/// A node to compare.
+struct Contender {
+    /// The value of its `--builtin` or `--bin`.
+    name: String,
+    spec: RunSpec,
+}
+
 /// Runs every node and prints the ranking. Returns the exit status.
-pub(crate) fn run(arguments: &CompareArguments, command: &[OsString]) -> Result<ExitStatus> {
+pub(crate) fn run(arguments: &CompareArguments, harness: &Harness) -> Result<ExitStatus> {
     let flags = &arguments.test.runner;
-    let suite = arguments.suite(&command[0])?;
+    let suite = arguments.suite(harness)?;
     if flags.dry_run {
         return suite.dry_run();
     }
     // Create the file first, so that a mistyped path does not waste the runs.
-    let create = |path: &PathBuf| {
-        File::create(path)
-            .with_context(|| format!("cannot write {}", path.display()))
-            .map_err(usage_error)
-    };
-    let csv = arguments.csv.as_ref().map(create).transpose()?;
+    let csv = arguments.csv.as_deref().map(create_csv).transpose()?;
 
-    let mut runner = Runner::new(&suite, flags)?;
+    let mut runner = Runner::new(&suite, flags, harness)?;
     runner.keep_reports = true;
     let runs = runner.run(SuiteProgress::suite(&suite.name, &suite.tests, flags.quiet));
     let ranking = Ranking::new(runner.results(&runs), &arguments.sort, arguments.all);
+
+    // The table is printed even if the file cannot be written.
     let written = csv.map_or(Ok(()), |file| ranking.csv(file));
     runner.print(|| ranking.json(), |out| ranking.write(out))?;
     let status = runner.finish(&ranking.results)?;
@@ -88,89 +104,87 @@ pub(crate) fn run(arguments: &CompareArguments, command: &[OsString]) -> Result<
     Ok(status)
 }
 
+fn create_csv(path: &Path) -> Result<File> {
+    File::create(path)
+        .with_context(|| format!("cannot write {}", path.display()))
+        .map_err(usage_error)
+}
+
 impl CompareArguments {
     /// Returns a suite with one test per node.
-    fn suite(&self, program: &OsStr) -> Result<Suite> {
-        let flags = &self.test.runner;
-        let seed = flags.base_seed(value(&self.test.options.seed))?;
-        let seeds = self
-            .test
-            .sweep_seeds(seed)
-            .unwrap_or(Seeds::List(vec![seed]));
-        let mut tests = Vec::new();
-        let mut first = None;
-        for (name, options) in self.nodes() {
-            let (test, plan) = options.to_test(&name, seeds.clone(), program)?;
-            // A built-in node may define its own hierarchy, which changes the audiences.
-            let labels = plan.summary.labels;
-            let (first_name, first_labels) =
-                first.get_or_insert_with(|| (name.clone(), labels.clone()));
-            if *first_labels != labels {
-                bail_usage!(
-                    "cannot compare {first_name} and {name}, because their workloads differ:\n  {}\n  {}\n\
-                     help: give both nodes the same hierarchy, or omit --sensitivities",
-                    first_labels.as_deref().unwrap_or_default(),
-                    labels.as_deref().unwrap_or_default(),
-                );
-            }
-            tests.push(test);
-        }
-        if tests.is_empty() {
+    fn suite(&self, harness: &Harness) -> Result<Suite> {
+        let given = self.test.runner.with_seed(&self.test.flags.spec)?;
+        let seed = given.seed().0;
+        let seeds = self.test.sweep_seeds(seed).unwrap_or(Seeds::List(vec![seed]));
+        let contenders = self.contenders(&given.or(&scoreboard_defaults()));
+        if contenders.is_empty() {
             bail_usage!(
                 "nothing to compare\n\
                  help: pass --all, or any number of --bin and --builtin options (built-in nodes for broadcast: {})",
                 lists::nodes_for("broadcast")
             );
         }
-        Ok(Suite::new("compare", tests, flags))
+
+        let mut tests = Vec::new();
+        let mut first_labels = None;
+        for Contender { name, spec } in &contenders {
+            let (test, plan) = plan_test(name, spec.clone(), seeds.clone(), harness)?;
+            // A built-in node may define its own hierarchy, which changes the audiences.
+            let expected = first_labels.get_or_insert_with(|| plan.labels().cloned());
+            if expected.as_ref() != plan.labels() {
+                bail_usage!(
+                    "cannot compare {} and {name}, because their workloads differ:\n  {}\n  {}\n\
+                     help: give both nodes the same hierarchy, or omit --sensitivities",
+                    contenders[0].name,
+                    describe(expected.as_ref()),
+                    describe(plan.labels()),
+                );
+            }
+            tests.push(test);
+        }
+        Ok(Suite::new("compare", tests, &self.test.runner))
     }
 
-    /// Returns the name and the options of each node.
-    fn nodes(&self) -> Vec<(String, TestOptions)> {
-        let mut shared = self
-            .test
-            .options
-            .or(&SuiteFile::builtin(SCOREBOARD).defaults);
-        let programs = shared.bin.take().unwrap_or_default();
+    /// Returns the strategies of `--all`, then the built-in nodes, then the programs.
+    fn contenders(&self, shared: &RunSpec) -> Vec<Contender> {
         let strategies = registry::entries()
             .filter(|entry| self.all && entry.family.is_some())
-            .map(|entry| Setting::parse(entry.name).expect("the registry lists valid names"));
-        let builtins = strategies.chain(shared.builtin.take().unwrap_or_default());
+            .map(|entry| entry.name.to_owned());
+        let builtins = strategies
+            .chain(self.test.flags.builtins.clone())
+            .map(|name| self.builtin(name, shared));
 
-        let mut nodes = Vec::new();
-        for builtin in builtins {
-            let name = builtin.text().to_string_lossy().into_owned();
-            let mut options = TestOptions {
-                builtin: Some(vec![builtin]),
+        let programs = shared.bin().iter().map(|program| Contender {
+            name: program.to_argument().to_string_lossy().into_owned(),
+            spec: RunSpec {
+                bin: Some(vec![program.clone()]),
+                builtin: None,
                 ..shared.clone()
-            };
-            // In a mixed comparison, the options for programs apply only to the programs.
-            if !programs.is_empty() {
-                options = TestOptions {
-                    env: None,
-                    cwd: None,
-                    home: None,
-                    wrap: None,
-                    args: None,
-                    ..options
-                };
-            }
-            let needs_processes = registry::resolve(&name).is_ok_and(|entry| entry.process_only);
-            if !self.live && !needs_processes {
-                options.sim = Some(true);
-            }
-            nodes.push((name, options));
-        }
-        for program in programs {
-            let name = program.text().to_string_lossy().into_owned();
-            nodes.push((
-                name,
-                TestOptions {
-                    bin: Some(vec![program]),
-                    ..shared.clone()
-                },
-            ));
-        }
-        nodes
+            },
+        });
+        builtins.chain(programs).collect()
     }
+
+    fn builtin(&self, name: String, shared: &RunSpec) -> Contender {
+        let mut spec = RunSpec {
+            builtin: Some(name.clone()),
+            bin: None,
+            ..shared.clone()
+        };
+        // In a mixed comparison, the options for programs apply only to the programs.
+        if !shared.bin().is_empty() {
+            for key in PROGRAM_OPTIONS {
+                spec.unset(key);
+            }
+        }
+        let needs_processes = registry::resolve(&name).is_ok_and(|entry| entry.process_only);
+        if !self.live && !needs_processes {
+            spec.sim = Some(true);
+        }
+        Contender { name, spec }
+    }
+}
+
+fn describe(labels: Option<&ValueLabels>) -> String {
+    labels.map(ToString::to_string).unwrap_or_default()
 }

@@ -3,14 +3,13 @@
 //! Commands return [`anyhow::Error`]. An error counts as a failure of Swelkie unless it is a
 //! [`UsageError`] or is marked with [`usage_error`] or [`bail_usage!`].
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 
 use itertools::Itertools as _;
-use swelkie::ExitStatus;
+use swelkie::{ExitStatus, FaultKind, Key, RunError, SIMULATION_OPTIONS, UsageError};
+use swelkie_spec::Form;
 use swelkie_report::shell::quote;
 
-use swelkie::options::UsageError;
-use swelkie::run::{self, RunError};
 
 /// A marker for an error that the user can fix.
 #[derive(Debug, thiserror::Error)]
@@ -51,8 +50,53 @@ pub(crate) fn suggest_own_command(error: &mut anyhow::Error, arguments: &[OsStri
     if let Some(UsageError::TracerUnavailable { live_command }) = error.downcast_mut()
         && arguments.iter().any(|argument| argument == "--sim")
     {
-        *live_command = run::live_command(&arguments.iter().map(quote).join(" "));
+        *live_command = without_simulation(arguments).iter().map(quote).join(" ");
     }
+}
+
+/// Removes the flags and the kinds of fault that need simulation from the user's `arguments`,
+/// which clap has accepted.
+fn without_simulation(arguments: &[OsString]) -> Vec<OsString> {
+    let mut live = Vec::new();
+    let mut rest = arguments.iter().cloned();
+    while let Some(argument) = rest.next() {
+        if argument == "--" {
+            live.push(argument);
+            live.extend(rest);
+            break;
+        }
+        let text = argument.to_string_lossy();
+        let (flag, attached_value) = match text.split_once('=') {
+            Some((flag, value)) => (flag, Some(OsString::from(value))),
+            None => (&*text, None),
+        };
+
+        match flag.strip_prefix("--").and_then(Key::from_name) {
+            Some(Key::Nemesis) => {
+                let kinds = live_kinds(&attached_value.or_else(|| rest.next()).unwrap_or_default());
+                if !kinds.is_empty() {
+                    live.extend([flag.into(), kinds.into()]);
+                }
+            }
+            Some(key) if SIMULATION_OPTIONS.contains(&key) => {
+                if attached_value.is_none() && key.form() != Form::Switch {
+                    rest.next();
+                }
+            }
+            _ => live.push(argument),
+        }
+    }
+    live
+}
+
+/// Removes the kinds of fault that need simulation from a value of `--nemesis`.
+fn live_kinds(kinds: &OsStr) -> String {
+    kinds
+        .to_string_lossy()
+        .split(',')
+        .filter_map(|name| FaultKind::parse(name.trim()))
+        .filter(|kind| !kind.requires_simulation())
+        .join(",")
 }
 
 /// Formats `error` and its causes, separated by colons.
@@ -80,8 +124,8 @@ mod tests {
     fn usage_errors_keep_their_status_under_context() {
         for error in [
             usage_error(anyhow!("invalid value")),
-            UsageError::NoNodes.into(),
-            RunError::Usage(UsageError::NoNodes).into(),
+            UsageError::NoWorkload.into(),
+            RunError::Usage(UsageError::NoWorkload).into(),
         ] {
             assert_eq!(exit_status(&error), ExitStatus::Usage);
             assert_eq!(exit_status(&error.context("context")), ExitStatus::Usage);

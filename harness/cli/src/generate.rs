@@ -5,11 +5,11 @@ use std::io;
 use anyhow::{Result, anyhow};
 use clap::{CommandFactory as _, Subcommand, ValueEnum};
 use clap_complete::Shell;
-use swelkie::ExitStatus;
+use swelkie::{ExitStatus, suite};
 use swelkie_faults as faults;
 
 use super::error::usage_error;
-use super::{Cli, print_bytes, suite};
+use super::{Cli, print_bytes};
 
 /// The subcommands of `swelkie generate`.
 #[derive(Subcommand, Debug)]

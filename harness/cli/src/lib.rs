@@ -8,6 +8,7 @@ mod check;
 mod compare;
 mod doctor;
 mod error;
+mod flags;
 mod generate;
 mod hunt;
 mod lab;
@@ -22,6 +23,7 @@ mod report;
 mod reporter;
 mod runner;
 mod runs;
+mod search;
 mod serve;
 mod show;
 mod shrink;
@@ -30,10 +32,8 @@ mod suite;
 mod sweep;
 mod terminal;
 mod test;
-mod test_options;
 #[cfg(test)]
 mod tests;
-mod values;
 
 use std::ffi::OsString;
 use std::io::{self, Write as _};
@@ -43,7 +43,7 @@ use anyhow::Result;
 use clap::builder::Styles;
 use clap::builder::styling::{AnsiColor, Effects};
 use clap::{ArgAction, Parser, Subcommand, ValueEnum};
-use swelkie::ExitStatus;
+use swelkie::{ExitStatus, Harness};
 
 use arguments::TestArguments;
 use check::CheckArguments;
@@ -159,19 +159,20 @@ pub fn main(arguments: Vec<OsString>) -> ExitCode {
         Err(error) => {
             // Ignore a closed pipe, as in `swelkie --help | head`.
             let _ = error.print();
-            return ExitCode::from(if error.use_stderr() {
-                ExitStatus::Usage
-            } else {
-                ExitStatus::Success
-            });
+            // clap reports `--help` and `--version` as errors too.
+let status = if error.use_stderr() { ExitStatus::Usage } else { ExitStatus::Success };
+return status.into();
         }
     };
+
     terminal::set_color(cli.color);
     // A built-in node installs its own subscriber, to record a profile.
     if !matches!(cli.command, Command::Node { .. }) {
         logging::init(cli.verbose);
     }
-    match dispatch(cli.command, &arguments) {
+    
+    let harness = Harness { program: arguments[0].clone(), ..Harness::default() };
+    match dispatch(cli.command, &harness) {
         Ok(status) => ExitCode::from(status),
         Err(mut error) => {
             error::suggest_own_command(&mut error, &arguments);
@@ -181,14 +182,14 @@ pub fn main(arguments: Vec<OsString>) -> ExitCode {
     }
 }
 
-fn dispatch(command: Command, arguments: &[OsString]) -> Result<ExitStatus> {
+fn dispatch(command: Command, harness: &Harness) -> Result<ExitStatus> {
     match command {
-        Command::Test(test) => test::run(&test, arguments),
-        Command::Suite(suite) => suite::run(&suite, arguments),
-        Command::Hunt(hunt) => hunt::run(&hunt, arguments),
-        Command::Shrink(shrink) => shrink::run(&shrink),
+        Command::Test(test) => test::run(&test, harness),
+        Command::Suite(suite) => suite::run(&suite, harness),
+        Command::Hunt(hunt) => hunt::run(&hunt, harness),
+        Command::Shrink(shrink) => shrink::run(&shrink, harness),
         Command::Check(check) => check::run(&check),
-        Command::Compare(compare) => compare::run(&compare, arguments),
+        Command::Compare(compare) => compare::run(&compare, harness),
         Command::Lab(lab) => lab::run(&lab),
         Command::Show(show) => show::run(&show),
         Command::Report(report) => report::run(&report),
@@ -212,9 +213,4 @@ fn print_bytes(bytes: &[u8]) -> io::Result<()> {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
         result => result,
     }
-}
-
-/// Returns the available parallelism, or 1 if it is unknown.
-fn cores() -> usize {
-    std::thread::available_parallelism().map_or(1, usize::from)
 }

@@ -1,17 +1,15 @@
-//! `swelkie list`, and the same lists for help texts, argument validation and completions.
+//! `swelkie list`: the built-in nodes, workloads, services and kinds of fault.
 
 use std::fmt::Write as _;
 
-use anyhow::{Result, bail};
+use anyhow::Result;
 use clap::Subcommand;
 use swelkie::ExitStatus;
 use swelkie_faults::FaultKind;
 use swelkie_nodes::registry as nodes;
-use swelkie_protocol::text::hint;
-use swelkie_workloads::registry as workloads;
 
 use super::print;
-use super::values::NameParser;
+use super::flags::workload_parser;
 
 /// The subcommands of `swelkie list`.
 #[derive(Subcommand, Debug)]
@@ -23,7 +21,7 @@ pub(crate) enum Topic {
     /// Explain the protocol and list the workloads, or show the messages of one workload
     Workloads {
         /// The workload: echo, broadcast, …
-        #[arg(value_parser = NameParser { known: known_workloads, check: check_workload })]
+        #[arg(value_parser = workload_parser())]
         name: Option<String>,
     },
     /// List the services that nodes may use, or show the messages of one service
@@ -46,68 +44,6 @@ pub(crate) fn run(topic: &Topic) -> Result<ExitStatus> {
         Topic::Faults => print(&faults()),
     }?;
     Ok(ExitStatus::Success)
-}
-
-/// Returns the name and summary of every workload.
-pub(crate) fn known_workloads() -> Vec<(&'static str, &'static str)> {
-    let entries = workloads::WORKLOADS.iter();
-    entries.map(|entry| (entry.name, entry.summary)).collect()
-}
-
-/// Checks that `name` is a known workload.
-pub(crate) fn check_workload(name: &str) -> Result<()> {
-    if workloads::WORKLOADS.iter().any(|entry| entry.name == name) {
-        return Ok(());
-    }
-    let name = name.to_owned();
-    Err(workloads::UnknownWorkload { name }.into())
-}
-
-/// Returns the names of all workloads, separated by commas.
-pub(crate) fn workload_names() -> String {
-    let names: Vec<&str> = known_workloads()
-        .iter()
-        .map(|workload| workload.0)
-        .collect();
-    names.join(", ")
-}
-
-/// Returns the help text of `--workload`.
-pub(crate) fn workload_help() -> String {
-    format!("Run this workload: {}", workload_names())
-}
-
-/// Returns the name and summary of every built-in node.
-pub(crate) fn known_nodes() -> Vec<(&'static str, &'static str)> {
-    let entries = nodes::entries();
-    entries.map(|entry| (entry.name, entry.summary)).collect()
-}
-
-/// Checks that `spec` names a built-in node with valid parameters.
-pub(crate) fn check_node(spec: &str) -> Result<()> {
-    nodes::resolve(spec)?;
-    Ok(())
-}
-
-/// Returns the name and description of every fault kind.
-pub(crate) fn known_faults() -> Vec<(&'static str, &'static str)> {
-    FaultKind::ALL
-        .into_iter()
-        .map(|kind| (kind.name(), kind.doc()))
-        .collect()
-}
-
-/// Checks that `name` is a known fault kind.
-pub(crate) fn check_fault(name: &str) -> Result<()> {
-    if FaultKind::parse(name).is_some() {
-        return Ok(());
-    }
-    let names = FaultKind::ALL.map(FaultKind::name);
-    let hint = hint(name, names);
-    bail!(
-        "unknown fault kind{hint} (expected one of: {})",
-        names.join(", ")
-    )
 }
 
 /// Returns the built-in nodes for `workload`, except buggy nodes, separated by commas.
@@ -136,25 +72,6 @@ fn guide_section(page: &'static str, name: Option<&str>) -> &'static str {
         Some(name) => sections.find(|section| section.lines().next() == Some(name)),
     };
     section.expect("the guide has a section for every workload and service")
-}
-
-/// Returns a few built-in nodes for `workload`, for messages in which a full list is too long.
-pub(crate) fn example_nodes_for(workload: &str) -> String {
-    const MAX_LISTED: usize = 4;
-    let entries = nodes::entries().filter(|entry| entry.workloads.contains(&workload));
-    let mut names: Vec<&str> = entries
-        .filter(|entry| !entry.hidden && !entry.causes_storm)
-        .map(|entry| entry.name)
-        .collect();
-    // List the simplest nodes first.
-    names.sort_by_key(|name| !name.starts_with("flood"));
-    match names.len() {
-        0..=MAX_LISTED => names.join(", "),
-        _ => format!(
-            "{}, …; see `swelkie list strategies`",
-            names[..MAX_LISTED].join(", ")
-        ),
-    }
 }
 
 /// Returns the output of `swelkie list nodes`.

@@ -1,52 +1,37 @@
 //! Formats a plan for `--dry-run`.
 
-use std::time::Duration;
-
+use itertools::Itertools as _;
+use swelkie::{Plan, Rate, RunSpec};
 use swelkie_protocol::text::{counted, three_digits};
 use swelkie_protocol::units::exact_duration;
 use swelkie_report::summary::{SummaryWriter, safe};
 
-use swelkie::plan::Plan;
-
+/// The maximum number of nodes that are named.
+const MAX_NAMED_NODES: usize = 8;
 /// The maximum number of nodes whose neighbors are listed.
 const MAX_LISTED_NODES: usize = 25;
 
 /// Formats a resolved plan for the terminal.
 #[must_use]
 pub(crate) fn format_plan(plan: &Plan) -> String {
+    let spec = plan.spec();
+    let nodes = spec.nodes();
+    let target = safe(&spec.target());
+
     let mut out = SummaryWriter::new(false);
-    let summary = &plan.summary;
-    out.fact("workload", &summary.workload);
-    out.fact(
-        "nodes",
-        &format!(
-            "{} ({}, {})",
-            format_names(&summary.nodes),
-            safe(&summary.target),
-            summary.mode
-        ),
-    );
-    let limit = exact_duration(Duration::from_secs_f64(summary.time_limit_s));
-    let rate = match summary.rate {
-        Some(rate) => format!("{} per second", three_digits(rate)),
-        None => "as fast as possible".to_owned(),
-    };
-    let clients = counted(summary.concurrency as u64, "client", "clients");
-    let operations = match &*summary.workload {
-        "none" if summary.client.is_none() => format!("none for {limit}"),
-        _ => format!("{rate} for {limit} from {clients}"),
-    };
-    out.fact("operations", &operations);
-    if let Some(client) = &summary.client {
-        out.fact("client", &safe(client));
+    out.fact("workload", spec.workload());
+    out.fact("nodes", &format!("{} ({target}, {})", format_names(&nodes), spec.mode()));
+    out.fact("operations", &format_operations(spec));
+    if let Some(client) = &spec.client {
+        out.fact("client", &safe(&client.to_string_lossy()));
     }
-    if let Some(labels) = &summary.labels {
-        out.fact("labels", labels);
+    if let Some(labels) = plan.labels() {
+        out.fact("labels", &labels.to_string());
     }
-    out.fact("latency", &summary.latency);
-    out.fact("seed", &summary.seed.to_string());
-    write_topology(&mut out, plan);
-    for warning in &plan.warnings {
+    out.fact("latency", &plan.latency().to_string());
+    out.fact("seed", &spec.seed().0.to_string());
+    write_topology(&mut out, plan, &nodes);
+    for warning in plan.warnings() {
         out.fact("warning", &safe(warning));
     }
     write_schedule(&mut out, plan);
@@ -54,52 +39,51 @@ pub(crate) fn format_plan(plan: &Plan) -> String {
 }
 
 fn format_names(nodes: &[String]) -> String {
-    let listed = nodes
-        .iter()
-        .take(8)
-        .map(String::as_str)
-        .collect::<Vec<_>>()
-        .join(" ");
-    match nodes.len() {
-        ..=8 => listed,
-        count => format!("{listed} … {}, {count} in total", nodes[count - 1]),
+    let named = nodes.iter().take(MAX_NAMED_NODES).join(" ");
+    match nodes.last() {
+        Some(last) if nodes.len() > MAX_NAMED_NODES => {
+            format!("{named} … {last}, {} in total", nodes.len())
+        }
+        _ => named,
     }
 }
 
-fn write_topology(out: &mut SummaryWriter, plan: &Plan) {
-    let (Some(topology), Some(name)) = (&plan.topology, &plan.summary.topology) else {
+fn format_operations(spec: &RunSpec) -> String {
+    let limit = exact_duration(spec.time_limit());
+    if !spec.has_operations() {
+        return format!("none for {limit}");
+    }
+    let rate = match spec.rate() {
+        Rate::PerSecond(rate) => format!("{} per second", three_digits(rate)),
+        Rate::Max => "as fast as possible".to_owned(),
+    };
+    let clients = counted(spec.clients() as u64, "client", "clients");
+    format!("{rate} for {limit} from {clients}")
+}
+
+fn write_topology(out: &mut SummaryWriter, plan: &Plan, nodes: &[String]) {
+    let (Some(topology), Some(choice)) = (plan.topology(), plan.spec().topology()) else {
         return;
     };
-    out.fact("topology", &safe(name));
-    let nodes = &plan.summary.nodes;
+    out.fact("topology", &safe(&choice.to_string()));
     for (node, name) in nodes.iter().enumerate().take(MAX_LISTED_NODES) {
-        let neighbors: Vec<&str> = topology
-            .neighbors(node)
-            .iter()
-            .map(|&other| nodes[other].as_str())
-            .collect();
-        out.fact("", &format!("{name}: {}", neighbors.join(" ")));
+        let neighbors = topology.neighbors(node).iter().map(|&other| &nodes[other]).join(" ");
+        out.fact("", &format!("{name}: {neighbors}"));
     }
     if nodes.len() > MAX_LISTED_NODES {
-        out.fact(
-            "",
-            &format!("… and {} more", nodes.len() - MAX_LISTED_NODES),
-        );
+        out.fact("", &format!("… and {} more", nodes.len() - MAX_LISTED_NODES));
     }
 }
 
 fn write_schedule(out: &mut SummaryWriter, plan: &Plan) {
-    match plan.summary.faults {
-        0 => out.fact("faults", "none"),
-        count => out.fact(
-            "faults",
-            &format!("{count}, reproducible with this schedule:"),
-        ),
+    let count = plan.schedule().faults.len();
+    if count == 0 {
+        out.fact("faults", "none");
+        return;
     }
-    if !plan.schedule_toml.trim().is_empty() && plan.summary.faults > 0 {
-        out.blank_line();
-        for line in plan.schedule_toml.lines() {
-            out.line(line);
-        }
+    out.fact("faults", &format!("{count}, reproducible with this schedule:"));
+    out.blank_line();
+    for line in plan.schedule_toml().lines() {
+        out.line(line);
     }
 }

@@ -4,14 +4,14 @@ use std::ffi::OsString;
 use std::fs;
 use std::io::{self, BufReader, Write};
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
+use std::process::{self, Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result, anyhow};
-use clap::{Args, Parser as _};
-use serde::Deserialize;
-use swelkie::ExitStatus;
+use anyhow::{Context as _, Result, anyhow, ensure};
+use clap::Args;
+use itertools::Itertools as _;
+use swelkie::{ExitStatus, Report, RunSpec};
 use swelkie_drivers::programs::{DATA, SEED, node_seed};
 use swelkie_drivers::supervisor::{INCARNATION, NODE};
 use swelkie_protocol::NodeId;
@@ -19,8 +19,7 @@ use swelkie_protocol::text::excerpt;
 use swelkie_store::regular_file;
 
 use super::error::{bail_usage, usage_error};
-use super::{Cli, terminal};
-use swelkie::options::{Binary, Options, Target};
+use super::terminal;
 use swelkie::replay::{self, RecordedInput};
 
 /// The text at the end of `swelkie replay --help`.
@@ -60,6 +59,37 @@ pub(crate) struct ReplayArguments {
 /// Replays the input of a node. Returns the exit status.
 pub(crate) fn run(arguments: &ReplayArguments) -> Result<ExitStatus> {
     let recording = read_recording(arguments)?;
+    warn_if_incomplete(&recording);
+    if arguments.print {
+        return match feed(&recording, io::stdout().lock(), arguments.timing) {
+            Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(error.into()),
+            _ => Ok(ExitStatus::Success),
+        };
+    }
+
+    let status = if let Some((program, rest)) = arguments.command.split_first() {
+        // The user's command may be a debugger, so it has no timeout.
+        let mut child = start_and_feed(Command::new(program).args(rest), &recording, arguments.timing)?;
+        Some(child.wait()?)
+    } else {
+        let mut child = start_and_feed(&mut recorded_command(arguments)?, &recording, arguments.timing)?;
+        wait_or_kill(&mut child)?
+    };
+
+    match status {
+        Some(status) if status.success() => Ok(ExitStatus::Success),
+        Some(status) => {
+            anstream::eprintln!("the node failed with {status}");
+            Ok(ExitStatus::Failure)
+        }
+        None => {
+            anstream::eprintln!("killed the node, which was still running after the end of its input");
+            Ok(ExitStatus::Success)
+        }
+    }
+}
+
+fn warn_if_incomplete(recording: &RecordedInput) {
     if recording.without_body > 0 {
         anstream::eprintln!(
             "warning: skipping {} messages that were recorded without their bodies (--journal-limit)",
@@ -71,32 +101,13 @@ pub(crate) fn run(arguments: &ReplayArguments) -> Result<ExitStatus> {
             "warning: the message journal reached --journal-limit, so the node's later input is incomplete"
         );
     }
-    if arguments.print {
-        return match feed(&recording, io::stdout().lock(), arguments.timing) {
-            Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(error.into()),
-            _ => Ok(ExitStatus::Success),
-        };
-    }
-    let (mut command, is_recorded_command) = match arguments.command.split_first() {
-        Some((program, rest)) => {
-            let mut command = Command::new(program);
-            command.args(rest);
-            (command, false)
-        }
-        None => (recorded_command(arguments)?, true),
-    };
-    run_node(
-        &mut command,
-        &recording,
-        arguments.timing,
-        is_recorded_command,
-    )
 }
 
 fn read_recording(arguments: &ReplayArguments) -> Result<RecordedInput> {
+    const BUFFER_SIZE: usize = 1 << 20;
+
     let path = arguments.run.join("messages.jsonl");
     let display = path.display();
-    let node = excerpt(arguments.node.as_bytes(), 40);
     let file = regular_file::open(&path).map_err(|error| {
         usage_error(anyhow!(
             "cannot read {display}: {error}\n\
@@ -104,31 +115,24 @@ fn read_recording(arguments: &ReplayArguments) -> Result<RecordedInput> {
              --no-messages disable recording, and sweeps keep valid runs only with --keep all"
         ))
     })?;
-    let recording = replay::read(
-        BufReader::with_capacity(1 << 20, file),
-        &arguments.node,
-        arguments.incarnation,
-    );
-    let recording = recording
+    let journal = BufReader::with_capacity(BUFFER_SIZE, file);
+    let recording = replay::read(journal, &arguments.node, arguments.incarnation)
         .context(display.to_string())
         .map_err(usage_error)?;
-    let nodes: Vec<&str> = recording.nodes.iter().map(String::as_str).collect();
-    let problem = match (nodes.as_slice(), recording.incarnations) {
-        ([], _) => "no node was started in this run".to_owned(),
-        (_, 0) => format!(
-            "no messages were delivered to {node}; the run's nodes are {}",
-            nodes.join(", ")
-        ),
-        (_, incarnations) if arguments.incarnation >= incarnations => {
-            format!(
-                "{node} has no incarnation {}; the last is {}",
-                arguments.incarnation,
-                incarnations - 1
-            )
-        }
-        _ => return Ok(recording),
-    };
-    bail_usage!("{display}: {problem}")
+
+    let node = excerpt(arguments.node.as_bytes(), 40);
+    if recording.nodes.is_empty() {
+        bail_usage!("{display}: no node was started in this run");
+    }
+    if recording.incarnations == 0 {
+        let nodes = recording.nodes.iter().join(", ");
+        bail_usage!("{display}: no messages were delivered to {node}; the run's nodes are {nodes}");
+    }
+    let last = recording.incarnations - 1;
+    if arguments.incarnation > last {
+        bail_usage!("{display}: {node} has no incarnation {}; the last is {last}", arguments.incarnation);
+    }
+    Ok(recording)
 }
 
 /// Writes the recorded lines. With `timing`, preserves the delays between them.
@@ -148,159 +152,105 @@ fn feed(recording: &RecordedInput, mut out: impl Write, timing: bool) -> io::Res
     out.flush()
 }
 
-fn run_node(
-    command: &mut Command,
-    recording: &RecordedInput,
-    timing: bool,
-    is_recorded_command: bool,
-) -> Result<ExitStatus> {
+/// Starts a node, writes its recorded input, and closes its stdin.
+fn start_and_feed(command: &mut Command, recording: &RecordedInput, timing: bool) -> Result<Child> {
     let program = command.get_program().to_string_lossy().into_owned();
-    let child = command.stdin(Stdio::piped()).spawn();
-    let mut child = child
+    let mut child = command
+        .stdin(Stdio::piped())
+        .spawn()
         .with_context(|| format!("cannot start {program}"))
         .map_err(usage_error)?;
     let stdin = child.stdin.take().expect("stdin is piped");
     if let Err(error) = feed(recording, stdin, timing) {
         anstream::eprintln!("the node stopped reading before its input ended: {error}");
     }
-    wait_for_exit(&mut child, is_recorded_command)
+    Ok(child)
 }
 
-/// Waits for the node to exit. The recorded command is killed after [`EXIT_TIMEOUT`]. A command
-/// given by the user may be a debugger, so it has no timeout.
+/// Waits for the node to exit. Returns `None` if it had to be killed after [`EXIT_TIMEOUT`].
 #[expect(clippy::disallowed_methods, reason = "waits for a process")]
-fn wait_for_exit(child: &mut Child, is_recorded_command: bool) -> Result<ExitStatus> {
+fn wait_or_kill(child: &mut Child) -> io::Result<Option<process::ExitStatus>> {
+    const POLL_INTERVAL: Duration = Duration::from_millis(10);
+
     let deadline = Instant::now() + EXIT_TIMEOUT;
-    let status = loop {
-        let status = if is_recorded_command {
-            child.try_wait()?
-        } else {
-            Some(child.wait()?)
-        };
-        if let Some(status) = status {
-            break status;
+    while Instant::now() < deadline {
+        if let Some(status) = child.try_wait()? {
+            return Ok(Some(status));
         }
-        if Instant::now() >= deadline {
-            child.kill()?;
-            child.wait()?;
-            anstream::eprintln!(
-                "killed the node, which was still running after the end of its input"
-            );
-            return Ok(ExitStatus::Success);
-        }
-        thread::sleep(Duration::from_millis(10));
-    };
-    if !status.success() {
-        anstream::eprintln!("the node failed with {status}");
-        return Ok(ExitStatus::Failure);
+        thread::sleep(POLL_INTERVAL);
     }
-    Ok(ExitStatus::Success)
-}
-
-/// The fields of `results.json` that a replay needs.
-#[derive(Deserialize)]
-struct StoredResults {
-    run: StoredRunInfo,
-    plan: StoredPlan,
-}
-
-#[derive(Deserialize)]
-struct StoredRunInfo {
-    command: String,
-}
-
-#[derive(Deserialize)]
-struct StoredPlan {
-    seed: u64,
+    child.kill()?;
+    child.wait()?;
+    Ok(None)
 }
 
 /// Returns the command with which the run started the node.
 fn recorded_command(arguments: &ReplayArguments) -> Result<Command> {
-    let path = arguments.run.join("results.json");
-    let no_command = |reason: String| {
+    let spec = recorded_spec(arguments).map_err(|reason| {
         usage_error(anyhow!(
             "{}: {reason}\nhelp: pass the command after --, as in `swelkie replay … -- ./my-node`",
-            path.display()
+            arguments.run.join("results.json").display()
         ))
-    };
-    let text = regular_file::read(&path).map_err(|error| no_command(error.to_string()))?;
-    let results: StoredResults =
-        serde_json::from_slice(&text).map_err(|error| no_command(error.to_string()))?;
-    let options = recorded_options(&results)
-        .ok_or_else(|| no_command("the nodes' command is not recorded".to_owned()))?;
-    let node = &arguments.node;
-    if !options.nodes.contains(node) {
-        return Err(no_command(format!("{node} is a client, not a node")));
-    }
-    let mut command = match &options.target {
-        Target::Builtin(spec) => {
+    })?;
+
+    let mut command = match &spec.builtin {
+        Some(node) => {
             let mut command = Command::new(std::env::current_exe()?);
-            command.args(["node", spec]);
+            command.args(["node", node]);
             command
         }
-        Target::Binary(binary) => binary_command(binary, node)?,
+        None => program_command(&spec, &arguments.node)?,
     };
-    set_environment(&mut command, &options, arguments)?;
+    set_environment(&mut command, &spec, arguments)?;
     Ok(command)
 }
 
-/// Parses the options of a stored run from its reproduce command.
-fn recorded_options(results: &StoredResults) -> Option<Options> {
-    let words = shlex::split(&results.run.command)?;
-    let cli = Cli::try_parse_from(words).ok()?;
-    match cli.command {
-        super::Command::Test(test) => test.options.resolve(results.plan.seed).ok(),
-        _ => None,
-    }
+/// Reads the specification of the run, and checks that it has the node to replay.
+fn recorded_spec(arguments: &ReplayArguments) -> Result<RunSpec> {
+    let report = Report::from_json(&regular_file::read(&arguments.run.join("results.json"))?)?;
+    let node = &arguments.node;
+    ensure!(report.nodes().contains(node), "{node} is a client, not a node");
+    Ok(swelkie::stored_spec(&report))
+}
+
+/// Builds the command of a node, resolving its program as `swelkie test` does.
+fn program_command(spec: &RunSpec, node: &str) -> Result<Command> {
+    let resolved = swelkie::node_command(spec, node)?;
+    let mut words = resolved.wrap;
+    words.push(resolved.program.into());
+    words.extend(resolved.args);
+
+    let mut command = Command::new(&words[0]);
+    command.args(&words[1..]).envs(resolved.env);
+    Ok(command)
 }
 
 /// Sets the working directory and environment that the node had in the run.
 ///
 /// The data directory is created empty, so state from earlier incarnations is not restored.
-fn set_environment(
-    command: &mut Command,
-    options: &Options,
-    arguments: &ReplayArguments,
-) -> Result<()> {
+fn set_environment(command: &mut Command, spec: &RunSpec, arguments: &ReplayArguments) -> Result<()> {
     let data = std::path::absolute(arguments.run.join("replay").join(&arguments.node))?;
     match swelkie_store::store::remove_tree(&data) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error.into()),
         _ => fs::create_dir_all(&data)?,
     }
-    let configured_cwd = match &options.target {
-        Target::Binary(binary) => binary.cwd.clone(),
-        Target::Builtin(_) => None,
-    };
-    let home = matches!(&options.target, Target::Binary(binary) if binary.home);
-    if home {
-        command.env("HOME", &data);
-    }
-    let seed = node_seed(
-        options.seed,
-        &NodeId::from(arguments.node.as_str()),
-        arguments.incarnation,
-    );
-    command.env(SEED, seed.0.to_string()).env(DATA, &data);
-    command
-        .env(NODE, &arguments.node)
-        .env(INCARNATION, arguments.incarnation.to_string());
-    command.current_dir(configured_cwd.unwrap_or(data));
     if arguments.incarnation > 0 {
         anstream::eprintln!(
             "warning: the data that {} stored in earlier incarnations is not restored",
             terminal::display_name(&arguments.node)
         );
     }
-    Ok(())
-}
 
-/// Builds the command of a node, resolving its program as `swelkie test` does.
-fn binary_command(binary: &Binary, node: &str) -> Result<Command> {
-    let node = binary.command(node)?;
-    let mut line = (node.wrap.into_iter())
-        .chain([node.program.into_os_string()])
-        .chain(node.args);
-    let mut command = Command::new(line.next().expect("the command includes the program"));
-    command.args(line).envs(node.env);
-    Ok(command)
+    let node = NodeId::from(arguments.node.as_str());
+    let seed = node_seed(spec.seed(), &node, arguments.incarnation);
+    command
+        .env(SEED, seed.0.to_string())
+        .env(DATA, &data)
+        .env(NODE, &arguments.node)
+        .env(INCARNATION, arguments.incarnation.to_string())
+        .current_dir(spec.cwd.as_ref().unwrap_or(&data));
+    if spec.home() {
+        command.env("HOME", &data);
+    }
+    Ok(())
 }

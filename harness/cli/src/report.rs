@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, anyhow};
 use clap::Args;
+use swelkie_spec::parse;
 use swelkie::ExitStatus;
 use swelkie_protocol::units::{short_duration, short_size};
 use swelkie_report::html::{self, HtmlOptions};
@@ -38,13 +39,13 @@ pub(crate) struct ReportArguments {
     #[arg(short, long, value_name = "FILE")]
     out: Option<PathBuf>,
     /// Omit messages sent before this time
-    #[arg(long, value_name = "TIME", default_value = "0s", allow_negative_numbers = true, value_parser = values::seconds)]
+    #[arg(long, value_name = "TIME", default_value = "0s", allow_negative_numbers = true, value_parser = parse::seconds)]
     from: Duration,
     /// Omit messages sent at this time or later
-    #[arg(long, value_name = "TIME", allow_negative_numbers = true, value_parser = values::seconds)]
+    #[arg(long, value_name = "TIME", allow_negative_numbers = true, value_parser = parse::seconds)]
     to: Option<Duration>,
     /// Include only the first N messages
-    #[arg(long, value_name = "N", default_value = "1500000", allow_negative_numbers = true, value_parser = values::count)]
+    #[arg(long, value_name = "N", default_value = "1500000", allow_negative_numbers = true, value_parser = parse::count)]
     limit: usize,
     /// Open the report in a browser
     #[arg(long)]

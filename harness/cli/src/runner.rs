@@ -3,22 +3,24 @@
 //! `suite`, `compare`, `hunt` and the sweeps of `test` each build a [`Suite`] and pass it to a
 //! [`Runner`].
 
+use std::fmt::Write as _;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use itertools::Itertools as _;
 use serde_json::Value;
-use swelkie::ExitStatus;
+use swelkie::{ExitStatus, Harness, Keep, Plan, RunSpec, Seed, UsageError};
 use swelkie_protocol::units::exact_duration;
 use swelkie_report::ci;
 use swelkie_report::summary::SummaryWriter;
 
-use super::arguments::RunnerArguments;
-use super::progress::SuiteProgress;
-use super::reporter::Reporter;
-use super::signals::Signals;
-use super::{print, shrink, terminal};
-use swelkie::suite::{self, Results, RunResult, SuiteLimits, SuiteState, TestCase, Watcher};
+use crate::arguments::RunnerArguments;
+use crate::plan::format_plan;
+use crate::progress::SuiteProgress;
+use crate::reporter::Reporter;
+use crate::signals::Signals;
+use crate::{print, shrink, terminal};
+use swelkie::suite::{self, Results, RunResult, Seeds, SuiteLimits, SuiteState, TestCase, Watcher};
 
 /// The tests that a command runs.
 pub(crate) struct Suite {
@@ -30,61 +32,70 @@ pub(crate) struct Suite {
 
 impl Suite {
     /// Creates a suite without a budget. With `--shard`, it contains only the runs of that shard.
-    pub(crate) fn new(
-        name: impl Into<String>,
-        mut tests: Vec<TestCase>,
-        arguments: &RunnerArguments,
-    ) -> Suite {
-        let mut name = name.into();
+    pub(crate) fn new(name: &str, mut tests: Vec<TestCase>, arguments: &RunnerArguments) -> Suite {
         if let Some(shard) = arguments.shard {
             suite::select_shard(&mut tests, shard);
-            name = format!("{name} (shard {shard})");
         }
-        Suite {
-            name,
-            tests,
-            budget: None,
-        }
+        Suite::presharded(name, tests, arguments)
+    }
+
+    /// Like [`Suite::new`], for `tests` that are already limited to the shard.
+    pub(crate) fn presharded(name: &str, tests: Vec<TestCase>, arguments: &RunnerArguments) -> Suite {
+        let name = match arguments.shard {
+            Some(shard) => format!("{name} (shard {shard})"),
+            None => name.to_owned(),
+        };
+        Suite { name, tests, budget: None }
     }
 
     /// Prints the plan of each test, for `--dry-run`. Returns the exit status.
     pub(crate) fn dry_run(&self) -> Result<ExitStatus> {
         let mut text = String::new();
         for test in self.tests.iter().filter(|test| !test.is_empty()) {
-            let plan = test.options.plan()?;
-            text += &format!(
-                "{}: expected {}, {}\n",
-                test.name,
-                test.expect,
-                describe_runs(test)
-            );
-            for line in super::plan::format_plan(&plan).lines() {
-                text += format!("  {line}").trim_end();
-                text += "\n";
+            let plan = Plan::with_harness(&test.spec, &test.harness)?;
+            writeln!(text, "{}: expected {}, {}", test.name, test.expect, describe_runs(test))?;
+            for line in format_plan(&plan).lines() {
+                writeln!(text, "{}", format!("  {line}").trim_end())?;
             }
-            text += "\n";
+            writeln!(text)?;
         }
         if let Some(budget) = self.budget {
-            text += &format!("budget: {}\n", exact_duration(budget));
+            writeln!(text, "budget: {}", exact_duration(budget))?;
         }
         print(&text)?;
         Ok(ExitStatus::Success)
     }
 }
 
+/// Creates a test that runs `spec` with `seeds`, and validates it by planning its first run.
+pub(crate) fn plan_test(
+    name: &str,
+    mut spec: RunSpec,
+    seeds: Seeds,
+    harness: &Harness,
+) -> Result<(TestCase, Plan), UsageError> {
+    spec.seed = seeds.get(0).map(Seed);
+    // The records of many valid runs would fill the disk.
+    spec.keep.get_or_insert(Keep::Failed);
+    let plan = Plan::with_harness(&spec, harness)?;
+    let test = TestCase {
+        seeds,
+        harness: harness.clone(),
+        ..TestCase::new(name, spec)
+    };
+    Ok((test, plan))
+}
+
 /// Returns a description such as `seeds 1…20, 2 times each`.
 fn describe_runs(test: &TestCase) -> String {
     const MAX_LISTED: usize = 1000;
-    let mut seeds = (0..)
-        .map_while(|index| test.nth_run(index))
-        .map(|(seed, _)| seed);
+
+    let mut seeds = (0..).map_while(|index| test.nth_run(index)).map(|(seed, _)| seed);
     let mut text = match test.len() {
-        Some(_) => format!(
-            "seeds {}",
-            suite::format_seeds(seeds.dedup().take(MAX_LISTED))
-        ),
+        Some(_) => format!("seeds {}", suite::format_seeds(seeds.dedup().take(MAX_LISTED))),
         None => format!("seeds starting at {}", seeds.next().unwrap_or_default()),
     };
+
     if let Some(duration) = test.seeds.duration() {
         text += &format!(" for {}", exact_duration(duration));
     }
@@ -101,6 +112,7 @@ fn describe_runs(test: &TestCase) -> String {
 pub(crate) struct Runner<'a> {
     suite: &'a Suite,
     arguments: &'a RunnerArguments,
+    harness: &'a Harness,
     reporter: Reporter,
     signals: Signals,
     start: Instant,
@@ -115,11 +127,11 @@ pub(crate) struct Runner<'a> {
 impl<'a> Runner<'a> {
     /// Creates the JUnit file, if requested, and installs the signal handlers.
     #[expect(clippy::disallowed_methods, reason = "reports the wall time")]
-    pub(crate) fn new(suite: &'a Suite, arguments: &'a RunnerArguments) -> Result<Runner<'a>> {
+    pub(crate) fn new(suite: &'a Suite, arguments: &'a RunnerArguments, harness: &'a Harness) -> Result<Runner<'a>> {
         Ok(Runner {
             suite,
             arguments,
-            reporter: Reporter::new(arguments, &suite.name)?,
+            harness, reporter: Reporter::new(arguments, &suite.name)?,
             signals: Signals::install()?,
             start: Instant::now(),
             fail_fast: false,
@@ -146,30 +158,8 @@ impl<'a> Runner<'a> {
         runs
     }
 
-    /// Runs the suite with a custom executor. The runs are not reported to CI individually.
-    pub(crate) fn run_with(
-        &self,
-        executor: &dyn suite::Executor,
-        watcher: &mut dyn Watcher,
-    ) -> Vec<RunResult> {
-        let limits = SuiteLimits {
-            jobs: self.arguments.jobs(),
-            budget: self.suite.budget,
-            fail_fast: self.fail_fast,
-            reports: self.keep_reports,
-            stop: &|| self.signals.received(),
-        };
-        suite::run_suite_with(&self.suite.tests, &limits, executor, watcher)
-    }
-
-    /// Returns the signal that interrupted the command, if any.
-    pub(crate) fn signal(&self) -> Option<i32> {
-        self.signals.received()
-    }
-
-    /// Returns the wall time since the runner was created.
-    pub(crate) fn elapsed(&self) -> Duration {
-        self.start.elapsed()
+    pub(crate) fn signals(&self) -> &Signals {
+        &self.signals
     }
 
     /// Groups the completed `runs` by test and computes the exit status.
@@ -178,7 +168,7 @@ impl<'a> Runner<'a> {
         'a: 'r,
     {
         let Suite { name, tests, .. } = self.suite;
-        Results::new(name, tests, runs, self.signal(), self.elapsed())
+        Results::new(name, tests, runs, self.signals.received(), self.start.elapsed())
     }
 
     /// Prints the output of `json` with `--json`, and the output of `write` otherwise.
@@ -221,7 +211,8 @@ impl<'a> Runner<'a> {
             .filter_map(|run| suite::ci_case(&self.suite.tests[run.test], run))
             .filter(|case| self.report_skipped || case.status() != ci::Status::Skipped)
             .collect();
-        let should_shrink = self.arguments.shrink && self.signal().is_none();
+        let should_shrink = self.arguments.shrink && self.signals.received().is_none();
+let harness = self.harness;
         self.finish_with(cases);
 
         let mut runs = results.runs().filter_map(RunResult::summary);
@@ -229,7 +220,7 @@ impl<'a> Runner<'a> {
             runs.find(|run| run.exit_status == ExitStatus::Failure && run.mismatch.is_some());
         match invalid.and_then(|run| run.directory.as_deref()) {
             Some(directory) if should_shrink => {
-                shrink::shrink_after_run(directory, results.exit_status)
+                shrink::shrink_after_run(directory, results.exit_status, harness)
             }
             _ => Ok(results.exit_status),
         }

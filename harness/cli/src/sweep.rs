@@ -1,51 +1,64 @@
 //! Sweeps: `swelkie test` with `--test-count`, `--stress-count`, `--stress-duration` or `--shard`.
 
-use std::ffi::OsStr;
+use std::path::Path;
 
 use anyhow::Result;
-use swelkie::ExitStatus;
+use swelkie::suite::{self, RunResult, Seeds};
+use swelkie::{ExitStatus, Harness, Keep, RunSpec};
 use swelkie_store::store;
 
-use super::arguments::TestArguments;
-use super::progress::SuiteProgress;
-use super::runner::{Runner, Suite};
-use super::{maelstrom, terminal};
-use swelkie::options::Keep;
-use swelkie::suite::{self, RunResult, Seeds};
+use crate::arguments::TestArguments;
+use crate::progress::SuiteProgress;
+use crate::runner::{Runner, Suite, plan_test};
+use crate::{terminal, test};
 
 /// Runs one test with many seeds. Returns the exit status.
-pub(crate) fn run(arguments: &TestArguments, seeds: Seeds, program: &OsStr) -> Result<ExitStatus> {
-    let name = arguments.options.workload_name();
-    let (mut test, plan) = arguments.options.to_test(&name, seeds, program)?;
-    if maelstrom::is_alias(program) {
-        test.options.maelstrom_files = true;
+pub(crate) fn run(
+    arguments: &TestArguments,
+    spec: &RunSpec,
+    seeds: Seeds,
+    harness: &Harness,
+) -> Result<ExitStatus> {
+    let name = test::name(spec);
+    let mut spec = spec.clone();
+    if harness.maelstrom_files {
         // Maelstrom keeps the records of valid runs too.
-        test.options.keep = arguments.options.keep.map_or(Keep::All, Keep::from);
+        spec.keep.get_or_insert(Keep::All);
     }
+    let (test, plan) = plan_test(name, spec, seeds, harness)?;
     let suite = Suite::new(name, vec![test], &arguments.runner);
     if arguments.runner.dry_run {
         return suite.dry_run();
     }
+
     let quiet = arguments.runner.quiet;
     let progress = match arguments.runner.shard {
         Some(_) => SuiteProgress::suite(&suite.name, &suite.tests, quiet),
-        None => SuiteProgress::sweep(&plan.summary, &suite.tests[0], quiet),
+        None => SuiteProgress::sweep(plan.spec(), &suite.tests[0], quiet),
     };
-    let mut runner = Runner::new(&suite, &arguments.runner)?;
+    let mut runner = Runner::new(&suite, &arguments.runner, harness)?;
     runner.fail_fast = arguments.test_count > 1;
     runner.report_skipped = false;
     let runs = runner.run(progress);
+    link_first_failure(plan.spec().store(), &runs);
+
     let results = runner.results(&runs);
-    // Scripts read the verdict from `latest`, where a run that started later may have passed.
-    let failures = runs.iter().filter(|run| run.failed());
-    if let Some(directory) =
-        (failures.filter_map(RunResult::summary)).find_map(|run| run.directory.as_ref())
-        && let Err(error) = store::relink(&suite.tests[0].options.store, directory)
-    {
-        terminal::warn(&error.to_string());
-    }
     runner.print_results(&results, |out, results| {
         suite::write_sweep(out, results, terminal::color_on_stdout());
     })?;
     runner.finish(&results)
+}
+
+/// Points `latest` at the first failed run. Scripts read the verdict from there, and a run that
+/// started later may have passed.
+fn link_first_failure(store: &Path, runs: &[RunResult]) {
+    let first_failure = runs
+        .iter()
+        .filter(|run| run.failed())
+        .find_map(|run| run.summary()?.directory.as_ref());
+    if let Some(directory) = first_failure
+        && let Err(error) = store::relink(store, directory)
+    {
+        terminal::warn(&error.to_string());
+    }
 }

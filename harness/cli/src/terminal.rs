@@ -53,6 +53,19 @@ pub(crate) fn warn(text: &str) {
     anstream::eprintln!("{} {text}", paint("warning:", yellow));
 }
 
+/// Says so on stderr if this binary was built without optimization, before work that is limited by
+/// the CPU.
+pub(crate) fn note_if_unoptimized() {
+    if cfg!(unoptimized) {
+        let cyan = AnsiColor::Cyan.on_default();
+        anstream::eprintln!(
+            "{} this build is unoptimized, and several times slower; install an optimized one with \
+             `cargo install --locked --path harness/cli`",
+            paint("note:", cyan)
+        );
+    }
+}
+
 /// Prints warnings that may contain text from nodes to stderr.
 pub(crate) fn warn_all(warnings: &[String]) {
     for warning in warnings {

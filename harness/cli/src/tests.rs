@@ -18,7 +18,7 @@ use super::error::error_message;
 use super::suite::{SuiteFile, schema};
 use super::test_options::TestOptions;
 use super::{Cli, Command};
-use swelkie::options::{Concurrency, Options, Target, TopologyChoice};
+use swelkie::{Concurrency, Options, Target, TopologyChoice};
 
 fn words(line: &str) -> Vec<OsString> {
     let words = shlex::split(line).expect("unbalanced quotes");
@@ -29,7 +29,7 @@ fn words(line: &str) -> Vec<OsString> {
 fn options(line: &str) -> Result<Options> {
     let line = words(&format!("swelkie test {line}"));
     match Cli::try_parse_from(line)?.command {
-        Command::Test(test) => test.options.resolve(7),
+        Command::Test(test) => test.spec.resolve(7),
         other => panic!("not a test: {other:?}"),
     }
 }
@@ -61,7 +61,7 @@ fn reproduce_command(line: &str) -> String {
     let Command::Test(test) = cli.command else {
         panic!("not a test: {line}");
     };
-    test.options.command("swelkie".as_ref())(7)
+    test.spec.command("swelkie".as_ref())(7)
 }
 
 #[test]

@@ -25,8 +25,8 @@ fn echo(mode: &str) -> Run {
     Run::script("echo", "bad.py", &[mode])
         .nodes(1)
         .with(|options| {
-            options.rate = swelkie_engine::Rate::PerSecond(20.0);
-            options.init_timeout = Duration::from_secs(5);
+            options.rate = Some(swelkie_engine::Rate::PerSecond(20.0));
+            options.init_timeout = Some(Duration::from_secs(5));
             options.rpc_timeout = Some(Duration::from_millis(500));
         })
 }
@@ -66,7 +66,7 @@ fn redact_timing(text: &str) -> String {
 /// Without the tracer, runs only live and returns that description.
 fn diagnose(mode: &str, validity: Validity, kind: &str, excerpts: &[&str]) -> String {
     let run = |sim| {
-        let report = echo(mode).with(|options| options.sim = sim).report();
+        let report = echo(mode).with(|options| options.sim = Some(sim)).report();
         assert_eq!(
             report.validity,
             validity,
@@ -142,7 +142,7 @@ fn segfault_reports_signal_name() {
 #[test]
 fn unanswered_init_times_out() {
     // Leave Python enough time to start and write the stderr line that the diagnostic quotes.
-    let run = echo("ignore-init").with(|options| options.init_timeout = Duration::from_secs(3));
+    let run = echo("ignore-init").with(|options| options.init_timeout = Some(Duration::from_secs(3)));
     let report = run.report();
     assert_eq!(
         (report.validity, report.exit_status.code()),
@@ -158,7 +158,7 @@ fn wrong_init_replies_are_quoted() {
     let mut output = rejected("wrong-init", &["hello_ok", "init_ok"]);
     output += &rejected("error-init", &["no disk"]);
     output += &rejected("unrelated-init", &["n0", "in_reply_to"]);
-    let run = echo("dict-init").with(|options| options.init_timeout = Duration::from_secs(2));
+    let run = echo("dict-init").with(|options| options.init_timeout = Some(Duration::from_secs(2)));
     output += &format!("dict-init: {}", description(&run.report(), "init-timeout"));
     assert_simulated!(output);
 }
@@ -175,7 +175,7 @@ fn text_on_stdout_is_not_fatal() {
 
 #[test]
 fn text_on_stdout_fails_strict_runs() {
-    let report = echo("text").with(|options| options.strict = true).report();
+    let report = echo("text").with(|options| options.strict = Some(true)).report();
     assert_eq!(
         report.validity,
         Validity::Invalid,
@@ -202,11 +202,11 @@ fn incomplete_line_before_exit_is_quoted() {
 fn missing_newline_explains_the_timeout() {
     let reply = "`{\"src\"";
     let run = echo("no-newline-after-init");
-    let run = run.with(|options| options.init_timeout = Duration::from_secs(2));
+    let run = run.with(|options| options.init_timeout = Some(Duration::from_secs(2)));
     let text = description(&run.report(), "init-timeout");
     assert!(text.contains("newline") && text.contains(reply), "{text}");
 
-    let run = echo("no-newline").with(|options| options.time_limit = Duration::from_secs(2));
+    let run = echo("no-newline").with(|options| options.time_limit = Some(Duration::from_secs(2)));
     let text = description(&run.report(), "incomplete-line");
     assert!(text.contains("newline") && text.contains(reply), "{text}");
     let mut errors = run
@@ -299,7 +299,7 @@ fn bad_replies_state_what_was_expected() {
 fn short_timeout(mode: &str) -> Run {
     echo(mode).with(|options| {
         options.rpc_timeout = Some(Duration::from_millis(200));
-        options.time_limit = Duration::from_secs(2);
+        options.time_limit = Some(Duration::from_secs(2));
     })
 }
 
@@ -328,7 +328,7 @@ fn ineffective_partition_excuses_no_failure() {
     require_tracer!();
     let partition = "[[fault]]\nkind = \"partition\"\ntargets = [\"n0\"]\nat = \"0s\"\n";
     let run = echo("wrong-type").nodes(2).schedule(partition);
-    let report = run.with(|options| options.sim = true).report();
+    let report = run.with(|options| options.sim = Some(true)).report();
     assert_eq!(
         report.validity,
         Validity::Invalid,
@@ -343,7 +343,7 @@ fn paused_node_is_probed_after_the_run() {
     let paused = |mode| {
         let run = short_timeout(mode)
             .schedule("[[fault]]\nkind = \"pause\"\ntargets = \"all\"\nat = \"0s\"\n");
-        run.with(|options| options.time_limit = Duration::from_secs(1))
+        run.with(|options| options.time_limit = Some(Duration::from_secs(1)))
             .report()
     };
     let report = paused("hang");
@@ -375,8 +375,8 @@ fn late_reply_does_not_mask_a_hang() {
     // The pause ends at the fifth timeout, so the late reply coincides with the next request.
     let pause = "[[fault]]\nkind = \"pause\"\ntargets = \"all\"\nat = \"0s\"\n";
     let run = short_timeout("hang").schedule(pause).with(|options| {
-        options.sim = true;
-        options.time_limit = Duration::from_secs(1);
+        options.sim = Some(true);
+        options.time_limit = Some(Duration::from_secs(1));
     });
     assert_snapshot!(redact_timing(&description(&run.report(), "unresponsive")));
 }
@@ -408,9 +408,9 @@ fn stderr_flood_is_drained_to_the_log() {
 #[test]
 fn flooding_peers_reports_overload() {
     let run = echo("flood-peers").nodes(2).with(|options| {
-        options.queue_limit = 20 << 20;
-        options.time_limit = Duration::from_secs(20);
-        options.latency = swelkie_network::Latency::constant(Duration::from_secs(60));
+        options.queue_limit = Some(20 << 20);
+        options.time_limit = Some(Duration::from_secs(20));
+        options.latency = Some(Duration::from_secs(60));
     });
     let report = run.report();
     assert_eq!(
@@ -438,7 +438,7 @@ fn slow_reader_gets_a_definite_verdict() {
 #[cfg_attr(not(feature = "external-tools"), ignore = "needs Node.js")]
 fn maelstrom_incompatibilities_fail_strict_runs() {
     let run = Run::script("broadcast", "extra_fields.js", &[]).nodes(7);
-    let report = run.with(|options| options.strict = true).report();
+    let report = run.with(|options| options.strict = Some(true)).report();
     let mut found: Vec<(&str, &str)> = report
         .anomalies
         .iter()
@@ -468,13 +468,13 @@ fn maelstrom_incompatibilities_fail_strict_runs() {
 fn every_init_timeout_is_reported() {
     // `cat` echoes the request; `sleep` writes nothing at all.
     for (program, args) in [("cat", vec![]), ("sleep", vec!["60".into()])] {
-        let binary = swelkie::options::Binary {
+        let binary = swelkie::Binary {
             program: program.into(),
             args,
             ..Default::default()
         };
-        let mut run = Run::new("echo", swelkie::options::Target::Binary(binary)).nodes(20);
-        run.options.init_timeout = Duration::from_millis(200);
+        let mut run = Run::new("echo", swelkie::Target::Binary(binary)).nodes(20);
+        run.options.init_timeout = Some(Duration::from_millis(200));
         assert_eq!(
             run.report_unchecked().headline,
             "init-timeout ×20",

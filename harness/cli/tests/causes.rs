@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use swelkie::FaultKind;
 use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
@@ -51,12 +52,12 @@ const BEGINNER_BUGS: [(&str, &str, &str, &str); 6] = [
 
 fn simulate(run: Run, seed: u64, nemesis: &str) -> Report {
     let run = run.with(|options| {
-        options.sim = true;
-        options.seed = Seed(seed);
-        options.rate = Rate::PerSecond(20.0);
-        options.latency.mean = Duration::from_millis(20);
-        options.nemesis = nemesis.split_terminator(',').map(str::to_owned).collect();
-        options.nemesis_interval = Duration::from_secs(2);
+        options.sim = Some(true);
+        options.seed = Some(Seed(seed));
+        options.rate = Some(Rate::PerSecond(20.0));
+        options.latency = Some(Duration::from_millis(20));
+        options.nemesis = Some(nemesis.split_terminator(',').collect());
+        options.nemesis_interval = Some(Duration::from_secs(2));
     });
     run.report()
 }
@@ -109,7 +110,7 @@ fn beginner_bugs_are_explained() {
             _ => "beginner.py",
         };
         let run = Run::script(workload, node, &[bug]);
-        let run = run.with(|options| options.time_limit = Duration::from_secs(9));
+        let run = run.with(|options| options.time_limit = Some(Duration::from_secs(9)));
         let report = simulate(run, 1, nemesis);
         let cause = &report.causes[0];
         assert_eq!(cause.key, key, "{bug}: {}", report_json(&report));
@@ -132,7 +133,7 @@ fn drift_is_not_a_clock_rollback() {
         { name = "step", kind = "clock", targets = "n0", behind = "3s", at = "5s" },
     ]"#;
     let run = Run::script("unique-ids", "buggy/ids.py", &["trusted-clock"]).nodes(1);
-    let run = run.with(|options| options.time_limit = Duration::from_secs(9));
+    let run = run.with(|options| options.time_limit = Some(Duration::from_secs(9)));
     let report = simulate(run.schedule(schedule), 1, "");
     assert_eq!(report.causes[0].key, "duplicate-id/clock-rollback");
     assert_eq!(report.causes[0].faults, ["step"]);
@@ -145,7 +146,7 @@ fn wrong_sum_cites_stale_seq_kv_read() {
     // Each node's last read randomly returns the latest value or a stale one.
     let mut reports = (1..10).map(|seed| {
         let run = Run::script("g-counter", "counter.js", &[]).nodes(3);
-        let run = run.with(|options| options.recovery.fixed = true);
+        let run = run.with(|options| options.recovery_fixed = Some(true));
         simulate(run, seed, "")
     });
     let report = reports.find(|report| report.exit_status.code() != 0);
@@ -161,7 +162,7 @@ fn wrong_merge_is_distinguished_from_restart_loss() {
     require_tracer!();
     for (nemesis, key) in [("", "wrong-sum/converged-wrong"), ("kill", "wrong-sum")] {
         let run = Run::script("g-counter", "buggy/counter.py", &["wrong-merge"]).nodes(2);
-        let run = run.with(|options| options.time_limit = Duration::from_secs(9));
+        let run = run.with(|options| options.time_limit = Some(Duration::from_secs(9)));
         let report = simulate(run, 1, nemesis);
         assert_eq!(report.causes[0].key, key, "{}", report_json(&report));
         assert_causes_cover_anomalies(&report);
@@ -171,7 +172,7 @@ fn wrong_merge_is_distinguished_from_restart_loss() {
 #[test]
 fn assert_valid_panics_with_the_cause() {
     let run = Run::sim("broadcast", "flood");
-    let run = run.with(|options| options.nemesis = vec!["partition".to_owned()]);
+    let run = run.with(|options| options.nemesis = Some(vec![FaultKind::Partition]));
     let report = run.report();
     assert_eq!(report.causes[0].key, "lost/not-retried");
     let panic = std::panic::catch_unwind(|| report.assert_valid()).unwrap_err();
@@ -187,7 +188,7 @@ fn headline_counts_unlisted_anomalies() {
     let mut run = Run::script("unique-ids", "buggy/ids.py", &["duplicate-id"])
         .nodes(1)
         .schedule(restart);
-    (run.options.sim, run.options.time_limit) = (true, Duration::from_secs(20));
+    run.options.sim = Some(true); run.options.time_limit = Some(Duration::from_secs(20));
     let report = run.report();
     let count = report
         .metrics
@@ -203,8 +204,8 @@ fn simulate_faults(run: Run, faults: &str) -> Report {
     let run = run.nodes(3).schedule(&format!("fault = [{faults}]"));
     let report = simulate(
         run.with(|options| {
-            options.time_limit = Duration::from_secs(3);
-            options.recovery.timeout = Duration::from_secs(2);
+            options.time_limit = Some(Duration::from_secs(3));
+            options.recovery = Some(Duration::from_secs(2));
         }),
         1,
         "",

@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use swelkie::options::{Concurrency, Target};
+use swelkie::Seed;
+use swelkie::FaultKind;
+use swelkie::{Concurrency};
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 use swelkie_store::report::Report;
@@ -16,8 +18,8 @@ fn scripted(script: &str) -> Run {
     Run::script("none", "obedient.py", &[])
         .nodes(1)
         .with(|options| {
-            options.sim = true;
-            options.rate = Rate::PerSecond(50.0);
+            options.sim = Some(true);
+            options.rate = Some(Rate::PerSecond(50.0));
             options.rpc_timeout = Some(Duration::from_millis(200));
             options.client = Some(nodes_directory().join("scripted_client.py"));
             options.checker = Some("true".into());
@@ -30,8 +32,8 @@ fn scripted(script: &str) -> Run {
 /// Creates a simulation of three clients that never sleep, against three built-in nodes.
 fn registers() -> Run {
     Run::sim("none", "lin-kv-proxy").nodes(3).with(|options| {
-        options.time_limit = Duration::from_secs(4);
-        options.rate = Rate::PerSecond(50.0);
+        options.time_limit = Some(Duration::from_secs(4));
+        options.rate = Some(Rate::PerSecond(50.0));
         options.rpc_timeout = Some(Duration::from_millis(200));
         options.client = Some(nodes_directory().join("register_client.py"));
         options.checker = Some("true".into());
@@ -86,7 +88,7 @@ rpc("get", reply={"value": 1})
 rpc("get")
 "#,
     )
-    .with(|options| options.time_limit = Duration::from_secs(2));
+    .with(|options| options.time_limit = Some(Duration::from_secs(2)));
     run.report_unchecked().assert_valid();
     let (invocations, completions) = operations(&run);
     let outcomes = json!(["ok", "fail", "info", "info", "info", "info", "ok"]);
@@ -153,10 +155,10 @@ fn final_replaces_the_reply_to_an_unsent_request() {
 fn fixed_recovery_delays_final() {
     require_tracer!();
     let run = scripted("start(); rpc('a'); receive(); start_final_phase(); rpc('b')")
-        .with(|options| options.recovery.fixed = true);
+        .with(|options| options.recovery_fixed = Some(true));
     let report = run.report_unchecked();
     report.assert_valid();
-    let earliest = report.milestones.healed.unwrap() + run.options.recovery.timeout;
+    let earliest = report.milestones.healed.unwrap() + run.options.recovery().timeout;
     assert!(operations(&run).0[1]["time"].as_u64().unwrap() >= earliest.nanos());
 }
 
@@ -165,7 +167,7 @@ fn rate_paces_clients() {
     require_tracer!();
     let run = registers().with(|options| {
         options.concurrency = Some(Concurrency::Clients(4));
-        options.engine.spawn_limit = 1;
+        options.spawn_limit = Some(1);
     });
     run.report_unchecked().assert_valid();
     let (last, main): (Vec<_>, Vec<_>) =
@@ -179,9 +181,9 @@ fn simulation_is_deterministic() {
     require_tracer!();
     let history = |seed| {
         let run = registers().with(|options| {
-            options.seed.0 = seed;
-            options.nemesis = vec!["partition".into(), "kill".into(), "pause".into()];
-            options.nemesis_interval = Duration::from_millis(500);
+            options.seed = Some(Seed(seed));
+            options.nemesis = Some(vec![FaultKind::Partition, FaultKind::Kill, FaultKind::Pause]);
+            options.nemesis_interval = Some(Duration::from_millis(500));
         });
         run.report_unchecked().assert_valid();
         [run.bytes("history.jsonl"), run.bytes("messages.jsonl")]
@@ -195,9 +197,9 @@ fn simulation_is_deterministic() {
 fn live_run_completes() {
     let script = "start(); rpc('a'); receive(); start_final_phase(); rpc('b')";
     let run = scripted(script).with(|options| {
-        (options.sim, options.rpc_timeout) = (false, None);
-        options.recovery.timeout = Duration::from_secs(60);
-        options.time_limit = Duration::from_secs(2);
+        options.sim = Some(false); options.rpc_timeout = None;
+        options.recovery = Some(Duration::from_secs(60));
+        options.time_limit = Some(Duration::from_secs(2));
     });
     run.report_unchecked().assert_valid();
     assert_eq!(column(&operations(&run).1, "/f"), json!(["a", "b"]));
@@ -233,8 +235,8 @@ fn crash_is_unknown_with_stderr() {
     require_tracer!();
     for sim in [true, false] {
         let run = scripted("start(); rpc('a'); raise KeyError('lease')").with(|options| {
-            (options.sim, options.rpc_timeout) = (sim, None);
-            options.time_limit = Duration::from_secs(60);
+            options.sim = Some(sim); options.rpc_timeout = None;
+            options.time_limit = Some(Duration::from_secs(60));
             // The checker, which would add an anomaly, must not see the incomplete history.
             options.checker = Some("false".into());
         });
@@ -266,7 +268,7 @@ fn protocol_errors_are_explained() {
     ];
     let describe = |script: &str| {
         let report = scripted(script)
-            .with(|options| options.recovery.timeout = Duration::from_millis(100))
+            .with(|options| options.recovery = Some(Duration::from_millis(100)))
             .report_unchecked();
         let description = client_failure(&report).lines().next().unwrap();
         format!("{script:?}\n  {description}\n")

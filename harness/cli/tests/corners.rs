@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use swelkie::options::TopologyChoice;
+use swelkie::FaultKind;
+use swelkie::{TopologyChoice};
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 use swelkie_network::Latency;
@@ -12,8 +13,8 @@ use crate::common::{Run, report_json};
 
 fn flood_retry(toml: &str) -> Run {
     let run = Run::sim("broadcast", "flood-retry").with(|options| {
-        options.time_limit = Duration::from_secs(8);
-        options.rate = Rate::PerSecond(20.0);
+        options.time_limit = Some(Duration::from_secs(8));
+        options.rate = Some(Rate::PerSecond(20.0));
     });
     run.schedule(toml)
 }
@@ -35,7 +36,7 @@ fn max_rate_terminates_with_nodes_down() {
     let run = Run::script("echo", "bad.py", &["none"])
         .nodes(2)
         .with(|options| {
-            options.rate = Rate::Max;
+            options.rate = Some(Rate::Max);
         });
     let toml = r#"fault = [{ kind = "kill", at = "100ms", targets = ["n0", "n1"] }]"#;
     let report = run.schedule(toml).report();
@@ -49,16 +50,16 @@ fn timeouts_scale_with_network_latency() {
     let flood = |nodes| {
         Run::sim("broadcast", "flood")
             .nodes(nodes)
-            .with(|options| options.time_limit = seconds(8))
+            .with(|options| options.time_limit = Some(seconds(8)))
     };
     let slow_clients = Run::sim("echo", "echo").with(|options| {
-        options.time_limit = seconds(8);
-        options.client_latency = Latency::constant(seconds(3));
+        options.time_limit = Some(seconds(8));
+        options.client_latency = Some(Latency::constant(seconds(3)));
     });
     let long_line = || {
         flood(25).with(|options| {
-            options.topology = TopologyChoice::Shape(Shape::Line);
-            options.latency = Latency::constant(Duration::from_millis(700));
+            options.topology = Some(TopologyChoice::Shape(Shape::Line));
+            options.latency = Some(Duration::from_millis(700));
         })
     };
     // Messages in flight at the end arrive after, or just before, the default 10 s of recovery.
@@ -67,10 +68,10 @@ fn timeouts_scale_with_network_latency() {
     };
     let late = flood(5).schedule(&slow("25s"));
     let just_in_time = flood(25).schedule(&slow("9.9s")).with(|options| {
-        options.latency = Latency::constant(Duration::from_millis(100));
-        options.rate = Rate::PerSecond(20.0);
+        options.latency = Some(Duration::from_millis(100));
+        options.rate = Some(Rate::PerSecond(20.0));
     });
-    let read_once = long_line().with(|options| options.recovery.fixed = true);
+    let read_once = long_line().with(|options| options.recovery_fixed = Some(true));
     for run in [slow_clients, long_line(), late, just_in_time, read_once] {
         let report = run.report();
         assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
@@ -80,12 +81,11 @@ fn timeouts_scale_with_network_latency() {
 #[test]
 fn unsatisfiable_rpc_timeout_is_rejected() {
     let run = Run::sim("echo", "echo").with(|options| {
-        options.client_latency = Latency::constant(Duration::from_secs(3));
+        options.client_latency = Some(Latency::constant(Duration::from_secs(3)));
         options.rpc_timeout = Some(Duration::from_secs(5));
     });
     let error = run
-        .options
-        .plan()
+        .swelkie::Plan::new(&options)
         .err()
         .expect("the plan should be rejected");
     insta::assert_snapshot!(error.to_string());
@@ -95,10 +95,10 @@ fn unsatisfiable_rpc_timeout_is_rejected() {
 fn rpc_timeout_below_peer_round_trip_warns() {
     let warnings = |timeout| {
         let run = Run::sim("broadcast", "flood").with(|options| {
-            options.latency = Latency::constant(Duration::from_secs(3));
+            options.latency = Some(Duration::from_secs(3));
             options.rpc_timeout = Some(Duration::from_secs(timeout));
         });
-        run.options.plan().unwrap().warnings
+        swelkie::Plan::new(&run.options).unwrap().warnings
     };
     let [warning] = &warnings(6)[..] else {
         panic!("expected exactly one warning");
@@ -111,8 +111,8 @@ fn rpc_timeout_below_peer_round_trip_warns() {
 #[test]
 fn ineffective_partition_warns_about_service_only_nodes() {
     let run = Run::sim("lin-kv", "lin-kv-proxy").with(|options| {
-        options.nemesis = vec!["partition".to_owned()];
-        options.nemesis_interval = Duration::from_secs(1);
+        options.nemesis = Some(vec![FaultKind::Partition]);
+        options.nemesis_interval = Some(Duration::from_secs(1));
     });
     insta::assert_snapshot!(run.report().warnings.join("\n"));
 }

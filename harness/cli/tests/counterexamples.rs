@@ -132,7 +132,7 @@ fn prose_has_no_invented_times() {
 fn heading_states_only_proved_faults() {
     let run = Run::sim("echo", "echo").nodes(5);
     let mut report = run
-        .with(|options| options.time_limit = Duration::from_secs(1))
+        .with(|options| options.time_limit = Some(Duration::from_secs(1)))
         .report();
     let verdict = check("lin-kv", &stale_read());
     let partition = |sides: Value| json!({"action": "partition", "sides": sides});

@@ -3,6 +3,8 @@
 use std::fs;
 use std::time::Duration;
 
+use swelkie::Seed;
+use swelkie::FaultKind;
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 
@@ -19,7 +21,7 @@ fn rejected_operations() {
         ("cas", "10", Validity::Invalid),
     ] {
         let mut run = Run::script("lin-kv", "errors.py", &[request, code]).nodes(1);
-        (run.options.sim, run.options.rate) = (true, Rate::PerSecond(50.0));
+        run.options.sim = Some(true); run.options.rate = Some(Rate::PerSecond(50.0));
         let report = run.report();
         assert_eq!(report.validity, expected, "{}", report_json(&report));
     }
@@ -30,9 +32,9 @@ fn short_runs_inject_faults_or_warn() {
     for (rate, warnings) in [(5.0, 0), (1.0, 0), (0.001, 1)] {
         for seed in 0..10 {
             let run = Run::sim("echo", "echo").with(|options| {
-                options.nemesis = vec!["kill".to_owned()];
-                options.time_limit = Duration::from_secs(5);
-                (options.rate, options.seed.0) = (Rate::PerSecond(rate), seed);
+                options.nemesis = Some(vec![FaultKind::Kill]);
+                options.time_limit = Some(Duration::from_secs(5));
+                options.rate = Some(Rate::PerSecond(rate)); options.seed = Some(Seed(seed));
             });
             let report = run.report_unchecked();
             assert!(report.faults.iter().any(|fault| fault.affected > 0));
@@ -89,7 +91,7 @@ fn empty_schedule_warns() {
         ("[network]\nlatency = '5ms'", 0),
         ("[network]\nloss = '5%'", 0),
     ] {
-        let plan = Run::sim("echo", "echo").schedule(schedule).options.plan();
+        let plan = Run::sim("echo", "echo").schedule(schedule).swelkie::Plan::new(&options);
         assert_eq!(plan.unwrap().warnings.len(), warnings, "{schedule}");
     }
 }
@@ -98,6 +100,6 @@ fn empty_schedule_warns() {
 fn schedule_warning_has_no_source_excerpt() {
     let run =
         Run::sim("echo", "echo").schedule("[[fault]]\nkind = 'kill'\ntargets = 'n0'\nat = '1h'");
-    let warning = &run.options.plan().unwrap().warnings[0];
+    let warning = &swelkie::Plan::new(&run.options).unwrap().warnings[0];
     insta::assert_snapshot!(crate::common::redact(warning));
 }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
-use swelkie::options::Keep;
+use swelkie::{Keep};
 use swelkie_checkers::Validity::{Invalid, Unknown, Valid};
 use swelkie_engine::Rate;
 use swelkie_store::report::Report;
@@ -31,7 +31,7 @@ fn checked_by(mut run: Run, body: &str) -> Run {
 }
 
 fn echo() -> Run {
-    Run::sim("echo", "echo").with(|options| options.time_limit = Duration::from_secs(2))
+    Run::sim("echo", "echo").with(|options| options.time_limit = Some(Duration::from_secs(2)))
 }
 
 fn keys(report: &Report) -> Vec<&str> {
@@ -96,12 +96,12 @@ fn evidence_is_escaped_and_bounded() {
 
 #[test]
 fn checker_cannot_improve_verdict() {
-    let idle = || echo().with(|options| options.rate = Rate::PerSecond(0.0));
+    let idle = || echo().with(|options| options.rate = Some(Rate::PerSecond(0.0)));
     assert_eq!(checked_by(idle(), "exit 0").report().validity, Unknown);
     let rejected = checked_by(idle(), "echo bad; exit 1").report();
     assert_eq!(keys(&rejected), ["bad", "no-operations"]);
 
-    let failing = echo().with(|options| options.assertions = vec!["ops.count < 1".to_owned()]);
+    let failing = echo().with(|options| options.assert = Some(vec!["ops.count < 1".to_owned()]));
     assert_eq!(checked_by(failing, "exit 0").report().validity, Invalid);
 }
 
@@ -125,15 +125,15 @@ fn run_directory_is_complete() {
         let live = Run::script("none", "store.py", &[])
             .nodes(2)
             .with(|options| {
-                options.time_limit = Duration::from_millis(200);
+                options.time_limit = Some(Duration::from_millis(200));
             });
         let live = checked_by(live, node_files);
         for mut run in [checked_by(echo().schedule(KILL), records), live] {
-            (run.options.no_store, run.options.keep) = (no_store, keep);
-            let report = run.options.run().unwrap();
+            run.options.no_store = Some(no_store); run.options.keep = Some(keep);
+            let report = swelkie::run(&run.options).unwrap();
             report.assert_valid();
             assert_eq!(report.run.directory.is_none(), no_store);
-            assert_eq!(run.options.store.exists(), !no_store);
+            assert_eq!(run.options.store().exists(), !no_store);
             if let Ok(argument) = fs::read_to_string(run.directory().join("check.argument")) {
                 assert_eq!(Path::new(argument.trim()).exists(), !no_store);
             }
@@ -143,14 +143,14 @@ fn run_directory_is_complete() {
 
 #[test]
 fn incomplete_records_are_unknown() {
-    let run = checked_by(echo(), "exit 0").with(|options| options.journal_limit = 100);
+    let run = checked_by(echo(), "exit 0").with(|options| options.journal_limit = Some(100));
     assert_eq!(keys(&run.report_unchecked()), ["checker-failed"]);
 }
 
 #[test]
 fn endless_checker_times_out() {
     let run = checked_by(echo(), "yes");
-    let run = run.with(|options| options.checker_timeout = Duration::from_millis(200));
+    let run = run.with(|options| options.checker_timeout = Some(Duration::from_millis(200)));
     let report = run.report();
     assert_eq!(report.validity, Unknown);
     assert!(report.anomalies[0].text.contains("--checker-timeout"));
@@ -241,10 +241,10 @@ fn none_needs_a_check() {
 
 #[test]
 fn none_waits_for_fixed_recovery() {
-    let run = Run::sim("none", "echo").with(|options| options.recovery.fixed = true);
+    let run = Run::sim("none", "echo").with(|options| options.recovery_fixed = Some(true));
     let milestones = run.report().milestones;
     assert_eq!(
         milestones.end - milestones.healed.unwrap(),
-        run.options.recovery.timeout
+        run.options.recovery().timeout
     );
 }

@@ -3,7 +3,6 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use swelkie::options::{Binary, Target};
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
@@ -15,10 +14,10 @@ fn simulated(workload: &str, script: &str, args: &[&str]) -> Run {
     Run::script(workload, script, args)
         .nodes(1)
         .with(|options| {
-            options.sim = true;
-            options.seed = Seed(1);
-            options.rate = Rate::PerSecond(100.0);
-            options.time_limit = Duration::from_secs(2);
+            options.sim = Some(true);
+            options.seed = Some(Seed(1));
+            options.rate = Some(Rate::PerSecond(100.0));
+            options.time_limit = Some(Duration::from_secs(2));
         })
 }
 
@@ -27,9 +26,9 @@ fn durable(mode: &str) -> Run {
 }
 
 fn with_nemesis(mut run: Run, kinds: &[&str], seed: u64) -> Run {
-    run.options.nemesis = kinds.iter().map(|&kind| kind.to_owned()).collect();
-    run.options.nemesis_interval = Duration::from_millis(250);
-    run.options.seed = Seed(seed);
+    run.options.nemesis = Some(kinds.iter().map(|&kind| kind.to_owned()).collect());
+    run.options.nemesis_interval = Some(Duration::from_millis(250));
+    run.options.seed = Some(Seed(seed));
     run
 }
 
@@ -128,7 +127,7 @@ fn power_failure_names_the_undone_rename() {
     let schedule = crash_at("power", "unsynced-send");
     let report = first_invalid(|seed| {
         let run = durable("no-dir-sync").schedule(&schedule);
-        run.with(|options| options.seed = Seed(seed))
+        run.with(|options| options.seed = Some(Seed(seed)))
     });
     let expected = [
         "started when n0 sent a message while it had unsynced changes",
@@ -156,7 +155,7 @@ fn changes_stay_unsynced_after_a_kill() {
         // Only a failure that undoes the first incarnation's changes can undo the creation.
         let undoes_creation = |seed| {
             let run = simulated("broadcast", "persistent.py", &[]).schedule(&schedule);
-            let report = run.with(|options| options.seed = Seed(seed)).report();
+            let report = run.with(|options| options.seed = Some(Seed(seed))).report();
             let power = &report.faults[1];
             power.notes == ["on n0, creation of values.jsonl was undone"]
                 && power.affected == 1
@@ -186,7 +185,7 @@ fn only_a_wipe_makes_an_empty_directory_durable() {
                             .into(),
                         ..Binary::default()
                     });
-                    (options.seed, options.engine.wipe) = (Seed(seed), wipe);
+                    options.seed = Some(Seed(seed)); options.wipe = Some(wipe);
                 });
             run.report().faults[1].notes == ["on n0, removal of x was undone"]
         };
@@ -249,7 +248,7 @@ fn wait_for_a_crash_point_is_bounded() {
 #[test]
 fn misuse_is_rejected() {
     require_tracer!();
-    let error = |run: Run| run.options.plan().err().expect("an error").to_string();
+    let error = |run: Run| swelkie::Plan::new(&run.options).err().expect("an error").to_string();
     let builtin = || Run::sim("broadcast", "flood");
     let mut errors = vec![
         error(builtin().with(|options| options.disk_latency = Some(Duration::ZERO))),

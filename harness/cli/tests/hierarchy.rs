@@ -3,7 +3,8 @@
 
 use std::time::Duration;
 
-use swelkie::options::{LabelChoice, Options};
+use swelkie::FaultKind;
+use swelkie::{RunSpec};
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 use swelkie_network::Latency;
@@ -12,9 +13,9 @@ use swelkie_store::report::Report;
 
 use crate::common::{Run, report_json};
 
-fn with_labels(options: &mut Options) {
-    options.rate = Rate::PerSecond(40.0);
-    options.time_limit = Duration::from_secs(5);
+fn with_labels(options: &mut RunSpec) {
+    options.rate = Some(Rate::PerSecond(40.0));
+    options.time_limit = Some(Duration::from_secs(5));
     options.labels = LabelChoice {
         priorities: vec![Priority::Urgent, Priority::Normal, Priority::Bulk],
         sensitivities: vec![
@@ -45,12 +46,11 @@ fn kinds(report: &Report) -> Vec<&str> {
 fn leader_respects_audiences_under_faults() {
     for seed in 0..4 {
         let run = sim("leader", 12).with(|options| {
-            options.seed = Seed(seed);
-            options.latency = Latency::exponential(Duration::from_millis(50));
-            options.nemesis = ["partition", "kill", "pause", "loss"]
-                .map(str::to_owned)
-                .into();
-            options.nemesis_interval = Duration::from_secs(1);
+            options.seed = Some(Seed(seed));
+            options.set_latency(Latency::exponential(Duration::from_millis(50)));
+            options.nemesis = Some([FaultKind::Partition, FaultKind::Kill, FaultKind::Pause, FaultKind::Loss]
+                .into());
+            options.nemesis_interval = Some(Duration::from_secs(1));
         });
         let report = run.report();
         assert_eq!(
@@ -68,9 +68,9 @@ fn killed_leader_loses_only_unsent_values() {
     let killed = "[[fault]]\nkind = 'kill'\ntargets = ['n0']\nat = '4900ms'\nforever = true";
     for seed in 0..8 {
         let run = sim("leader", 12).schedule(killed).with(|options| {
-            options.seed = Seed(seed);
-            options.latency = Latency::constant(Duration::from_millis(20));
-            options.labels.priorities = vec![Priority::Bulk];
+            options.seed = Some(Seed(seed));
+            options.latency = Some(Duration::from_millis(20));
+            options.priorities = Some(vec![Priority::Bulk]);
         });
         let report = run.report();
         for anomaly in &report.anomalies {
@@ -105,9 +105,9 @@ fn leaks_and_losses_are_detected() {
 #[test]
 fn latency_follows_priority() {
     let run = sim("leader", 25).with(|options| {
-        options.rate = Rate::PerSecond(100.0);
-        options.latency = Latency::constant(Duration::from_millis(50));
-        options.labels.sensitivities = vec![Sensitivity::Everyone];
+        options.rate = Some(Rate::PerSecond(100.0));
+        options.latency = Some(Duration::from_millis(50));
+        options.sensitivities = Some(vec![Sensitivity::Everyone]);
     });
     let report = run.report();
     assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));

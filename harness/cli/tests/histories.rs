@@ -9,6 +9,7 @@ use std::time::Duration;
 use flate2::read::GzDecoder;
 use proptest::prelude::*;
 use serde_json::Value;
+use swelkie::FaultKind;
 use swelkie_analysis::histories::{self, Error};
 use swelkie_checkers::Validity::{Invalid, Unknown, Valid};
 use swelkie_checkers::Verdict;
@@ -136,10 +137,10 @@ pub(crate) const BUILTINS: [(&str, &str); 18] = [
 /// Returns a short simulated run with kills.
 pub(crate) fn recorded_run(workload: &str, builtin: &str) -> Run {
     Run::sim(workload, builtin).nodes(3).with(|options| {
-        options.time_limit = Duration::from_secs(5);
-        options.rate = Rate::PerSecond(40.0);
-        options.nemesis = vec!["kill".to_owned()];
-        options.nemesis_interval = Duration::from_secs(1);
+        options.time_limit = Some(Duration::from_secs(5));
+        options.rate = Some(Rate::PerSecond(40.0));
+        options.nemesis = Some(vec![FaultKind::Kill]);
+        options.nemesis_interval = Some(Duration::from_secs(1));
     })
 }
 

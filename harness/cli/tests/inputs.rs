@@ -52,7 +52,7 @@ fn piped_inputs_reach_every_run_and_reproduce() {
         assert_eq!(report["exit_status"], status, "{reproduce}");
         assert_eq!(report["run"]["command"], sweep_run["command"]);
         if options.contains("--nodes-file") {
-            assert_eq!(report["plan"]["nodes"], serde_json::json!(["a", "b"]));
+            assert_eq!(report["spec"]["nodes"], serde_json::json!(["a", "b"]));
         }
     }
 }
@@ -96,5 +96,5 @@ fn suggested_command_names_its_run() {
     assert!(run(directory.path(), suggested, "").status.success());
     let (show, _) = suggested.split_once("--follow-value").unwrap();
     let report = json(&run(directory.path(), &format!("{show} --json"), ""));
-    assert_eq!(report["plan"]["seed"], 1);
+    assert_eq!(report["spec"]["seed"], 1);
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 use proptest::test_runner::{TestCaseError, TestRunner};
-use swelkie::options::Concurrency;
+use swelkie::{Concurrency};
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 use swelkie_faults::FaultKind;
@@ -86,7 +86,7 @@ impl Case {
         } else {
             self.base().schedule(&self.toml())
         };
-        run.with(|options| options.init_timeout = Duration::from_secs(3))
+        run.with(|options| options.init_timeout = Some(Duration::from_secs(3)))
     }
 
     fn toml(&self) -> String {
@@ -98,23 +98,23 @@ impl Case {
             .nodes(self.nodes)
             .with(|options| {
                 let millis = Duration::from_millis;
-                options.seed = Seed(self.seed);
-                options.rate = Rate::PerSecond(f64::from(self.rate));
+                options.seed = Some(Seed(self.seed));
+                options.rate = Some(Rate::PerSecond(f64::from(self.rate)));
                 options.concurrency = Some(Concurrency::PerNode(self.per_node));
-                options.latency = Latency {
+                options.set_latency(Latency {
                     mean: millis(self.latency_ms),
                     shape: if self.exponential {
                         LatencyShape::Exponential
                     } else {
                         LatencyShape::Constant
                     },
-                };
-                options.client_latency = Latency::constant(millis(self.client_latency_ms));
-                options.time_limit = Duration::from_secs(self.seconds);
-                options.nemesis = self.nemesis.iter().map(|&kind| kind.to_owned()).collect();
-                options.nemesis_interval = millis(self.interval_ms);
+                });
+                options.client_latency = Some(Latency::constant(millis(self.client_latency_ms)));
+                options.time_limit = Some(Duration::from_secs(self.seconds));
+                options.nemesis = Some(self.nemesis.iter().map(|&kind| kind.to_owned()).collect());
+                options.nemesis_interval = Some(millis(self.interval_ms));
                 options.rpc_timeout = Some(millis(self.rpc_timeout_ms));
-                options.engine.wipe = self.wipe;
+                options.wipe = Some(self.wipe);
             })
     }
 

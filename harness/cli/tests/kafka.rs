@@ -24,9 +24,9 @@ fn each_bug_yields_its_anomaly() {
     for (behavior, expected) in cases {
         let run = Run::script("kafka", "kafka.py", &[behavior]).nodes(1);
         let run = run.with(|options| {
-            options.sim = true;
-            options.time_limit = Duration::from_secs(5);
-            options.rate = Rate::PerSecond(100.0);
+            options.sim = Some(true);
+            options.time_limit = Some(Duration::from_secs(5));
+            options.rate = Some(Rate::PerSecond(100.0));
         });
         let report = run.report();
         let validity = if expected.is_some() {
@@ -63,10 +63,10 @@ fn each_bug_yields_its_anomaly() {
 fn run(behavior: &str, strict: bool) -> Run {
     let run = Run::script("kafka", "kafka.py", &[behavior]).nodes(1);
     run.with(|options| {
-        options.sim = true;
-        options.strict = strict;
-        options.time_limit = Duration::from_secs(10);
-        options.rate = Rate::PerSecond(100.0);
+        options.sim = Some(true);
+        options.strict = Some(strict);
+        options.time_limit = Some(Duration::from_secs(10));
+        options.rate = Some(Rate::PerSecond(100.0));
     })
 }
 

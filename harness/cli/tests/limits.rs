@@ -4,7 +4,8 @@ use std::path::Path;
 use std::process::{Command, Output};
 use std::time::Duration;
 
-use swelkie::run::Watcher;
+use swelkie::FaultKind;
+use swelkie::Watcher;
 use swelkie_checkers::Validity;
 use swelkie_engine::{Progress, Rate};
 use swelkie_protocol::Seed;
@@ -99,7 +100,7 @@ impl Watcher for StopImmediately {
 fn large_simulation_is_interruptible_during_startup() {
     let run = Run::sim("broadcast", "flood").nodes(20_000);
     let mut watcher = StopImmediately::default();
-    let plan = run.options.plan().expect("a plan");
+    let plan = swelkie::Plan::new(&run.options).expect("a plan");
     let report = plan.run(&mut watcher).expect("the run finishes");
     assert_eq!(report.exit_status.code(), 143);
     assert!(watcher.updates[0].up < 20_000, "{:?}", watcher.updates[0]);
@@ -108,10 +109,10 @@ fn large_simulation_is_interruptible_during_startup() {
 #[test]
 fn operation_limit_ends_run_early() {
     let run = Run::sim("echo", "echo").with(|options| {
-        options.sim = false;
-        options.rate = Rate::Max;
+        options.sim = Some(false);
+        options.rate = Some(Rate::Max);
         options.engine.max_operations = 200;
-        options.time_limit = Duration::from_secs(1000);
+        options.time_limit = Some(Duration::from_secs(1000));
     });
     let report = run.report();
     assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
@@ -124,11 +125,11 @@ fn operation_limit_ends_run_early() {
 fn full_journal_keeps_first_arrivals_and_drops() {
     let simulate = |limit| {
         let run = Run::sim("broadcast", "flood-retry").with(|options| {
-            options.seed = Seed(3);
-            options.rate = Rate::PerSecond(50.0);
-            options.nemesis = vec!["partition".to_owned()];
-            options.nemesis_interval = Duration::from_secs(2);
-            options.journal_limit = limit;
+            options.seed = Some(Seed(3));
+            options.rate = Some(Rate::PerSecond(50.0));
+            options.nemesis = Some(vec![FaultKind::Partition]);
+            options.nemesis_interval = Some(Duration::from_secs(2));
+            options.journal_limit = Some(limit);
         });
         let report = run.report_unchecked();
         let journal = String::from_utf8(run.bytes("messages.jsonl")).expect("UTF-8");

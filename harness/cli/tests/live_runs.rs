@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use swelkie::options::{Options, Target, TopologyChoice};
+use swelkie::{RunSpec, TopologyChoice};
 use swelkie_checkers::{Anomaly, Validity};
 use swelkie_engine::Rate;
 use swelkie_network::Latency;
@@ -25,18 +25,18 @@ fn builtin(workload: &str, spec: &str) -> Run {
     Run::new(workload, Target::Builtin(spec.to_owned())).with(default_options)
 }
 
-fn default_options(options: &mut Options) {
-    options.seed = Seed(3);
-    options.time_limit = Duration::from_secs(2);
-    options.rate = Rate::PerSecond(20.0);
-    options.latency = Latency::constant(Duration::from_millis(5));
+fn default_options(options: &mut RunSpec) {
+    options.seed = Some(Seed(3));
+    options.time_limit = Some(Duration::from_secs(2));
+    options.rate = Some(Rate::PerSecond(20.0));
+    options.latency = Some(Duration::from_millis(5));
 }
 
 fn with_nemesis(run: Run, kinds: &[&str]) -> Run {
     run.with(|options| {
-        options.time_limit = Duration::from_secs(3);
-        options.nemesis = kinds.iter().map(|&kind| kind.to_owned()).collect();
-        options.nemesis_interval = Duration::from_millis(400);
+        options.time_limit = Some(Duration::from_secs(3));
+        options.nemesis = Some(kinds.iter().map(|&kind| kind.to_owned()).collect());
+        options.nemesis_interval = Some(Duration::from_millis(400));
     })
 }
 
@@ -92,10 +92,10 @@ fn javascript_seq_kv_counter_is_valid() {
 /// lasts 2 s, long enough for the retries to arrive.
 fn short_run(workload: &str, program: &str) -> Run {
     script(workload, program).nodes(3).with(|options| {
-        options.time_limit = Duration::from_millis(500);
-        options.rate = Rate::PerSecond(40.0);
+        options.time_limit = Some(Duration::from_millis(500));
+        options.rate = Some(Rate::PerSecond(40.0));
         options.agreement = None;
-        options.recovery.timeout = Duration::from_secs(2);
+        options.recovery = Some(Duration::from_secs(2));
     })
 }
 
@@ -156,7 +156,7 @@ fn lost_value_names_the_partition() {
     let schedule = "[[fault]]\nname = \"isolate-n0\"\nkind = \"partition\"\nat = \"300ms\"\nfor = \"1.2s\"\ntargets = \"n0\"\n";
     let run = script("broadcast", "flood.pl")
         .schedule(schedule)
-        .with(|options| options.recovery.timeout = Duration::from_millis(500));
+        .with(|options| options.recovery = Some(Duration::from_millis(500)));
     let (report, _) = execute(&run);
     let lost = first_lost(&report);
     assert!(lost.text.contains("isolate-n0"), "{}", lost.text);
@@ -166,7 +166,7 @@ fn lost_value_names_the_partition() {
 fn lost_value_names_the_nodes() {
     let run = script("broadcast", "local_set.py")
         .nodes(3)
-        .with(|options| options.recovery.timeout = Duration::from_millis(300));
+        .with(|options| options.recovery = Some(Duration::from_millis(300)));
     let (report, files) = execute(&run);
     let lost = first_lost(&report);
     let lost_value = lost.value.as_deref().expect("the lost value");
@@ -259,8 +259,8 @@ fn wipe_loses_acknowledged_values() {
         .nodes(1)
         .schedule(KILL_ONCE)
         .with(|options| {
-            options.engine.wipe = true;
-            options.recovery.timeout = Duration::from_millis(300);
+            options.wipe = Some(true);
+            options.recovery = Some(Duration::from_millis(300));
         });
     let (report, _) = execute(&run);
     let records = incarnations(&run);
@@ -357,8 +357,8 @@ fn diagnoses_unflushed_stdout() {
             require_tracer!();
         }
         let run = script("echo", "buffered.py").nodes(2).with(|options| {
-            options.init_timeout = Duration::from_secs(2);
-            options.sim = sim;
+            options.init_timeout = Some(Duration::from_secs(2));
+            options.sim = Some(sim);
         });
         let (report, _) = execute(&run);
         assert_eq!(report.exit_status.code(), 1, "{}", report_json(&report));
@@ -376,10 +376,10 @@ fn diagnoses_unflushed_stdout() {
 fn hundred_processes_flood_random_regular_graph() {
     let run = builtin("broadcast", "flood").nodes(100).with(|options| {
         let shape = "random-regular(4)".parse().expect("a shape");
-        options.topology = TopologyChoice::Shape(shape);
-        options.init_timeout = Duration::from_secs(30);
+        options.topology = Some(TopologyChoice::Shape(shape));
+        options.init_timeout = Some(Duration::from_secs(30));
         // High enough that every node's client gets an operation.
-        options.rate = Rate::PerSecond(50.0);
+        options.rate = Some(Rate::PerSecond(50.0));
     });
     let (report, files) = assert_valid(&run);
     assert_eq!(files.nodes.len(), 100);

@@ -5,7 +5,6 @@ use std::process::Command;
 use std::time::Duration;
 
 use serde_json::Value;
-use swelkie::options::{Binary, Target};
 use swelkie_checkers::Validity;
 use swelkie_store::report::Report;
 
@@ -25,9 +24,9 @@ fn modes() -> &'static [bool] {
 
 fn configure(run: Run, sim: bool) -> Run {
     run.nodes(1).with(|options| {
-        options.sim = sim;
-        options.strict = true;
-        options.time_limit = Duration::from_millis(300);
+        options.sim = Some(sim);
+        options.strict = Some(true);
+        options.time_limit = Some(Duration::from_millis(300));
     })
 }
 
@@ -87,7 +86,7 @@ fn unterminated_lines_survive_kill_and_wipe() {
     for &sim in modes() {
         for channel in CHANNELS {
             let run = asserting(&["killed", channel], sim).schedule(KILL);
-            let report = run.with(|options| options.engine.wipe = true).report();
+            let report = run.with(|options| options.wipe = Some(true)).report();
             assert_fails(&report, "restarted");
             let assertion = &report.assertions[0];
             assert_eq!((assertion.failed, assertion.passed), (1, 1), "{channel}");
@@ -135,8 +134,8 @@ fn silent_node_reports_on_time() {
     for &sim in modes() {
         for channel in CHANNELS {
             let run = asserting(&["timer", channel], sim).with(|options| {
-                options.rate = swelkie_engine::Rate::PerSecond(0.0);
-                options.time_limit = Duration::from_millis(1500);
+                options.rate = Some(swelkie_engine::Rate::PerSecond(0.0));
+                options.time_limit = Some(Duration::from_millis(1500));
             });
             let report = run.report();
             assert_fails(&report, "on-time");

@@ -25,7 +25,7 @@ fn wipe_applies_to_one_fault() {
     ] {
         let run = || {
             let run = Run::sim("g-counter", "g-counter").nodes(1);
-            run.with(|options| options.engine.wipe = flag)
+            run.with(|options| options.wipe = Some(flag))
         };
         let original = run().schedule(&schedule);
         assert_eq!(original.report().validity, validity, "{schedule}");
@@ -63,8 +63,8 @@ mod traced {
         Run::script(workload, script, args)
             .nodes(1)
             .with(|options| {
-                options.sim = true;
-                options.time_limit = Duration::from_secs(8);
+                options.sim = Some(true);
+                options.time_limit = Some(Duration::from_secs(8));
             })
     }
 
@@ -84,7 +84,7 @@ mod traced {
     fn sleeps(keys: &str) -> Vec<[f64; 2]> {
         let fault = "[[fault]]\nkind = 'clock'\ntargets = 'n0'\nat = '1500ms'\nfor = '4s'";
         let run = simulated("none", "clocks.py", &[]).schedule(&format!("{fault}\n{keys}"));
-        let run = run.with(|options| options.time_limit = Duration::from_millis(7_500));
+        let run = run.with(|options| options.time_limit = Some(Duration::from_millis(7_500)));
         run.report();
         let log = String::from_utf8(run.bytes("nodes/n0.stderr.log")).unwrap();
         let times: Vec<f64> = log

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use swelkie::FaultKind;
 use swelkie_checkers::{Anomaly, Metric, Validity};
 use swelkie_engine::Rate;
 use swelkie_network::{Latency, LatencyShape};
@@ -27,11 +28,11 @@ const ISOLATE_FOREVER: &str = r#"fault = [{ kind = "partition", targets = ["n1"]
 fn simulated(workload: &str, script: &str, arguments: &str) -> Run {
     let arguments: Vec<&str> = arguments.split_whitespace().collect();
     Run::script(workload, script, &arguments).with(|options| {
-        options.sim = true;
-        options.seed = Seed(1);
-        options.time_limit = Duration::from_secs(3);
-        options.rate = Rate::PerSecond(30.0);
-        options.recovery.timeout = Duration::from_secs(10);
+        options.sim = Some(true);
+        options.seed = Some(Seed(1));
+        options.time_limit = Some(Duration::from_secs(3));
+        options.rate = Some(Rate::PerSecond(30.0));
+        options.recovery = Some(Duration::from_secs(10));
     })
 }
 
@@ -122,7 +123,7 @@ fn every_key_must_be_readable() {
 fn requests_that_wait_for_a_stuck_key_are_no_excuse() {
     require_tracer!();
     let run = stalling("txn-list-append", "--out 1 inf --key 1 --silent").with(|options| {
-        options.time_limit = Duration::from_secs(40);
+        options.time_limit = Some(Duration::from_secs(40));
     });
     assert_anomaly(&run, Validity::Invalid, "no-progress");
 }
@@ -161,7 +162,7 @@ fn slow_recovery_is_valid_and_measured() {
     }
 
     let bounded = stalling("lin-kv", "--out 2 60").with(|options| {
-        options.assertions = vec!["time.first-success < 10s".to_owned()];
+        options.assert = Some(vec!["time.first-success < 10s".to_owned()]);
     });
     assert_eq!(bounded.report().validity, Validity::Invalid);
 }
@@ -170,8 +171,8 @@ fn slow_recovery_is_valid_and_measured() {
 fn wait_is_at_least_twice_the_time_limit() {
     require_tracer!();
     assert_valid(&stalling("echo", "--out 290 890").with(|options| {
-        options.time_limit = Duration::from_secs(300);
-        options.rate = Rate::PerSecond(0.2);
+        options.time_limit = Some(Duration::from_secs(300));
+        options.rate = Some(Rate::PerSecond(0.2));
     }));
 }
 
@@ -217,7 +218,7 @@ fn earlier_outage_is_an_excuse_unless_a_fault_explains_it() {
     require_tracer!();
     let run = stalling("lin-kv", "--out 2 12 --out 15 inf")
         .nodes(2)
-        .with(|options| options.time_limit = Duration::from_secs(20));
+        .with(|options| options.time_limit = Some(Duration::from_secs(20)));
     assert_excused(&run, "an earlier outage");
 
     let partition = r#"fault = [{ kind = "partition", targets = "one", at = "1.9s", for = "9s" }]"#;
@@ -232,9 +233,9 @@ fn live_run_is_unknown() {
     let run = stalling("echo", "--restart")
         .schedule(trigger)
         .with(|options| {
-            options.sim = false;
-            options.time_limit = Duration::from_secs(1);
-            options.recovery.timeout = Duration::from_millis(200);
+            options.sim = Some(false);
+            options.time_limit = Some(Duration::from_secs(1));
+            options.recovery = Some(Duration::from_millis(200));
         });
     assert_excused(&run, "a live run waits only for");
 }
@@ -307,13 +308,13 @@ fn correct_raft_is_never_blamed() {
     for (spec, latency_ms) in [("raft", 200), ("raft", 1000), ("raft:election=5s", 10)] {
         for seed in 0..seeds {
             let run = Run::sim("lin-kv", spec).with(|options| {
-                options.seed = Seed(seed);
-                options.nemesis = vec!["partition".to_owned(), "kill".to_owned()];
-                options.time_limit = Duration::from_secs(40);
-                options.latency = Latency {
+                options.seed = Some(Seed(seed));
+                options.nemesis = Some(vec![FaultKind::Partition, FaultKind::Kill]);
+                options.time_limit = Some(Duration::from_secs(40));
+                options.set_latency(Latency {
                     mean: Duration::from_millis(latency_ms),
                     shape: LatencyShape::Exponential,
-                };
+                });
             });
             let report = run.report_unchecked();
             assert_ne!(
@@ -358,7 +359,7 @@ fn warns_if_only_reading_makes_the_nodes_converge() {
         .nodes(2)
         .schedule(ISOLATE_FOREVER);
     assert!(warns(&assert_valid(&run)));
-    let fixed = run.with(|options| options.recovery.fixed = true);
+    let fixed = run.with(|options| options.recovery_fixed = Some(true));
     assert_anomaly(&fixed, Validity::Invalid, "lost");
 
     // These nodes are also stale at first, but converge without being read.
@@ -378,6 +379,6 @@ fn cas_can_be_left_out() {
     let anomaly = assert_anomaly(&run, Validity::Unknown, "never-succeeded");
     assert!(anomaly.text.contains("--no-cas"), "{}", anomaly.text);
 
-    let report = assert_valid(&run.with(|options| options.no_cas = true));
+    let report = assert_valid(&run.with(|options| options.no_cas = Some(true)));
     assert_eq!(report.metrics.get("ops.cas.count"), None);
 }

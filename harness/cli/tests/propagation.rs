@@ -15,14 +15,14 @@ use crate::common::Run;
 
 fn run(workload: &str, spec: &str, seed: u64, nemesis: &[&str]) -> Run {
     Run::sim(workload, spec).with(|options| {
-        options.seed = Seed(seed);
-        options.rate = Rate::PerSecond(20.0);
-        options.latency = Latency {
+        options.seed = Some(Seed(seed));
+        options.rate = Some(Rate::PerSecond(20.0));
+        options.set_latency(Latency {
             mean: Duration::from_millis(50),
             shape: LatencyShape::Exponential,
-        };
-        options.nemesis = nemesis.iter().map(|&kind| kind.to_owned()).collect();
-        options.nemesis_interval = Duration::from_secs(2);
+        });
+        options.nemesis = Some(nemesis.iter().map(|&kind| kind.to_owned()).collect());
+        options.nemesis_interval = Some(Duration::from_secs(2));
     })
 }
 

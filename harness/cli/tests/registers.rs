@@ -3,7 +3,8 @@
 
 use std::time::Duration;
 
-use swelkie::options::{Binary, Options, Target};
+use swelkie::FaultKind;
+use swelkie::{RunSpec};
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 use swelkie_network::Latency;
@@ -24,9 +25,9 @@ fn kinds(report: &Report) -> Vec<&str> {
 fn script(program: &str, arguments: &[&str], nodes: usize) -> Report {
     let run = Run::script("lin-kv", program, arguments).nodes(nodes);
     let run = run.with(|options| {
-        options.time_limit = Duration::from_secs(2);
-        options.rate = Rate::PerSecond(200.0);
-        options.seed = Seed(5);
+        options.time_limit = Some(Duration::from_secs(2));
+        options.rate = Some(Rate::PerSecond(200.0));
+        options.seed = Some(Seed(5));
     });
     run.report()
 }
@@ -54,10 +55,10 @@ fn explains_stale_read() {
     require_tracer!();
     let run = Run::script("lin-kv", "store.py", &["stale"]).nodes(1);
     let run = run.with(|options| {
-        options.sim = true;
-        options.time_limit = Duration::from_secs(2);
-        options.rate = Rate::PerSecond(200.0);
-        options.seed = Seed(5);
+        options.sim = Some(true);
+        options.time_limit = Some(Duration::from_secs(2));
+        options.rate = Some(Rate::PerSecond(200.0));
+        options.seed = Some(Seed(5));
     });
     let report = run.report();
     assert_eq!(
@@ -111,15 +112,15 @@ fn simulated(
     spec: &str,
     seed: u64,
     nemesis: &[&str],
-    configure: impl FnOnce(&mut Options),
+    configure: impl FnOnce(&mut RunSpec),
 ) -> Report {
     let run = Run::sim("lin-kv", spec).with(|options| {
-        options.time_limit = Duration::from_secs(30);
-        options.rate = Rate::PerSecond(50.0);
-        options.latency = Latency::constant(Duration::from_millis(10));
-        options.seed = Seed(seed);
-        options.nemesis = nemesis.iter().map(|&kind| kind.to_owned()).collect();
-        options.nemesis_interval = Duration::from_secs(3);
+        options.time_limit = Some(Duration::from_secs(30));
+        options.rate = Some(Rate::PerSecond(50.0));
+        options.latency = Some(Duration::from_millis(10));
+        options.seed = Some(Seed(seed));
+        options.nemesis = Some(nemesis.iter().map(|&kind| kind.to_owned()).collect());
+        options.nemesis_interval = Some(Duration::from_secs(3));
         configure(options);
     });
     run.report()
@@ -137,8 +138,7 @@ fn raft_is_linearizable_under_faults() {
         for nemesis in [&["partition", "kill", "pause"][..], &["partition"]] {
             for unique in [false, true] {
                 let report = simulated("raft", seed, nemesis, |options| {
-                    options.unique_values = unique
-                });
+                    options.unique_values = Some(unique)});
                 let case = format!("seed {seed}, {nemesis:?}, {unique}");
                 assert_eq!(
                     report.validity,
@@ -165,10 +165,10 @@ fn raft_survives_cluster_wide_power_loss() {
         .nodes(3)
         .schedule(schedule);
     let run = run.with(|options| {
-        options.sim = true;
-        options.time_limit = Duration::from_secs(8);
-        options.rate = Rate::PerSecond(50.0);
-        options.latency = Latency::constant(Duration::from_millis(10));
+        options.sim = Some(true);
+        options.time_limit = Some(Duration::from_secs(8));
+        options.rate = Some(Rate::PerSecond(50.0));
+        options.latency = Some(Duration::from_millis(10));
     });
     let report = run.report();
     assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
@@ -178,11 +178,11 @@ fn raft_survives_cluster_wide_power_loss() {
 fn check_accepts_valid_raft_history() {
     for seed in 1..5 {
         let run = Run::sim("lin-kv", "raft").nodes(3).with(|options| {
-            options.rate = Rate::PerSecond(50.0);
-            options.latency = Latency::constant(Duration::from_millis(10));
-            options.seed = Seed(seed);
-            options.nemesis = vec!["partition".to_owned()];
-            options.nemesis_interval = Duration::from_secs(3);
+            options.rate = Some(Rate::PerSecond(50.0));
+            options.latency = Some(Duration::from_millis(10));
+            options.seed = Some(Seed(seed));
+            options.nemesis = Some(vec![FaultKind::Partition]);
+            options.nemesis_interval = Some(Duration::from_secs(3));
         });
         assert_eq!(run.report().validity, Validity::Valid);
         let history = run.file("history.jsonl");
@@ -223,10 +223,10 @@ fn restarts_expose_unpersisted_vote() {
     let run = |spec: &str, seed| {
         let run = Run::sim("lin-kv", spec).nodes(3).schedule(TWO_CANDIDATES);
         let run = run.with(|options| {
-            options.time_limit = Duration::from_secs(10);
-            options.rate = Rate::PerSecond(50.0);
-            options.latency = Latency::constant(Duration::from_millis(70));
-            options.seed = Seed(seed);
+            options.time_limit = Some(Duration::from_secs(10));
+            options.rate = Some(Rate::PerSecond(50.0));
+            options.latency = Some(Duration::from_millis(70));
+            options.seed = Some(Seed(seed));
         });
         run.report()
     };

@@ -9,7 +9,7 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::time::Duration;
 
-use swelkie::options::{Binary, Target};
+use swelkie::FaultKind;
 use swelkie_network::Latency;
 use swelkie_report::html::{HtmlOptions, HtmlReport, render};
 use swelkie_store::archive::{Archive, Window};
@@ -28,15 +28,15 @@ const HOSTILE: [&str; 5] = [
 
 fn flood() -> Run {
     Run::sim("broadcast", "flood").with(|options| {
-        options.report = true;
-        options.time_limit = Duration::from_secs(5);
-        options.latency = Latency::constant(Duration::from_millis(50));
-        options.nemesis_interval = Duration::from_secs(1);
+        options.no_report = Some(false);
+        options.time_limit = Some(Duration::from_secs(5));
+        options.latency = Some(Duration::from_millis(50));
+        options.nemesis_interval = Some(Duration::from_secs(1));
     })
 }
 
 fn archive(run: &Run) -> Archive {
-    Archive::open(&run.options.store.join("latest")).expect("a run")
+    Archive::open(&run.options.store().join("latest")).expect("a run")
 }
 
 fn render_report(run: &Run) -> HtmlReport {
@@ -66,14 +66,14 @@ fn report_shows_each_verdict() {
         ("Valid", flood()),
         (
             "Invalid",
-            flood().with(|options| options.nemesis = vec!["partition".to_owned()]),
+            flood().with(|options| options.nemesis = Some(vec![FaultKind::Partition])),
         ),
         (
             "Unknown",
             flood().with(|options| {
-                options.rate = swelkie_engine::Rate::PerSecond(0.001);
-                options.time_limit = Duration::from_secs(1);
-                options.seed = swelkie_protocol::Seed(1);
+                options.rate = Some(swelkie_engine::Rate::PerSecond(0.001));
+                options.time_limit = Some(Duration::from_secs(1));
+                options.seed = Some(swelkie_protocol::Seed(1));
             }),
         ),
     ];
@@ -85,7 +85,7 @@ fn report_shows_each_verdict() {
             html.matches("<li class=\"anomaly\"").count(),
             report.anomalies.len()
         );
-        assert!(html.contains(&format!("<dd id=\"seed\">{}</dd>", report.plan.seed)));
+        assert!(html.contains(&format!("<dd id=\"seed\">{}</dd>", report.spec.seed().0)));
         assert!(html.starts_with("<!DOCTYPE html>") && html.ends_with("</html>"));
         assert_eq!(report.run.render_errors, [""; 0]);
         let rendered = report.run.report.expect("the report's path");
@@ -95,7 +95,7 @@ fn report_shows_each_verdict() {
 
 #[test]
 fn anomalies_link_to_their_time() {
-    let run = flood().with(|options| options.nemesis = vec!["partition".to_owned()]);
+    let run = flood().with(|options| options.nemesis = Some(vec![FaultKind::Partition]));
     let report = run.report();
     let html = render_report(&run).html;
     let mut linked = 0;
@@ -183,7 +183,7 @@ fn inject(directory: &Path, payload: &str) {
 
 #[test]
 fn untrusted_text_is_escaped() {
-    let run = flood().with(|options| options.nemesis = vec!["partition".to_owned()]);
+    let run = flood().with(|options| options.nemesis = Some(vec![FaultKind::Partition]));
     run.report();
     let clean = without_data(&render_report(&run).html);
     let long = format!("\"{}\"", "<b>x</b>".repeat(5 << 14));
@@ -241,8 +241,8 @@ fn write_failure_does_not_change_verdict() {
     };
     let run = Run::new("broadcast", Target::Binary(binary))
         .nodes(2)
-        .with(|options| options.report = true);
-    let run = run.with(|options| options.time_limit = Duration::from_secs(1));
+        .with(|options| options.no_report = Some(false));
+    let run = run.with(|options| options.time_limit = Some(Duration::from_secs(1)));
     let report = run.report();
     assert_eq!(
         report.exit_status.code(),
@@ -267,7 +267,7 @@ fn write_failure_does_not_change_verdict() {
 
 #[test]
 fn failed_rewrite_leaves_no_temporary_file() {
-    let run = flood().with(|options| options.nemesis = vec!["partition".to_owned()]);
+    let run = flood().with(|options| options.nemesis = Some(vec![FaultKind::Partition]));
     let original = run.report();
     let directory = run
         .options
@@ -297,11 +297,11 @@ fn failed_rewrite_leaves_no_temporary_file() {
 
 #[test]
 fn report_can_be_disabled() {
-    let run = flood().with(|options| options.report = false);
+    let run = flood().with(|options| options.no_report = Some(true));
     let report = run.report();
     assert!(!run.file("report.html").exists() && report.run.report.is_none());
-    let report = flood().with(|options| options.no_store = true);
-    let report = report.options.run().expect("the run should succeed");
+    let report = flood().with(|options| options.no_store = Some(true));
+    let report = swelkie::run(&report.options).expect("the run should succeed");
     assert!(report.run.report.is_none());
 }
 
@@ -421,7 +421,7 @@ fn size_limits_are_listed_as_omissions() {
 
 #[test]
 fn report_command_writes_file_and_validates_arguments() {
-    let run = flood().with(|options| options.report = false);
+    let run = flood().with(|options| options.no_report = Some(true));
     run.report();
     let directory = run.directory();
     let output = swelkie(directory, &["report"]);

@@ -75,7 +75,7 @@ fn selects_run_by_path_name_or_prefix() {
     ] {
         let results = stdout(directory, &["show", name, "--json"]);
         let results: serde_json::Value = serde_json::from_str(&results).expect("JSON");
-        assert_eq!(results["plan"]["seed"], 4, "{name}");
+        assert_eq!(results["spec"]["seed"], 4, "{name}");
     }
     let typo = first.replacen("20", "02", 1);
     let errors = [

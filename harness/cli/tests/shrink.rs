@@ -30,7 +30,7 @@ fn shrinks_to_one_fault_on_two_nodes() {
     let run = swelkie(temp.path(), &reproduce);
     let report = Report::from_json(&run.stdout).expect("a report");
     assert_eq!(report.anomalies[0].kind, "lost");
-    assert_eq!(report.plan.nodes.len(), 2);
+    assert_eq!(report.nodes().len(), 2);
     let [fault] = &report.faults[..] else {
         panic!("expected one fault: {:?}", report.faults);
     };

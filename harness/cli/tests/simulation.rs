@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use swelkie::options::Options;
+use swelkie::FaultKind;
+use swelkie::{RunSpec};
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 use swelkie_network::{Latency, LatencyShape};
@@ -13,14 +14,14 @@ use crate::common::{Run, report_json};
 
 fn broadcast(spec: &str, seed: u64, nemesis: &[&str]) -> Run {
     Run::sim("broadcast", spec).with(|options| {
-        options.seed = Seed(seed);
-        options.rate = Rate::PerSecond(20.0);
-        options.latency = Latency {
+        options.seed = Some(Seed(seed));
+        options.rate = Some(Rate::PerSecond(20.0));
+        options.set_latency(Latency {
             mean: Duration::from_millis(50),
             shape: LatencyShape::Exponential,
-        };
-        options.nemesis = nemesis.iter().map(|&kind| kind.to_owned()).collect();
-        options.nemesis_interval = Duration::from_secs(2);
+        });
+        options.nemesis = Some(nemesis.iter().map(|&kind| kind.to_owned()).collect());
+        options.nemesis_interval = Some(Duration::from_secs(2));
     })
 }
 
@@ -128,7 +129,7 @@ fn flood_is_valid_on_every_topology() {
     for (seed, shape) in (0..).zip(shapes) {
         let run = broadcast("flood", seed, &[]).nodes(25).with(|options| {
             let shape = shape.parse().expect("a shape");
-            options.topology = swelkie::options::TopologyChoice::Shape(shape);
+            options.topology = Some(swelkie::TopologyChoice::Shape(shape));
         });
         let report = run.report();
         assert_eq!(
@@ -152,10 +153,10 @@ fn builtin_nodes_pass_their_workloads() {
     for entry in nodes.filter(|entry| !entry.hidden && !entry.process_only) {
         for &workload in entry.workloads {
             let run = Run::sim(workload, entry.name).with(|options| {
-                options.rate = Rate::PerSecond(50.0);
-                options.time_limit = Duration::from_secs(8);
+                options.rate = Some(Rate::PerSecond(50.0));
+                options.time_limit = Some(Duration::from_secs(8));
                 // With zero latency, messages that circulate forever would stop virtual time.
-                options.latency = Latency::constant(Duration::from_millis(20));
+                options.latency = Some(Duration::from_millis(20));
             });
             let report = run.report();
             assert_portable(&report);
@@ -178,19 +179,19 @@ fn every_seeded_bug_is_caught() {
         for &workload in entry.workloads {
             let caught = (0..5).any(|seed| {
                 let run = Run::sim(workload, entry.name).with(|options| {
-                    options.seed = Seed(seed);
-                    options.rate = Rate::PerSecond(50.0);
+                    options.seed = Some(Seed(seed));
+                    options.rate = Some(Rate::PerSecond(50.0));
                     // With zero latency, operations never overlap.
-                    options.latency = Latency::constant(Duration::from_millis(20));
-                    options.nemesis = vec!["kill".to_owned()];
-                    options.nemesis_interval = Duration::from_secs(3);
+                    options.latency = Some(Duration::from_millis(20));
+                    options.nemesis = Some(vec![FaultKind::Kill]);
+                    options.nemesis_interval = Some(Duration::from_secs(3));
                     if entry.name == "broken-raft-stale-reads" {
                         // A killed leader forgets that it was the leader, so it serves no stale reads.
-                        options.nemesis = vec!["partition".to_owned()];
+                        options.nemesis = Some(vec![FaultKind::Partition]);
                     }
                     if entry.name == "broken-leaks" {
                         // Only restricted values can leak.
-                        options.labels.sensitivities = vec![Sensitivity::Team];
+                        options.sensitivities = Some(vec![Sensitivity::Team]);
                     }
                 });
                 let report = run.report();
@@ -205,9 +206,9 @@ fn every_seeded_bug_is_caught() {
 #[test]
 fn msgs_per_op_metrics_cover_different_windows() {
     // `set-hash` keeps comparing sets with its peers, even after convergence.
-    let metrics = |change: fn(&mut Options)| {
+    let metrics = |change: fn(&mut RunSpec)| {
         let run = broadcast("set-hash", 1, &[]).with(|options| {
-            options.time_limit = Duration::from_secs(2);
+            options.time_limit = Some(Duration::from_secs(2));
             options.agreement = None;
             change(options);
         });
@@ -217,7 +218,7 @@ fn msgs_per_op_metrics_cover_different_windows() {
         ["net.until-recovery.msgs-per-op", "net.servers.msgs-per-op"].map(metric)
     };
     let [until_recovery, full_wait] = metrics(|_| {});
-    let fixed = metrics(|options| options.recovery.fixed = true);
+    let fixed = metrics(|options| options.recovery_fixed = Some(true));
     assert_eq!(
         fixed,
         [full_wait, full_wait],
@@ -230,7 +231,7 @@ fn msgs_per_op_metrics_cover_different_windows() {
     // If the run ends early, the assertion uses the metric up to the end of recovery.
     let ended_early = metrics(|options| {
         options.agreement = Some(Duration::ZERO);
-        options.assertions = vec!["net.servers.msgs-per-op > 0".to_owned()];
+        options.assert = Some(vec!["net.servers.msgs-per-op > 0".to_owned()]);
     });
     assert_eq!(ended_early, [until_recovery, None]);
 }
@@ -238,20 +239,20 @@ fn msgs_per_op_metrics_cover_different_windows() {
 #[test]
 fn msgs_per_op_is_always_assertable() {
     let slow = broadcast("flood", 1, &[]).with(|options| {
-        options.latency = Latency::constant(Duration::from_secs(2));
+        options.latency = Some(Duration::from_secs(2));
     });
     // This workload has no final reads, but a node is probed once more after its pause.
     let without_final_reads = Run::sim("unique-ids", "unique-ids").with(|options| {
-        options.seed = Seed(2);
-        options.rate = Rate::PerSecond(2.0);
-        options.time_limit = Duration::from_secs(30);
-        options.nemesis = vec!["pause".to_owned()];
-        options.nemesis_interval = Duration::from_secs(6);
+        options.seed = Some(Seed(2));
+        options.rate = Some(Rate::PerSecond(2.0));
+        options.time_limit = Some(Duration::from_secs(30));
+        options.nemesis = Some(vec![FaultKind::Pause]);
+        options.nemesis_interval = Some(Duration::from_secs(6));
     });
     for run in [slow, without_final_reads] {
         let run = run.with(|options| {
             options.agreement = None;
-            options.assertions = vec!["net.servers.msgs-per-op < 100".to_owned()];
+            options.assert = Some(vec!["net.servers.msgs-per-op < 100".to_owned()]);
         });
         let report = run.report();
         assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
@@ -260,7 +261,7 @@ fn msgs_per_op_is_always_assertable() {
 
 #[test]
 fn run_without_operations_is_unknown() {
-    let run = Run::sim("broadcast", "flood").with(|options| options.time_limit = Duration::ZERO);
+    let run = Run::sim("broadcast", "flood").with(|options| options.time_limit = Some(Duration::ZERO));
     let report = run.report();
     assert_eq!(
         (report.validity, report.exit_status.code()),
@@ -273,8 +274,8 @@ fn run_without_operations_is_unknown() {
 #[test]
 fn simulates_a_thousand_nodes() {
     let run = broadcast("flood", 1, &[]).nodes(1000).with(|options| {
-        options.time_limit = Duration::from_secs(2);
-        options.journal_messages = false;
+        options.time_limit = Some(Duration::from_secs(2));
+        options.no_messages = Some(true);
     });
     assert_eq!(run.report().validity, Validity::Valid);
 }
@@ -284,10 +285,10 @@ fn simulates_a_thousand_nodes() {
 fn median_latency_is_continuous_at_round_length() {
     let median = |spec, latency| {
         let run = Run::sim("broadcast", spec).nodes(25).with(|options| {
-            options.rate = Rate::PerSecond(40.0);
-            options.time_limit = Duration::from_secs(5);
-            options.latency = Latency::constant(Duration::from_millis(latency));
-            options.journal_messages = false;
+            options.rate = Some(Rate::PerSecond(40.0));
+            options.time_limit = Some(Duration::from_secs(5));
+            options.latency = Some(Duration::from_millis(latency));
+            options.no_messages = Some(true);
         });
         run.report().metrics.0["broadcast.stable-latency.p50"].as_f64()
     };

@@ -41,7 +41,7 @@ fn output_is_charged_per_line() {
     let [bytewise, buffered] = ["1", "4096"].map(|size| {
         let run = Run::script("echo", "chunked.py", &[size])
             .nodes(1)
-            .with(|options| (options.sim, options.seed) = (true, Seed(1)));
+            .with(|options| { options.sim = Some(true); options.seed = Some(Seed(1)); });
         assert_eq!(run.report().validity, Validity::Valid);
         run.bytes("messages.jsonl")
     });

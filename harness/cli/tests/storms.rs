@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use swelkie::options::TopologyChoice;
+use swelkie::{TopologyChoice};
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 use swelkie_engine::storm::DEFAULT_LIMIT;
@@ -19,11 +19,11 @@ fn cluster(script: &str, delay_ms: &str) -> Run {
     Run::script("broadcast", script, &[delay_ms])
         .nodes(3)
         .with(|options| {
-            options.topology = TopologyChoice::Shape("total".parse().expect("a topology"));
-            options.rate = Rate::PerSecond(20.0);
+            options.topology = Some(TopologyChoice::Shape("total".parse().expect("a topology")));
+            options.rate = Some(Rate::PerSecond(20.0));
             options.rpc_timeout = Some(Duration::from_secs(1));
-            options.recovery.timeout = Duration::from_secs(2);
-            options.engine.storm_limit = 500;
+            options.recovery = Some(Duration::from_secs(2));
+            options.storm_limit = Some(500);
         })
 }
 
@@ -64,11 +64,11 @@ fn simulation_handles_endless_traffic_deterministically() {
     require_tracer!();
     let simulated = |script: &str| {
         cluster(script, "0").with(|options| {
-            options.sim = true;
-            options.seed = Seed(1);
-            options.rate = Rate::PerSecond(5.0);
-            options.time_limit = Duration::from_secs(5);
-            options.engine.storm_limit = DEFAULT_LIMIT;
+            options.sim = Some(true);
+            options.seed = Some(Seed(1));
+            options.rate = Some(Rate::PerSecond(5.0));
+            options.time_limit = Some(Duration::from_secs(5));
+            options.storm_limit = Some(DEFAULT_LIMIT);
         })
     };
     let runs = [0, 1].map(|_| {
@@ -90,8 +90,8 @@ fn simulation_handles_endless_traffic_deterministically() {
 #[test]
 fn storm_aborts_run_and_reports_growth() {
     let run = cluster("storm.py", "0").with(|options| {
-        options.time_limit = Duration::from_secs(60);
-        options.latency = Latency::constant(Duration::from_millis(50));
+        options.time_limit = Some(Duration::from_secs(60));
+        options.latency = Some(Duration::from_millis(50));
     });
     let report = run.report();
     let text = assert_storm(&report);
@@ -112,12 +112,12 @@ fn storm_aborts_run_and_reports_growth() {
 #[test]
 fn run_terminates_without_storm_limit() {
     let run = Run::script("broadcast", "storm.py", &["0"]).with(|options| {
-        options.engine.storm_limit = u64::MAX;
-        options.time_limit = Duration::from_secs(2);
-        options.rate = Rate::PerSecond(20.0);
+        options.storm_limit = Some(u64::MAX);
+        options.time_limit = Some(Duration::from_secs(2));
+        options.rate = Some(Rate::PerSecond(20.0));
         options.rpc_timeout = Some(Duration::from_millis(500));
-        options.recovery.timeout = Duration::from_millis(500);
-        options.journal_messages = false;
+        options.recovery = Some(Duration::from_millis(500));
+        options.no_messages = Some(true);
     });
     let report = run.report();
     let count = |name: &str| {

@@ -6,7 +6,7 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use swelkie::options::{Target, TopologyChoice};
+use swelkie::{TopologyChoice};
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 use swelkie_network::{Latency, LatencyShape};
@@ -103,15 +103,15 @@ fn strategies() -> impl Iterator<Item = &'static NodeEntry> {
 fn run(spec: &str, scenario: Scenario, (topology, nodes): (&str, usize), seed: u64) -> Report {
     let shape = topology.parse().expect("a topology");
     let run = Run::sim("broadcast", spec).nodes(nodes).with(|options| {
-        options.seed = Seed(seed);
-        options.topology = TopologyChoice::Shape(shape);
-        options.rate = Rate::PerSecond(10.0);
-        options.time_limit = Duration::from_secs(5);
-        options.latency = Latency {
+        options.seed = Some(Seed(seed));
+        options.topology = Some(TopologyChoice::Shape(shape));
+        options.rate = Some(Rate::PerSecond(10.0));
+        options.time_limit = Some(Duration::from_secs(5));
+        options.set_latency(Latency {
             mean: Duration::from_millis(10),
             shape: LatencyShape::Exponential,
-        };
-        options.journal_messages = JOURNALED.contains(&topology);
+        });
+        options.no_messages = Some(!JOURNALED.contains(&topology));
     });
     let run = if scenario.schedule.is_empty() {
         run
@@ -208,10 +208,10 @@ fn kill_tolerance_guarantees_are_exact() {
 fn check_live(entry: &NodeEntry) -> Result<(), String> {
     let target = Target::Builtin(entry.name.to_owned());
     let run = Run::new("broadcast", target).with(|options| {
-        options.rate = Rate::PerSecond(40.0);
-        options.time_limit = Duration::from_secs(1);
-        options.latency = Latency::constant(Duration::from_millis(1));
-        options.recovery.timeout = Duration::from_secs(5);
+        options.rate = Some(Rate::PerSecond(40.0));
+        options.time_limit = Some(Duration::from_secs(1));
+        options.latency = Some(Duration::from_millis(1));
+        options.recovery = Some(Duration::from_secs(5));
     });
     let report = run.report();
     // A probabilistic strategy may lose values, but must have no other anomaly.
@@ -248,13 +248,13 @@ fn every_strategy_runs_live() {
 /// Returns the number of messages between nodes under the given latency distribution.
 fn message_count(name: &str, shape: LatencyShape, seed: u64) -> f64 {
     let run = Run::sim("broadcast", name).nodes(25).with(|options| {
-        options.seed = Seed(seed);
-        options.time_limit = Duration::from_secs(2);
-        options.latency = Latency {
+        options.seed = Some(Seed(seed));
+        options.time_limit = Some(Duration::from_secs(2));
+        options.set_latency(Latency {
             mean: Duration::from_millis(100),
             shape,
-        };
-        options.journal_messages = false;
+        });
+        options.no_messages = Some(true);
     });
     let metrics = run.report().metrics;
     metrics

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
-use swelkie::options::{Binary, Target, TraceFormat};
+use swelkie::FaultKind;
+use swelkie::{TraceFormat};
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 
@@ -12,15 +13,15 @@ use crate::common::{Run, report_json};
 
 fn live(workload: &str, spec: &str) -> Run {
     Run::new(workload, Target::Builtin(spec.to_owned())).with(|options| {
-        options.time_limit = Duration::from_secs(2);
-        options.rate = Rate::PerSecond(40.0);
+        options.time_limit = Some(Duration::from_secs(2));
+        options.rate = Some(Rate::PerSecond(40.0));
     })
 }
 
 fn with_faults(run: Run) -> Run {
     run.with(|options| {
-        options.nemesis = vec!["kill".to_owned(), "partition".to_owned()];
-        options.nemesis_interval = Duration::from_millis(500);
+        options.nemesis = Some(vec![FaultKind::Kill, FaultKind::Partition]);
+        options.nemesis_interval = Some(Duration::from_millis(500));
     })
 }
 
@@ -169,8 +170,7 @@ fn chrome_trace_covers_all_nodes() {
 #[test]
 fn rejects_incompatible_options() {
     let error_message = |run: Run| {
-        run.options
-            .run()
+        swelkie::run(&run.options)
             .expect_err("the options should be rejected")
             .to_string()
     };
@@ -182,7 +182,7 @@ fn rejects_incompatible_options() {
     let errors = [
         flame(Run::new("echo", binary)),
         flame(Run::sim("broadcast", "flood")),
-        flame(live("echo", "echo")).with(|options| options.no_store = true),
+        flame(live("echo", "echo")).with(|options| options.no_store = Some(true)),
         Run::sim("broadcast", "shared-file:sync=yes"),
     ]
     .map(error_message);

@@ -17,10 +17,10 @@ const MILLISECOND: u64 = 1_000_000;
 fn simulate(workload: &str, node: &str, schedule: &str) -> Run {
     let run = Run::sim(workload, node).nodes(3).schedule(schedule);
     run.with(|options| {
-        options.seed = Seed(1);
-        options.time_limit = Duration::from_secs(4);
-        options.rate = Rate::PerSecond(50.0);
-        options.latency = Latency::constant(Duration::from_millis(10));
+        options.seed = Some(Seed(1));
+        options.time_limit = Some(Duration::from_secs(4));
+        options.rate = Some(Rate::PerSecond(50.0));
+        options.latency = Some(Duration::from_millis(10));
     })
 }
 
@@ -291,9 +291,9 @@ fn kill_on(event: &str, argument: &str, sim: bool) -> Report {
     let kill = format!("[[fault]]\nkind = 'kill'\ntargets = 'sender'\nfor = '50ms'\non = {event}");
     let run = Run::script("g-set", "acknowledge.py", &[argument]).nodes(1);
     let run = run.schedule(&kill).with(|options| {
-        options.sim = sim;
-        options.rate = Rate::PerSecond(50.0);
-        options.recovery.timeout = Duration::from_millis(200);
+        options.sim = Some(sim);
+        options.rate = Some(Rate::PerSecond(50.0));
+        options.recovery = Some(Duration::from_millis(200));
     });
     run.report()
 }

@@ -11,11 +11,11 @@ use crate::common::{Run, report_json, require_tracer, text};
 
 fn simulated(workload: &str, script: &str, arguments: &[&str]) -> Run {
     Run::script(workload, script, arguments).with(|options| {
-        options.sim = true;
-        options.seed = Seed(1);
-        options.rate = Rate::PerSecond(40.0);
+        options.sim = Some(true);
+        options.seed = Some(Seed(1));
+        options.rate = Some(Rate::PerSecond(40.0));
         options.rpc_timeout = Some(Duration::from_millis(500));
-        options.recovery.timeout = Duration::from_secs(10);
+        options.recovery = Some(Duration::from_secs(10));
     })
 }
 
@@ -78,9 +78,9 @@ fn traceback_of_unresponsive_node_is_quoted() {
     require_tracer!();
     for sim in [true, false] {
         let run = unresponsive(&["panics"]).with(|options| {
-            options.sim = sim;
-            options.time_limit = Duration::from_secs(2);
-            options.recovery.timeout = Duration::from_secs(1);
+            options.sim = Some(sim);
+            options.time_limit = Some(Duration::from_secs(2));
+            options.recovery = Some(Duration::from_secs(1));
         });
         let report = assert_verdict(&run, Validity::Invalid, &["unresponsive"]);
         let text = &report.anomalies[0].text;
@@ -105,7 +105,7 @@ fn failed_final_reads_are_retried() {
         for (code, fixed) in [("11", true), ("13", true), ("13", false)] {
             let run = simulated(workload, "flaky_reads.py", &[workload, code])
                 .nodes(1)
-                .with(|options| options.recovery.fixed = fixed);
+                .with(|options| options.recovery_fixed = Some(fixed));
             assert_verdict(&run, Validity::Valid, &[]);
             let history = text(&run.bytes("history.jsonl"));
             let last: serde_json::Value =

@@ -4,7 +4,6 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use swelkie::options::{Binary, Target};
 use swelkie_checkers::Validity;
 use swelkie_store::archive::Archive;
 use swelkie_store::report::Determinism;
@@ -148,7 +147,7 @@ fn traced_node_matches_builtin_at_any_job_count() {
             let metrics = ["ops.ok", "net.servers.msgs", "net.servers.bytes", "broadcast.stable-count"];
             let metrics = metrics.map(|name| report.metrics.get(name).expect(name).as_f64());
             let messages = std::fs::read(run.path().join("messages.jsonl")).expect("messages");
-            (report.plan.seed, (metrics, messages))
+            (report.spec.seed().0, (metrics, messages))
         });
         runs.collect::<std::collections::BTreeMap<_, _>>()
     });
@@ -163,9 +162,9 @@ fn simulated(workload: &str, script: &str, arguments: &[&str]) -> Run {
     Run::script(workload, script, arguments)
         .nodes(1)
         .with(|options| {
-            options.sim = true;
-            options.time_limit = Duration::from_secs(10);
-            options.seed = swelkie_protocol::Seed(1);
+            options.sim = Some(true);
+            options.time_limit = Some(Duration::from_secs(10));
+            options.seed = Some(swelkie_protocol::Seed(1));
         })
 }
 
@@ -174,7 +173,7 @@ fn simulated(workload: &str, script: &str, arguments: &[&str]) -> Run {
 /// Returns the message journal.
 fn assert_endless_activity_fails(activity: &str, kind: &str) -> Vec<u8> {
     let run = simulated("echo", "runaway.pl", &[activity])
-        .with(|options| options.time_limit = Duration::from_secs(2));
+        .with(|options| options.time_limit = Some(Duration::from_secs(2)));
     let report = run.report();
     assert_eq!(report.validity, Validity::Invalid, "{activity}");
     let first = &report.anomalies[0];
@@ -214,7 +213,7 @@ fn time_seeded_rngs_differ_between_nodes() {
     let histories = [1, 2].map(|seed| {
         let run = simulated("unique-ids", "random_ids.py", &[])
             .nodes(5)
-            .with(|options| options.seed = swelkie_protocol::Seed(seed));
+            .with(|options| options.seed = Some(swelkie_protocol::Seed(seed)));
         let report = run.report();
         assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
         run.bytes("history.jsonl")
@@ -246,7 +245,7 @@ fn only_power_failure_loses_unsynced_writes() {
         // A power failure may also keep all unsynced writes.
         let reports = (1..=3).map(|seed| {
             let run = simulated("broadcast", "persistent.py", arguments).schedule(&schedule);
-            run.with(|options| options.seed = swelkie_protocol::Seed(seed))
+            run.with(|options| options.seed = Some(swelkie_protocol::Seed(seed)))
                 .report()
         });
         let report = reports.max_by_key(|report| report.validity != Validity::Valid);
@@ -314,12 +313,12 @@ fn find_race(source: &str) -> Option<u64> {
             ..Binary::default()
         });
         let run = Run::new("broadcast", target).nodes(1).with(|options| {
-            options.sim = true;
-            options.explore = explore;
-            options.time_limit = Duration::from_secs(5);
-            options.rate = swelkie_engine::Rate::PerSecond(100.0);
-            options.concurrency = Some(swelkie::options::Concurrency::Clients(10));
-            options.seed = swelkie_protocol::Seed(seed);
+            options.sim = Some(true);
+            options.explore = Some(explore);
+            options.time_limit = Some(Duration::from_secs(5));
+            options.rate = Some(swelkie_engine::Rate::PerSecond(100.0));
+            options.concurrency = Some(swelkie::Concurrency::Clients(10));
+            options.seed = Some(swelkie_protocol::Seed(seed));
         });
         run.report().validity == Validity::Invalid
     };

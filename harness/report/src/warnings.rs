@@ -70,7 +70,7 @@ impl Warnings {
     pub fn from_report(report: &Report) -> Warnings {
         let group = |text| Group {
             runs: 1,
-            example: (report.plan.seed, text),
+            example: (report.spec.seed().0, text),
         };
         let mut groups = BTreeMap::new();
         for text in report.warnings.iter().chain(&report.run.render_errors) {

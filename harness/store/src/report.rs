@@ -9,13 +9,14 @@ use swelkie_checkers::node_assertions::NodeAssertion;
 use swelkie_checkers::{Anomaly, Metrics, Validity};
 use swelkie_engine::{FaultRecord, Milestones, ViolationKind};
 use swelkie_protocol::Time;
+use swelkie_spec::RunSpec;
 
 use crate::ExitStatus;
 pub use crate::cause::{Cause, format_count};
 use crate::metric_catalog;
 
 /// The format version of `results.json` that this crate writes and reads.
-pub const VERSION: u32 = 2;
+pub const VERSION: u32 = 3;
 
 /// An error from [`Report::from_json`].
 #[derive(Debug, thiserror::Error)]
@@ -47,8 +48,13 @@ pub struct Report {
     /// The verdict of the workload's checker alone, or `None` if the workload did not start.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub workload_verdict: Option<WorkloadVerdict>,
-    /// The configuration of the run.
-    pub plan: PlanSummary,
+    /// The specification of the run, from which it can be repeated or shrunk.
+    ///
+    /// The workload, mode, node names, time limit, rate, latency and seed are always set. Input
+    /// files are the store's copies. Relative paths refer to [`RunInfo::working_directory`].
+    pub spec: RunSpec,
+    /// The number of faults in the schedule, which is known before the run starts.
+    pub planned_faults: usize,
     /// The anomalies, most informative first.
     pub anomalies: Vec<Anomaly>,
     /// The anomalies, grouped by root cause.
@@ -85,54 +91,6 @@ pub struct WorkloadVerdict {
     pub validity: Validity,
     /// The kinds of the anomalies that the workload's checker reported.
     pub anomaly_kinds: BTreeSet<String>,
-}
-
-/// The resolved configuration of a run.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct PlanSummary {
-    /// The name of the workload.
-    pub workload: String,
-    /// The built-in node, such as `flood`, or the program under test.
-    pub target: String,
-    /// `true` if the nodes are built in, so that their message formats are known.
-    #[serde(default)]
-    pub builtin: bool,
-    /// The mode: `live` or `sim`.
-    pub mode: Cow<'static, str>,
-    /// The nodes' names.
-    pub nodes: Vec<String>,
-    /// The random seed.
-    pub seed: u64,
-    /// The time limit, in seconds.
-    pub time_limit_s: f64,
-    /// The number of operations per second, or `None` if the rate is unlimited.
-    pub rate: Option<f64>,
-    /// The number of concurrent clients.
-    pub concurrency: usize,
-    /// The client program, or `None` if the workload generated the operations.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub client: Option<String>,
-    /// The network latency and its distribution, such as `100ms exponential`.
-    pub latency: String,
-    /// The topology's name, for workloads that have one.
-    pub topology: Option<String>,
-    /// The priorities and sensitivities that values are labeled with, if any.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub labels: Option<String>,
-    /// The number of planned faults.
-    pub faults: usize,
-    /// The options that `swelkie check` needs to check this run's history by the same rules.
-    #[serde(default)]
-    pub checker: CheckerOptions,
-}
-
-/// The options of a run that decide which histories are valid.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CheckerOptions {
-    /// The names of the consistency models.
-    pub consistency_models: Vec<String>,
-    /// `true` if a read may list a value more than once.
-    pub allow_duplicates: bool,
 }
 
 /// The message fields that a propagation analysis extracted values from.
@@ -240,6 +198,9 @@ pub struct RunInfo {
     pub wall_s: f64,
     /// The run's directory, or `None` if the run was not stored.
     pub directory: Option<PathBuf>,
+    /// The absolute path of the directory in which Swelkie was started, if it is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub working_directory: Option<PathBuf>,
     /// The path of the HTML report, or `None` if it was not rendered.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub report: Option<PathBuf>,
@@ -266,7 +227,7 @@ impl Report {
     ///
     /// The placeholder is stored until the run ends, and remains if Swelkie is killed.
     #[must_use]
-    pub fn in_progress(plan: PlanSummary, run: RunInfo) -> Report {
+    pub fn in_progress(spec: RunSpec, run: RunInfo) -> Report {
         Report {
             version: VERSION,
             validity: Validity::Unknown,
@@ -274,7 +235,8 @@ impl Report {
                 .to_owned(),
             exit_status: ExitStatus::Inconclusive,
             workload_verdict: None,
-            plan,
+            spec,
+            planned_faults: 0,
             anomalies: Vec::new(),
             causes: Vec::new(),
             propagation: None,
@@ -312,11 +274,17 @@ impl Report {
         }
         let mut report = parsed?;
         if let Ok(workload) =
-            swelkie_workloads::registry::build(&report.plan.workload, &Default::default())
+            swelkie_workloads::registry::build(report.spec.workload(), &Default::default())
         {
             metric_catalog(&*workload).restore_kinds(&mut report.metrics);
         }
         Ok(report)
+    }
+
+    /// Returns the names of the nodes.
+    #[must_use]
+    pub fn nodes(&self) -> &[String] {
+        self.spec.nodes.as_deref().unwrap_or_default()
     }
 
     /// Asserts that the run is valid. Intended for tests.

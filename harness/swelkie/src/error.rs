@@ -1,41 +1,156 @@
-//! Errors in the options of a run.
+//! The errors that prevent a run from producing a report.
 
 use std::error::Error;
 use std::io;
+use std::path::PathBuf;
 use std::time::Duration;
 
-use swelkie_drivers::trace::TraceFormat;
 use swelkie_network::Latency;
+use swelkie_protocol::diagnostic::Diagnostic;
 use swelkie_protocol::hierarchy::HierarchyShape;
 use swelkie_protocol::units::exact_duration;
+use swelkie_spec::Key;
+use swelkie_store::ExitStatus;
+
+use crate::names;
 
 type BoxError = Box<dyn Error + Send + Sync>;
 
-/// An error in the [`Options`](crate::Options) of a run, found before any node starts.
+/// An error that prevented a run from producing a report.
+#[derive(Debug, thiserror::Error)]
+pub enum RunError {
+    /// The specification is invalid.
+    #[error(transparent)]
+    Usage(#[from] UsageError),
+    /// The harness failed, for example because the disk is full.
+    #[error("swelkie failed: {0}")]
+    Failed(io::Error),
+}
+
+impl RunError {
+    /// Returns the status with which the `swelkie` command exits on this error.
+    #[must_use]
+    pub fn exit_status(&self) -> ExitStatus {
+        match self {
+            RunError::Usage(_) => ExitStatus::Usage,
+            RunError::Failed(_) => ExitStatus::Internal,
+        }
+    }
+}
+
+impl From<io::Error> for RunError {
+    fn from(error: io::Error) -> RunError {
+        RunError::Failed(error)
+    }
+}
+
+/// An error in a [`RunSpec`](crate::RunSpec), found before any node starts.
 ///
-/// Messages name options by their command-line flags, and may end with a `help:` line. The
-/// `swelkie` command exits with status 254 on these errors.
+/// Messages name options by their command-line flags, and may end with a `help:` line.
+/// [`UsageError::keys`] returns the options that an error is about.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum UsageError {
     /// The value of an option was rejected.
-    #[error("{option}: {error}")]
+    #[error("{key}{}: {error}", .value.as_ref().map_or_else(String::new, |value| format!(" {value}")))]
     InvalidValue {
-        /// The flag, followed by its value if `error` does not mention the value.
-        option: String,
+        /// The option.
+        key: Key,
+        /// The value, unless `error` mentions it.
+        value: Option<String>,
         /// The reason for the rejection.
         error: BoxError,
     },
-    /// The workload, the built-in node or the fault schedule could not be resolved.
+    /// The workload, the built-in node or the random faults could not be resolved.
+    #[error("{error}")]
+    Unresolved {
+        /// The option.
+        key: Key,
+        /// The reason, which names what could not be resolved.
+        error: BoxError,
+    },
+    /// The fault schedule is invalid, or does not fit the run.
     #[error(transparent)]
-    Unresolved(BoxError),
+    Schedule(Diagnostic),
     /// The current directory, which relative paths are resolved against, is not accessible.
     #[error("cannot determine the current directory: {0}")]
     CurrentDir(io::Error),
 
-    /// The list of nodes is empty.
-    #[error("a run needs at least one node\nhelp: pass --node-count 1")]
-    NoNodes,
+    /// Neither a workload nor a client program was given.
+    #[error(
+        "no workload specified; pass -w with one of {}\n\
+         help: `swelkie list workloads` describes them; Maelstrom's default is lin-kv",
+        names::workload_names()
+    )]
+    NoWorkload,
+    /// Neither a program nor a built-in node was given.
+    #[error(
+        "nothing to test\n\
+         help: pass your program with --bin ./my-node, or a built-in node with --builtin ({})",
+        names::example_nodes(.workload)
+    )]
+    NothingToTest {
+        /// The workload for which to suggest built-in nodes.
+        workload: String,
+    },
+    /// Both a program and a built-in node were given.
+    #[error(
+        "--bin cannot be used with --builtin\n\
+         help: to mix nodes, start the built-in node as a program: --bin n0=swelkie … -- node flood"
+    )]
+    ProgramWithBuiltin,
+    /// An option that applies only to programs was given for a built-in node.
+    #[error(
+        "{key} cannot be used with --builtin, which takes its parameters in its spec (see `swelkie list nodes`)\n\
+         help: start the built-in node as a program: --bin swelkie -- node {node}"
+    )]
+    ProgramOptionWithBuiltin {
+        /// The option.
+        key: Key,
+        /// The built-in node.
+        node: String,
+    },
+    /// Two programs were given for the same nodes.
+    #[error(
+        "--bin specifies two programs for {}: {} and {}\n\
+         help: use NODE=PATH to set the program of one node",
+        .node.as_deref().unwrap_or("all nodes"),
+        .first.display(),
+        .second.display()
+    )]
+    TwoPrograms {
+        /// The node, or `None` for all nodes.
+        node: Option<String>,
+        /// The first program.
+        first: PathBuf,
+        /// The second program.
+        second: PathBuf,
+    },
+    /// The named node has no program.
+    #[error(
+        "no program for node {0}\n\
+         help: pass --bin {0}=PATH for this node, or --bin PATH for all remaining nodes"
+    )]
+    NoProgram(String),
+    /// A program was given for a node that does not exist.
+    #[error(
+        "--bin {name}={path}: unknown node `{name}` (expected one of: {nodes})\n\
+         help: if this is a file name, write ./{name}={path}",
+        path = .program.display(),
+        nodes = first_names(.nodes)
+    )]
+    UnknownNode {
+        /// The unknown name, escaped and truncated.
+        name: String,
+        /// The program.
+        program: PathBuf,
+        /// The names of all nodes.
+        nodes: Vec<String>,
+    },
+
+    /// The nodes were both named and counted.
+    #[error("--nodes cannot be used with --node-count")]
+    NamesWithNodeCount,
     /// Two nodes have this name.
     #[error("duplicate node name `{0}` in --nodes")]
     DuplicateNodeName(String),
@@ -47,18 +162,7 @@ pub enum UsageError {
         /// The rule that the name violates.
         reason: &'static str,
     },
-    /// A program was given for a node that does not exist.
-    #[error("--bin {name}=…: unknown node `{name}` (expected one of: {})", .nodes.join(", "))]
-    UnknownNode {
-        /// The unknown name.
-        name: String,
-        /// The names of all nodes.
-        nodes: Vec<String>,
-    },
 
-    /// The rate is negative or not finite.
-    #[error("invalid --rate: expected operations per second, or `max`")]
-    InvalidRate,
     /// A simulation was requested with an unlimited rate.
     #[error(
         "--rate max cannot be used with --sim: operations take no virtual time, so the run would never end\n\
@@ -70,7 +174,7 @@ pub enum UsageError {
         "--rate {rate} for {} is {:.0} operations, but a run holds at most {max} in memory\n\
          help: lower --rate or --time-limit",
         exact_duration(*.time_limit),
-            .rate * .time_limit.as_secs_f64()
+        .rate * .time_limit.as_secs_f64()
     )]
     TooManyOperations {
         /// Operations per second.
@@ -80,9 +184,6 @@ pub enum UsageError {
         /// The maximum number of operations.
         max: usize,
     },
-    /// The concurrency is zero.
-    #[error("invalid --concurrency: expected at least one client, or `2n` for two per node")]
-    NoClients,
     /// The concurrency exceeds the supported maximum.
     #[error("--concurrency results in {clients} clients for {nodes} nodes; the maximum is {max}")]
     TooManyClients {
@@ -99,6 +200,22 @@ pub enum UsageError {
          help: omit -w, and check the history with --checker"
     )]
     ClientWithWorkload(String),
+    /// Linearizability was requested of the named workload, which does not check it.
+    #[error(
+        "--consistency-models linearizable applies to lin-kv, not to {0}\n\
+         help: the equivalent for transactions is strict-serializable"
+    )]
+    LinearizabilityUnsupported(String),
+    /// A parameter was given that the latency distribution does not have.
+    #[error("{key} applies only to {applies_to} latency, but --latency-dist is {distribution}")]
+    MisplacedLatencyParameter {
+        /// The option that sets the parameter.
+        key: Key,
+        /// The names of the distributions that have the parameter.
+        applies_to: &'static str,
+        /// The name of the chosen distribution.
+        distribution: &'static str,
+    },
     /// Clients would time out before any reply can arrive.
     #[error(
         "--rpc-timeout {} is too short: with a client latency of {latency}, a round trip takes {}\n\
@@ -116,27 +233,30 @@ pub enum UsageError {
     /// Programs cannot be simulated on this platform.
     #[error(
         "cannot simulate programs on this platform: --sim with --bin or --client requires x86-64 Linux\n\
-         help: {}",
-        .live_command.as_ref().map_or(
-            "run the test live, without --sim".to_owned(),
-            |command| format!("run the test live: {command}"),
-        )
+         help: run the test live: {live_command}"
     )]
     TracerUnavailable {
-        /// The command that runs the same test in real time, if the options have a command.
-        live_command: Option<String>,
+        /// The command that runs the same test in real time.
+        live_command: String,
     },
-    /// Random preemption was requested for something other than a simulated program.
-    #[error("--explore requires --sim and --bin: it preempts the threads of simulated programs")]
-    ExploreRequiresSimulatedProgram,
-    /// A disk latency was set for something other than a simulated program.
-    #[error("--disk-latency requires --sim and --bin: only simulated programs have a virtual disk")]
-    DiskLatencyRequiresSimulatedProgram,
-    /// The named fault was scheduled for something other than a simulated program.
+    /// An option that only simulated programs support was given for other nodes.
+    #[error("{key} requires --sim and --bin: {reason}")]
+    RequiresSimulatedProgram {
+        /// The option.
+        key: Key,
+        /// The reason why other nodes do not support the option.
+        reason: &'static str,
+    },
+    /// A fault that only simulated programs support was scheduled for other nodes.
     #[error(
-        "fault `{0}` requires --sim and --bin: it applies only to simulated programs, on x86-64 Linux"
+        "fault `{name}` requires --sim and --bin: it applies only to simulated programs, on x86-64 Linux"
     )]
-    FaultRequiresSimulatedProgram(String),
+    FaultRequiresSimulatedProgram {
+        /// The option that asks for the fault.
+        key: Key,
+        /// The name of the fault.
+        name: String,
+    },
     /// The named built-in node runs only as real processes.
     #[error(
         "--sim cannot be used with --builtin {0}: its nodes share a real file and a real lock, which are not simulated\n\
@@ -146,22 +266,27 @@ pub enum UsageError {
 
     /// A profile was requested for a program, which has no instrumented spans.
     #[error(
-        "--trace {0} cannot be used with --bin: it records the spans of built-in nodes\n\
+        "--trace flame cannot be used with --bin: it records the spans of built-in nodes\n\
          help: run your program under a profiler instead: --wrap 'perf record -g'"
     )]
-    TraceWithProgram(TraceFormat),
+    TraceWithProgram,
     /// A profile was requested for a simulation.
     #[error(
-        "--trace {0} cannot be used with --sim: computation takes no virtual time\n\
+        "--trace flame cannot be used with --sim: computation takes no virtual time\n\
          help: omit --sim"
     )]
-    TraceInSimulation(TraceFormat),
+    TraceInSimulation,
     /// A profile was requested for a run that has no directory.
     #[error(
-        "--trace {0} cannot be used with --no-store: the trace is written to the run's directory\n\
+        "--trace flame cannot be used with --no-store: the trace is written to the run's directory\n\
          help: omit --no-store"
     )]
-    TraceWithoutStore(TraceFormat),
+    TraceWithoutStore,
+    /// A hunt was told which runs to store.
+    #[error(
+        "--no-store and --keep do not apply to `swelkie hunt`, which stores only the minimized run of each cause"
+    )]
+    RetentionInHunt,
 
     /// A hierarchy was configured, but no value has a sensitivity that refers to it.
     #[error(
@@ -176,8 +301,8 @@ pub enum UsageError {
     #[error(
         "--team-size and --branching specify team={team},branching={branching}, but `{node}` uses team={},branching={}\n\
          help: set them only in the node's spec: --builtin leader:team={team},branching={branching}",
-             .node_shape.team,
-             .node_shape.branching
+        .node_shape.team,
+        .node_shape.branching
     )]
     HierarchyMismatch {
         /// The requested team size.
@@ -192,14 +317,76 @@ pub enum UsageError {
 }
 
 impl UsageError {
-    pub(crate) fn invalid(option: impl Into<String>, error: impl Into<BoxError>) -> UsageError {
+    /// Returns the options that the error is about, starting with the one most likely to be wrong.
+    #[must_use]
+    pub fn keys(&self) -> &[Key] {
+        match self {
+            Self::InvalidValue { key, .. }
+            | Self::Unresolved { key, .. }
+            | Self::ProgramOptionWithBuiltin { key, .. }
+            | Self::MisplacedLatencyParameter { key, .. }
+            | Self::RequiresSimulatedProgram { key, .. }
+            | Self::FaultRequiresSimulatedProgram { key, .. } => std::slice::from_ref(key),
+            Self::CurrentDir(_) | Self::NoWorkload | Self::NothingToTest { .. } => &[],
+            Self::Schedule(_) => &[Key::Faults, Key::NemesisInterval, Key::Nemesis],
+            Self::ProgramWithBuiltin => &[Key::Bin, Key::Builtin],
+            Self::TwoPrograms { .. } | Self::NoProgram(_) | Self::UnknownNode { .. } => &[Key::Bin],
+            Self::NamesWithNodeCount => &[Key::Nodes, Key::NodeCount],
+            Self::DuplicateNodeName(_) | Self::InvalidNodeName { .. } => &[Key::Nodes],
+            Self::MaxRateInSimulation => &[Key::Rate, Key::Sim],
+            Self::TooManyOperations { .. } => &[Key::Rate, Key::TimeLimit],
+            Self::TooManyClients { .. } => &[Key::Concurrency, Key::NodeCount],
+            Self::ClientWithWorkload(_) => &[Key::Client, Key::Workload],
+            Self::LinearizabilityUnsupported(_) => &[Key::ConsistencyModels, Key::Workload],
+            Self::RpcTimeoutTooShort { .. } => &[Key::RpcTimeout, Key::ClientLatency],
+            Self::TracerUnavailable { .. } => &[Key::Sim, Key::Bin, Key::Client],
+            Self::ProcessOnlyNode(_) => &[Key::Sim, Key::Builtin],
+            Self::TraceWithProgram => &[Key::Trace, Key::Bin],
+            Self::TraceInSimulation => &[Key::Trace, Key::Sim],
+            Self::TraceWithoutStore => &[Key::Trace, Key::NoStore],
+            Self::RetentionInHunt => &[Key::NoStore, Key::Keep],
+            Self::LabelsUnsupported(_) => &[Key::Priorities, Key::Sensitivities],
+            Self::HierarchyWithoutSensitivities | Self::HierarchyMismatch { .. } => {
+                &[Key::TeamSize, Key::Branching]
+            }
+        }
+    }
+
+    pub(crate) fn invalid(key: Key, error: impl Into<BoxError>) -> UsageError {
         UsageError::InvalidValue {
-            option: option.into(),
+            key,
+            value: None,
             error: error.into(),
         }
     }
 
-    pub(crate) fn unresolved(error: impl Into<BoxError>) -> UsageError {
-        UsageError::Unresolved(error.into())
+    /// Like [`UsageError::invalid`], for an `error` that does not mention the `value`.
+    pub(crate) fn invalid_value(
+        key: Key,
+        value: impl ToString,
+        error: impl Into<BoxError>,
+    ) -> UsageError {
+        UsageError::InvalidValue {
+            key,
+            value: Some(value.to_string()),
+            error: error.into(),
+        }
+    }
+
+    pub(crate) fn unresolved(key: Key, error: impl Into<BoxError>) -> UsageError {
+        UsageError::Unresolved {
+            key,
+            error: error.into(),
+        }
+    }
+}
+
+/// Lists the first few `names`, separated by commas.
+fn first_names(names: &[String]) -> String {
+    const MAX_LISTED: usize = 8;
+    if names.len() <= MAX_LISTED {
+        names.join(", ")
+    } else {
+        names[..MAX_LISTED].join(", ") + ", …"
     }
 }

@@ -1,19 +1,23 @@
 //! A test harness for distributed systems whose nodes speak Maelstrom's protocol on stdio.
 //!
-//! This is the library behind the `swelkie` command. Use it to run the same tests from Rust.
-//! [`Options`] describe a run. [`Options::run`] starts the nodes, generates client operations,
-//! injects faults, checks the history, and returns a [`Report`](report::Report). Anomalies are
-//! part of the report. An error means that the options are invalid or that the harness failed.
+//! This is the library behind the `swelkie` command. Use it to run the same tests from Rust. A
+//! [`RunSpec`] describes a run. [`run()`] starts the nodes, generates client operations, injects
+//! faults, checks the history, and returns a [`Report`]. Anomalies are part of the report. An error
+//! means that the specification is invalid or that the harness failed.
 //!
 //! # Real processes
 //!
 //! ```no_run
-//! # fn my_node_survives_partitions() {
-// In an integration test, the path is `env!("CARGO_BIN_EXE_my-node")`.
-//! let mut options = swelkie::Options::binary("broadcast", "./my-node");
-//! options.nemesis = vec!["partition".to_owned()];
-//! options.run().unwrap().assert_valid();
-//! # }
+//! use swelkie::{FaultKind, RunSpec};
+//!
+//! // In an integration test, the path is `env!("CARGO_BIN_EXE_my-node")`.
+//! let spec = RunSpec::builder("broadcast")
+//!     .bin("./my-node")
+//!     .rate(20.0)
+//!     .nemesis([FaultKind::Partition])
+//!     .build();
+//! swelkie::run(&spec)?.assert_valid();
+//! # Ok::<(), swelkie::RunError>(())
 //! ```
 //!
 //! The nodes and a supervisor, which cleans up after them, run as child processes. The supervisor
@@ -29,67 +33,83 @@
 //! milliseconds, and is deterministic for a given seed.
 //!
 //! ```
-//! use swelkie::options::{Options, Target};
+//! use swelkie::{FaultKind, RunSpec};
 //!
-//! let mut options = Options::new("broadcast", Target::Builtin("flood".to_owned()));
-//! options.sim = true;
-//! options.no_store = true;
-//! let report = options.run()?;
+//! let mut spec = RunSpec::builder("broadcast").builtin("flood").sim(true).no_store().build();
+//! let report = swelkie::run(&spec)?;
 //! report.assert_valid();
 //! let per_operation = report.metrics.get("net.servers.msgs-per-op").unwrap();
 //! assert!(per_operation.as_f64() < 4.0);
 //!
-// `flood` never retries, so it loses values in a partition.
-//! options.nemesis = vec!["partition".to_owned()];
-//! let report = options.run()?;
+//! // `flood` never retries, so it loses values in a partition.
+//! spec.nemesis = Some(vec![FaultKind::Partition]);
+//! let report = swelkie::run(&spec)?;
 //! assert_eq!(report.anomalies[0].kind, "lost");
-//! # Ok::<(), swelkie::run::RunError>(())
+//! # Ok::<(), swelkie::RunError>(())
 //! ```
 //!
 //! # Architecture
 //!
 //! ```text
-//!   options ─► plan ─► engine ◄─► driver: live | sim     engine: clients, network, faults,
+//!   RunSpec ─► Plan ─► engine ◄─► driver: live | sim     engine: clients, network, faults,
 //!                        │                               services; no clock, no I/O
 //!                        ├─► journal ─► history.jsonl, messages.jsonl
-//!                        └─► outcome ─► check ─► report ─► results.json, summary
+//!                        └─► outcome ─► check ─► Report ─► results.json, summary
 //! ```
 //!
-//! [`options`] holds the configuration of a run, [`plan`] resolves and validates it, and [`run`]
-//! executes the plan. [`suite`] executes many runs. The remaining parts are separate crates, each
-//! of which depends only on those above it:
-//!
-//! | crate | contents |
-//! |---|---|
-//! | [`swelkie_network`] | the virtual network |
-//! | [`swelkie_faults`] | fault schedules and random faults |
-//! | [`swelkie_engine`] | the sans-I/O state machine of a run |
-//! | [`swelkie_store`] | the files and the report of a run |
-//! | [`swelkie_analysis`] | the overall verdict of a run, and its root causes |
-//! | [`swelkie_drivers`] | the live and simulation drivers |
-//! | [`swelkie_report`] | terminal summaries, HTML reports and CI output |
-//! | [`swelkie_lab`] | large simulated experiments; of the crates above, uses only the network and the faults |
+//! A [`Plan`] is a validated and resolved specification. [`suite`] executes many runs, and
+//! [`search`] hunts for failures and shrinks them. The remaining parts are separate crates. Their
+//! most common types are re-exported here, and the others are in [`crates`], so a test needs no
+//! second dependency.
 
 mod error;
-pub mod hunt;
-mod input;
-mod labels;
+mod harness;
+mod inputs;
+pub mod names;
 mod netlog;
-pub mod options;
-pub mod plan;
+mod plan;
 pub mod replay;
-pub mod run;
+mod run;
 mod scratch;
-pub mod shrink;
+pub mod search;
+mod stored;
 pub mod suite;
 #[cfg(test)]
 mod tests;
-mod timeouts;
 
-pub use input::InputFile;
-pub use options::Options;
+pub use error::{RunError, UsageError};
+pub use harness::{Harness, SIMULATION_OPTIONS};
+pub use plan::{Plan, ValueLabels, check_models, node_command};
+pub use run::{Watcher, run, timed};
+pub use stored::stored_spec;
+
+pub use swelkie_checkers::availability::Availability;
+pub use swelkie_checkers::set::Duplicates;
+pub use swelkie_checkers::transactions::Model;
+pub use swelkie_checkers::{Anomaly, Metric, Metrics, Validity};
+pub use swelkie_engine::{Progress, Rate};
+pub use swelkie_faults::{self as faults, FaultKind, ScheduleSpec};
+pub use swelkie_network::{Latency, LatencyShape};
+pub use swelkie_protocol::{Priority, Seed, Sensitivity, Time};
 pub use swelkie_report::summary;
-pub use swelkie_store::{ExitStatus, report};
+pub use swelkie_spec::{
+    Concurrency, Faults, InputFile, Keep, Key, LatencyDistribution, ModelName, NodeList, Program,
+    RunSpec, RunSpecBuilder, TopologyChoice, TraceFormat,
+};
+pub use swelkie_store::ExitStatus;
+pub use swelkie_store::archive::Archive;
+pub use swelkie_store::report::{self, Report};
+pub use swelkie_workloads::topology::{Shape, Topology};
+
+/// The crates whose types appear in the API of this one.
+pub mod crates {
+    pub use {
+        swelkie_checkers as checkers, swelkie_drivers as drivers, swelkie_engine as engine,
+        swelkie_lab as lab, swelkie_network as network, swelkie_protocol as protocol,
+        swelkie_report as report, swelkie_spec as spec, swelkie_store as store,
+        swelkie_workloads as workloads,
+    };
+}
 
 /// Compiles the example in the guide as a doctest.
 #[cfg(doctest)]

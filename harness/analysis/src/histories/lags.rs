@@ -10,7 +10,7 @@ use swelkie_workloads::registry::{self, Options};
 /// Returns `None` for other workloads, or if the history is unreadable or truncated.
 #[must_use]
 pub fn lags(archive: &Archive) -> Option<Vec<(usize, Option<Nanos>)>> {
-    let workload = registry::build(&archive.report.plan.workload, &Options::default()).ok()?;
+    let workload = registry::build(archive.report.spec.workload(), &Options::default()).ok()?;
     if !matches!(workload.schema(), Schema::Logs) {
         return None;
     }

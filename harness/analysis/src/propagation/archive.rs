@@ -25,7 +25,7 @@ impl Propagation {
         let query = Query {
             history: &history,
             services: &services,
-            builtin: archive.report.plan.builtin,
+            builtin: archive.report.spec.builtin.is_some(),
             selection,
             limit,
         };
@@ -39,7 +39,7 @@ impl Propagation {
 /// It lacks the reads, so it must not be passed to a checker.
 #[must_use]
 pub fn added_history(archive: &Archive, operations: &Operations) -> History {
-    let names = &archive.report.plan.nodes;
+    let names = archive.report.nodes();
     let mut history = History::default();
     for name in names {
         history.nodes.push(NodeRecord {

@@ -1,16 +1,15 @@
 //! `swelkie doctor audit`: checks that a program is deterministic in simulation.
 
-use std::path::Path;
+use std::fmt;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
-use swelkie::ExitStatus;
+use swelkie::{ExitStatus, Harness, Plan, Report, RunSpec, Seed};
 use swelkie_protocol::text::{excerpt, grouped};
 use swelkie_store::regular_file;
 
 use crate::arguments::TestArguments;
-use crate::test_options::{Setting, value};
 use crate::{print, terminal};
-use swelkie::options::Options;
 
 /// The text at the end of `swelkie doctor audit --help`.
 pub(crate) const EXAMPLES: &str = "\
@@ -20,7 +19,8 @@ Examples:
 
 Exit status: 0 the two runs are identical, 1 they diverge.";
 
-/// The names of the store directories of the two runs.
+/// The names of the store directories of the two runs. They have the same length, because nodes
+/// can see the paths of their data directories.
 const RUN_NAMES: [&str; 2] = ["first", "other"];
 
 const DIVERGENT_CALLS_HELP: &str = "\
@@ -34,68 +34,58 @@ about files and processes (timestamps, inodes, free ports, memory), or hardware 
 help: remove that dependency, or get the time and random numbers from the operating system.
 ";
 
-/// The system call log of each node, one line per call.
-type SyscallLogs = Vec<Vec<String>>;
+/// The maximum number of bytes that are shown of a differing line.
+const MAX_LINE_LENGTH: usize = 300;
+
+/// The logs of one run, with one line per call or message.
+struct Recording {
+    report: Report,
+    /// The system calls of each node.
+    calls: Vec<Vec<String>>,
+    directory: PathBuf,
+}
 
 /// Simulates the same run twice, and compares the nodes' system calls and messages.
 pub(crate) fn run(arguments: &TestArguments) -> Result<ExitStatus> {
-    let mut test = arguments.options.clone();
-    test.sim = Some(true);
-    if test.client.is_none() {
-        test.workload = test.workload.or(Setting::parse("echo").ok());
+    let mut spec = arguments.flags.spec.clone();
+    spec.sim = Some(true);
+    spec.no_report = Some(true);
+    spec.seed.get_or_insert(Seed(1));
+    if spec.client.is_none() {
+        spec.workload.get_or_insert_with(|| "echo".to_owned());
     }
+
     let scratch = tempfile::tempdir()?;
-    let mut options = test.resolve(value(&test.seed).unwrap_or(1))?;
-    (options.log_syscalls, options.report) = (true, false);
-    let [first, second] = RUN_NAMES.map(|name| {
-        options.store = scratch.path().join(name);
-        record_syscalls(&options)
-    });
-    if report_divergence(&options.nodes, &first?, &second?)? {
-        return Ok(ExitStatus::Failure);
-    }
-    let [first, second] =
-        RUN_NAMES.map(|name| read_lines(&scratch.path().join(name).join("latest/messages.jsonl")));
-    let (first, second) = (first?, second?);
-    let Some((_, comparison)) = first_difference(&first, &second) else {
-        print(
-            "Deterministic: every node made the same system calls and sent the same messages in both runs.\n",
-        )?;
-        return Ok(ExitStatus::Success);
-    };
-    print(&format!(
-        "The nodes made the same system calls, but a message differs:\n{comparison}\n{DIVERGENT_MESSAGES_HELP}"
-    ))?;
-    Ok(ExitStatus::Failure)
-}
-
-/// Returns the index at which two logs first differ, and both lines formatted for display.
-fn first_difference(first: &[String], second: &[String]) -> Option<(usize, String)> {
-    let index =
-        (0..first.len().max(second.len())).find(|&index| first.get(index) != second.get(index))?;
-    let line =
-        |lines: &[String]| excerpt(lines.get(index).map_or("(end of log)", String::as_str), 300);
-    Some((
-        index,
-        format!("  first   {}\n  second  {}\n", line(first), line(second)),
-    ))
-}
-
-fn record_syscalls(options: &Options) -> Result<SyscallLogs> {
-    let report = options.run()?;
-    report
-        .warnings
-        .iter()
-        .for_each(|warning| terminal::warn(warning));
-    if report.milestones.zero.is_none() && options.store.ends_with(RUN_NAMES[0]) {
-        let headline = excerpt(&report.headline, 200);
+    let [first_store, second_store] = RUN_NAMES.map(|name| scratch.path().join(name));
+    let first = record(&spec, first_store)?;
+    if first.report.milestones.zero.is_none() {
+        let headline = excerpt(&first.report.headline, 200);
         terminal::warn(&format!(
             "the nodes failed to start ({headline}), so only startup is compared; run `swelkie test` for details"
         ));
     }
-    let nodes = options.store.join("latest/nodes");
-    let read_log = |node: &String| read_lines(&nodes.join(format!("{node}.calls.log")));
-    options.nodes.iter().map(read_log).collect()
+    let second = record(&spec, second_store)?;
+
+    if report_divergent_calls(&first, &second)? || report_divergent_message(&first, &second)? {
+        return Ok(ExitStatus::Failure);
+    }
+    print("Deterministic: every node made the same system calls and sent the same messages in both runs.\n")?;
+    Ok(ExitStatus::Success)
+}
+
+/// Executes a run in `store`, prints its warnings, and reads its system calls.
+fn record(spec: &RunSpec, store: PathBuf) -> Result<Recording> {
+    let directory = store.join("latest");
+    let spec = RunSpec { store: Some(store), ..spec.clone() };
+    let harness = Harness { log_syscalls: true, ..Harness::default() };
+    let report = Plan::with_harness(&spec, &harness)?.run(&mut ())?;
+    for warning in &report.warnings { terminal::warn(warning); }
+
+    let mut calls = Vec::new();
+    for node in report.nodes() {
+        calls.push(read_lines(&directory.join(format!("nodes/{node}.calls.log")))?);
+    }
+    Ok(Recording { report, calls, directory })
 }
 
 fn read_lines(path: &Path) -> Result<Vec<String>> {
@@ -108,22 +98,61 @@ fn read_lines(path: &Path) -> Result<Vec<String>> {
 }
 
 /// Prints the first divergent system call of each node. Returns `true` if any node diverges.
-fn report_divergence(names: &[String], first: &SyscallLogs, second: &SyscallLogs) -> Result<bool> {
-    let mut differs = false;
-    for ((name, first), second) in names.iter().zip(first).zip(second) {
-        let Some((index, comparison)) = first_difference(first, second) else {
+fn report_divergent_calls(first: &Recording, second: &Recording) -> Result<bool> {
+    let mut has_diverged = false;
+    for (node, name) in first.report.nodes().iter().enumerate() {
+        let calls = &first.calls[node];
+        let Some(difference) = Difference::find(calls, &second.calls[node]) else {
             continue;
         };
-        differs = true;
-        let last_open = first[..index].iter().rfind(|call| call.starts_with("open"));
+        has_diverged = true;
+        let last_open = calls[..difference.index].iter().rfind(|call| call.starts_with("open"));
         print(&format!(
-            "{name} diverges at system call {}:\n{comparison}last open before the divergence: {}\n",
-            grouped(index as u64 + 1),
+            "{name} diverges at system call {}:\n{difference}last open before the divergence: {}\n",
+            grouped(difference.index as u64 + 1),
             last_open.map_or("none", String::as_str),
         ))?;
     }
-    if differs {
+    if has_diverged {
         print(&format!("\n{DIVERGENT_CALLS_HELP}"))?;
     }
-    Ok(differs)
+    Ok(has_diverged)
+}
+
+/// Prints the first message that differs. Returns `true` if there is one.
+fn report_divergent_message(first: &Recording, second: &Recording) -> Result<bool> {
+    let first_messages = read_lines(&first.directory.join("messages.jsonl"))?;
+    let second_messages = read_lines(&second.directory.join("messages.jsonl"))?;
+    let Some(difference) = Difference::find(&first_messages, &second_messages) else {
+        return Ok(false);
+    };
+    print(&format!(
+        "The nodes made the same system calls, but a message differs:\n{difference}\n{DIVERGENT_MESSAGES_HELP}"
+    ))?;
+    Ok(true)
+}
+
+/// The first line at which two logs differ. It is displayed as that line of each log.
+struct Difference<'a> {
+    index: usize,
+    first: Option<&'a String>,
+    second: Option<&'a String>,
+}
+
+impl<'a> Difference<'a> {
+    fn find(first: &'a [String], second: &'a [String]) -> Option<Difference<'a>> {
+        (0..first.len().max(second.len()))
+            .map(|index| Difference { index, first: first.get(index), second: second.get(index) })
+            .find(|lines| lines.first != lines.second)
+    }
+}
+
+impl fmt::Display for Difference<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        for (label, line) in [("first ", self.first), ("second", self.second)] {
+            let line = line.map_or("(end of log)", String::as_str);
+            writeln!(f, "  {label}  {}", excerpt(line, MAX_LINE_LENGTH))?;
+        }
+        Ok(())
+    }
 }

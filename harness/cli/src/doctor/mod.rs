@@ -8,8 +8,8 @@ use anyhow::Result;
 use clap::{Args, Subcommand};
 
 use swelkie::ExitStatus;
-use swelkie::options::{Binary, Options, Target};
-use swelkie::run::RunError;
+use swelkie::RunSpec;
+use swelkie::RunError;
 use swelkie_drivers::traced;
 use swelkie_store::report::Determinism;
 
@@ -80,19 +80,8 @@ pub(crate) fn run(arguments: &DoctorArguments) -> Result<ExitStatus> {
 
 /// Simulates a node, and explains how to lift any restriction that it hits.
 fn check_machine() -> Result<ExitStatus> {
-    let program = std::env::current_exe()?;
-    let binary = Binary {
-        program,
-        args: vec!["node".into(), "echo".into()],
-        ..Binary::default()
-    };
-    let options = Options {
-        sim: true,
-        no_store: true,
-        time_limit: Duration::from_millis(100),
-        ..Options::new("echo", Target::Binary(binary))
-    };
-    let report = match options.run() {
+    let spec = RunSpec::builder("echo").bin(std::env::current_exe()?).args(["node", "echo"]).sim(true).time_limit(Duration::from_millis(100)).no_store().build();
+    let report = match swelkie::run(&spec) {
         Ok(report) => report,
         Err(RunError::Usage(error)) => return Err(error.into()),
         Err(RunError::Failed(error)) => {

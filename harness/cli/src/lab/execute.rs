@@ -17,7 +17,7 @@ use super::progress::ExperimentProgress;
 use super::results::{ExperimentResults, report_results};
 use super::{ExperimentFlags, RunFlags};
 use crate::error::{bail_usage, usage_error};
-use crate::{Signals, print};
+use crate::{Signals, print, terminal};
 use swelkie_lab::experiment::Experiment;
 use swelkie_lab::experiment::store::{Record, ResultStore};
 use swelkie_lab::experiment::table::Table;
@@ -34,6 +34,7 @@ pub(crate) fn run_all(experiments: Vec<Experiment>, flags: &RunFlags) -> Result<
         bail_usage!("--jobs 0: expected at least 1 thread");
     }
     let signals = Signals::install()?;
+if !flags.common.quiet { terminal::note_if_unoptimized(); }
     let has_several = experiments.len() > 1;
     let headers = ["experiment", "agree", "disagree", "inconclusive", "time"];
     let mut summary = Table {

@@ -8,11 +8,11 @@ use std::time::Duration;
 use swelkie_engine::Progress;
 use swelkie_protocol::Time;
 use swelkie_protocol::units::{exact_duration, short_duration};
-use swelkie_store::report::PlanSummary;
+use swelkie_protocol::text::excerpt;
 
 use super::signals::Signals;
-use swelkie::plan::Plan;
-use swelkie::run::Watcher;
+use swelkie::RunSpec;
+use swelkie::Watcher;
 
 pub(crate) use line::ProgressLine;
 pub(crate) use suite::SuiteProgress;
@@ -27,15 +27,14 @@ pub(crate) struct RunProgress {
 
 impl RunProgress {
     /// Prints the opening line of the run. The run is interrupted when one of `signals` arrives.
-    pub(crate) fn new(plan: &Plan, quiet: bool, signals: Signals) -> RunProgress {
-        let summary = &plan.summary;
-        let line = ProgressLine::new(quiet);
-        line.info(&opening_line(summary));
+    pub(crate) fn new(spec: &RunSpec, quiet: bool, signals: Signals) -> RunProgress {
+                let line = ProgressLine::new(quiet);
+        line.info(&opening_line(spec));
         RunProgress {
             line,
             signals,
-            nodes: summary.nodes.len(),
-            limit: Duration::from_secs_f64(summary.time_limit_s),
+            nodes: spec.nodes().len(),
+            limit: spec.time_limit(),
         }
     }
 
@@ -60,20 +59,20 @@ impl Watcher for RunProgress {
     }
 }
 
-fn opening_line(plan: &PlanSummary) -> String {
-    let nodes = match plan.nodes.len() {
+fn opening_line(spec: &RunSpec) -> String {
+    let nodes = match spec.nodes().len() {
         1 => "1 node".to_owned(),
         count => format!("{count} nodes"),
     };
-    let limit = exact_duration(Duration::from_secs_f64(plan.time_limit_s));
-    let mode = if plan.mode == "sim" { " simulated" } else { "" };
-    let target = swelkie_protocol::text::excerpt(plan.target.as_bytes(), 80);
-    let load = plan.client.as_ref().unwrap_or(&plan.workload);
-    let load = swelkie_protocol::text::excerpt(load.as_bytes(), 80);
-    format!(
-        "{load} on {nodes} of {target}, {limit}{mode}, seed {}",
-        plan.seed
-    )
+    let limit = exact_duration(spec.time_limit());
+    let mode = if spec.sim() { " simulated" } else { "" };
+    let target = excerpt(spec.target(), 80);
+    let load = match &spec.client {
+        Some(program) => excerpt(program.as_os_str().as_encoded_bytes(), 80),
+        None => excerpt(spec.workload(), 80),
+    };
+    let seed = spec.seed().0;
+    format!("{load} on {nodes} of {target}, {limit}{mode}, seed {seed}")
 }
 
 /// Formats a status line, such as
@@ -119,25 +118,9 @@ mod tests {
 
     #[test]
     fn opening_line_includes_the_seed() {
-        let plan = PlanSummary {
-            workload: "broadcast".into(),
-            target: "flood".into(),
-            builtin: true,
-            checker: Default::default(),
-            mode: "sim".into(),
-            nodes: vec!["n0".into()],
-            seed: 7,
-            time_limit_s: 20.0,
-            rate: Some(5.0),
-            concurrency: 1,
-            client: None,
-            latency: "0s".into(),
-            topology: None,
-            labels: None,
-            faults: 0,
-        };
+        let spec = RunSpec::builder("broadcast").builtin("flood").sim(true).node_count(1).time_limit(Duration::from_secs(20)).seed(7).build();
         assert_eq!(
-            opening_line(&plan),
+            opening_line(&spec),
             "broadcast on 1 node of flood, 20s simulated, seed 7"
         );
     }

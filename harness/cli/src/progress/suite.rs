@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use swelkie_protocol::units::{exact_duration, short_duration};
-use swelkie_store::report::PlanSummary;
+use swelkie::RunSpec;
 
 use super::{ProgressLine, opening_line, status_line};
 use swelkie::suite::{RunResult, SuiteState, TestCase, Watcher, format_run_line};
@@ -26,14 +26,14 @@ impl SuiteProgress {
     }
 
     /// Creates the display of a sweep, and prints its opening line.
-    pub(crate) fn sweep(plan: &PlanSummary, test: &TestCase, quiet: bool) -> SuiteProgress {
+    pub(crate) fn sweep(spec: &RunSpec, test: &TestCase, quiet: bool) -> SuiteProgress {
         let runs = match (test.len(), test.seeds.duration()) {
             (Some(1), _) => "1 run".to_owned(),
             (Some(count), _) => format!("{count} runs with consecutive seeds"),
             (None, Some(duration)) => format!("consecutive seeds for {}", exact_duration(duration)),
             (None, None) => "consecutive seeds until interrupted".to_owned(),
         };
-        let opening = format!("{}, {runs}", opening_line(plan));
+        let opening = format!("{}, {runs}", opening_line(spec));
         SuiteProgress::new(&opening, test.len(), quiet, false)
     }
 
@@ -62,8 +62,8 @@ impl SuiteProgress {
         }
         match state.live {
             Some((test, seed, progress)) => {
-                let options = &test.options;
-                let status = status_line(progress, options.nodes.len(), options.time_limit);
+                let spec = &test.spec;
+                let status = status_line(progress, spec.nodes().len(), spec.time_limit());
                 parts.push(format!("{}, seed {seed}: {status}", test.name));
             }
             None => parts.push(short_duration(self.line.elapsed())),
@@ -93,7 +93,7 @@ impl Watcher for SuiteProgress {
 fn suite_opening_line(name: &str, tests: &[TestCase], total: Option<u64>) -> String {
     let name = swelkie_protocol::text::excerpt(name.as_bytes(), 80);
     let (simulated, live): (Vec<&TestCase>, Vec<&TestCase>) =
-        tests.iter().partition(|test| test.options.sim);
+        tests.iter().partition(|test| test.spec.sim());
     let count = |tests: &[&TestCase]| tests.iter().map(|test| test.len()).sum::<Option<u64>>();
     let min_time: Duration = live.iter().map(|test| min_wall_time(test)).sum();
     let live = (!live.is_empty()).then(|| {
@@ -120,6 +120,6 @@ fn suite_opening_line(name: &str, tests: &[TestCase], total: Option<u64>) -> Str
 /// Returns a lower bound on the wall time of a live test.
 fn min_wall_time(test: &TestCase) -> Duration {
     let runs = test.len().and_then(|runs| u32::try_from(runs).ok());
-    let runs = runs.map(|runs| test.options.time_limit.saturating_mul(runs));
+    let runs = runs.map(|runs| test.spec.time_limit().saturating_mul(runs));
     runs.or(test.seeds.duration()).unwrap_or(Duration::MAX)
 }

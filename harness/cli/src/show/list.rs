@@ -5,7 +5,7 @@ use std::time::SystemTime;
 
 use anyhow::{Context as _, Result};
 use clap::Args;
-use swelkie::ExitStatus;
+use swelkie::{ExitStatus, Key, names};
 use swelkie_report::listing::{RunRow, table};
 use swelkie_report::show::{self, Terminal};
 use swelkie_store::archive::{self, RunState, StoredRun};
@@ -46,7 +46,7 @@ pub(crate) fn run(
     if let Some(workload) = &arguments.workload
         && !store.join(workload).is_dir()
     {
-        lists::check_workload(workload)
+        names::check(Key::Workload, workload).map_err(anyhow::Error::from_boxed)
             .with_context(|| format!("--workload {}", terminal::display_name(workload)))
             .map_err(usage_error)?;
     }

@@ -1,161 +1,192 @@
 //! Builds the tests of a suite file. Every test is planned before the first run, so that errors in
 //! options, programs, schedules and assertions are reported immediately.
 
-use std::ffi::OsStr;
 use std::path::Path;
 
 use anyhow::{Result, anyhow};
-use swelkie_protocol::diagnostic::{Diagnostic, Source};
+use swelkie::suite::{self, BUILTIN_SUITES, Seeds, SuiteFile, SuiteTest, TestCase};
+use swelkie::{Faults, Harness, UsageError};
+use swelkie_protocol::diagnostic::{Diagnostic, Source, Span};
 use swelkie_protocol::text::{closest, excerpt, hint};
 
-use super::SuiteArguments;
-use super::file::{Locations, SuiteFile};
-use crate::error::{bail_usage, error_message, usage_error};
-use crate::runner::Suite;
-use crate::test_options::{SeedsKey, TestOptions, value};
-use swelkie::suite::{self, BUILTIN_SUITES, Seeds, TestCase};
+use crate::arguments::RunnerArguments;
+use crate::error::{bail_usage, usage_error};
+use crate::flags::TestFlags;
+use crate::runner::{Suite, plan_test};
 
-/// Reads the suite that `arguments` name. `program` is the name under which Swelkie was started.
-pub(crate) fn assemble(arguments: &SuiteArguments, program: &OsStr) -> Result<Suite> {
-    let path = &arguments.file;
-    let display = path.display().to_string();
-    let builtin = suite::find_builtin(&display).filter(|_| !path.exists());
-    let (source, default_name, prefix) = match builtin {
-        Some((text, prefix)) => (Source::new(&display, text), display.clone(), prefix),
-        None => {
-            let stem = path.file_stem().unwrap_or_default().to_string_lossy();
-            (Source::new(&display, &read(path)?), stem.into_owned(), "")
-        }
-    };
-    let file = SuiteFile::parse(&source).map_err(usage_error)?;
-    let names: Vec<&str> = file.tests().map(|(name, _)| name).collect();
-    let selected = select(&source, &names, prefix, &arguments.only)?;
+/// A suite that has been read, from a file or from the built-in suites.
+pub(super) struct LoadedSuite<'a> {
+    source: Source,
+    file: SuiteFile,
+    /// The name of the suite, unless the file has one.
+    default_name: String,
+    origin: Origin<'a>,
+}
 
-    let mut base_seed = file.suite.seed;
-    let mut tests: Vec<TestCase> = Vec::new();
-    for (index, (name, mut options)) in file.tests().enumerate() {
-        if !selected.contains(&name) {
-            continue;
+enum Origin<'a> {
+    /// A file, whose relative paths refer to this directory.
+    File { directory: &'a Path },
+    /// A built-in suite, of which the tests with this prefix are selected.
+    Builtin { prefix: String },
+}
+
+impl<'a> LoadedSuite<'a> {
+    /// Reads the file at `path` or, if there is none, the built-in suite with that name.
+    pub(super) fn load(path: &'a Path) -> Result<LoadedSuite<'a>> {
+        let name = path.display().to_string();
+        if !path.exists()
+            && let Some((text, prefix)) = suite::find_builtin(&name)
+        {
+            let prefix = prefix.to_owned();
+            return LoadedSuite::parse(Source::new(&name, text), name, Origin::Builtin { prefix });
         }
-        if builtin.is_none() {
-            options.rebase_paths(path.parent().unwrap_or(Path::new("")));
-        }
-        let mut options = arguments.options.or(&options);
-        // Built-in suites ask for `explore`, which applies only to simulated programs.
-        if builtin.is_some() && !(options.sim == Some(true) && options.bin.is_some()) {
-            options.explore = arguments.options.explore;
-        }
-        let seeds = seeds(&options, || {
-            let seed = arguments.runner.base_seed(base_seed)?;
-            Ok(*base_seed.insert(seed))
-        })?;
-        let (mut test, _) = options
-            .to_test(name, seeds, program)
-            .map_err(|error| locate(&error, &source, index, name))?;
-        test.needs = options.needs.and_then(|needs| {
-            tests
-                .iter()
-                .position(|earlier| earlier.name == *needs.get_ref())
-        });
-        tests.push(test);
+
+        let stem = path.file_stem().unwrap_or_default().to_string_lossy();
+        let directory = path.parent().unwrap_or(Path::new(""));
+        let source = Source::new(&name, &read(path)?);
+        LoadedSuite::parse(source, stem.into_owned(), Origin::File { directory })
     }
-    let name = file.suite.name.clone().unwrap_or(default_name);
-    Ok(Suite {
-        budget: value(&file.suite.budget),
-        ..Suite::new(name, tests, &arguments.runner)
-    })
+
+    fn parse(source: Source, default_name: String, origin: Origin<'a>) -> Result<LoadedSuite<'a>> {
+        Ok(LoadedSuite {
+            file: SuiteFile::parse(&source).map_err(usage_error)?,
+            source,
+            default_name,
+            origin,
+        })
+    }
+
+    /// Plans the tests that are listed in `only`, or all tests if it is empty.
+    pub(super) fn assemble(
+        &self,
+        only: &[String],
+        flags: &TestFlags,
+        runner: &RunnerArguments,
+        harness: &Harness,
+    ) -> Result<Suite> {
+        let selected = self.select(only)?;
+        let mut base_seed = self.file.seed;
+        let mut cases: Vec<TestCase> = Vec::new();
+        for (index, written) in self.file.tests.iter().enumerate() {
+            if !selected.contains(&written.name.as_str()) {
+                continue;
+            }
+            let test = self.apply_flags(written, flags);
+            let seeds = seeds(&test, &mut base_seed, runner)?;
+            let (case, _) = plan_test(&test.name, test.spec.clone(), seeds, harness)
+                .map_err(|error| self.locate(&error, index, &test))?;
+            // A dependency that is not selected is not waited for.
+            let needs = cases.iter().position(|earlier| Some(&earlier.name) == test.needs.as_ref());
+            cases.push(TestCase {
+                needs,
+                repeat: test.repeat,
+                expect: test.expect,
+                budget: test.budget,
+                ..case
+            });
+        }
+
+        let name = self.file.name.as_ref().unwrap_or(&self.default_name);
+        Ok(Suite {
+            budget: self.file.budget,
+            ..Suite::new(name, cases, runner)
+        })
+    }
+
+    /// Returns the names of the tests to run.
+    fn select(&self, only: &[String]) -> Result<Vec<&str>> {
+        let names: Vec<&str> = self.file.tests.iter().map(|test| test.name.as_str()).collect();
+        let mut selected = names.clone();
+        if let Origin::Builtin { prefix } = &self.origin {
+            selected.retain(|name| name.starts_with(prefix));
+            if selected.is_empty() {
+                bail_usage!(
+                    "{}: no test name starts with `{prefix}`; the tests are:\n  {}",
+                    self.source.name(),
+                    names.join("\n  ")
+                );
+            }
+        }
+
+        if let Some(unknown) = only.iter().find(|name| !selected.contains(&name.as_str())) {
+            let suggestion = closest(unknown, selected.iter().copied())
+                .map(|name| format!("; did you mean \"{name}\"?"));
+            bail_usage!(
+                "--only \"{}\": unknown test{} (expected one of: {})",
+                excerpt(unknown, 60),
+                suggestion.unwrap_or_default(),
+                excerpt(selected.join(", "), 400)
+            );
+        }
+        if !only.is_empty() {
+            selected.retain(|name| only.iter().any(|wanted| wanted == name));
+        }
+        Ok(selected)
+    }
+
+    /// Returns the test with its options overridden by the command line.
+    fn apply_flags(&self, written: &SuiteTest, flags: &TestFlags) -> SuiteTest {
+        let mut test = written.clone();
+        if let Origin::File { directory } = self.origin {
+            test.spec.rebase_paths(directory);
+        }
+        test.spec = flags.spec.or(&test.spec);
+        test.stress = flags.stress.or(test.stress);
+
+        // Built-in suites ask for `explore`, which applies only to simulated programs.
+        if matches!(self.origin, Origin::Builtin { .. }) && !test.spec.simulates_programs() {
+            test.spec.explore = flags.spec.explore;
+        }
+        test
+    }
+
+    /// Points an error from planning the test at `index` at the option that the error is about.
+    fn locate(&self, error: &UsageError, index: usize, test: &SuiteTest) -> anyhow::Error {
+        let span = self.file.locate(index, error.keys());
+        match (error, &test.spec.faults) {
+            // An error in a schedule file has a location of its own.
+            (UsageError::Schedule(diagnostic), Some(Faults::File(_))) => {
+                let name = excerpt(&test.name, 80);
+                usage_error(anyhow!("{diagnostic}\n  = note: in test `{name}`"))
+            }
+            (UsageError::Schedule(diagnostic), _) => self.test_error(test, span, &diagnostic.to_line()),
+            _ => self.test_error(test, span, &error.to_string()),
+        }
+    }
+
+    /// Shows the first line of `message` at `span`, and any further lines as help.
+    fn test_error(&self, test: &SuiteTest, span: Option<Span>, message: &str) -> anyhow::Error {
+        let (label, rest) = message.split_once('\n').unwrap_or((message, ""));
+        let help = rest.trim().trim_start_matches("help: ").replace('\n', "; ");
+        usage_error(
+            Diagnostic::error(format!("cannot run test `{}`", test.name))
+                .with_source(&self.source)
+                .with_span(span)
+                .with_label(label)
+                .with_suggestion((!help.is_empty()).then_some(help)),
+        )
+    }
 }
 
 fn read(path: &Path) -> Result<String> {
     std::fs::read_to_string(path).map_err(|error| {
-        let names: Vec<&str> = BUILTIN_SUITES.iter().map(|suite| suite.0).collect();
-        let display = path.display().to_string();
-        let suite_name = display.split('/').next().unwrap_or_default();
+        let builtins: Vec<&str> = BUILTIN_SUITES.iter().map(|(name, _)| *name).collect();
+        let given = path.display().to_string();
+        let suite_name = given.split('/').next().unwrap_or_default();
         usage_error(anyhow!(
-            "cannot read {display}: {error}{}\n\
+            "cannot read {given}: {error}{}\n\
              help: pass a TOML file (see `swelkie suite --help`) or a built-in suite: {}",
-            hint(suite_name, names.iter().copied()),
-            names.join(", "),
+            hint(suite_name, builtins.iter().copied()),
+            builtins.join(", "),
         ))
     })
 }
 
-/// Returns the names that start with `prefix` and, unless `only` is empty, are listed in `only`.
-fn select<'a>(
-    source: &Source,
-    names: &[&'a str],
-    prefix: &str,
-    only: &[String],
-) -> Result<Vec<&'a str>> {
-    let mut selected = names.to_vec();
-    selected.retain(|name| name.starts_with(prefix));
-    if selected.is_empty() {
-        bail_usage!(
-            "{}: no test name starts with `{prefix}`; the tests are:\n  {}",
-            source.name(),
-            names.join("\n  ")
-        );
+/// Returns the seeds of a test. The first test that needs a missing `base_seed` draws it.
+fn seeds(test: &SuiteTest, base_seed: &mut Option<u64>, runner: &RunnerArguments) -> Result<Seeds> {
+    if let Some(seeds) = test.seeds(*base_seed) {
+        return Ok(seeds);
     }
-    if let Some(unknown) = only.iter().find(|name| !selected.contains(&name.as_str())) {
-        let suggestion = closest(unknown, selected.iter().copied())
-            .map(|name| format!("; did you mean \"{name}\"?"));
-        bail_usage!(
-            "--only \"{}\": unknown test{} (expected one of: {})",
-            excerpt(unknown, 60),
-            suggestion.unwrap_or_default(),
-            excerpt(selected.join(", "), 400)
-        );
-    }
-    selected.retain(|name| only.is_empty() || only.iter().any(|wanted| wanted == name));
-    Ok(selected)
-}
-
-/// Returns the seeds of a test. `base_seed` is called only if the test does not name its seeds.
-fn seeds(options: &TestOptions, base_seed: impl FnOnce() -> Result<u64>) -> Result<Seeds> {
-    let base_seed = || value(&options.seed).map_or_else(base_seed, Ok);
-    let consecutive = |first, count| Seeds::Consecutive {
-        first,
-        count: Some(count),
-        duration: None,
-    };
-    let seeds = match &options.seeds {
-        None => consecutive(base_seed()?, 1),
-        Some(SeedsKey::Count(count)) => consecutive(base_seed()?, count.get()),
-        Some(SeedsKey::Range(range)) => consecutive(range.first, range.count),
-        Some(SeedsKey::List(seeds)) => Seeds::List(seeds.clone()),
-    };
-    let first = seeds.get(0).unwrap_or_default();
-    Ok(options.stress_seeds(first).unwrap_or(seeds))
-}
-
-/// Points an error from planning a test at the first option that the error mentions, or else at the
-/// name of the test.
-fn locate(error: &anyhow::Error, source: &Source, test: usize, name: &str) -> anyhow::Error {
-    let text = error_message(error);
-    // An error in another file, such as a fault schedule, already has a location.
-    if text.starts_with("error: ") {
-        return usage_error(anyhow!("{text}\n  = note: in test `{}`", excerpt(name, 80)));
-    }
-    let locations: Locations = source.parse_toml().unwrap_or_default();
-    let is_separator = |c: char| !c.is_ascii_alphanumeric() && c != '-';
-    let mentioned = text
-        .split(is_separator)
-        .filter_map(|word| word.strip_prefix("--"));
-    let span = mentioned
-        .chain(["name"])
-        .find_map(|key| locations.find(test, key));
-    let (label, help) = match text.split_once('\n') {
-        Some((label, help)) => (
-            label,
-            Some(help.trim().trim_start_matches("help: ").replace('\n', "; ")),
-        ),
-        None => (text.as_str(), None),
-    };
-    usage_error(
-        Diagnostic::error(format!("cannot run test `{name}`"))
-            .with_source(source)
-            .with_span(span)
-            .with_label(label)
-            .with_suggestion(help),
-    )
+    *base_seed = Some(runner.random_seed()?);
+    Ok(test.seeds(*base_seed).expect("there is a base seed"))
 }

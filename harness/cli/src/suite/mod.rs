@@ -5,23 +5,20 @@
 //! or 143 interrupted (partial results are printed).
 
 mod assemble;
-mod file;
 
-use std::ffi::OsString;
 use std::path::PathBuf;
 
 use anyhow::Result;
 use clap::Args;
 
-use self::assemble::assemble;
+use self::assemble::LoadedSuite;
 use super::arguments::RunnerArguments;
 use super::progress::SuiteProgress;
 use super::runner::Runner;
-use super::test_options::TestOptions;
-use swelkie::ExitStatus;
+use super::flags::TestFlags;
+use swelkie::{ExitStatus, Harness};
 use swelkie::suite;
 
-pub(crate) use file::{SuiteFile, hide_overridden_defaults, schema};
 
 /// The text at the end of `swelkie suite --help`.
 pub(crate) const EXAMPLES: &str = "\
@@ -74,18 +71,20 @@ pub(crate) struct SuiteArguments {
     fail_fast: bool,
     // These options override those in the file.
     #[command(flatten)]
-    options: TestOptions,
+    flags: TestFlags,
     #[command(flatten)]
     runner: RunnerArguments,
 }
 
 /// Runs a suite. Returns the exit status.
-pub(crate) fn run(arguments: &SuiteArguments, command: &[OsString]) -> Result<ExitStatus> {
-    let suite = assemble(arguments, &command[0])?;
+pub(crate) fn run(arguments: &SuiteArguments, harness: &Harness) -> Result<ExitStatus> {
+    let loaded = LoadedSuite::load(&arguments.file)?;
+let suite = loaded.assemble(&arguments.only, &arguments.flags, &arguments.runner, harness)?;
     if arguments.runner.dry_run {
         return suite.dry_run();
     }
-    let mut runner = Runner::new(&suite, &arguments.runner)?;
+
+    let mut runner = Runner::new(&suite, &arguments.runner, harness)?;
     runner.fail_fast = arguments.fail_fast;
     let runs = runner.run(SuiteProgress::suite(
         &suite.name,

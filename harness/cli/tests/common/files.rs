@@ -130,7 +130,7 @@ impl RunFiles {
         };
         let results: serde_json::Value =
             serde_json::from_str(&text("results.json")).expect("results.json is not valid JSON");
-        let nodes = results["plan"]["nodes"]
+        let nodes = results["spec"]["nodes"]
             .as_array()
             .expect("missing plan.nodes");
         let nodes: Vec<String> = nodes
@@ -146,7 +146,7 @@ impl RunFiles {
             schedule: parse_schedule(
                 &text("faults.toml"),
                 &nodes,
-                results["plan"]["time_limit_s"].as_f64(),
+                results["spec"]["time_limit_s"].as_f64(),
             ),
             zero: results["milestones"]["zero_ns"].as_u64().unwrap_or(0),
             records,

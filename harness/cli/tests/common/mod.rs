@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::time::Duration;
 
-use swelkie::options::{Binary, Options, Target};
+use swelkie::{RunSpec};
 use swelkie_network::node_names;
 use swelkie_store::report::Report;
 
@@ -89,18 +89,18 @@ pub(crate) fn set_signal_action(command: &mut Command, signal: i32, action: libc
 
 /// A test run whose store is in a temporary directory.
 pub(crate) struct Run {
-    pub options: Options,
+    pub options: RunSpec,
     directory: tempfile::TempDir,
 }
 
 impl Run {
     pub(crate) fn new(workload: &str, target: Target) -> Run {
         let directory = tempfile::tempdir().expect("failed to create a temporary directory");
-        let mut options = Options::new(workload, target);
-        options.store = directory.path().join("store");
-        options.time_limit = Duration::from_secs(20);
+        let mut options = RunSpec::new(workload, target);
+        options.store = Some(directory.path().join("store"));
+        options.time_limit = Some(Duration::from_secs(20));
         // Few tests need the HTML report, and rendering it dominates a short debug run.
-        options.report = false;
+        options.no_report = Some(true);
         // Few tests depend on what nodes do after they have converged.
         options.agreement = Some(Duration::ZERO);
         Run { options, directory }
@@ -109,7 +109,7 @@ impl Run {
     /// Creates a simulation of the built-in node `spec`.
     pub(crate) fn sim(workload: &str, spec: &str) -> Run {
         let mut run = Run::new(workload, Target::Builtin(spec.to_owned()));
-        run.options.sim = true;
+        run.options.sim = Some(true);
         run
     }
 
@@ -121,17 +121,17 @@ impl Run {
             ..Binary::default()
         };
         let mut run = Run::new(workload, Target::Binary(binary));
-        run.options.time_limit = Duration::from_secs(1);
-        run.options.recovery.timeout = Duration::from_secs(3);
+        run.options.time_limit = Some(Duration::from_secs(1));
+        run.options.recovery = Some(Duration::from_secs(3));
         run
     }
 
     pub(crate) fn nodes(mut self, count: usize) -> Run {
-        self.options.nodes = node_names(count);
+        self.options.node_count = Some(count);
         self
     }
 
-    pub(crate) fn with(mut self, change: impl FnOnce(&mut Options)) -> Run {
+    pub(crate) fn with(mut self, change: impl FnOnce(&mut RunSpec)) -> Run {
         change(&mut self.options);
         self
     }
@@ -150,7 +150,7 @@ impl Run {
 
     /// Executes the run without checking the invariants of its files.
     pub(crate) fn report_unchecked(&self) -> Report {
-        let report = self.options.run().unwrap_or_else(|err| panic!("{err}"));
+        let report = swelkie::run(&self.options).unwrap_or_else(|err| panic!("{err}"));
         assert!(
             self.file("results.json").exists(),
             "results.json is missing"
@@ -160,7 +160,7 @@ impl Run {
 
     /// Returns the path of a file of the latest run.
     pub(crate) fn file(&self, name: &str) -> PathBuf {
-        self.options.store.join("latest").join(name)
+        self.options.store().join("latest").join(name)
     }
 
     pub(crate) fn bytes(&self, name: &str) -> Vec<u8> {
@@ -173,14 +173,14 @@ impl Run {
 
     /// Parses the files of the latest run.
     pub(crate) fn files(&self) -> files::RunFiles {
-        files::RunFiles::read(&self.options.store.join("latest"))
+        files::RunFiles::read(&self.options.store().join("latest"))
     }
 
     /// Writes a fault schedule to a file and configures the run to use it.
     pub(crate) fn schedule(mut self, toml: &str) -> Run {
         let file = self.directory.path().join("faults.toml");
         std::fs::write(&file, toml).expect("failed to write the schedule");
-        self.options.faults = Some(swelkie::InputFile::new(file));
+        self.options.faults = Some(swelkie::InputFile::new(file).into());
         self
     }
 }

@@ -2,14 +2,13 @@
 
 use std::time::Duration;
 
-use swelkie::options::Target;
 
 use super::script::{run, sh};
 use crate::common::Run;
 
 fn run_echo() {
     let run = Run::new("echo", Target::Builtin("echo".to_owned())).nodes(2);
-    let run = run.with(|options| options.time_limit = Duration::from_millis(200));
+    let run = run.with(|options| options.time_limit = Some(Duration::from_millis(200)));
     run.report().assert_valid();
 }
 

@@ -317,7 +317,7 @@ fn messages_queued_at_abort_are_in_flight() {
     let schedule = "[[fault]]\nkind = \"pause\"\nat = \"1s\"\ntargets = \"n0\"\n";
     let run = simulated("flood-retry")
         .schedule(schedule)
-        .with(|options| options.queue_limit = 5000);
+        .with(|options| options.queue_limit = Some(5000));
     let (report, files) = execute(&run);
     assert!(
         report
@@ -352,7 +352,7 @@ fn pause_defers_init_and_its_timeout() {
     // The timeout is shorter than the pause. Time spent paused must not count toward it.
     let run = simulated("flood-retry")
         .schedule(schedule)
-        .with(|options| options.init_timeout = Duration::from_secs(2));
+        .with(|options| options.init_timeout = Some(Duration::from_secs(2)));
     let (report, files) = execute(&run);
     assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
     let deliveries = files.delivered_to("n2");

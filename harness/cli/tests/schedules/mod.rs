@@ -24,10 +24,10 @@ const LATENCY: u64 = 20_000_000;
 /// Latency is constant, so any change in message timing is the effect of a fault.
 fn simulated(node: &str) -> Run {
     Run::sim("broadcast", node).with(|options| {
-        options.seed = Seed(SEED);
-        options.time_limit = Duration::from_secs(10);
-        options.rate = Rate::PerSecond(50.0);
-        options.latency = Latency::constant(Duration::from_nanos(LATENCY));
+        options.seed = Some(Seed(SEED));
+        options.time_limit = Some(Duration::from_secs(10));
+        options.rate = Some(Rate::PerSecond(50.0));
+        options.latency = Some(Duration::from_nanos(LATENCY));
     })
 }
 

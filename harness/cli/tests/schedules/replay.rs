@@ -27,8 +27,8 @@ const RANDOM_KINDS: [&str; 13] = [
 
 fn with_nemesis(kinds: &[&str]) -> Run {
     simulated("flood-retry").with(|options| {
-        options.nemesis = kinds.iter().map(|&kind| kind.to_owned()).collect();
-        options.nemesis_interval = Duration::from_secs(1);
+        options.nemesis = Some(kinds.iter().map(|&kind| kind.to_owned()).collect());
+        options.nemesis_interval = Some(Duration::from_secs(1));
     })
 }
 
@@ -42,12 +42,12 @@ fn recorded_schedule(run: &Run) -> String {
 #[test]
 fn recorded_schedule_replays_exactly() {
     for seed in [1, 2, 3] {
-        let first = with_nemesis(&RANDOM_KINDS).with(|options| options.seed = Seed(seed));
+        let first = with_nemesis(&RANDOM_KINDS).with(|options| options.seed = Some(Seed(seed)));
         let report = first.report();
         assert!(report.faults.len() > 30, "{} faults", report.faults.len());
         let schedule = String::from_utf8(first.bytes("faults.toml")).expect("UTF-8");
         let replay = simulated("flood-retry")
-            .with(|options| options.seed = Seed(seed))
+            .with(|options| options.seed = Some(Seed(seed)))
             .schedule(&schedule);
         replay.report();
         for name in ["history.jsonl", "messages.jsonl", "faults.toml"] {
@@ -63,7 +63,7 @@ fn recorded_schedule_replays_exactly() {
 fn fault_kinds_use_independent_random_streams() {
     let run_with = |kinds: &[&str]| {
         let run = with_nemesis(kinds)
-            .with(|options| options.concurrency = Some(swelkie::options::Concurrency::PerNode(20)));
+            .with(|options| options.concurrency = Some(swelkie::Concurrency::PerNode(20)));
         let (report, files) = execute(&run);
         (files.generated(), report.faults)
     };
@@ -111,10 +111,10 @@ fn live_run_and_replay_match_simulation() {
     let kinds = ["partition", "kill", "pause", "loss"];
     let shorten = |run: Run, live: bool| {
         run.with(|options| {
-            options.sim = !live;
-            options.time_limit = Duration::from_secs(2);
-            options.nemesis_interval = Duration::from_millis(300);
-            options.concurrency = Some(swelkie::options::Concurrency::PerNode(20));
+            options.sim = Some(!live);
+            options.time_limit = Some(Duration::from_secs(2));
+            options.nemesis_interval = Some(Duration::from_millis(300));
+            options.concurrency = Some(swelkie::Concurrency::PerNode(20));
         })
     };
     let simulation = shorten(with_nemesis(&kinds), false);

@@ -10,23 +10,24 @@ use std::process::{Child, Stdio};
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
-use swelkie::options::{Options, Target};
+use swelkie::FaultKind;
+use swelkie::{RunSpec};
 use swelkie_protocol::Seed;
 
 use crate::common::{OPENER, program, redact, set_signal_action, text};
 use client::{Server, only_run, wait_for};
 
 /// Simulates a run in `store` and returns its directory.
-fn simulate(store: &Path, seed: u64, change: impl FnOnce(&mut Options)) -> PathBuf {
-    let mut options = Options::new("broadcast", Target::Builtin("flood".to_owned()));
-    options.sim = true;
-    options.report = false;
-    options.seed = Seed(seed);
-    options.time_limit = Duration::from_secs(20);
-    options.nemesis_interval = Duration::from_secs(2);
-    options.store = store.to_owned();
+fn simulate(store: &Path, seed: u64, change: impl FnOnce(&mut RunSpec)) -> PathBuf {
+    let mut options = RunSpec::builder("broadcast").builtin("flood").build();
+    options.sim = Some(true);
+    options.no_report = Some(true);
+    options.seed = Some(Seed(seed));
+    options.time_limit = Some(Duration::from_secs(20));
+    options.nemesis_interval = Some(Duration::from_secs(2));
+    options.store = Some(store.to_owned());
     change(&mut options);
-    let report = options.run().expect("the run should succeed");
+    let report = swelkie::run(&options).expect("the run should succeed");
     report.run.directory.expect("the run should be stored")
 }
 
@@ -73,7 +74,7 @@ fn lists_runs_newest_first_with_filters() {
     let directory = temp_dir();
     let first = simulate(directory.path(), 1, |_| ());
     let second = simulate(directory.path(), 2, |options| {
-        options.nemesis = vec!["partition".to_owned()];
+        options.nemesis = Some(vec![FaultKind::Partition]);
     });
     let broken = directory.path().join("echo/2020-01-01T00-00-00-9");
     fs::create_dir_all(&broken).unwrap();
@@ -366,7 +367,7 @@ fn assert_harmless(path: &str, page: &str) {
 fn escapes_node_output() {
     let directory = temp_dir();
     let run = simulate(directory.path(), 3, |options| {
-        options.nemesis = vec!["partition".to_owned()];
+        options.nemesis = Some(vec![FaultKind::Partition]);
     });
     let hostile = serde_json::to_string(HOSTILE).expect("a JSON string");
     let results = fs::read(run.join("results.json")).unwrap();
@@ -379,8 +380,8 @@ fn escapes_node_output() {
         results["anomalies"][0][field] = HOSTILE.into();
     }
     results["headline"] = HOSTILE.into();
-    results["plan"]["nodes"][0] = HOSTILE.into();
-    results["plan"]["target"] = HOSTILE.into();
+    results["spec"]["nodes"][0] = HOSTILE.into();
+    results["spec"]["target"] = HOSTILE.into();
     results["run"]["command"] = HOSTILE.into();
     results["warnings"] = serde_json::json!([HOSTILE]);
     results["faults"][0]["name"] = HOSTILE.into();

@@ -165,7 +165,7 @@ fn run_properties(report: &Report) -> Properties {
 
 /// Returns the name and the unescaped value of each parameter that a run has.
 fn run_parameters(report: &Report) -> Vec<(&'static str, String)> {
-    let plan = &report.plan;
+    let spec = &report.spec;
     let run = &report.run;
     let validity = match report.validity {
         Validity::Valid => "valid",
@@ -174,20 +174,20 @@ fn run_parameters(report: &Report) -> Vec<(&'static str, String)> {
     };
 
     let mut parameters = vec![
-        ("workload", plan.workload.clone()),
-        ("target", plan.target.clone()),
-        ("mode", plan.mode.to_string()),
-        ("nodes", plan.nodes.len().to_string()),
-        ("latency", plan.latency.clone()),
+        ("workload", spec.workload().to_owned()),
+        ("target", spec.target()),
+        ("mode", spec.mode().to_owned()),
+        ("nodes", report.nodes().len().to_string()),
+        ("latency", spec.latency().to_string()),
         ("faults", fault_summary(report)),
-        ("seed", plan.seed.to_string()),
+        ("seed", spec.seed().0.to_string()),
         ("validity", validity.to_owned()),
         ("exit_status", report.exit_status.to_string()),
         ("swelkie", run.swelkie.clone()),
         ("host", run.host.clone()),
     ];
-    if let Some(topology) = &plan.topology {
-        parameters.push(("topology", topology.clone()));
+    if let Some(topology) = spec.topology() {
+        parameters.push(("topology", topology.to_string()));
     }
     if let Some(directory) = &run.directory {
         parameters.push(("directory", directory.display().to_string()));
@@ -263,7 +263,7 @@ fn failure_text(report: &Report) -> String {
 
     write_faults(&mut text, &report.faults);
 
-    let _ = writeln!(text, "\nseed: {}", report.plan.seed);
+    let _ = writeln!(text, "\nseed: {}", report.spec.seed().0);
     if !report.run.command.is_empty() {
         let _ = writeln!(text, "reproduce: {}", report.run.command);
     }

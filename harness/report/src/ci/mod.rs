@@ -125,8 +125,8 @@ impl Case {
     pub fn from_report(suite: impl Into<String>, report: Report) -> Case {
         Case {
             suite: suite.into(),
-            class: class_name(&report.plan.workload, &report.plan.target),
-            name: format!("{} · seed {}", fault_summary(&report), report.plan.seed),
+            class: class_name(report.spec.workload(), &report.spec.target()),
+            name: format!("{} · seed {}", fault_summary(&report), report.spec.seed().0),
             duration: Duration::try_from_secs_f64(report.run.wall_s).unwrap_or_default(),
             outcome: CaseOutcome::Checked(Box::new(report)),
             expected: Expected::Valid,
@@ -224,12 +224,12 @@ impl Case {
     /// report, the node is built in, or the path is absolute or contains `..`.
     #[must_use]
     pub fn file(&self) -> Option<String> {
-        let plan = &self.report()?.plan;
-        if plan.builtin {
+        let spec = &self.report()?.spec;
+if spec.builtin.is_some() {
             return None;
         }
 
-        let path = Path::new(&plan.target);
+        let path = PathBuf::from(spec.target());
         let mut relative = PathBuf::new();
         for part in path.components() {
             match part {
@@ -306,7 +306,7 @@ impl Results {
 /// Returns an error if the file cannot be written.
 pub fn write_junit(archive: &Archive) -> io::Result<()> {
     let report = archive.report.clone();
-    let workload = report.plan.workload.clone();
+    let workload = report.spec.workload().to_owned();
     let results = Results {
         name: workload.clone(),
         cases: vec![Case::from_report(workload, report)],

@@ -1,6 +1,7 @@
 use std::collections::BTreeMap;
 
 use roxmltree::{Document, Node};
+use swelkie_spec::Program;
 use swelkie::options::{Options, Target};
 use swelkie_checkers::{Anomaly, Metric};
 use swelkie_store::ExitStatus;
@@ -26,8 +27,8 @@ fn report(nemesis: &[&str], seed: u64) -> Report {
 fn hostile_report() -> Report {
     let mut report = report(&["partition"], 1);
     report.headline = HOSTILE.to_owned();
-    report.plan.target = format!("./{HOSTILE}");
-    report.plan.builtin = false;
+    report.spec.bin = Some(vec![Program::new(format!("./{HOSTILE}"))]);
+    report.spec.builtin = None;
     report.run.command = HOSTILE.to_owned();
     report.run.started = HOSTILE.to_owned();
     report.anomalies.insert(0, Anomaly::new(HOSTILE, HOSTILE));
@@ -436,8 +437,8 @@ fn provider_is_detected_from_environment() {
 fn annotated_file_is_inside_the_checkout() {
     let file = |target: &str| {
         let mut report = report(&[], 1);
-        report.plan.builtin = false;
-        target.clone_into(&mut report.plan.target);
+        report.spec.builtin = None;
+        report.spec.bin = Some(vec![Program::new(target)]);
         Case::from_report("a", report).file()
     };
     assert_eq!(

@@ -41,7 +41,7 @@ pub(crate) struct Cluster<'a> {
 impl<'a> From<&'a Report> for Cluster<'a> {
     fn from(report: &'a Report) -> Cluster<'a> {
         Cluster {
-            nodes: &report.plan.nodes,
+            nodes: report.nodes(),
             faults: &report.faults,
         }
     }

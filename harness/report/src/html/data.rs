@@ -62,6 +62,7 @@ struct Header<'a> {
     topology: Option<GraphLayout>,
     omissions: &'a [String],
     end: Nanos,
+    time_limit: Nanos,
     columns: BTreeMap<String, ColumnRange>,
 }
 
@@ -137,7 +138,7 @@ impl<'a> Records<'a> {
         } = self;
         let report = &archive.report;
         let mut columns = Columns::default();
-        let mut endpoints = Endpoints::new(&report.plan.nodes, messages);
+        let mut endpoints = Endpoints::new(report.nodes(), messages);
 
         messages::add(&mut columns, messages, blocks);
         add_lags(&mut columns, archive);
@@ -161,7 +162,7 @@ impl<'a> Records<'a> {
         columns.pack(|directory| {
             let header = Header {
                 version: FORMAT_VERSION,
-                seed: report.plan.seed.to_string(),
+                seed: report.spec.seed().0.to_string(),
                 report,
                 endpoints: endpoints.into_list(),
                 kinds: &messages.kinds,
@@ -173,11 +174,10 @@ impl<'a> Records<'a> {
                 blocks: &blocks.ranges,
                 propagation,
                 anomaly_values: self.anomaly_values(),
-                uptimes: uptimes(&report.plan.nodes, &report.faults, messages, end),
+                uptimes: uptimes(report.nodes(), &report.faults, messages, end),
                 topology,
                 omissions,
-                end,
-                columns: directory,
+                end, time_limit: report.spec.time_limit().as_nanos() as Nanos, columns: directory,
             };
             serde_json::to_vec(&header).expect("the header serializes")
         })
@@ -284,7 +284,7 @@ fn read_journal(
     operations: &Operations,
     options: &HtmlOptions,
 ) -> (io::Result<Messages>, Option<ValuePaths>) {
-    if !propagates(&archive.report.plan.workload) {
+    if !propagates(archive.report.spec.workload()) {
         return (archive.messages(&options.window), None);
     }
 

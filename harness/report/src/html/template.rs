@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
+use swelkie_engine::Rate;
 use swelkie_analysis::causes::group_by_kind;
 use swelkie_checkers::{Anomaly, Metrics, Validity, Verdict};
 use swelkie_engine::FaultRecord;
@@ -110,7 +111,7 @@ pub(super) fn render(report: &Report, data: &ReportData) -> String {
     let badge = Badge::for_run(report);
     let title = format!(
         "{}: {} {}",
-        badge.label, report.plan.workload, report.plan.target
+        badge.label, report.spec.workload(), report.spec.target()
     );
     let (above, below) = split_sections(report);
 
@@ -242,21 +243,21 @@ fn header(report: &Report, data: &ReportData, badge: Badge) -> Markup {
 
 /// Renders the parameters of a run, and how to reproduce it.
 fn run_facts(report: &Report, data: &ReportData) -> Markup {
-    let plan = &report.plan;
-    let network = match &plan.topology {
-        Some(topology) => format!("latency {}, topology {topology}", plan.latency),
-        None => format!("latency {}", plan.latency),
+    let spec = &report.spec;
+let network = match spec.topology() {
+        Some(topology) => format!("latency {}, topology {topology}", spec.latency()),
+        None => format!("latency {}", spec.latency()),
     };
 
     html! {
         dl.facts {
-            (fact("workload", &format!("{} on {}", plan.workload, plan.target)))
+            (fact("workload", &format!("{} on {}", spec.workload(), spec.target())))
             (fact("nodes", &describe_cluster(report)))
             (fact("load", &describe_load(report)))
-            @if let Some(client) = &plan.client { (fact("client", client)) }
+            @if let Some(client) = &spec.client { (fact("client", &client.to_string_lossy())) }
             (fact("network", &network))
             (fact("messages", &grouped(data.messages as u64)))
-            dt { "seed" } dd #seed { (plan.seed) }
+            dt { "seed" } dd #seed { (spec.seed().0) }
             @if !report.run.started.is_empty() { (fact("started", &report.run.started)) }
             @if !report.run.command.is_empty() {
                 dt { "reproduce" } dd.wide { code #command { (safe_line(&report.run.command)) } }
@@ -270,29 +271,28 @@ fn run_facts(report: &Report, data: &ReportData) -> Markup {
 
 /// Returns text such as `5 nodes, sim (10.0 s simulated in 12.0 ms)`.
 fn describe_cluster(report: &Report) -> String {
-    let nodes = counted(report.plan.nodes.len() as u64, "node", "nodes");
+    let nodes = counted(report.nodes().len() as u64, "node", "nodes");
     format!(
         "{nodes}, {} ({})",
-        report.plan.mode,
+        report.spec.mode(),
         describe_duration(report)
     )
 }
 
 /// Returns text such as `5 operations per second for 10s from 5 clients`.
 fn describe_load(report: &Report) -> String {
-    let plan = &report.plan;
-    let limit = exact_duration(Duration::try_from_secs_f64(plan.time_limit_s).unwrap_or_default());
-    if plan.workload == "none" && plan.client.is_none() {
+    let spec = &report.spec;
+    let limit = exact_duration(spec.time_limit());
+    if !spec.has_operations() {
         return format!("no operations for {limit}");
     }
 
-    let clients = counted(plan.concurrency as u64, "client", "clients");
-    match plan.rate {
-        Some(rate) => format!(
+    let clients = counted(spec.clients() as u64, "client", "clients");
+    match spec.rate() { Rate::PerSecond(rate) => format!(
             "{} operations per second for {limit} from {clients}",
             three_digits(rate)
         ),
-        None => format!("unthrottled operations for {limit} from {clients}"),
+        Rate::Max => format!("unthrottled operations for {limit} from {clients}"),
     }
 }
 

@@ -25,7 +25,7 @@ pub(super) fn add(
     archive: &Archive,
     messages: &Messages,
 ) -> Option<GraphLayout> {
-    let nodes = &archive.report.plan.nodes;
+    let nodes = archive.report.nodes();
     let assigned = assigned_edges(archive, messages);
     let is_assigned = assigned.is_some();
     let edges = Vec::from_iter(assigned.unwrap_or_else(|| observed_edges(archive, nodes)));
@@ -63,7 +63,7 @@ fn assigned_edges(archive: &Archive, messages: &Messages) -> Option<BTreeSet<(us
     /// start.
     const SEARCH_LIMIT: usize = 100_000;
 
-    archive.report.plan.topology.as_ref()?;
+    archive.report.spec.topology()?;
     let links = match messages.topology() {
         Some(links) => links,
         // The report's window may start after the `topology` message.

@@ -117,18 +117,18 @@ impl RunRow {
 
 impl RunParameters {
     fn new(report: &Report) -> RunParameters {
-        let plan = &report.plan;
+        let spec = &report.spec;
         let actions = report
             .faults
             .iter()
             .map(|fault| fault.scope.action.to_string());
         RunParameters {
-            workload: plan.workload.clone(),
-            target: plan.target.clone(),
-            mode: plan.mode.clone().into_owned(),
-            faults: plan.faults,
+            workload: spec.workload().to_owned(),
+            target: spec.target(),
+            mode: spec.mode().to_owned(),
+            faults: report.planned_faults,
             actions: actions.collect(),
-            seed: plan.seed,
+            seed: spec.seed().0,
         }
     }
 }

@@ -4,33 +4,17 @@ use swelkie_checkers::Validity;
 use swelkie_protocol::Time;
 use swelkie_store::ExitStatus;
 use swelkie_store::archive::{Archive, ErrorKind};
-use swelkie_store::report::{PlanSummary, Report, RunInfo};
+use swelkie_store::report::{Report, RunInfo};
 
 use super::*;
 
 fn report(change: impl FnOnce(&mut Report)) -> Report {
-    let plan = PlanSummary {
-        workload: "broadcast".into(),
-        target: "/home/me/my-\u{1b}[31mnode".into(),
-        builtin: false,
-        checker: Default::default(),
-        mode: "live".into(),
-        nodes: vec!["n0".into()],
-        seed: 7,
-        time_limit_s: 4.0,
-        rate: Some(1.0),
-        concurrency: 1,
-        client: None,
-        latency: "0s".into(),
-        topology: None,
-        labels: None,
-        faults: 0,
-    };
+    let spec = swelkie_spec::RunSpec::builder("broadcast").bin("/home/me/my-\u{1b}[31mnode").seed(7).build();
     let run = RunInfo {
         started: "2026-11-22T12:18:54Z".into(),
         ..RunInfo::default()
     };
-    let mut report = Report::in_progress(plan, run);
+    let mut report = Report::in_progress(spec, run);
     change(&mut report);
     report
 }

@@ -12,7 +12,7 @@ use swelkie_engine::FaultRecord;
 use swelkie_faults::Scope;
 use swelkie_protocol::Time;
 use swelkie_store::archive::Archive;
-use swelkie_store::report::{PlanSummary, Report, RunInfo};
+use swelkie_store::report::{Report, RunInfo};
 
 use super::follow::{Error, ValueTrace};
 use super::{Terminal, follow, progress};
@@ -79,24 +79,9 @@ fn fault(name: &str, summary: &str, action: &'static str, span: (u64, u64)) -> F
 
 /// Stores the sample run, finished or unfinished, with `messages` as its journal.
 fn store_run(finished: bool, messages: &str) -> (tempfile::TempDir, Archive) {
-    let plan = PlanSummary {
-        workload: "broadcast".into(),
-        target: "flood".into(),
-        builtin: true,
-        checker: Default::default(),
-        mode: "sim".into(),
-        nodes: ["n0", "n1", "n2"].map(str::to_owned).into(),
-        seed: 7,
-        time_limit_s: 4.0,
-        rate: Some(1.0),
-        concurrency: 1,
-        client: None,
-        latency: "100ms".into(),
-        topology: None,
-        labels: None,
-        faults: 2,
-    };
-    let mut report = Report::in_progress(plan, RunInfo::default());
+    let mut spec = swelkie_spec::RunSpec::builder("broadcast").builtin("flood").sim(true).seed(7).time_limit(std::time::Duration::from_secs(4)).build();
+spec.nodes = Some(["n0", "n1", "n2"].map(str::to_owned).into());
+    let mut report = Report::in_progress(spec, RunInfo::default());
     if finished {
         report.milestones.end = Time(5_000_000_000);
         report.faults = vec![

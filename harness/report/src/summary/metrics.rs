@@ -59,8 +59,8 @@ pub(crate) fn facts(report: &Report) -> Vec<Fact> {
     add_assertions(&mut facts, report);
     add_errors(&mut facts, metrics);
     add_network(&mut facts, metrics);
-    add_stable_latency(&mut facts, metrics, &report.plan.workload);
-    add_propagation(&mut facts, metrics, &report.plan.workload);
+    add_stable_latency(&mut facts, metrics, report.spec.workload());
+    add_propagation(&mut facts, metrics, report.spec.workload());
     add_recovery(&mut facts, report);
     add_lateness(&mut facts, report);
     facts
@@ -68,7 +68,7 @@ pub(crate) fn facts(report: &Report) -> Vec<Fact> {
 
 /// Adds the delay with which the harness handled its deadlines in a live run.
 fn add_lateness(facts: &mut Vec<Fact>, report: &Report) {
-    if report.plan.mode == "live"
+    if !report.spec.sim()
         && let Some(lateness) = report.metrics.get("harness.lateness.p99")
         && lateness.as_f64() > 0.0
     {

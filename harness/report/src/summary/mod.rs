@@ -124,7 +124,7 @@ fn write_operations(out: &mut SummaryWriter, metrics: &Metrics) {
 /// Returns how long a run took: `took 5.20 s`, or `10.0 s simulated in 12.0 ms`.
 pub(crate) fn describe_duration(report: &Report) -> String {
     let wall = short_duration(Duration::try_from_secs_f64(report.run.wall_s).unwrap_or_default());
-    if report.plan.mode == "sim" {
+    if report.spec.sim() {
         let simulated = Duration::from_nanos(report.milestones.end.nanos());
         format!("{} simulated in {wall}", short_duration(simulated))
     } else {
@@ -134,8 +134,7 @@ pub(crate) fn describe_duration(report: &Report) -> String {
 
 /// Writes the seed, the command that reproduces the run, and the paths of its files.
 fn write_footer(out: &mut SummaryWriter, report: &Report) {
-    let plan = &report.plan;
-    let nodes = counted(plan.nodes.len() as u64, "node", "nodes");
+        let nodes = counted(report.nodes().len() as u64, "node", "nodes");
     let size = if report.is_finished() {
         format!("{nodes}, {}", describe_duration(report))
     } else {
@@ -143,7 +142,7 @@ fn write_footer(out: &mut SummaryWriter, report: &Report) {
     };
 
     out.blank_line();
-    out.fact("seed", &format!("{}  ({size})", plan.seed));
+    out.fact("seed", &format!("{}  ({size})", report.spec.seed().0));
     if let Some(time) = report.run.virtual_time {
         out.fact("determinism", time.determinism.description());
     }

@@ -2,12 +2,13 @@
 
 use std::path::PathBuf;
 
+use swelkie_spec::RunSpec;
 use swelkie_analysis::causes::group_by_kind;
 use swelkie_checkers::{Anomaly, Metric, Metrics, Validity};
 use swelkie_engine::{FaultRecord, Milestones};
 use swelkie_protocol::Time;
 use swelkie_store::ExitStatus;
-use swelkie_store::report::{PlanSummary, Report, RunInfo, ViolationReport};
+use swelkie_store::report::{Report, RunInfo, ViolationReport};
 
 use super::{Detail, summary, wrapped_summary};
 
@@ -46,23 +47,8 @@ fn valid() -> Report {
         headline: "all 52 acknowledged values reached all 5 nodes".into(),
         exit_status: ExitStatus::Success,
         workload_verdict: None,
-        plan: PlanSummary {
-            workload: "broadcast".into(),
-            target: "./node".into(),
-            builtin: true,
-            checker: Default::default(),
-            mode: "live".into(),
-            nodes: (0..5).map(|node| format!("n{node}")).collect(),
-            seed: 7,
-            time_limit_s: 20.0,
-            rate: Some(5.0),
-            concurrency: 5,
-            client: None,
-            latency: "100ms exponential".into(),
-            topology: Some("grid".into()),
-            labels: None,
-            faults: 0,
-        },
+        spec: RunSpec { nodes: Some((0..5).map(|node| format!("n{node}")).collect()), ..RunSpec::builder("broadcast").bin("./node").seed(7).time_limit(std::time::Duration::from_secs(20)).latency(swelkie_network::Latency::exponential(std::time::Duration::from_millis(100))).build() },
+planned_faults: 0,
         anomalies: Vec::new(),
         causes: Vec::new(),
         assertions: Vec::new(),
@@ -219,7 +205,7 @@ fn unstarted_run_has_no_empty_tables() {
     report.validity = Validity::Invalid;
     report.exit_status = ExitStatus::Usage;
     report.headline = "spawn-failed".into();
-    report.plan.nodes.truncate(1);
+    report.spec.nodes = Some(vec!["n0".to_owned()]);
     report.run.command.clear();
     report.run.directory = None;
     let expected = "NOT RUN: spawn-failed\n\nseed          7  (1 node, took 20.7 s)\n";
@@ -229,7 +215,7 @@ fn unstarted_run_has_no_empty_tables() {
 #[test]
 fn simulation_reports_virtual_and_wall_time() {
     let mut report = valid();
-    report.plan.mode = "sim".into();
+    report.spec.sim = Some(true);
     report.run.wall_s = 0.0211;
     let text = summary(&report, false);
     assert!(

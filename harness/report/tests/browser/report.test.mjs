@@ -148,7 +148,7 @@ function poisonedReport(text) {
   cpSync(runDirectory("lost"), directory, { recursive: true });
   const value = JSON.stringify(text);
   const report = JSON.parse(readFileSync(join(directory, "results.json"), "utf8"));
-  report.headline = report.plan.target = report.run.command = report.run.host = text;
+  report.headline = report.spec.builtin = report.run.command = report.run.host = text;
   report.warnings.push(text);
   report.violations.push({ kind: text, node: text, count: 2, first_ns: 7, description: `${text}\n${text}`, stderr_tail: text });
   const lost = report.anomalies.find((anomaly) => anomaly.value).value;

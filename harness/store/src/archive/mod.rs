@@ -150,7 +150,7 @@ impl Archive {
     /// # Errors
     /// Returns an error if the journal cannot be read.
     pub fn messages(&self, window: &Window) -> io::Result<Messages> {
-        let nodes = &self.report.plan.nodes;
+        let nodes = self.report.nodes();
         match regular_file::open(&self.directory.join("messages.jsonl")) {
             Ok(file) => Messages::read(file, nodes, window),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Messages::empty(nodes)),

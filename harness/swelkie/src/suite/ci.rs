@@ -30,7 +30,7 @@ pub fn ci_case(test: &TestCase, run: &RunResult) -> Option<ci::Case> {
     };
     Some(ci::Case {
         suite: test.name.clone(),
-        class: ci::class_name(&test.options.workload, &test.options.target.to_string()),
+        class: ci::class_name(test.spec.workload(), &test.spec.target()),
         name: run.name(),
         outcome,
         duration: Duration::ZERO,

@@ -15,7 +15,6 @@ use swelkie_store::ExitStatus;
 
 use super::table::write_failures;
 use super::{Column, Counts, Results, RunResult, TestCase, TestResults, write_table};
-use crate::options::Target;
 
 /// The metrics by which nodes are compared, as `(sort key, column title, metric name)`. Lower is
 /// better. A name that starts with a dot is prefixed with the name of the workload.
@@ -161,7 +160,7 @@ enum Tolerance {
 
 impl Tolerance {
     fn from_test(test: &TestCase) -> Tolerance {
-        let Target::Builtin(spec) = &test.options.target else {
+        let Some(spec) = &test.spec.builtin else {
             return Tolerance::Unknown;
         };
         match registry::resolve(spec).map(|entry| entry.guarantees) {
@@ -204,13 +203,13 @@ fn validity(node: &TestResults) -> Validity {
 }
 
 fn mode(test: &TestCase) -> &'static str {
-    if test.options.sim { "sim" } else { "live" }
+    test.spec.mode()
 }
 
 /// Returns the median, minimum and maximum of the metric at index `metric` in [`METRICS`].
 fn measure(node: &TestResults, metric: usize) -> Option<[f64; 3]> {
     let qualify = |name: &str| match name.starts_with('.') {
-        true => format!("{}{name}", node.test.options.workload),
+        true => format!("{}{name}", node.test.spec.workload()),
         false => name.to_owned(),
     };
     let (name, lost) = (qualify(METRICS[metric].2), qualify(".anomalies.lost"));

@@ -2,12 +2,14 @@
 
 use swelkie_store::report::Report;
 
-use crate::options::Options;
-use crate::run::{RunError, Watcher};
+use super::TestCase;
+use crate::error::RunError;
+use crate::plan::Plan;
+use crate::run::Watcher;
 
 /// Executes the individual runs of a suite, on the runner's worker threads.
-pub trait Executor: Sync {
-    /// Executes one run of the test at index `test`.
+pub(crate) trait Executor: Sync {
+    /// Executes the run with `seed` of `test`, which is at `index` in the suite.
     ///
     /// The implementation must end the run when `watcher` requests it.
     ///
@@ -15,8 +17,7 @@ pub trait Executor: Sync {
     /// Returns an error if the run cannot be planned or started.
     fn execute(
         &self,
-        test: usize,
-        options: Options,
+        index: usize, test: &TestCase, seed: u64,
         watcher: &mut dyn Watcher,
     ) -> Result<Report, RunError>;
 
@@ -47,10 +48,9 @@ pub(super) struct DefaultExecutor;
 impl Executor for DefaultExecutor {
     fn execute(
         &self,
-        _test: usize,
-        options: Options,
+        _index: usize, test: &TestCase, seed: u64,
         watcher: &mut dyn Watcher,
     ) -> Result<Report, RunError> {
-        options.plan()?.run(watcher)
+        Plan::with_harness(&test.spec_with_seed(seed), &test.harness)?.run(watcher)
     }
 }

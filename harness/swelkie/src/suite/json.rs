@@ -37,7 +37,7 @@ pub fn summary_json(results: &Results) -> Value {
 
 fn test_summary(results: &TestResults, all: &Results) -> Value {
     let TestResults { test, runs } = *results;
-    let worst = worst(&test.options, runs).into_iter().map(|(name, worst)| {
+    let worst = worst(&test.spec, runs).into_iter().map(|(name, worst)| {
         let value = json!({ "value": metric_json(worst.value), "seed": worst.seed });
         (name, value)
     });
@@ -45,9 +45,9 @@ fn test_summary(results: &TestResults, all: &Results) -> Value {
     let interval = failure_rate.interval(Confidence::P95);
     json!({
         "name": test.name,
-        "workload": test.options.workload,
-        "target": test.options.target.to_string(),
-        "mode": if test.options.sim { "sim" } else { "live" },
+        "workload": test.spec.workload(),
+        "target": test.spec.target(),
+        "mode": test.spec.mode(),
         "expected": test.expect,
         "needs": test.needs.map(|needed| &all.suite[needed].name),
         "counts": results.counts(),

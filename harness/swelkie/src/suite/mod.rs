@@ -1,6 +1,6 @@
 //! The runner for suites, sweeps, comparisons and hunts.
 //!
-//! A suite is a list of named tests. A [`TestCase`] is one set of options, the seeds to run it
+//! A suite is a list of named tests. A [`TestCase`] is a [`RunSpec`], the seeds to run it
 //! with, and the expected verdict. A sweep is a suite of one test, a comparison has one test per
 //! node, and a hunt has one test per stage.
 //!
@@ -21,6 +21,7 @@ mod ci;
 mod compare;
 mod executor;
 mod expect;
+mod file;
 mod json;
 mod queue;
 mod results;
@@ -29,45 +30,49 @@ mod scheduler;
 mod seeds;
 mod shard;
 mod status;
+mod stress;
 mod table;
 #[cfg(test)]
 mod tests;
 mod worker;
 mod worst;
 
-use std::fmt;
 use std::time::Duration;
 
-use crate::options::Options;
+use swelkie_protocol::Seed;
+use swelkie_spec::RunSpec;
+
+use crate::harness::Harness;
 
 pub use aggregate::{AnomalyGroup, group_anomalies, named_warnings, warnings};
 pub use builtin::{BUILTIN_SUITES, find_builtin};
 pub use ci::ci_case;
 pub use compare::{Ranking, sort_keys};
-pub use executor::Executor;
+pub(crate) use executor::Executor;
 pub use expect::Expectation;
+pub use file::{SuiteFile, SuiteTest, schema};
 pub use json::{json, summary_json};
 pub use results::{Results, TestResults};
 pub use run_result::{RunOutcome, RunResult, RunSummary};
-pub use scheduler::{SuiteLimits, SuiteState, Watcher, run_suite, run_suite_with};
+pub use scheduler::{SuiteLimits, SuiteState, Watcher, run_suite};
+pub(crate) use scheduler::run_suite_with;
 pub use seeds::{Seeds, format_seeds};
 pub use shard::{Stride, select_shard};
 pub use status::{Counts, exit_status};
+pub use stress::Stress;
 pub use table::{Column, format_run_line, write_suite, write_sweep, write_table};
-pub use worker::lock;
+pub(crate) use worker::lock;
 pub use worst::{Worst, worst};
 
-/// A function from a seed to the command that reproduces the run with that seed.
-pub type ReproduceCommand = Box<dyn Fn(u64) -> String + Send + Sync>;
-
-/// A test in a suite: a set of options, the seeds to run it with, and the expected result.
+/// A test in a suite: a specification, the seeds to run it with, and the expected result.
+#[derive(Clone, Debug)]
 pub struct TestCase {
     /// The name of the test, unique within the suite.
     pub name: String,
-    /// The options of every run. The seed and the command are replaced for each run.
-    pub options: Options,
-    /// The builder of each run's reproduce command.
-    pub reproduce: ReproduceCommand,
+    /// The specification of every run, apart from its seed.
+    pub spec: RunSpec,
+    /// The settings of the harness for every run.
+    pub harness: Harness,
     /// The seeds to run.
     pub seeds: Seeds,
     /// The number of runs per seed.
@@ -83,21 +88,30 @@ pub struct TestCase {
 }
 
 impl TestCase {
-    /// Creates a test that runs once, with the seed in `options`, and is expected to be valid.
+    /// Creates a test that runs once, with the seed in `spec`, and is expected to be valid.
     #[must_use]
-    pub fn new(name: impl Into<String>, options: Options) -> TestCase {
-        let command = options.command.clone();
+    pub fn new(name: impl Into<String>, spec: RunSpec) -> TestCase {
         TestCase {
             name: name.into(),
-            seeds: Seeds::List(vec![options.seed.0]),
-            options,
-            reproduce: Box::new(move |_| command.clone()),
+            seeds: Seeds::List(vec![spec.seed().0]), spec, harness: Harness::default(),
             repeat: 1,
             stride: Stride::ALL,
             expect: Expectation::default(),
             needs: None,
             budget: None,
         }
+    }
+
+    /// Returns the specification of the run with `seed`.
+    #[must_use]
+    pub fn spec_with_seed(&self, seed: u64) -> RunSpec {
+        RunSpec { seed: Some(Seed(seed)), ..self.spec.clone() }
+    }
+
+    /// Returns the command that reproduces the run with `seed`.
+    #[must_use]
+    pub fn command(&self, seed: u64) -> String {
+        self.harness.command(&self.spec_with_seed(seed))
     }
 
     /// Returns the seed and the repetition (starting at 1) of the run at `index`, if it exists.
@@ -122,20 +136,5 @@ impl TestCase {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.nth_run(0).is_none()
-    }
-}
-
-impl fmt::Debug for TestCase {
-    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        f.debug_struct("TestCase")
-            .field("name", &self.name)
-            .field("options", &self.options)
-            .field("seeds", &self.seeds)
-            .field("repeat", &self.repeat)
-            .field("stride", &self.stride)
-            .field("expect", &self.expect)
-            .field("needs", &self.needs)
-            .field("budget", &self.budget)
-            .finish_non_exhaustive()
     }
 }

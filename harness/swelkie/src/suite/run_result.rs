@@ -149,7 +149,7 @@ impl RunSummary {
             let metric = report.metrics.get(&name)?;
             Some((name, metric))
         };
-        let tracked = tracked_metrics(&test.options);
+        let tracked = tracked_metrics(&test.spec);
         let count = |name| report.metrics.get(name).map_or(0.0, |value| value.as_f64()) as u64;
         RunSummary {
             validity: report.validity,

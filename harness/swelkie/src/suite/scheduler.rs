@@ -83,7 +83,7 @@ pub fn run_suite(
 }
 
 /// Like [`run_suite`], but executes each run with `executor`.
-pub fn run_suite_with(
+pub(crate) fn run_suite_with(
     tests: &[TestCase],
     limits: &SuiteLimits,
     executor: &dyn Executor,
@@ -162,7 +162,7 @@ impl Scheduler<'_> {
     }
 
     fn is_parallel(&self, test: usize) -> bool {
-        self.tests[test].options.sim || self.executor.overlaps_live_runs()
+        self.tests[test].spec.sim() || self.executor.overlaps_live_runs()
     }
 
     /// Returns the reason why a test must be skipped entirely, if any.
@@ -290,7 +290,7 @@ fn skipped_runs(index: usize, test: &TestCase, done: u64, reason: &str) -> Vec<R
         test: index,
         seed,
         repetition,
-        command: (test.reproduce)(seed),
+        command: test.command(seed),
         outcome: RunOutcome::Skipped(reason.to_owned()),
     };
     let mut runs: Vec<RunResult> = remaining.map(run).collect();

@@ -162,7 +162,7 @@ pub fn write_sweep(out: &mut SummaryWriter, results: &Results, color: bool) {
         let first_failure = test.first_failure().and_then(RunResult::summary);
         if let Some(report) = first_failure.and_then(|summary| summary.report.as_ref()) {
             out.blank_line();
-            out.line(&format!("First failure, seed {}:", report.plan.seed));
+            out.line(&format!("First failure, seed {}:", report.spec.seed().0));
             for line in summary::summary(report, color).lines() {
                 out.line(&format!("  {line}"));
             }
@@ -172,7 +172,7 @@ pub fn write_sweep(out: &mut SummaryWriter, results: &Results, color: bool) {
 }
 
 fn write_table_with_worst_metrics(out: &mut SummaryWriter, results: &Results, labels: Vec<Column>) {
-    let worst_of = |test: &TestResults| worst(&test.test.options, test.runs);
+    let worst_of = |test: &TestResults| worst(&test.test.spec, test.runs);
     let names = results
         .tests
         .iter()
@@ -198,7 +198,7 @@ fn write_table_with_worst_metrics(out: &mut SummaryWriter, results: &Results, la
 /// Shortens the name of a metric by removing a `net.` or workload prefix.
 fn metric_title(name: &str, tests: &[TestCase]) -> String {
     let is_redundant =
-        |prefix: &str| prefix == "net" || tests.iter().any(|test| test.options.workload == prefix);
+        |prefix: &str| prefix == "net" || tests.iter().any(|test| test.spec.workload() == prefix);
     match name.split_once('.') {
         Some((prefix, rest)) if is_redundant(prefix) => excerpt(rest, 32),
         _ => excerpt(name, 32),

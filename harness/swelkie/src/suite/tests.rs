@@ -10,12 +10,12 @@ use swelkie_report::summary::SummaryWriter;
 use swelkie_store::ExitStatus;
 
 use super::*;
-use crate::options::{Keep, Target};
+use crate::{Keep};
 
 fn test_case(name: &str, builtin: &str, seeds: &[u64]) -> TestCase {
-    let mut options = Options::new("broadcast", Target::Builtin(builtin.to_owned()));
-    (options.sim, options.no_store) = (true, true);
-    options.time_limit = Duration::from_secs(3);
+    let mut options = RunSpec::builder("broadcast").builtin(builtin).build();
+    options.sim = Some(true); options.no_store = Some(true);
+    options.time_limit = Some(Duration::from_secs(3));
     TestCase {
         seeds: Seeds::List(seeds.to_vec()),
         ..TestCase::new(name, options)
@@ -221,7 +221,7 @@ fn planning_error_fails_only_its_run() {
         test_case("wrong", "flood", &[1]),
         test_case("right", "flood", &[1]),
     ];
-    tests[0].options.target = Target::Builtin("no-such-node".to_owned());
+    tests[0].spec.target = Target::Builtin("no-such-node".to_owned());
     let runs = run_suite(&tests, &limits(1), &mut ());
     assert_eq!(
         outcomes(&tests, &runs),
@@ -259,7 +259,7 @@ fn signal_cancels_current_and_remaining_runs() {
         test_case("next", "flood", &[1]),
     ];
     // This run would take minutes of wall time.
-    tests[0].options.time_limit = Duration::from_secs(1_000_000);
+    tests[0].spec.time_limit = Some(Duration::from_secs(1_000_000));
     tests[1].needs = Some(0);
     let polls = AtomicU64::new(0);
     let stop = || (polls.fetch_add(1, Ordering::Relaxed) > 10).then_some(15);
@@ -313,7 +313,7 @@ fn list_of_skipped_runs_is_capped() {
 fn exhausted_budget_cancels_runs() {
     let long = |name| {
         let mut test = test_case(name, "flood-retry", &[1, 2]);
-        test.options.time_limit = Duration::from_secs(1_000_000);
+        test.spec.time_limit = Some(Duration::from_secs(1_000_000));
         test
     };
     let mut tests = [long("slow"), test_case("quick", "flood", &[1])];
@@ -422,22 +422,22 @@ fn shards_are_disjoint_complete_and_balanced() {
 #[test]
 fn worst_tracks_asserted_or_default_metrics() {
     let mut test = test_case("one", "flood", &[1, 2, 3]);
-    test.options.assertions = vec!["ops.ok>=1".to_owned(), "ops.read.ok < 99".to_owned()];
+    test.spec.assert = Some(vec!["ops.ok>=1".to_owned(), "ops.read.ok < 99".to_owned()]);
     let runs = run_suite(std::slice::from_ref(&test), &limits(2), &mut ());
     let metric = |seed: u64, name: &str| {
         let run = runs.iter().find(|run| run.seed == seed).unwrap();
         run.summary().unwrap().metrics[name].as_f64()
     };
-    let found = worst(&test.options, &runs);
+    let found = worst(&test.spec, &runs);
     let names: Vec<&str> = found.keys().map(String::as_str).collect();
     assert_eq!(names, ["ops.ok", "ops.read.ok"]);
     for seed in [1, 2, 3] {
         assert!(found["ops.ok"].value.as_f64() <= metric(seed, "ops.ok"));
         assert!(found["ops.read.ok"].value.as_f64() >= metric(seed, "ops.read.ok"));
     }
-    test.options.assertions.clear();
+    test.spec.assertions.clear();
     assert_eq!(
-        worst::tracked_metrics(&test.options)
+        worst::tracked_metrics(&test.spec)
             .into_iter()
             .map(|(name, _)| name)
             .collect::<Vec<_>>(),
@@ -454,10 +454,10 @@ fn verdict_is_independent_of_retention() {
     for builtin in ["flood", "broken-never-gossip"] {
         let reports = [Keep::All, Keep::Failed, Keep::None].map(|keep| {
             let mut options = test_case("one", builtin, &[1]).options;
-            options.no_store = false;
-            options.keep = keep;
-            options.store = directory.path().to_owned();
-            let mut report = options.run().unwrap();
+            options.no_store = Some(false);
+            options.keep = Some(keep);
+            options.store = Some(directory.path().to_owned());
+            let mut report = crate::run(&options).unwrap();
             let run_directory = report.run.directory.take().unwrap();
             assert_eq!(
                 run_directory.join("messages.jsonl").exists(),

@@ -10,21 +10,21 @@ use swelkie_checkers::Validity;
 use swelkie_engine::Progress;
 use swelkie_protocol::text::panic_message;
 use swelkie_protocol::units::short_duration;
-use swelkie_protocol::{Seed, Time};
+use swelkie_protocol::Time;
 use swelkie_store::ExitStatus;
 use swelkie_store::report::Report;
 
 use super::cancellation::{Cancellation, budget_exhausted};
 use super::queue::{Job, RunQueue};
 use super::{Executor, RunOutcome, RunResult, RunSummary, TestCase};
-use crate::options::Options;
-use crate::run::{self, RunError};
+use crate::error::RunError;
+use crate::run;
 
 /// The maximum number of full reports of failed runs to keep, unless all reports are requested.
 const MAX_KEPT_REPORTS: u64 = 200;
 
 /// Locks `mutex`, even if a thread panicked while holding it.
-pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -62,7 +62,7 @@ impl Worker<'_, '_> {
                 test: job.test,
                 seed: job.seed,
                 repetition: job.repetition,
-                command: (self.tests[job.test].reproduce)(job.seed),
+                command: self.tests[job.test].command(job.seed),
                 outcome: self.execute(&job, sender),
             };
             if matches!(run.outcome, RunOutcome::Skipped(_)) && self.executor.is_finished() {
@@ -83,19 +83,14 @@ impl Worker<'_, '_> {
     /// Executes one run, converting errors and panics into an outcome.
     fn execute(&self, job: &Job, sender: &Sender<WorkerEvent>) -> RunOutcome {
         let test = &self.tests[job.test];
-        let options = Options {
-            seed: Seed(job.seed),
-            command: (test.reproduce)(job.seed),
-            ..test.options.clone()
-        };
         let mut watcher = RunWatcher {
             cancellation: self.cancellation,
             executor: self.executor,
             job,
-            live: !options.sim,
+            live: !test.spec.sim(),
             sender,
         };
-        let execute = || self.executor.execute(job.test, options, &mut watcher);
+        let execute = || self.executor.execute(job.test, test, job.seed, &mut watcher);
         let (reason, exit_status) = match catch_unwind(AssertUnwindSafe(execute)) {
             Ok(Ok(report)) => return self.summarize(report, job),
             Ok(Err(RunError::Usage(error))) => (error.to_string(), ExitStatus::Usage),

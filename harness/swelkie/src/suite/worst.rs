@@ -8,7 +8,8 @@ use swelkie_checkers::Metric;
 use swelkie_workloads::registry::propagates;
 
 use super::RunResult;
-use crate::options::Options;
+use crate::RunSpec;
+use crate::plan::effective_assertions;
 
 /// The worst value of a metric, and the run in which it occurred.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -28,18 +29,18 @@ pub(crate) enum Worse {
     Lower,
 }
 
-/// Returns the metrics that are tracked for runs with these options.
-pub(crate) fn tracked_metrics(options: &Options) -> Vec<(String, Worse)> {
+/// Returns the metrics that are tracked for runs of `spec`.
+pub(crate) fn tracked_metrics(spec: &RunSpec) -> Vec<(String, Worse)> {
     let mut tracked: Vec<(String, Worse)> = Vec::new();
     let mut track = |name: &str, direction| {
         if !tracked.iter().any(|(known, _)| known == name) {
             tracked.push((name.to_owned(), direction));
         }
     };
-    if options.availability.is_some() {
+    if spec.availability.is_some() {
         track("availability", Worse::Lower);
     }
-    for assertion in &options.effective_assertions() {
+    for assertion in &effective_assertions(spec) {
         let comparison = assertion.find(['<', '>', '=', '!']);
         let name = assertion[..comparison.unwrap_or(assertion.len())].trim();
         let is_lower_bound = comparison.is_some_and(|index| assertion[index..].starts_with('>'));
@@ -52,10 +53,10 @@ pub(crate) fn tracked_metrics(options: &Options) -> Vec<(String, Worse)> {
             },
         );
     }
-    if options.assertions.is_empty() {
+    if spec.assertions().is_empty() {
         track("net.until-recovery.msgs-per-op", Worse::Higher);
-        if propagates(&options.workload) {
-            let latency = format!("{}.stable-latency.max", options.workload);
+        if propagates(spec.workload()) {
+            let latency = format!("{}.stable-latency.max", spec.workload());
             track(&latency, Worse::Higher);
         }
     }
@@ -67,10 +68,10 @@ pub(crate) fn tracked_metrics(options: &Options) -> Vec<(String, Worse)> {
 /// A run that lacks a metric, for example because no value became stable, is ignored for that
 /// metric.
 pub fn worst<'c>(
-    options: &Options,
+    spec: &RunSpec,
     runs: impl IntoIterator<Item = &'c RunResult>,
 ) -> BTreeMap<String, Worst> {
-    let tracked = tracked_metrics(options);
+    let tracked = tracked_metrics(spec);
     let mut found: BTreeMap<String, Worst> = BTreeMap::new();
     for run in runs {
         let Some(summary) = run.summary() else {

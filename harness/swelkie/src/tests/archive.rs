@@ -2,32 +2,32 @@
 
 use std::time::Duration;
 
+use crate::FaultKind;
 use swelkie_analysis::propagation::{Propagation, Selection};
 use swelkie_network::Latency;
 use swelkie_protocol::Time;
 use swelkie_store::archive::*;
 use swelkie_store::report::Report;
 
-use crate::options::{Options, Target};
+use crate::{RunSpec};
 
-fn run(configure: impl FnOnce(&mut Options)) -> (tempfile::TempDir, Archive) {
+fn run(configure: impl FnOnce(&mut RunSpec)) -> (tempfile::TempDir, Archive) {
     let directory = tempfile::tempdir().unwrap();
-    let mut options = Options::new("broadcast", Target::Builtin("flood".to_owned()));
-    options.sim = true;
-    options.latency = Latency::constant(Duration::from_millis(20));
-    options.store = directory.path().join("store");
+    let mut options = RunSpec::builder("broadcast").builtin("flood").build();
+    options.sim = Some(true);
+    options.latency = Some(Duration::from_millis(20));
+    options.store = Some(directory.path().join("store"));
     configure(&mut options);
-    options.run().unwrap();
-    let archive = Archive::open(&options.store.join("latest")).unwrap();
+    crate::run(&options).unwrap();
+    let archive = Archive::open(&options.store().join("latest")).unwrap();
     (directory, archive)
 }
 
 #[test]
 fn rows_match_network_metrics() {
     let (_directory, archive) = run(|options| {
-        options.nemesis = ["partition", "loss", "duplicate", "kill"]
-            .map(str::to_owned)
-            .into();
+        options.nemesis = Some([FaultKind::Partition, FaultKind::Loss, FaultKind::Duplicate, FaultKind::Kill]
+            .into());
     });
     let messages = archive.messages(&Window::ALL).unwrap();
     let count = |name: &str| {
@@ -144,13 +144,13 @@ fn directory_without_a_run_is_rejected() {
 
 #[test]
 fn report_round_trips() {
-    let mut options = Options::new("broadcast", Target::Builtin("flood".to_owned()));
-    options.sim = true;
-    options.nemesis = vec!["partition".to_owned(), "kill".to_owned()];
-    options.store = tempfile::tempdir().unwrap().keep();
-    let report = options.run().unwrap();
+    let mut options = RunSpec::builder("broadcast").builtin("flood").build();
+    options.sim = Some(true);
+    options.nemesis = Some(vec![FaultKind::Partition, FaultKind::Kill]);
+    options.store = Some(tempfile::tempdir().unwrap().keep());
+    let report = crate::run(&options).unwrap();
     assert!(!report.anomalies.is_empty() && !report.causes.is_empty());
-    let written = std::fs::read(options.store.join("latest/results.json")).unwrap();
+    let written = std::fs::read(options.store().join("latest/results.json")).unwrap();
     let read = Report::from_json(&written).unwrap();
     // Clear the fields that are not serialized.
     let strip = |report: &Report| {
@@ -170,5 +170,5 @@ fn report_round_trips() {
         assert_eq!(read, written);
     }
     assert_eq!(read.len(), report.len());
-    std::fs::remove_dir_all(&options.store).unwrap();
+    std::fs::remove_dir_all(&options.store()).unwrap();
 }

@@ -10,17 +10,17 @@ use swelkie_network::Latency;
 use swelkie_nodes::registry;
 use swelkie_protocol::{NodeId, Time};
 
-use crate::options::{Options, Target};
+use crate::{RunSpec};
 
 /// Simulates five nodes for 10 s, and interrupts the run after `after_ms` milliseconds. With 0, the
 /// run is interrupted before the nodes start.
 fn run_interrupted(workload: &str, node: &str, after_ms: u64, assertions: &[&str]) -> CheckResult {
-    let mut options = Options::new(workload, Target::Builtin(node.to_owned()));
-    options.sim = true;
-    options.time_limit = Duration::from_secs(10);
-    options.latency = Latency::constant(Duration::from_millis(100));
-    options.assertions = assertions.iter().map(|&text| text.to_owned()).collect();
-    let plan = options.plan().unwrap();
+    let mut options = RunSpec::builder(workload).builtin(node).build();
+    options.sim = Some(true);
+    options.time_limit = Some(Duration::from_secs(10));
+    options.latency = Some(Duration::from_millis(100));
+    options.assert = Some(assertions.iter().map(|&text| text.to_owned()).collect());
+    let plan = crate::Plan::new(&options).unwrap();
     let mut engine = Engine::new(plan.config);
     if after_ms == 0 {
         engine.handle(Time::ZERO, Input::Interrupt { signal: 15 });

@@ -7,15 +7,15 @@ use serde_json::{Value, json};
 use swelkie_engine::{Engine, Input, Output, Rate};
 use swelkie_protocol::Time;
 
-use crate::options::{Concurrency, Options, Target};
+use crate::{Concurrency, RunSpec};
 
 /// Runs 10 s of `echo` at 100 operations per second, and returns the number of operations.
 fn count_operations(timer_delay: Duration) -> usize {
-    let mut options = Options::new("echo", Target::Builtin("echo".to_owned()));
-    (options.time_limit, options.rate) = (Duration::from_secs(10), Rate::PerSecond(100.0));
+    let mut options = RunSpec::builder("echo").builtin("echo").build();
+    options.time_limit = Some(Duration::from_secs(10)); options.rate = Some(Rate::PerSecond(100.0));
     options.concurrency = Some(Concurrency::Clients(100));
-    options.init_timeout = Duration::from_secs(60);
-    let mut engine = Engine::new(options.plan().unwrap().config);
+    options.init_timeout = Some(Duration::from_secs(60));
+    let mut engine = Engine::new(crate::Plan::new(&options).unwrap().config);
     let mut inputs = VecDeque::from([Input::Deadline]);
     let mut now = Time::ZERO;
     while !engine.is_finished() {

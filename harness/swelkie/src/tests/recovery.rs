@@ -12,7 +12,7 @@ use swelkie_network::{Latency, node_names};
 use swelkie_nodes::{Context, Node};
 use swelkie_protocol::{Message, NodeId, Seed, Time};
 
-use crate::options::{Options, Target};
+use crate::{RunSpec};
 
 /// The time limit. A longer run would not cover anything more.
 const TIME_LIMIT: Duration = Duration::from_secs(5);
@@ -23,13 +23,13 @@ fn run_counter(
     seed: u64,
     mut make_node: impl FnMut(usize) -> Box<dyn Node>,
 ) -> FinishedRun {
-    let mut options = Options::new("g-counter", Target::Builtin("g-counter".to_owned()));
-    (options.sim, options.no_store, options.seed) = (true, true, Seed(seed));
-    options.nodes = node_names(nodes);
-    options.time_limit = TIME_LIMIT;
-    options.rate = Rate::PerSecond(20.0);
-    options.latency = Latency::constant(Duration::from_millis(2));
-    let plan = options.plan().unwrap();
+    let mut options = RunSpec::builder("g-counter").builtin("g-counter").build();
+    options.sim = Some(true); options.no_store = Some(true); options.seed = Some(Seed(seed));
+    options.node_count = Some(nodes);
+    options.time_limit = Some(TIME_LIMIT);
+    options.rate = Some(Rate::PerSecond(20.0));
+    options.latency = Some(Duration::from_millis(2));
+    let plan = crate::Plan::new(&options).unwrap();
     let names = plan.config.nodes.clone();
     let mut engine = Engine::new(plan.config);
     let simulation = Simulation::new(

@@ -12,8 +12,8 @@ use swelkie_network::{Latency, LatencyShape, node_names};
 use swelkie_nodes::{Context, Node, Timer};
 use swelkie_protocol::{Body, Message, NodeId, Seed};
 
-use crate::options::{Options, Target};
-use crate::plan::Plan;
+use crate::{RunSpec};
+use crate::Plan;
 
 /// A node that forwards every broadcast to all other nodes, without deduplication.
 #[derive(Default)]
@@ -54,8 +54,8 @@ fn run_storm(nodes: usize, latency: Latency) -> FinishedRun {
         || Box::new(Rebroadcaster::default()),
         latency,
         |options| {
-            options.nodes = node_names(nodes);
-            options.engine.storm_limit = STORM_LIMIT;
+            options.node_count = Some(nodes);
+            options.storm_limit = Some(STORM_LIMIT);
         },
     )
 }
@@ -64,12 +64,12 @@ fn run_storm(nodes: usize, latency: Latency) -> FinishedRun {
 fn run(
     node: impl Fn() -> Box<dyn Node>,
     latency: Latency,
-    configure: impl FnOnce(&mut Options),
+    configure: impl FnOnce(&mut RunSpec),
 ) -> FinishedRun {
-    let mut options = Options::new("broadcast", Target::Builtin("flood".to_owned()));
-    (options.sim, options.no_store, options.latency) = (true, true, latency);
+    let mut options = RunSpec::builder("broadcast").builtin("flood").build();
+    options.sim = Some(true); options.no_store = Some(true); options.set_latency(latency);
     configure(&mut options);
-    let plan: Plan = options.plan().unwrap();
+    let plan: Plan = crate::Plan::new(&options).unwrap();
     let names = plan.config.nodes.clone();
     let mut engine = Engine::new(plan.config);
     let mut make_node = |_: usize| node();
@@ -210,9 +210,9 @@ fn gossip_during_quorum_reads_is_no_storm() {
         for seed in 1..5 {
             let make_node = || -> Box<dyn Node> { Box::new(QuorumReader::default()) };
             let outcome = run(make_node, latency, |options| {
-                options.time_limit = Duration::from_secs(8);
-                options.recovery.fixed = fixed;
-                options.seed = Seed(seed);
+                options.time_limit = Some(Duration::from_secs(8));
+                options.recovery_fixed = Some(fixed);
+                options.seed = Some(Seed(seed));
             });
             let checked = check_run(&outcome, &Requirements::default(), None, |_| {
                 JournalAnalysis::default()

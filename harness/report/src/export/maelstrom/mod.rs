@@ -142,7 +142,7 @@ fn net(report: &Report) -> Map {
 
 /// Returns the results of the workload's checker alone.
 fn workload(report: &Report) -> Map {
-    let workload = &report.plan.workload;
+    let workload = report.spec.workload();
     let metric = |name: &str| integer(report, &format!("{workload}.{name}"));
     let counts: &[&str] = match workload.as_str() {
         "broadcast" | "g-set" => &["duplicated", "lost", "stable", "stale", "never-read"],

@@ -69,9 +69,9 @@ function downtimes(run, endpoint, faults) {
   return intervals.filter(({ from, to }) => to > from);
 }
 
-function findMilestones({ report, end }) {
-  const { milestones = {}, plan = {} } = report;
-  const limit = milestones.zero_ns + plan.time_limit_s * 1e9;
+function findMilestones({ report, end, timeLimit }) {
+  const { milestones = {} } = report;
+  const limit = milestones.zero_ns + timeLimit;
   const milestoneMarks = [[milestones.healed_ns, "faults healed"], [limit, "time limit"], [milestones.recovered_ns, "recovered"]];
   return milestoneMarks.map(([time, label]) => ({ time, label })).filter(({ time }) => time > 0 && time <= end);
 }

@@ -121,7 +121,7 @@ impl ValueTrace {
     pub fn read(archive: &Archive, text: &str, node: Option<&str>) -> Result<ValueTrace, Error> {
         let operations = archive.operations()?;
         let history = added_history(archive, &operations);
-        let nodes = &archive.report.plan.nodes;
+        let nodes = archive.report.nodes();
         let value_id = value::find(text, &history)?;
         let node_index = node.map(|node| find_node(node, nodes)).transpose()?;
         let json = history.values.text(value_id).to_owned();

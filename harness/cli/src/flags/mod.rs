@@ -1,0 +1,170 @@
+//! The flags that describe a test. They are generated from the options of a [`RunSpec`].
+
+mod help;
+#[cfg(test)]
+mod tests;
+
+use std::ffi::{OsStr, OsString};
+use std::time::Duration;
+
+use clap::builder::{OsStringValueParser, PossibleValue, TypedValueParser};
+use clap::error::ErrorKind;
+use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
+use swelkie::suite::Stress;
+use swelkie::{Key, RunSpec, names};
+use swelkie_spec::parse::{self, ValueError};
+use swelkie_spec::{Form, Shorthand};
+
+pub(crate) use help::{OUTPUT, SWEEPS, TARGET, hide_defaults};
+
+pub(crate) const STRESS_COUNT: &str = "stress-count";
+pub(crate) const STRESS_DURATION: &str = "stress-duration";
+
+/// The flags that `test`, `suite`, `compare` and `hunt` pass on to each run.
+///
+/// The id of each argument is its [name](Key::name).
+#[derive(Clone, Debug, Default)]
+pub(crate) struct TestFlags {
+    pub spec: RunSpec,
+    pub stress: Stress,
+    /// Every `--builtin`, for `compare`. As with other options, `spec` has only the last.
+    pub builtins: Vec<String>,
+}
+
+impl Args for TestFlags {
+    fn augment_args(mut command: Command) -> Command {
+        for &key in Key::ALL {
+            // The help lists the flags in this order, and these two belong first in their section.
+            if key == Key::Keep {
+                command = command.args(stress_flags());
+            }
+            command = command.arg(flag(key));
+        }
+        command
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        TestFlags::augment_args(command)
+    }
+}
+
+impl FromArgMatches for TestFlags {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<TestFlags, clap::Error> {
+        let mut spec = RunSpec::default();
+        for &key in Key::ALL {
+            let texts = given_texts(matches, key);
+            if !texts.is_empty() {
+                spec.parse_option(key, &texts)
+                    .map_err(|error| clap::Error::raw(ErrorKind::ValueValidation, error))?;
+            }
+        }
+
+        let builtins = given_texts(matches, Key::Builtin);
+        Ok(TestFlags {
+            spec,
+            stress: Stress {
+                count: matches.get_one::<usize>(STRESS_COUNT).map(|&count| count as u64),
+                duration: matches.get_one::<Duration>(STRESS_DURATION).copied(),
+            },
+            builtins: builtins.iter().map(|text| to_name(text)).collect(),
+        })
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        *self = TestFlags::from_arg_matches(matches)?;
+        Ok(())
+    }
+}
+
+/// Returns the values of a flag, which is none if the flag was not given.
+fn given_texts(matches: &ArgMatches, key: Key) -> Vec<OsString> {
+    let texts = matches.get_many::<OsString>(key.name());
+    texts.unwrap_or_default().cloned().collect()
+}
+
+fn to_name(text: &OsStr) -> String {
+    text.to_string_lossy().trim().to_owned()
+}
+
+fn flag(key: Key) -> Arg {
+    let plain = Arg::new(key.name()).value_parser(OptionParser(key));
+    let flag = match key.form() {
+        Form::Switch => plain.num_args(0).default_missing_value("true"),
+        Form::Single | Form::Choice(_) | Form::Schedule => plain.action(ArgAction::Set),
+        Form::List(Shorthand::Commas) => plain.action(ArgAction::Append).value_delimiter(','),
+        Form::List(Shorthand::None | Shorthand::Table) => plain.action(ArgAction::Append),
+    };
+    let flag = help::describe(flag, key);
+    if key == Key::Args {
+        return flag.num_args(1..);
+    }
+
+    let flag = flag.long(key.name());
+    match key {
+        Key::Workload => flag.short('w'),
+        Key::Builtin => flag.action(ArgAction::Append),
+        // Maelstrom has these flags.
+        Key::Nodes => flag.alias("node").short_alias('n').conflicts_with(Key::NodeCount.name()),
+        Key::NodesFile => flag.hide(true).conflicts_with(Key::NodeCount.name()),
+        _ => flag,
+    }
+}
+
+fn stress_flags() -> [Arg; 2] {
+    let count = Arg::new(STRESS_COUNT)
+        .long(STRESS_COUNT)
+        .value_name("N")
+        .value_parser(parse::count)
+        .help("Run this many seeds, regardless of the verdicts");
+    let duration = Arg::new(STRESS_DURATION)
+        .long(STRESS_DURATION)
+        .value_name("TIME")
+        .value_parser(parse::positive_seconds)
+        .help("Run seeds for this long, regardless of the verdicts; a bare number means seconds")
+        .hide_short_help(true);
+    [count, duration].map(|flag| flag.help_heading(SWEEPS).allow_negative_numbers(true))
+}
+
+/// Returns the parser of a workload's name, for commands that take no other options of a test.
+pub(crate) fn workload_parser() -> impl TypedValueParser<Value = String> {
+    OptionParser(Key::Workload).map(|text| to_name(&text))
+}
+
+/// Validates one value of an option, so that clap reports an error along with the flag.
+#[derive(Clone)]
+struct OptionParser(Key);
+
+fn validate(key: Key, text: OsString) -> Result<OsString, ValueError> {
+    RunSpec::default().parse_option(key, std::slice::from_ref(&text))?;
+    names::check(key, &text.to_string_lossy())?;
+    Ok(text)
+}
+
+impl TypedValueParser for OptionParser {
+    type Value = OsString;
+
+    fn parse_ref(
+        &self,
+        command: &Command,
+        argument: Option<&Arg>,
+        text: &OsStr,
+    ) -> Result<OsString, clap::Error> {
+        let key = self.0;
+        OsStringValueParser::new()
+            .try_map(move |text| validate(key, text))
+            .parse_ref(command, argument, text)
+    }
+
+    /// Returns the values for help and completions. Validation does not use them.
+    fn possible_values(&self) -> Option<Box<dyn Iterator<Item = PossibleValue> + '_>> {
+        if let Form::Choice(words) = self.0.form() {
+            return Some(Box::new(words.into_iter().map(PossibleValue::new)));
+        }
+        let known = names::known(self.0);
+        if known.is_empty() {
+            return None;
+        }
+        let values = known.into_iter();
+        Some(Box::new(values.map(|known| PossibleValue::new(known.name).help(known.summary))))
+    }
+}

@@ -1,0 +1,162 @@
+//! `swelkie hunt`: searches for failures, and shrinks one run for each cause.
+
+mod output;
+
+use std::time::Duration;
+
+use anyhow::{Result, anyhow};
+use clap::Args;
+use swelkie::search::{DRAWN_OPTIONS, Hunt, HuntOptions, HuntReport, SearchOptions};
+use swelkie::suite::{RunOutcome, RunResult};
+use swelkie::{ExitStatus, Harness, Key, RunSpec};
+use swelkie_drivers::traced;
+use swelkie_report::summary::safe;
+use swelkie_spec::parse;
+
+use crate::arguments::RunnerArguments;
+use crate::error::{bail_usage, usage_error};
+use crate::flags::{TestFlags, hide_defaults};
+use crate::runner::{Runner, Suite};
+use crate::search::SearchProgress;
+use crate::{print, terminal};
+
+/// The text at the end of `swelkie hunt --help`.
+pub(crate) const EXAMPLES: &str = "\
+Examples:
+  swelkie hunt -w broadcast --bin ./my-node
+  swelkie hunt -w lin-kv --bin ./my_node.py --budget 5m --nemesis partition
+  swelkie hunt -w broadcast --bin ./my-node --live
+
+Runs a few simple cases, and then draws the faults, load and latency of each run from its seed
+until the budget is exhausted. The options of `swelkie test` apply to every run. --nemesis limits
+the kinds of fault, and --stress-count the number of seeds.
+
+Exit status: 0 no failure was found, 1 a failure was found, 2 most runs with faults had no
+verdict or the budget was too short for any fault, 130 or 143 interrupted.";
+
+const NO_TRACER: &str = "programs can be simulated only on x86-64 Linux, so this hunt runs them \
+live; that is slower, and a finding may not reproduce every time";
+
+/// The arguments of `swelkie hunt`.
+#[derive(Args, Clone, Debug)]
+#[command(
+    mut_args(hide_defaults(DRAWN_OPTIONS.to_vec())),
+    mut_arg("quiet", |argument| argument.help("Hide progress")),
+    mut_arg("jobs", |argument| {
+        argument.help("Execute N runs in parallel [default: one per core, or three if they are live]")
+    }),
+    mut_arg(Key::Keep.name(), |argument| argument.hide(true)),
+    mut_arg(Key::NoStore.name(), |argument| argument.hide(true)),
+    mut_arg("shrink", |argument| argument.hide(true)),
+)]
+pub(crate) struct HuntArguments {
+    /// Limit the total time for searching and shrinking; a bare number means seconds [default: 1m,
+    /// or 5m for live runs]
+    #[arg(long, value_name = "TIME", value_parser = parse::positive_seconds)]
+    budget: Option<Duration>,
+    /// Run the nodes in real time instead of simulating them; profiling and the reruns of findings
+    /// add to the budget
+    #[arg(long, conflicts_with = Key::Sim.name())]
+    live: bool,
+    #[command(flatten)]
+    flags: TestFlags,
+    #[command(flatten)]
+    runner: RunnerArguments,
+}
+
+impl HuntArguments {
+    /// Returns `true` to simulate the runs. Without the tracer, programs run live instead.
+    fn should_simulate(&self) -> Result<bool> {
+        let spec = &self.flags.spec;
+        let has_programs = spec.bin.is_some() || spec.client.is_some();
+        if self.live || !has_programs || traced::is_available() {
+            return Ok(!self.live);
+        }
+        if spec.sim() {
+            bail_usage!(
+                "programs can be simulated only on x86-64 Linux\n\
+                 help: pass --live instead of --sim"
+            );
+        }
+        terminal::warn(NO_TRACER);
+        Ok(false)
+    }
+
+    fn options(&self, harness: &Harness) -> HuntOptions {
+        HuntOptions {
+            search: SearchOptions {
+                budget: self.budget,
+                jobs: self.runner.jobs,
+            },
+            stress: self.flags.stress,
+            shard: self.runner.shard,
+            harness: harness.clone(),
+        }
+    }
+}
+
+/// Runs a hunt. Returns the exit status.
+pub(crate) fn run(arguments: &HuntArguments, harness: &Harness) -> Result<ExitStatus> {
+    let spec = RunSpec {
+        sim: Some(arguments.should_simulate()?),
+        ..arguments.runner.with_seed(&arguments.flags.spec)?
+    };
+    let hunt = Hunt::new(&spec, arguments.options(harness))?;
+    let mut suite = Suite::presharded("hunt", hunt.tests().to_vec(), &arguments.runner);
+    if arguments.runner.dry_run {
+        suite.tests.truncate(1);
+        suite.dry_run()?;
+        print("The other runs depend on the timers and messages of the node.\n")?;
+        return Ok(ExitStatus::Success);
+    }
+
+    let runner = Runner::new(&suite, &arguments.runner, harness)?;
+    if !arguments.runner.quiet {
+        terminal::note_if_unoptimized();
+    }
+    let progress = SearchProgress::new(arguments.runner.quiet, runner.signals());
+    let result = hunt.run(&progress);
+    progress.clear();
+    let report = result?;
+
+    publish(&report, &spec, harness, runner)?;
+    match report.runs.iter().find_map(start_error) {
+        Some(error) => Err(error),
+        None => Ok(report.exit_status()),
+    }
+}
+
+/// Prints the results, and writes the HTML page and the CI reports.
+fn publish(report: &HuntReport, spec: &RunSpec, harness: &Harness, runner: Runner) -> Result<()> {
+    let summary = output::summary(report, spec, harness);
+    let page = report.directory.as_ref().map(|directory| directory.join("hunt.html"));
+    if let Some(page) = &page {
+        std::fs::write(page, summary.html(spec.store()))?;
+    }
+
+    let mut results = runner.results(&report.runs);
+    results.exit_status = report.exit_status();
+    runner.print(
+        || output::json(&results, report, &summary, page.as_deref()),
+        |out| {
+            summary.write(out, results.exit_status, results.wall);
+            if let Some(page) = &page {
+                out.fact_unwrapped("report", &safe(&page.to_string_lossy()));
+            }
+        },
+    )?;
+    runner.finish_with(output::ci_cases(&results, spec, summary));
+    Ok(())
+}
+
+/// Returns the error of a run that could not be started.
+fn start_error(run: &RunResult) -> Option<anyhow::Error> {
+    let RunOutcome::Error { reason, exit_status } = &run.outcome else {
+        return None;
+    };
+    let error = anyhow!("{reason}");
+    Some(match exit_status {
+        ExitStatus::Usage => usage_error(error),
+        _ => error,
+    })
+}

@@ -1,0 +1,203 @@
+//! The results of a hunt as text, as JSON and as test cases for CI.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use itertools::Itertools as _;
+use serde_json::{Value, json};
+use swelkie::search::{Coverage, Finding, Hazard, HuntReport};
+use swelkie::suite::{self, Results};
+use swelkie::{ExitStatus, Harness, RunSpec};
+use swelkie_protocol::text::{counted, grouped};
+use swelkie_protocol::units::short_duration;
+use swelkie_report::ci;
+use swelkie_report::hunt::{HuntFinding, HuntSummary};
+use swelkie_report::shell::quote;
+
+use crate::search::headline;
+
+/// The advice after a hunt that found nothing in a node without assertions.
+const ADD_ASSERTIONS: &str = "many bugs corrupt a node's state long before a client can tell; \
+assertions in the node find them sooner (see \"Assertions\" in the guide)";
+
+/// Describes the hunt of `spec` for the terminal and the HTML page.
+pub(super) fn summary(report: &HuntReport, spec: &RunSpec, harness: &Harness) -> HuntSummary {
+    let coverage = &report.coverage;
+    let needs_assertions = report.findings.is_empty() && !coverage.has_assertions && spec.bin.is_some();
+    let findings = report.findings.iter();
+    HuntSummary {
+        headline: headline(coverage, report.findings.len()) + caveat(report),
+        warnings: coverage.warnings.lines(),
+        coverage: describe_coverage(coverage, spec),
+        advice: needs_assertions.then_some(ADD_ASSERTIONS),
+        seed: spec.seed().0,
+        causes: findings.map(|finding| describe_finding(finding, spec, harness)).collect(),
+    }
+}
+
+/// Returns the end of the headline if the hunt did not test enough.
+fn caveat(report: &HuntReport) -> &'static str {
+    let coverage = &report.coverage;
+    let lacks_verdicts = coverage.undecided.runs_with_faults > 0 && coverage.is_mostly_undecided();
+    if report.signal.is_some() {
+        " (interrupted)"
+    } else if report.is_budget_too_short {
+        "; no run with faults finished, so raise --budget"
+    } else if report.findings.is_empty() && lacks_verdicts {
+        "; most runs with faults had no verdict"
+    } else {
+        ""
+    }
+}
+
+/// Describes what the runs covered, such as `12 runs, 80s simulated; faults: 31 kill, 9 pause`.
+fn describe_coverage(coverage: &Coverage, spec: &RunSpec) -> String {
+    let runs = counted(coverage.runs, "run", "runs");
+    let mode = if spec.sim() { "simulated" } else { "live" };
+    let mut parts = vec![format!("{runs}, {} {mode}", short_duration(coverage.run_time))];
+
+    if !coverage.faults.is_empty() {
+        let counts = faults_by_name(coverage)
+            .into_iter()
+            .map(|(name, count)| format!("{} {name}", grouped(count)))
+            .join(", ");
+        parts.push(format!("faults: {counts}"));
+    }
+    if !coverage.sometimes.is_empty() {
+        let covered = coverage.sometimes.values().filter(|was_true| **was_true).count();
+        let total = coverage.sometimes.len();
+        parts.push(format!("`sometimes` assertions: {covered} of {total} were true"));
+    }
+    parts.join("; ")
+}
+
+fn faults_by_name(coverage: &Coverage) -> BTreeMap<&'static str, u64> {
+    let counts = coverage.faults.iter();
+    counts.map(|(kind, count)| (kind.name(), *count)).collect()
+}
+
+fn describe_finding(finding: &Finding, spec: &RunSpec, harness: &Harness) -> HuntFinding {
+    let shrunk = &finding.shrunk;
+    let shrink_command = match &finding.report.run.directory {
+        Some(run) if !shrunk.is_complete => {
+            Some(format!("{} shrink {}", quote(&harness.program), quote(run)))
+        }
+        _ => None,
+    };
+    HuntFinding {
+        key: shrunk.cause.clone(),
+        found_after: finding.found_after,
+        runs: finding.runs,
+        sizes: [shrunk.original.to_string(), shrunk.minimized.to_string()],
+        shrink_command,
+        reproduced: finding.reproduction.map(|repeated| (repeated.failed, repeated.runs)),
+        notes: notes(finding, spec),
+        report: finding.report.clone(),
+    }
+}
+
+fn notes(finding: &Finding, spec: &RunSpec) -> Vec<String> {
+    let mut notes = Vec::new();
+    if let Some(hazard) = finding.hazard {
+        if finding.needs_hazard {
+            notes.push(explain(hazard).to_owned());
+        }
+        let user_chose_faults = spec.nemesis.is_some() || spec.faults.is_some();
+        if !user_chose_faults {
+            let faults = match hazard {
+                Hazard::DisklessCrash => "crashes",
+                Hazard::Duplication => "duplicates",
+            };
+            notes.push(format!("the rest of the search injected no {faults}"));
+        }
+    }
+    if !finding.symptoms.is_empty() {
+        let symptoms = finding.symptoms.iter().join(", ");
+        notes.push(format!("probably the same bug: {symptoms}"));
+    }
+    notes
+}
+
+fn explain(hazard: Hazard) -> &'static str {
+    match hazard {
+        Hazard::DisklessCrash => {
+            "this failure needs a crash, and the node writes nothing to its data directory, so it \
+             restarts empty"
+        }
+        Hazard::Duplication => {
+            "this run does not fail without duplicated messages, which Maelstrom never produces"
+        }
+    }
+}
+
+/// Returns the JSON of a suite, with the findings instead of the individual runs.
+pub(super) fn json(results: &Results, report: &HuntReport, summary: &HuntSummary, page: Option<&Path>) -> Value {
+    let coverage = &report.coverage;
+    let findings = report.findings.iter().zip(&summary.causes);
+
+    let mut json = suite::summary_json(results);
+    json["seed"] = json!(summary.seed);
+    json["findings"] = findings.map(|(finding, text)| finding_json(finding, text)).collect();
+    json["coverage"] = json!({
+        "runs": coverage.runs,
+        "undecided": coverage.undecided.runs,
+        "runs_with_faults": coverage.runs_with_faults,
+        "undecided_with_faults": coverage.undecided.runs_with_faults,
+        "run_time_s": coverage.run_time.as_secs_f64(),
+        "faults": faults_by_name(coverage),
+        "sometimes": coverage.sometimes,
+    });
+    json["warnings"] = json!(summary.warnings);
+    json["run"]["report"] = json!(page);
+    json
+}
+
+fn finding_json(finding: &Finding, text: &HuntFinding) -> Value {
+    let reproduced = finding
+        .reproduction
+        .map(|repeated| json!({"failed": repeated.failed, "runs": repeated.runs}));
+    json!({
+        "cause": finding.shrunk.cause,
+        "runs": finding.runs,
+        "original": finding.shrunk.original.to_string(),
+        "minimized": finding.shrunk.minimized.to_string(),
+        "shrink_command": text.shrink_command,
+        "reproduced": reproduced,
+        "notes": text.notes,
+        "command": finding.report.run.command,
+        "run": {
+            "found_after_s": finding.found_after.as_secs_f64(),
+            "directory": finding.report.run.directory,
+        },
+    })
+}
+
+/// Returns one case for the whole search, and one for the minimized run of each cause.
+///
+/// A case per run would add thousands of cases whose names change with the speed of the machine.
+pub(super) fn ci_cases(results: &Results, spec: &RunSpec, summary: HuntSummary) -> Vec<ci::Case> {
+    let status = match results.exit_status {
+        ExitStatus::Success => ci::Status::Passed,
+        ExitStatus::Failure => ci::Status::Failed,
+        _ => ci::Status::Error,
+    };
+    let mut cases = vec![ci::Case {
+        suite: results.name.to_owned(),
+        class: ci::class_name(spec.workload(), &spec.target()),
+        name: results.name.to_owned(),
+        outcome: ci::CaseOutcome::Aggregate {
+            status,
+            headline: summary.headline,
+            warnings: summary.warnings,
+        },
+        duration: results.wall,
+        expected: ci::Expected::Valid,
+    }];
+    for finding in summary.causes {
+        cases.push(ci::Case {
+            name: finding.key,
+            ..ci::Case::from_report(results.name, finding.report)
+        });
+    }
+    cases
+}

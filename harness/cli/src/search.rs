@@ -1,0 +1,74 @@
+//! The progress display of `swelkie hunt` and `swelkie shrink`.
+
+use swelkie::search::{Coverage, Event, Observer};
+use swelkie_protocol::text::{counted, grouped};
+use swelkie_protocol::units::{exact_duration, short_duration};
+use swelkie_report::summary::safe;
+
+
+use crate::progress::ProgressLine;
+use crate::signals::Signals;
+
+/// Shows the progress of a search on stderr, and stops the search on a signal.
+pub(crate) struct SearchProgress<'a> {
+    line: ProgressLine,
+    signals: &'a Signals,
+}
+
+impl SearchProgress<'_> {
+    pub(crate) fn new(quiet: bool, signals: &Signals) -> SearchProgress<'_> {
+        SearchProgress {
+            line: ProgressLine::new(quiet),
+            signals,
+        }
+    }
+
+    /// Removes the status line.
+    pub(crate) fn clear(&self) {
+        self.line.clear();
+    }
+}
+
+impl Observer for SearchProgress<'_> {
+    fn on_event(&self, event: Event) {
+        let line = &self.line;
+        match event {
+            Event::Profiling { recovery_wait } => line.set_status(|| match recovery_wait {
+                Some(wait) => format!(
+                    "profiling; this takes {} if the nodes never recover from a partition (skip with --recovery)",
+                    exact_duration(wait)
+                ),
+                None => "profiling".to_owned(),
+            }),
+            Event::Searching { coverage, findings } => {
+                line.set_status(|| headline(coverage, findings));
+            }
+            Event::Found { cause, after } => {
+                line.info(&format!("{}: {}", short_duration(after), safe(cause)));
+            }
+            Event::Line(text) => line.print(text),
+            Event::Reproducing => line.set_status(|| "reproducing the failure".to_owned()),
+            Event::Shrinking { runs, size } => line.set_status(|| format!("{runs} runs: {size}")),
+        }
+    }
+
+    fn stop(&self) -> Option<i32> {
+        self.signals.received()
+    }
+}
+
+/// Returns a headline such as `3 causes of failure in 412 runs`.
+pub(crate) fn headline(coverage: &Coverage, findings: usize) -> String {
+    let found = match findings as u64 {
+        0 => "no failures".to_owned(),
+        count => counted(count, "cause", "causes") + " of failure",
+    };
+    let runs = counted(coverage.runs, "run", "runs");
+    match &coverage.undecided.first_headline {
+        Some(reason) => {
+            let undecided = grouped(coverage.undecided.runs);
+            format!("{found} in {runs}; {undecided} undecided ({})", safe(reason))
+        }
+        None => format!("{found} in {runs}"),
+    }
+}

@@ -1,0 +1,340 @@
+//! The value of each option that has a default.
+
+use std::ffi::OsString;
+use std::path::Path;
+use std::time::Duration;
+
+use swelkie_engine::{EngineOptions, Rate, Recovery};
+use swelkie_faults::{DEFAULT_INTERVAL, FaultKind};
+use swelkie_network::{Latency, LatencyShape, node_names};
+use swelkie_protocol::Seed;
+use swelkie_workloads::registry::{self, TransactionOptions};
+use swelkie_workloads::topology::Shape;
+use swelkie_workloads::{KeyConfig, Workload};
+
+use crate::options::RunSpec;
+use crate::values::{Concurrency, Keep, LatencyDistribution, Program, TopologyChoice};
+
+const DEFAULT_NODE_COUNT: usize = 5;
+
+/// The workload that generates no operations.
+const NO_WORKLOAD: &str = "none";
+
+/// Defines a method for each switch, which is off unless it is set.
+macro_rules! switches {
+    ($($field:ident),+) => {$(
+        #[doc = concat!("Returns `true` if the switch `", stringify!($field), "` is on.")]
+        #[must_use]
+        pub fn $field(&self) -> bool {
+            self.$field == Some(true)
+        }
+    )+};
+}
+
+impl RunSpec {
+    switches!(
+        sim,
+        home,
+        explore,
+        strict,
+        no_store,
+        no_report,
+        no_messages,
+        log_stderr,
+        log_net_send,
+        log_net_recv
+    );
+
+    /// Returns the name of the workload, which is `none` if it is not set.
+    #[must_use]
+    pub fn workload(&self) -> &str {
+        self.workload.as_deref().unwrap_or(NO_WORKLOAD)
+    }
+
+    /// Returns the workload with its default options, or `None` if its name is unknown.
+    #[must_use]
+    pub fn default_workload(&self) -> Option<Box<dyn Workload>> {
+        registry::build(self.workload(), &registry::Options::default()).ok()
+    }
+
+    /// Returns `true` if a workload or a client program generates operations.
+    #[must_use]
+    pub fn has_operations(&self) -> bool {
+        self.workload() != NO_WORKLOAD || self.client.is_some()
+    }
+
+    /// Returns `true` if the workload reads every node after the faults have ended.
+    #[must_use]
+    pub fn has_final_reads(&self) -> bool {
+        self.default_workload().is_some_and(|workload| workload.final_invocation(0, 0).is_some())
+    }
+
+    /// Returns the programs under test. There are none if the nodes are built in.
+    #[must_use]
+    pub fn bin(&self) -> &[Program] {
+        self.bin.as_deref().unwrap_or_default()
+    }
+
+    /// Returns the program of the node with this name: its own, or else that of all nodes.
+    #[must_use]
+    pub fn program_of(&self, node: &str) -> Option<&Path> {
+        let programs = self.bin();
+        let own = programs.iter().find(|program| program.node.as_deref() == Some(node));
+        let program = own.or_else(|| programs.iter().find(|program| program.node.is_none()))?;
+        Some(&program.path)
+    }
+
+    /// Returns the arguments of the nodes' program.
+    #[must_use]
+    pub fn args(&self) -> &[OsString] {
+        self.args.as_deref().unwrap_or_default()
+    }
+
+    /// Returns the name of the node under test for display: the built-in node or the program.
+    #[must_use]
+    pub fn target(&self) -> String {
+        if let Some(builtin) = &self.builtin {
+            return builtin.clone();
+        }
+        // `None` sorts first, so this prefers the program of all nodes.
+        match self.bin().iter().min_by_key(|program| &program.node) {
+            Some(program) => program.path.display().to_string(),
+            None => "nothing".to_owned(),
+        }
+    }
+
+    /// Returns `sim` or `live`, for display.
+    #[must_use]
+    pub fn mode(&self) -> &'static str {
+        if self.sim() { "sim" } else { "live" }
+    }
+
+    /// Returns `true` if the nodes are simulated programs, whose disks and clocks can have faults.
+    #[must_use]
+    pub fn simulates_programs(&self) -> bool {
+        self.sim() && !self.bin().is_empty()
+    }
+
+    /// Returns the names that `nodes_file` and `nodes` list.
+    #[must_use]
+    pub fn named_nodes(&self) -> Vec<String> {
+        let from_file = self.nodes_file.iter().flat_map(|list| &list.names);
+        from_file.chain(self.nodes.iter().flatten()).cloned().collect()
+    }
+
+    /// Returns the names of the nodes, which are `n0` to `n4` by default.
+    #[must_use]
+    pub fn nodes(&self) -> Vec<String> {
+        let named = self.named_nodes();
+        if named.is_empty() {
+            node_names(self.node_count.unwrap_or(DEFAULT_NODE_COUNT))
+        } else {
+            named
+        }
+    }
+
+    /// Replaces the nodes. The usual names `n0`, `n1`, … are stored as a count.
+    pub fn set_nodes(&mut self, names: Vec<String>) {
+        self.nodes_file = None;
+        if names == node_names(names.len()) {
+            self.node_count = Some(names.len());
+            self.nodes = None;
+        } else {
+            self.node_count = None;
+            self.nodes = Some(names);
+        }
+    }
+
+    /// Returns the seed. It is 0 by default, whereas the command line sets a random seed.
+    #[must_use]
+    pub fn seed(&self) -> Seed {
+        self.seed.unwrap_or(Seed(0))
+    }
+
+    /// Returns the period during which operations are invoked.
+    #[must_use]
+    pub fn time_limit(&self) -> Duration {
+        self.time_limit.unwrap_or(Duration::from_secs(60))
+    }
+
+    /// Returns the rate of operations over all clients.
+    #[must_use]
+    pub fn rate(&self) -> Rate {
+        self.rate.unwrap_or(Rate::PerSecond(5.0))
+    }
+
+    /// Returns the rate at which operations are actually invoked, which is zero if there are none.
+    #[must_use]
+    pub fn operation_rate(&self) -> Rate {
+        if self.has_operations() { self.rate() } else { Rate::PerSecond(0.0) }
+    }
+
+    /// Returns the total number of clients.
+    #[must_use]
+    pub fn clients(&self) -> usize {
+        let concurrency = self.concurrency.unwrap_or_else(|| {
+            let workload = self.default_workload();
+            Concurrency::PerNode(workload.map_or(1, |workload| workload.clients_per_node()))
+        });
+        match concurrency {
+            Concurrency::Clients(count) => count,
+            Concurrency::PerNode(count) => count.saturating_mul(self.nodes().len()),
+        }
+    }
+
+    /// Returns the neighbor graph, or `None` if the workload sends no `topology` messages.
+    #[must_use]
+    pub fn topology(&self) -> Option<TopologyChoice> {
+        if !self.default_workload()?.uses_topology() {
+            return None;
+        }
+        Some(self.topology.clone().unwrap_or(Shape::Grid.into()))
+    }
+
+    /// Returns the options of the workload and its checker, without the labels of values, which
+    /// depend on the node.
+    #[must_use]
+    pub fn workload_options(&self) -> registry::Options {
+        let default = registry::Options::default();
+        let models = match &self.consistency_models {
+            Some(names) => names.iter().filter_map(|name| name.isolation_level()).collect(),
+            None => default.transactions.models,
+        };
+        registry::Options {
+            labels: None,
+            keys: KeyConfig {
+                count: self.key_count.unwrap_or(default.keys.count),
+                max_writes: self.max_writes_per_key.unwrap_or(default.keys.max_writes),
+            },
+            transactions: TransactionOptions {
+                max_length: self.max_txn_length.unwrap_or(default.transactions.max_length),
+                models,
+            },
+            unique_values: self.unique_values == Some(true),
+            no_cas: self.no_cas == Some(true),
+            duplicates: self.duplicates.unwrap_or(default.duplicates),
+        }
+    }
+
+    /// Returns the latency between nodes, which combines the four `latency` options.
+    ///
+    /// A parameter that the distribution does not have is ignored here, and rejected by planning.
+    #[must_use]
+    pub fn latency(&self) -> Latency {
+        let mean = self.latency.unwrap_or_default();
+        let mut shape = match self.latency_dist {
+            Some(distribution) => distribution.shape(mean),
+            None => LatencyShape::Constant,
+        };
+        match &mut shape {
+            LatencyShape::Normal { sd } | LatencyShape::LogNormal { sd } => {
+                *sd = self.latency_sd.unwrap_or(*sd);
+            }
+            LatencyShape::Pareto { alpha } => *alpha = self.latency_alpha.unwrap_or(*alpha),
+            LatencyShape::Constant | LatencyShape::Uniform | LatencyShape::Exponential => {}
+        }
+        Latency { mean, shape }
+    }
+
+    /// Replaces the four `latency` options.
+    pub fn set_latency(&mut self, latency: Latency) {
+        self.latency = Some(latency.mean);
+        self.latency_dist = Some(LatencyDistribution::Exact(latency.shape));
+        self.latency_sd = None;
+        self.latency_alpha = None;
+    }
+
+    /// Returns the latency of links with a client at either end.
+    #[must_use]
+    pub fn client_latency(&self) -> Latency {
+        self.client_latency.unwrap_or(Latency::ZERO)
+    }
+
+    /// Returns the kinds of random faults.
+    #[must_use]
+    pub fn nemesis(&self) -> &[FaultKind] {
+        self.nemesis.as_deref().unwrap_or_default()
+    }
+
+    /// Returns the mean time between the starts and ends of random faults.
+    #[must_use]
+    pub fn nemesis_interval(&self) -> Duration {
+        self.nemesis_interval.unwrap_or(DEFAULT_INTERVAL)
+    }
+
+    /// Returns the mean duration of a simulated sync. The default is typical of a fast SSD.
+    #[must_use]
+    pub fn disk_latency(&self) -> Duration {
+        self.disk_latency.unwrap_or(Duration::from_micros(200))
+    }
+
+    /// Returns the timeout for `init` and `topology`. Planning raises it on a slow network.
+    #[must_use]
+    pub fn init_timeout(&self) -> Duration {
+        self.init_timeout.unwrap_or(Duration::from_secs(10))
+    }
+
+    /// Returns the settings of the recovery phase. Planning raises the timeout on a slow network.
+    #[must_use]
+    pub fn recovery(&self) -> Recovery {
+        Recovery {
+            timeout: self.recovery.unwrap_or(Duration::from_secs(10)),
+            fixed: self.recovery_fixed == Some(true),
+        }
+    }
+
+    /// Returns the assertions on metrics, such as `net.servers.msgs-per-op < 20`.
+    #[must_use]
+    pub fn assertions(&self) -> &[String] {
+        self.assert.as_deref().unwrap_or_default()
+    }
+
+    /// Returns the wall time after which the checker program is killed.
+    #[must_use]
+    pub fn checker_timeout(&self) -> Duration {
+        self.checker_timeout.unwrap_or(Duration::from_secs(60))
+    }
+
+    /// Returns the options that are passed to the engine unchanged.
+    #[must_use]
+    pub fn engine_options(&self) -> EngineOptions {
+        let default = EngineOptions::default();
+        EngineOptions {
+            wipe: self.wipe == Some(true),
+            storm_limit: self.storm_limit.unwrap_or(default.storm_limit),
+            spawn_limit: self.spawn_limit.unwrap_or(default.spawn_limit),
+            ..default
+        }
+    }
+
+    /// Returns the directory in which runs are stored.
+    #[must_use]
+    pub fn store(&self) -> &Path {
+        self.store.as_deref().unwrap_or(Path::new("store"))
+    }
+
+    /// Returns the retention policy for the run's records.
+    #[must_use]
+    pub fn keep(&self) -> Keep {
+        self.keep.unwrap_or_default()
+    }
+
+    /// Returns the number of queued bytes beyond which the run ends as overloaded.
+    #[must_use]
+    pub fn queue_limit(&self) -> u64 {
+        self.queue_limit.unwrap_or(1 << 30)
+    }
+
+    /// Returns the maximum length of a line written by a node, in bytes.
+    #[must_use]
+    pub fn line_limit(&self) -> usize {
+        let bytes = self.line_limit.unwrap_or(64 << 20);
+        usize::try_from(bytes).unwrap_or(usize::MAX)
+    }
+
+    /// Returns the journal size in bytes beyond which message bodies are omitted.
+    #[must_use]
+    pub fn journal_limit(&self) -> u64 {
+        self.journal_limit.unwrap_or(1 << 30)
+    }
+}

@@ -1,0 +1,84 @@
+//! Input files: fault schedules, topologies and node lists.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::{fs, io};
+
+const STDIN: &str = "/dev/stdin";
+
+/// A text file that is read on first use.
+///
+/// An input may be a pipe, or may change during a sweep, so clones share the contents. Two inputs
+/// are equal if their paths are.
+#[derive(Clone, Debug)]
+pub struct InputFile {
+    path: PathBuf,
+    text: Arc<OnceLock<io::Result<String>>>,
+}
+
+impl InputFile {
+    /// Refers to the file at `path`, or to standard input if `path` is `-`.
+    #[must_use]
+    pub fn new(path: impl Into<PathBuf>) -> InputFile {
+        let mut path = path.into();
+        if path == Path::new("-") {
+            path = STDIN.into();
+        }
+        InputFile {
+            path,
+            text: Arc::default(),
+        }
+    }
+
+    /// Creates an input whose contents are already known. The file at `path` is never read.
+    #[must_use]
+    pub fn from_text(path: impl Into<PathBuf>, text: impl Into<String>) -> InputFile {
+        InputFile {
+            path: path.into(),
+            text: Arc::new(OnceLock::from(Ok(text.into()))),
+        }
+    }
+
+    /// Like [`InputFile::new`], but shares the contents with every other call for `path` in this
+    /// process. Several tests of a suite may name the same pipe.
+    pub(crate) fn shared(path: impl Into<PathBuf>) -> InputFile {
+        static FILES: Mutex<BTreeMap<PathBuf, InputFile>> = Mutex::new(BTreeMap::new());
+
+        let file = InputFile::new(path);
+        let mut files = FILES.lock().unwrap_or_else(PoisonError::into_inner);
+        files.entry(file.path.clone()).or_insert(file).clone()
+    }
+
+    /// Returns the path.
+    #[must_use]
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Returns the contents.
+    ///
+    /// # Errors
+    /// Returns an error if the file could not be read or is not UTF-8.
+    pub fn text(&self) -> Result<&str, &io::Error> {
+        self.text.get_or_init(|| self.read()).as_deref()
+    }
+
+    pub(crate) fn is_stdin(&self) -> bool {
+        self.path == Path::new(STDIN)
+    }
+
+    fn read(&self) -> io::Result<String> {
+        if self.is_stdin() {
+            io::read_to_string(io::stdin())
+        } else {
+            fs::read_to_string(&self.path)
+        }
+    }
+}
+
+impl PartialEq for InputFile {
+    fn eq(&self, other: &InputFile) -> bool {
+        self.path == other.path
+    }
+}

@@ -1,0 +1,88 @@
+//! Combines specifications from several sources: flags, a test, and the defaults of its suite.
+
+use std::path::{Component, Path, PathBuf};
+
+use crate::input::InputFile;
+use crate::options::{Key, RunSpec};
+use crate::values::{Faults, TopologyChoice};
+
+impl RunSpec {
+    /// Returns this specification, with the options that it does not set taken from `defaults`.
+    ///
+    /// An option also overrides its alternatives. For example, `builtin` overrides a default `bin`.
+    #[must_use]
+    pub fn or(&self, defaults: &RunSpec) -> RunSpec {
+        let mut defaults = defaults.clone();
+        if self.bin.is_some() || self.builtin.is_some() {
+            defaults.bin = None;
+            defaults.builtin = None;
+        }
+        if self.nodes.is_some() || self.nodes_file.is_some() || self.node_count.is_some() {
+            defaults.nodes = None;
+            defaults.nodes_file = None;
+            defaults.node_count = None;
+        }
+        if self.store.is_some() || self.no_store() {
+            defaults.store = None;
+            defaults.no_store = None;
+        }
+        self.clone().fill(defaults)
+    }
+
+    /// Returns the specification with only the options that are [reproduced](Key::is_reproduced).
+    #[must_use]
+    pub fn reproducible(&self) -> RunSpec {
+        let mut spec = self.clone();
+        for &key in Key::ALL.iter().filter(|key| !key.is_reproduced()) {
+            spec.unset(key);
+        }
+        spec
+    }
+
+    /// Converts paths that are relative to `directory` into paths from the current directory.
+    ///
+    /// The nodes' arguments are left unchanged, and so is a program without a slash, which may be a
+    /// name to look up in `PATH`.
+    pub fn rebase_paths(&mut self, directory: &Path) {
+        if directory.as_os_str().is_empty() {
+            return;
+        }
+
+        for program in self.programs_mut() {
+            if program.as_os_str().as_encoded_bytes().contains(&b'/') {
+                *program = join(directory, program);
+            }
+        }
+        for path in self.cwd.iter_mut().chain(&mut self.store) {
+            *path = join(directory, path);
+        }
+        if let Some(Faults::File(file)) = &mut self.faults {
+            rebase_input(file, directory);
+        }
+        if let Some(TopologyChoice::File(file)) = &mut self.topology {
+            rebase_input(file, directory);
+        }
+    }
+
+    /// Returns the programs of the nodes, the checker and the clients.
+    pub fn programs_mut(&mut self) -> impl Iterator<Item = &mut PathBuf> {
+        self.bin
+            .iter_mut()
+            .flatten()
+            .map(|program| &mut program.path)
+            .chain(&mut self.checker)
+            .chain(&mut self.client)
+    }
+}
+
+fn rebase_input(file: &mut InputFile, directory: &Path) {
+    if file.path().is_relative() {
+        *file = InputFile::shared(join(directory, file.path()));
+    }
+}
+
+/// Joins `directory` and `path`, without a redundant `./` in between.
+fn join(directory: &Path, path: &Path) -> PathBuf {
+    let components = path.components().filter(|part| *part != Component::CurDir);
+    directory.join(components.collect::<PathBuf>())
+}

@@ -1,0 +1,386 @@
+//! The table of options, which defines [`RunSpec`] and [`Key`].
+
+use std::ffi::OsString;
+use std::fmt;
+use std::path::PathBuf;
+use std::time::{Duration, SystemTime};
+
+use swelkie_checkers::availability::Availability;
+use swelkie_checkers::set::Duplicates;
+use swelkie_engine::Rate;
+use swelkie_faults::FaultKind;
+use swelkie_network::Latency;
+use swelkie_protocol::{Priority, Seed, Sensitivity};
+
+use crate::syntax::{
+    ALPHA, ARGUMENT, AVAILABILITY, COMMAND, CONCURRENCY, COUNT, DATE, DISTRIBUTION, DUPLICATES,
+    FAULT_KIND, FAULTS, Form, GROUP_SIZE, InvalidValue, KEEP, LATENCY, LONG_COUNT, List, MILLIS,
+    MODEL, NAME, NODE_COUNT, NODES_FILE, PATH, POSITIVE_SECONDS, PRIORITY, PROGRAM, RATE, SECONDS,
+    SEED, SENSITIVITY, SIZE, SWITCH, Shorthand, Syntax as _, TEXT, TOPOLOGY, TRACE, VARIABLE,
+    Written,
+};
+use crate::values::{
+    Concurrency, Faults, Keep, LatencyDistribution, ModelName, NodeList, Program, TopologyChoice,
+    TraceFormat,
+};
+
+/// Defines [`RunSpec`] and [`Key`], and the methods that access a field by its key.
+///
+/// An entry has the form `Variant("name") => field: Type = SYNTAX;`. Its doc comment is also the
+/// help of the flag and the description in the schema of suite files.
+macro_rules! options {
+    ($(
+        $(#[doc = $doc:literal])+
+        $key:ident($name:literal) => $field:ident: $type:ty = $syntax:expr;
+    )+) => {
+        /// The specification of a run: one field for each option of `swelkie test`.
+        ///
+        /// `None` means that an option is not set, so that specifications can be
+        /// [layered](RunSpec::or). A method with the name of a field returns its value or default.
+        /// Each field is documented with the help of its flag. Relative paths refer to the current
+        /// directory.
+        ///
+        /// Create a specification with [`RunSpec::builder`], or set fields directly. Nothing is
+        /// validated, and no file is read, until the run is planned.
+        ///
+        /// A specification serializes as a map of the options that are set, with the keys and
+        /// values of a suite file. Bytes that are not UTF-8 are replaced.
+        #[derive(Clone, Debug, Default, PartialEq)]
+        pub struct RunSpec {
+            $(
+                $(#[doc = $doc])+
+                pub $field: Option<$type>,
+            )+
+        }
+
+        /// An option of a [`RunSpec`]. It is displayed as its flag, such as `--time-limit`.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        pub enum Key {
+            $(
+                #[doc = concat!("The option `", $name, "`.")]
+                $key,
+            )+
+        }
+
+        impl Key {
+            /// All options, in the order of the help and of reproduce commands.
+            pub const ALL: &[Key] = &[$(Key::$key),+];
+
+            /// Returns the name of the option in files, which is also its flag without the dashes.
+            #[must_use]
+            pub fn name(self) -> &'static str {
+                match self {
+                    $(Key::$key => $name,)+
+                }
+            }
+
+            /// Returns the description of the option, as an imperative sentence.
+            #[must_use]
+            pub fn help(self) -> &'static str {
+                match self {
+                    $(Key::$key => concat!($($doc),+).trim_start(),)+
+                }
+            }
+
+            /// Returns the way in which the option is written.
+            #[must_use]
+            pub fn form(self) -> Form {
+                match self {
+                    $(Key::$key => $syntax.form(),)+
+                }
+            }
+        }
+
+        impl RunSpec {
+            /// Returns `true` if the option is set.
+            #[must_use]
+            pub fn is_set(&self, key: Key) -> bool {
+                match key {
+                    $(Key::$key => self.$field.is_some(),)+
+                }
+            }
+
+            /// Unsets an option.
+            pub fn unset(&mut self, key: Key) {
+                match key {
+                    $(Key::$key => self.$field = None,)+
+                }
+            }
+
+            /// Parses and sets an option. `texts` are the elements of a list. Any other option
+            /// takes the last text, which for a switch is `true` or `false`.
+            ///
+            /// # Errors
+            /// Returns an error, and leaves the option unchanged, if a text is malformed or out of
+            /// range.
+            pub fn parse_option(&mut self, key: Key, texts: &[OsString]) -> Result<(), InvalidValue> {
+                match key {
+                    $(Key::$key => self.$field = Some($syntax.parse(texts)?),)+
+                }
+                Ok(())
+            }
+
+            /// Checks an option that was set in code.
+            ///
+            /// # Errors
+            /// Returns an error if the value is outside the range that the flag accepts.
+            pub fn check_option(&self, key: Key) -> Result<(), InvalidValue> {
+                match key {
+                    $(Key::$key => self.$field.iter().try_for_each(|value| $syntax.check(value)),)+
+                }
+            }
+
+            /// Returns the written form of an option, or `None` if it is not set.
+            pub(crate) fn write_option(&self, key: Key) -> Option<Vec<Written>> {
+                match key {
+                    $(Key::$key => self.$field.as_ref().map(|value| $syntax.write(value)),)+
+                }
+            }
+
+            /// Takes each option that is not set from `defaults`.
+            pub(crate) fn fill(self, defaults: RunSpec) -> RunSpec {
+                RunSpec {
+                    $($field: self.$field.or(defaults.$field),)+
+                }
+            }
+        }
+    };
+}
+
+options! {
+    /// Run this workload
+    Workload("workload") => workload: String = NAME;
+
+    /// Test this program; NODE=PATH sets the program of one node (repeatable)
+    Bin("bin") => bin: Vec<Program> = List(PROGRAM, Shorthand::Table);
+
+    /// Test a built-in node, such as flood or flood-retry:retry=50ms (see `swelkie list nodes`)
+    Builtin("builtin") => builtin: String = NAME;
+
+    /// Simulate in virtual time: much faster, and deterministic for a given seed
+    Sim("sim") => sim: bool = SWITCH;
+
+    /// Arguments for the node program; put them after -- if they start with a dash
+    Args("args") => args: Vec<OsString> = List(ARGUMENT, Shorthand::None);
+
+    /// Run N nodes, named n0, n1, … [default: 5]
+    NodeCount("node-count") => node_count: usize = NODE_COUNT;
+
+    /// Run nodes with these names instead of n0, n1, …
+    Nodes("nodes") => nodes: Vec<String> = List(NAME, Shorthand::Commas);
+
+    /// Read node names from this file, one per line, as Maelstrom does
+    NodesFile("nodes-file") => nodes_file: NodeList = NODES_FILE;
+
+    /// Add a variable to the nodes' environment (repeatable)
+    Env("env") => env: Vec<(OsString, OsString)> = List(VARIABLE, Shorthand::Table);
+
+    /// Run the nodes in this directory [default: each node's data directory]
+    Cwd("cwd") => cwd: PathBuf = PATH;
+
+    /// Give each node its own HOME
+    Home("home") => home: bool = SWITCH;
+
+    /// Start each node through a command, such as 'strace -f'
+    Wrap("wrap") => wrap: Vec<OsString> = COMMAND;
+
+    /// Wait this long for a node to answer init and topology [default: 10s]
+    InitTimeout("init-timeout") => init_timeout: Duration = POSITIVE_SECONDS;
+
+    /// Delete a node's data directory when the node is killed
+    Wipe("wipe") => wipe: bool = SWITCH;
+
+    /// Invoke operations for this long; a bare number means seconds [default: 1m]
+    TimeLimit("time-limit") => time_limit: Duration = SECONDS;
+
+    /// Set the total operations per second, or max [default: 5]
+    Rate("rate") => rate: Rate = RATE;
+
+    /// Use this many clients: 10, or 2n for two per node [default: 1n; lin-kv: 2n]
+    Concurrency("concurrency") => concurrency: Concurrency = CONCURRENCY;
+
+    /// Run this program as each client, instead of a workload; --rate paces its requests
+    Client("client") => client: PathBuf = PATH;
+
+    /// Time out client requests after this long [default: 5s, lin-kv: 1s, or ten latencies]
+    RpcTimeout("rpc-timeout") => rpc_timeout: Duration = POSITIVE_SECONDS;
+
+    /// Use this neighbor graph: line, grid, tree, tree3, tree4, total, ring, star,
+    /// random-regular(4), small-world(4,0.1), scale-free(2), or a .json file [default: grid]
+    Topology("topology") => topology: TopologyChoice = TOPOLOGY;
+
+    /// Use N keys at a time in kafka and transactional workloads [default: 10]
+    KeyCount("key-count") => key_count: usize = COUNT;
+
+    /// Retire a key after N writes [default: 16]
+    MaxWritesPerKey("max-writes-per-key") => max_writes_per_key: u64 = LONG_COUNT;
+
+    /// Limit transactions to N reads and writes [default: 4]
+    MaxTxnLength("max-txn-length") => max_txn_length: usize = COUNT;
+
+    /// Give every lin-kv write a unique value and let half of the cas operations succeed, so that
+    /// histories of any length can be checked
+    UniqueValues("unique-values") => unique_values: bool = SWITCH;
+
+    /// Send only reads and writes in lin-kv, for registers without compare-and-set
+    NoCas("no-cas") => no_cas: bool = SWITCH;
+
+    /// Draw each value's priority from urgent, normal and bulk; values then are objects such as
+    /// {"id":17,"priority":"urgent"}
+    Priorities("priorities") => priorities: Vec<Priority> = List(PRIORITY, Shorthand::Commas);
+
+    /// Draw each value's sensitivity from team, department, everyone, or a level number (1 is the
+    /// team); values then are objects that name the nodes allowed to see them, such as
+    /// {"id":17,"sensitivity":"team","audience":["n0","n1"]}
+    Sensitivities("sensitivities") => sensitivities: Vec<Sensitivity> = List(SENSITIVITY, Shorthand::Commas);
+
+    /// Group N consecutive nodes into a team [default: 3, or the built-in node's]
+    TeamSize("team-size") => team_size: u32 = GROUP_SIZE;
+
+    /// Group N teams into a department, and so on upward [default: 3, or the built-in node's]
+    Branching("branching") => branching: u32 = GROUP_SIZE;
+
+    /// Set the mean latency between nodes; a bare number means ms [default: 0s]
+    Latency("latency") => latency: Duration = MILLIS;
+
+    /// Set the latency distribution: constant, uniform, exponential, normal(sd=20ms),
+    /// lognormal(sd=20ms) or pareto(alpha=2.5) [default: constant]
+    LatencyDist("latency-dist") => latency_dist: LatencyDistribution = DISTRIBUTION;
+
+    /// Set the standard deviation of normal and lognormal latency [default: a quarter of the mean]
+    LatencySd("latency-sd") => latency_sd: Duration = MILLIS;
+
+    /// Set the tail index of pareto latency [default: 3]
+    LatencyAlpha("latency-alpha") => latency_alpha: f64 = ALPHA;
+
+    /// Set the latency between clients and nodes: 5ms, '5ms exponential' [default: 0s]
+    ClientLatency("client-latency") => client_latency: Latency = LATENCY;
+
+    /// Inject random faults of these kinds, separated by commas
+    Nemesis("nemesis") => nemesis: Vec<FaultKind> = List(FAULT_KIND, Shorthand::Commas);
+
+    /// Set the mean time between the starts and ends of random faults; a bare number means seconds
+    /// [default: 10s]
+    NemesisInterval("nemesis-interval") => nemesis_interval: Duration = POSITIVE_SECONDS;
+
+    /// Inject the faults of this schedule, such as an earlier run's faults.toml; - for stdin
+    Faults("faults") => faults: Faults = FAULTS;
+
+    /// With --sim, also preempt threads at random to find races
+    Explore("explore") => explore: bool = SWITCH;
+
+    /// With --sim, set the mean time of a sync in the data directory; other changes take a tenth as
+    /// long; a bare number means ms [default: 0.2 ms]
+    DiskLatency("disk-latency") => disk_latency: Duration = MILLIS;
+
+    /// With --sim, start the nodes' clocks at this UTC date, such as 2038-01-19 or
+    /// 2038-01-19T03:14:00Z [default: early in January 2035, depending on the seed]
+    StartDate("start-date") => start_date: SystemTime = DATE;
+
+    /// Set the seed of every random choice [default: random, and printed]
+    Seed("seed") => seed: Seed = SEED;
+
+    /// Require this fraction of operations to succeed: total, 0.999 or 99.9%
+    Availability("availability") => availability: Availability = AVAILABILITY;
+
+    /// Require a condition on a metric: 'net.until-recovery.msgs-per-op < 20'
+    Assert("assert") => assert: Vec<String> = List(TEXT, Shorthand::None);
+
+    /// Also check the run with this program, which gets the run directory and exits with 0
+    /// (valid), 1 (invalid) or 2 (unknown)
+    Checker("checker") => checker: PathBuf = PATH;
+
+    /// Wait this long for --checker [default: 1m]
+    CheckerTimeout("checker-timeout") => checker_timeout: Duration = POSITIVE_SECONDS;
+
+    /// Treat every protocol violation as a failure
+    Strict("strict") => strict: bool = SWITCH;
+
+    /// Forbid or allow reads that contain a value twice [default: forbid]
+    Duplicates("duplicates") => duplicates: Duplicates = DUPLICATES;
+
+    /// Check transactions against these models: serializable, snapshot-isolation, read-committed,
+    /// … [default: strict-serializable]
+    ConsistencyModels("consistency-models") => consistency_models: Vec<ModelName> = List(MODEL, Shorthand::Commas);
+
+    /// Allow this long for recovery after faults; at least ten latencies [default: 10s]
+    Recovery("recovery") => recovery: Duration = SECONDS;
+
+    /// Require the nodes to keep agreeing for this long [default: 2s; --sim: all of --recovery]
+    Agreement("agreement") => agreement: Duration = SECONDS;
+
+    /// Wait for all of --recovery, then read once, as Maelstrom does; errors are retried
+    RecoveryFixed("recovery-fixed") => recovery_fixed: bool = SWITCH;
+
+    /// Store runs in this directory [default: store]
+    Store("store") => store: PathBuf = PATH;
+
+    /// Write nothing to disk
+    NoStore("no-store") => no_store: bool = SWITCH;
+
+    /// Do not write report.html; `swelkie report` can write it later
+    NoReport("no-report") => no_report: bool = SWITCH;
+
+    /// Do not record messages
+    NoMessages("no-messages") => no_messages: bool = SWITCH;
+
+    /// Profile built-in nodes: flame (flame.svg)
+    Trace("trace") => trace: TraceFormat = TRACE;
+
+    /// Print what nodes write to stderr
+    LogStderr("log-stderr") => log_stderr: bool = SWITCH;
+
+    /// Print every message that is sent
+    LogNetSend("log-net-send") => log_net_send: bool = SWITCH;
+
+    /// Print every message that is delivered
+    LogNetRecv("log-net-recv") => log_net_recv: bool = SWITCH;
+
+    /// Keep the records of these runs: failed, all or none [default: all for a single run, else
+    /// failed]
+    Keep("keep") => keep: Keep = KEEP;
+
+    /// End the run as overloaded when this much data is queued for slow readers [default: 1GiB]
+    QueueLimit("queue-limit") => queue_limit: u64 = SIZE;
+
+    /// End the run as a message storm when this many copies of a message are in flight on one link
+    /// [default: 5000]
+    StormLimit("storm-limit") => storm_limit: u64 = LONG_COUNT;
+
+    /// Discard and report output lines of nodes that are longer than this [default: 64MiB]
+    LineLimit("line-limit") => line_limit: u64 = SIZE;
+
+    /// Omit message bodies from the journal beyond this size, and redundant messages beyond twice
+    /// this size [default: 1GiB]
+    JournalLimit("journal-limit") => journal_limit: u64 = SIZE;
+
+    /// Start at most N nodes at a time [default: 32]
+    SpawnLimit("spawn-limit") => spawn_limit: usize = COUNT;
+}
+
+impl Key {
+    /// Returns the option with this [name](Key::name).
+    #[must_use]
+    pub fn from_name(name: &str) -> Option<Key> {
+        Key::ALL.iter().copied().find(|key| key.name() == name)
+    }
+
+    /// Returns `false` if the option affects only what is printed or kept. Such options are omitted
+    /// from reproduce commands and stored runs.
+    #[must_use]
+    pub fn is_reproduced(self) -> bool {
+        !matches!(
+            self,
+            Key::NoReport | Key::Keep | Key::LogStderr | Key::LogNetSend | Key::LogNetRecv
+        )
+    }
+}
+
+impl fmt::Display for Key {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        match self {
+            Key::Args => f.write_str("node arguments"),
+            key => write!(f, "--{}", key.name()),
+        }
+    }
+}

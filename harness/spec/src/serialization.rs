@@ -1,0 +1,195 @@
+//! The form of a specification in files: a map from the names of options to their values.
+//!
+//! The serde traits are implemented by hand so that a suite file can mix these keys with its own.
+//! `#[serde(flatten)]` would lose the locations of errors.
+
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::fmt;
+
+use serde::de::{self, DeserializeSeed, MapAccess, Visitor};
+use serde::ser::SerializeMap as _;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde_untagged::UntaggedEnumVisitor;
+use swelkie_faults::ScheduleSpec;
+
+use crate::options::{Key, RunSpec};
+use crate::syntax::{Form, InvalidValue, Shorthand, Written};
+use crate::values::Faults;
+
+/// The value of an option as it is written in a file. Deserialize it with a [`Form`] as the seed.
+#[derive(Debug)]
+pub enum RawValue {
+    /// The text of a single value, or of each element of a list.
+    Texts(Vec<String>),
+    /// An inline fault schedule.
+    Schedule(Box<ScheduleSpec>),
+}
+
+impl RawValue {
+    /// Returns the texts. An inline schedule has none.
+    #[must_use]
+    pub fn texts(&self) -> &[String] {
+        match self {
+            RawValue::Texts(texts) => texts,
+            RawValue::Schedule(_) => &[],
+        }
+    }
+
+    /// Parses the value, and sets the option `key` of `spec` to it.
+    ///
+    /// # Errors
+    /// Returns an error if the option does not accept the value.
+    pub fn assign(self, key: Key, spec: &mut RunSpec) -> Result<(), InvalidValue> {
+        match self {
+            RawValue::Texts(texts) => {
+                let texts: Vec<OsString> = texts.into_iter().map(OsString::from).collect();
+                spec.parse_option(key, &texts)
+            }
+            RawValue::Schedule(schedule) => {
+                spec.faults = Some(Faults::Schedule(schedule));
+                Ok(())
+            }
+        }
+    }
+
+    fn single(text: impl ToString) -> RawValue {
+        RawValue::Texts(vec![text.to_string()])
+    }
+}
+
+impl<'de> DeserializeSeed<'de> for Form {
+    type Value = RawValue;
+
+    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<RawValue, D::Error> {
+        match self {
+            Form::Switch => bool::deserialize(deserializer).map(RawValue::single),
+            Form::Single | Form::Choice(_) => {
+                Text::deserialize(deserializer).map(|Text(text)| RawValue::single(text))
+            }
+            Form::List(shorthand) => deserialize_list(deserializer, shorthand).map(RawValue::Texts),
+            Form::Schedule => UntaggedEnumVisitor::new()
+                .expecting("a path, or a table with a fault schedule")
+                .string(|path| Ok(RawValue::single(path)))
+                .map(|table| {
+                    let schedule = table.deserialize().map_err(strip_context)?;
+                    Ok(RawValue::Schedule(schedule))
+                })
+                .deserialize(deserializer),
+        }
+    }
+}
+
+/// The text of a string, a number or a TOML date.
+struct Text(String);
+
+impl<'de> Deserialize<'de> for Text {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        const EXPECTED: &str = "a string or a number";
+        UntaggedEnumVisitor::new()
+            .expecting(EXPECTED)
+            .string(|text| Ok(Text(text.to_owned())))
+            .i128(|number| Ok(Text(number.to_string())))
+            .f64(|number| Ok(Text(number.to_string())))
+            // `toml` presents a date as a table.
+            .map(|table| match table.deserialize::<toml::value::Datetime>() {
+                Ok(date) => Ok(Text(date.to_string())),
+                Err(_) => Err(de::Error::invalid_type(de::Unexpected::Map, &EXPECTED)),
+            })
+            .deserialize(deserializer)
+    }
+}
+
+fn deserialize_list<'de, D: Deserializer<'de>>(
+    deserializer: D,
+    shorthand: Shorthand,
+) -> Result<Vec<String>, D::Error> {
+    let mut visitor = UntaggedEnumVisitor::new()
+        .expecting("a string, a number or an array of them")
+        .string(|text| match shorthand {
+            Shorthand::Commas => Ok(text.split(',').map(str::to_owned).collect()),
+            Shorthand::None | Shorthand::Table => Ok(vec![text.to_owned()]),
+        })
+        .i128(|number| Ok(vec![number.to_string()]))
+        .f64(|number| Ok(vec![number.to_string()]))
+        .seq(|array| {
+            let elements: Vec<Text> = array.deserialize().map_err(strip_context)?;
+            Ok(elements.into_iter().map(|Text(text)| text).collect())
+        });
+
+    if shorthand == Shorthand::Table {
+        visitor = visitor.map(|table| {
+            let table: BTreeMap<String, Text> = table.deserialize().map_err(strip_context)?;
+            let entries = table.into_iter();
+            Ok(entries.map(|(key, Text(value))| format!("{key}={value}")).collect())
+        });
+    }
+    visitor.deserialize(deserializer)
+}
+
+/// Reduces an error from inside an array or a table to its message.
+///
+/// `serde_untagged` converts nested errors to text, and `toml` appends lines of context to it.
+#[must_use]
+pub fn strip_context(error: serde_untagged::de::Error) -> serde_untagged::de::Error {
+    de::Error::custom(error.to_string().lines().next().unwrap_or_default())
+}
+
+impl<'de> Deserialize<'de> for RunSpec {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<RunSpec, D::Error> {
+        deserializer.deserialize_map(SpecVisitor)
+    }
+}
+
+struct SpecVisitor;
+
+impl<'de> Visitor<'de> for SpecVisitor {
+    type Value = RunSpec;
+
+    fn expecting(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        f.write_str("a map of options")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<RunSpec, A::Error> {
+        let mut spec = RunSpec::default();
+        while let Some(name) = map.next_key::<String>()? {
+            let Some(key) = Key::from_name(&name) else {
+                return Err(de::Error::custom(format_args!("unknown option {name:?}")));
+            };
+            let value = map.next_value_seed(key.form())?;
+            value.assign(key, &mut spec).map_err(|error| {
+                de::Error::custom(format_args!("invalid {name} {:?}: {error}", error.text))
+            })?;
+        }
+        Ok(spec)
+    }
+}
+
+impl Serialize for RunSpec {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut map = serializer.serialize_map(None)?;
+        for &key in Key::ALL {
+            let Some(written) = self.write_option(key) else {
+                continue;
+            };
+            match &written[..] {
+                [value] if !matches!(key.form(), Form::List(_)) => {
+                    map.serialize_entry(key.name(), value)?;
+                }
+                elements => map.serialize_entry(key.name(), elements)?,
+            }
+        }
+        map.end()
+    }
+}
+
+impl Serialize for Written {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match self {
+            Written::Boolean(value) => serializer.serialize_bool(*value),
+            Written::Integer(value) => serializer.serialize_u64(*value),
+            Written::Text(text) => serializer.serialize_str(&text.to_string_lossy()),
+            Written::Schedule(schedule) => schedule.serialize(serializer),
+        }
+    }
+}

@@ -1,0 +1,92 @@
+//! The store's copies of input files.
+//!
+//! An input may be a pipe, or may be edited later. Each run therefore saves its inputs, and its
+//! stored specification and reproduce command name those copies.
+
+use std::fs::{self, Permissions};
+use std::io::{self, Write as _};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+
+use swelkie_protocol::Seed;
+use swelkie_spec::{Faults, InputFile, RunSpec, TopologyChoice};
+use swelkie_store::regular_file;
+
+/// The copies of the inputs of one run, which have not necessarily been written yet.
+pub(crate) struct StoredInputs {
+    /// The specification, with each input replaced by its copy.
+    pub spec: RunSpec,
+    copies: Vec<InputFile>,
+}
+
+impl StoredInputs {
+    /// Chooses the paths of the copies. Skips unreadable inputs, which planning reports.
+    pub(crate) fn new(original: &RunSpec) -> StoredInputs {
+        let mut spec = original.clone();
+        let mut copies = Vec::new();
+        if spec.no_store() {
+            return StoredInputs { spec, copies };
+        }
+        let store = original.store();
+
+        let schedule = match &original.faults {
+            Some(Faults::File(file)) => file.text().ok().map(Into::into),
+            Some(Faults::Schedule(schedule)) => Some(schedule.text()),
+            None => None,
+        };
+        if let Some(text) = schedule {
+            let copy = copy_in(store, "faults.toml", &text);
+            spec.faults = Some(Faults::File(copy.clone()));
+            copies.push(copy);
+        }
+
+        if let Some(TopologyChoice::File(file)) = &mut spec.topology
+            && let Ok(text) = file.text()
+        {
+            *file = copy_in(store, "topology.json", text);
+            copies.push(file.clone());
+        }
+
+        if let Some(list) = &mut spec.nodes_file
+            && let Ok(text) = list.file.text()
+        {
+            list.file = copy_in(store, "nodes.txt", text);
+            copies.push(list.file.clone());
+        }
+        StoredInputs { spec, copies }
+    }
+
+    /// Writes each copy unless it is already intact.
+    pub(crate) fn save(&self) -> io::Result<()> {
+        for copy in &self.copies {
+            let path = copy.path();
+            let text = copy.text().expect("a copy is in memory");
+            if regular_file::read_to_string(path).is_ok_and(|stored| stored == text) {
+                continue;
+            }
+            write_atomically(path, text).map_err(|error| {
+                let message = format!("cannot write {}: {error}", path.display());
+                io::Error::new(error.kind(), message)
+            })?;
+        }
+        Ok(())
+    }
+}
+
+/// Returns the file `<store>/inputs/<digest>/<name>`. Runs with identical inputs share one copy.
+fn copy_in(store: &Path, name: &str, text: &str) -> InputFile {
+    let digest = Seed(0).child(text).0;
+    InputFile::from_text(store.join(format!("inputs/{digest:016x}/{name}")), text)
+}
+
+/// Writes a file so that concurrent runs never see a part of it.
+fn write_atomically(path: &Path, text: &str) -> io::Result<()> {
+    let directory = path.parent().expect("the path is inside the store");
+    fs::create_dir_all(directory)?;
+    let mut file = tempfile::Builder::new()
+        .permissions(Permissions::from_mode(0o666))
+        .tempfile_in(directory)?;
+    file.write_all(text.as_bytes())?;
+    file.persist(path)?;
+    Ok(())
+}

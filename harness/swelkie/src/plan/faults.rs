@@ -1,0 +1,104 @@
+//! Reads the fault schedule of a run, and draws its random faults.
+
+use std::borrow::Cow;
+
+use swelkie_faults::{Nemesis, NemesisError, Participants, RandomOptions, ScheduleSpec};
+use swelkie_protocol::diagnostic::Diagnostic;
+use swelkie_spec::{Faults, Key, RunSpec};
+
+use crate::error::UsageError;
+
+/// The faults of a run, with every target and time resolved.
+#[derive(Clone, Debug)]
+pub(crate) struct ResolvedFaults {
+    /// The faults and the network conditions. Both latencies are set.
+    pub plan: swelkie_faults::Plan,
+    /// The endpoints and the time limit that `plan` refers to.
+    pub cluster: Participants,
+}
+
+impl ResolvedFaults {
+    pub(super) fn new(spec: &RunSpec, cluster: Participants) -> Result<ResolvedFaults, UsageError> {
+        let schedule = read_schedule(spec)?;
+        let random = random_options(spec)?;
+        let seed = spec.seed().child("faults");
+        let mut plan = swelkie_faults::resolve_with(&schedule, &random, &cluster, seed)
+            .map_err(UsageError::Schedule)?;
+        check_supported(spec, &plan)?;
+
+        if let Some(faults) = &spec.faults
+            && schedule.is_empty()
+        {
+            plan.warnings.push(empty_schedule_warning(faults));
+        }
+        // The options supply any latency that the schedule does not set, so that the stored
+        // schedule is complete.
+        plan.network.latency.get_or_insert(spec.latency());
+        plan.network.client_latency.get_or_insert(spec.client_latency());
+        Ok(ResolvedFaults { plan, cluster })
+    }
+
+    /// Returns the faults as a schedule file. `header` is the comment at its top, and `comment`
+    /// returns the comment above the fault with an index.
+    pub(crate) fn to_toml(&self, header: &str, comment: impl Fn(usize) -> Option<String>) -> String {
+        let plan = &self.plan;
+        swelkie_faults::to_toml(&plan.schedule, &plan.network, &self.cluster, header, comment)
+    }
+}
+
+fn read_schedule(spec: &RunSpec) -> Result<Cow<'_, ScheduleSpec>, UsageError> {
+    match &spec.faults {
+        None => Ok(Cow::Owned(ScheduleSpec::default())),
+        Some(Faults::Schedule(schedule)) => Ok(Cow::Borrowed(schedule)),
+        Some(Faults::File(file)) => {
+            let name = file.path().display().to_string();
+            let text = file
+                .text()
+                .map_err(|error| UsageError::invalid_value(Key::Faults, &name, error.to_string()))?;
+            let schedule = swelkie_faults::parse(&name, text).map_err(UsageError::Schedule)?;
+            Ok(Cow::Owned(schedule))
+        }
+    }
+}
+
+fn random_options(spec: &RunSpec) -> Result<RandomOptions, UsageError> {
+    let nemesis = Nemesis::new(spec.nemesis().to_vec(), spec.nemesis_interval()).map_err(|error| {
+        let key = match error {
+            NemesisError::ZeroInterval => Key::NemesisInterval,
+            _ => Key::Nemesis,
+        };
+        UsageError::unresolved(key, error)
+    })?;
+    Ok(RandomOptions {
+        nemesis,
+        operation_gap: spec.rate().max_interval(),
+        prefer_crash_points: spec.simulates_programs(),
+    })
+}
+
+/// Rejects the faults that need the tracer, unless the nodes are simulated programs.
+fn check_supported(spec: &RunSpec, plan: &swelkie_faults::Plan) -> Result<(), UsageError> {
+    if spec.simulates_programs() {
+        return Ok(());
+    }
+    let mut faults = plan.schedule.faults.iter();
+    let Some(fault) = faults.find(|fault| fault.requires_simulation()) else {
+        return Ok(());
+    };
+
+    let is_nemesis_at_fault = spec.nemesis().iter().any(|kind| kind.requires_simulation());
+    Err(UsageError::FaultRequiresSimulatedProgram {
+        key: if is_nemesis_at_fault { Key::Nemesis } else { Key::Faults },
+        name: fault.name.clone(),
+    })
+}
+
+fn empty_schedule_warning(faults: &Faults) -> Diagnostic {
+    let warning = "the schedule is empty and injects no faults";
+    match faults {
+        Faults::File(file) => {
+            Diagnostic::warning(format!("--faults {}: {warning}", file.path().display()))
+        }
+        Faults::Schedule(_) => Diagnostic::warning(warning),
+    }
+}

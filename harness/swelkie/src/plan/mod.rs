@@ -1,0 +1,288 @@
+//! Turns a specification into a plan: resolves names, reads input files and draws random faults.
+//!
+//! Invalid options are detected here, before any node starts.
+
+mod assertions;
+mod faults;
+mod labels;
+mod programs;
+mod timeouts;
+mod validate;
+
+use std::time::Duration;
+
+use swelkie_analysis::check::Requirements;
+use swelkie_drivers::checker::Checker;
+use swelkie_drivers::programs::NodeCommand;
+use swelkie_drivers::traced;
+use swelkie_engine::{Config, EngineOptions, JournalConfig, NetworkConfig, services};
+use swelkie_faults::{NetworkPlan, Participants, Schedule};
+use swelkie_network::Latency;
+use swelkie_protocol::NodeId;
+use swelkie_protocol::diagnostic::Diagnostic;
+use swelkie_spec::{Key, RunSpec, TopologyChoice};
+use swelkie_workloads::labels::Labels;
+use swelkie_workloads::topology::Topology;
+use swelkie_workloads::{Workload, registry};
+
+use self::timeouts::Timeouts;
+use crate::error::UsageError;
+use crate::harness::Harness;
+
+pub(crate) use assertions::effective_assertions;
+pub(crate) use faults::ResolvedFaults;
+pub use labels::ValueLabels;
+pub(crate) use programs::Nodes;
+pub use programs::node_command;
+pub use validate::check_models;
+
+/// A validated run, ready to be executed with [`Plan::run`].
+pub struct Plan {
+    /// The part that the engine consumes.
+    pub(crate) config: Config,
+    pub(crate) resolved: Resolved,
+}
+
+/// The part of a plan that is still needed after the engine has started.
+pub(crate) struct Resolved {
+    pub spec: RunSpec,
+    pub harness: Harness,
+    pub nodes: Nodes,
+    pub client: Option<NodeCommand>,
+    pub checker: Option<Checker>,
+    pub faults: ResolvedFaults,
+    pub requirements: Requirements,
+    pub warnings: Vec<String>,
+    topology: Option<Topology>,
+    labels: Option<ValueLabels>,
+}
+
+impl Plan {
+    /// Validates `spec` and resolves it into a plan.
+    ///
+    /// # Errors
+    /// Returns an error if an option is missing or invalid, options conflict, or an input file or
+    /// program cannot be found.
+    pub fn new(spec: &RunSpec) -> Result<Plan, UsageError> {
+        Plan::with_harness(spec, &Harness::default())
+    }
+
+    /// Like [`Plan::new`], with other settings of the harness than the defaults.
+    ///
+    /// # Errors
+    /// Returns the same errors as [`Plan::new`].
+    pub fn with_harness(spec: &RunSpec, harness: &Harness) -> Result<Plan, UsageError> {
+        validate::validate(spec, harness)?;
+        let names: Vec<NodeId> = spec.nodes().iter().map(|name| name.as_str().into()).collect();
+
+        let labels = labels::resolve(spec, &names)?;
+        let workload = build_workload(spec, labels.clone())?;
+        let assertions = assertions::parse(spec, &*workload)?;
+
+        let nodes = programs::nodes(spec, &names)?;
+        let client = programs::client(spec)?;
+        if spec.sim() && matches!(nodes, Nodes::Processes(_)) && !traced::is_available() {
+            let live_command = harness.live_command(spec);
+            return Err(UsageError::TracerUnavailable { live_command });
+        }
+
+        let topology = build_topology(spec, &names)?;
+        let faults = ResolvedFaults::new(spec, participants(spec, names))?;
+        let timeouts = Timeouts::new(spec, &*workload, &faults.plan.network, topology.as_ref())?;
+        let live_latency = (!spec.sim()).then(|| latency(&faults.plan.network).mean);
+
+        let resolved = Resolved {
+            spec: spec.clone(),
+            harness: harness.clone(),
+            nodes,
+            client,
+            checker: programs::checker(spec)?,
+            requirements: Requirements {
+                availability: spec.availability,
+                assertions,
+                strict: spec.strict(),
+                live_latency: live_latency.map(|mean| mean.as_nanos() as u64),
+            },
+            warnings: warnings(spec, &faults, &timeouts),
+            faults,
+            topology,
+            labels: labels.as_ref().map(ValueLabels::new),
+        };
+        let config = resolved.engine_config(workload, &timeouts);
+        Ok(Plan { config, resolved })
+    }
+
+    /// Returns the specification that the plan was built from.
+    #[must_use]
+    pub fn spec(&self) -> &RunSpec {
+        &self.resolved.spec
+    }
+
+    /// Returns the latency between nodes. A fault schedule can override that of the specification.
+    #[must_use]
+    pub fn latency(&self) -> Latency {
+        self.resolved.latency()
+    }
+
+    /// Returns the neighbor graph, for workloads that have one.
+    #[must_use]
+    pub fn topology(&self) -> Option<&Topology> {
+        self.resolved.topology.as_ref()
+    }
+
+    /// Returns the labels of values, or `None` if values are not labeled.
+    #[must_use]
+    pub fn labels(&self) -> Option<&ValueLabels> {
+        self.resolved.labels.as_ref()
+    }
+
+    /// Returns the faults, with every random choice made.
+    #[must_use]
+    pub fn schedule(&self) -> &Schedule {
+        &self.resolved.faults.plan.schedule
+    }
+
+    /// Returns the faults and the network conditions as a schedule file.
+    #[must_use]
+    pub fn schedule_toml(&self) -> String {
+        self.resolved.schedule_toml(|_| None)
+    }
+
+    /// Returns warnings about options that are valid but probably unintended.
+    #[must_use]
+    pub fn warnings(&self) -> &[String] {
+        &self.resolved.warnings
+    }
+}
+
+impl Resolved {
+    pub(crate) fn latency(&self) -> Latency {
+        latency(&self.faults.plan.network)
+    }
+
+    /// Returns the contents of `faults.toml`. `comment` returns the comment for a fault's index.
+    pub(crate) fn schedule_toml(&self, comment: impl Fn(usize) -> Option<String>) -> String {
+        let header = format!(
+            "workload {}, {} nodes, seed {}",
+            self.spec.workload(),
+            self.faults.cluster.nodes.len(),
+            self.spec.seed().0
+        );
+        self.faults.to_toml(&header, comment)
+    }
+
+    fn engine_config(&self, workload: Box<dyn Workload>, timeouts: &Timeouts) -> Config {
+        let spec = &self.spec;
+        let nodes = &self.faults.cluster.nodes;
+        Config {
+            nodes: nodes.clone(),
+            concurrency: spec.clients(),
+            client_programs: spec.client.is_some(),
+            topology: self.topology.as_ref().map(|topology| topology.body(nodes)),
+            services: services::all(),
+            seed: spec.seed(),
+            simulated: spec.sim(),
+            time_limit: spec.time_limit(),
+            rate: spec.operation_rate(),
+            init_timeout: timeouts.init,
+            rpc_timeout: timeouts.rpc,
+            recovery: timeouts.recovery,
+            agreement: agreement(spec, &*workload),
+            workload,
+            network: network_config(&self.faults.plan.network),
+            schedule: self.faults.plan.schedule.clone(),
+            options: EngineOptions {
+                max_operations: self.harness.max_operations,
+                ..spec.engine_options()
+            },
+            journal: journal_config(spec),
+        }
+    }
+}
+
+fn build_workload(spec: &RunSpec, labels: Option<Labels>) -> Result<Box<dyn Workload>, UsageError> {
+    let options = registry::Options {
+        labels,
+        ..spec.workload_options()
+    };
+    registry::build(spec.workload(), &options)
+        .map_err(|error| UsageError::unresolved(Key::Workload, error))
+}
+
+fn build_topology(spec: &RunSpec, names: &[NodeId]) -> Result<Option<Topology>, UsageError> {
+    let topology = match spec.topology() {
+        None => return Ok(None),
+        Some(TopologyChoice::Shape(shape)) => shape
+            .build(names.len(), &mut spec.seed().fork("topology"))
+            .map_err(|error| UsageError::invalid(Key::Topology, error))?,
+        Some(TopologyChoice::File(file)) => {
+            let path = file.path().display();
+            let text = file
+                .text()
+                .map_err(|error| UsageError::invalid_value(Key::Topology, &path, error.to_string()))?;
+            Topology::from_json(text, names)
+                .map_err(|error| UsageError::invalid_value(Key::Topology, &path, error))?
+        }
+    };
+    Ok(Some(topology))
+}
+
+fn participants(spec: &RunSpec, nodes: Vec<NodeId>) -> Participants {
+    let services = services::all();
+    Participants {
+        nodes,
+        services: services.iter().map(|service| service.name().into()).collect(),
+        time_limit: spec.time_limit(),
+    }
+}
+
+fn warnings(spec: &RunSpec, faults: &ResolvedFaults, timeouts: &Timeouts) -> Vec<String> {
+    let about_faults = faults.plan.warnings.iter().map(Diagnostic::to_line);
+    about_faults
+        .chain(timeouts.warning.clone())
+        .chain(assertions::warnings(spec))
+        .collect()
+}
+
+/// Returns how long the nodes must keep agreeing before the run ends.
+fn agreement(spec: &RunSpec, workload: &dyn Workload) -> Duration {
+    if let Some(agreement) = spec.agreement {
+        return agreement;
+    }
+    let may_diverge = workload.may_diverge_after_recovery();
+    if spec.sim() && (may_diverge || workload.propagates()) {
+        // Virtual time is cheap, so observe the entire recovery phase, as Maelstrom does.
+        Duration::MAX
+    } else if may_diverge {
+        Duration::from_secs(2)
+    } else {
+        // The nodes cannot diverge again, so a single round of reads suffices.
+        Duration::ZERO
+    }
+}
+
+fn latency(network: &NetworkPlan) -> Latency {
+    network.latency.unwrap_or(Latency::ZERO)
+}
+
+fn network_config(network: &NetworkPlan) -> NetworkConfig {
+    let permanent = network.permanent.iter();
+    NetworkConfig {
+        latency: latency(network),
+        client_latency: network.client_latency.unwrap_or(Latency::ZERO),
+        permanent_faults: permanent
+            .map(|permanent| (permanent.links.clone(), permanent.fault.clone()))
+            .collect(),
+    }
+}
+
+fn journal_config(spec: &RunSpec) -> JournalConfig {
+    // A checker program reads the records even if the run is not stored.
+    let has_records = !spec.no_store() || spec.checker.is_some();
+    let logs_messages = spec.log_net_send() || spec.log_net_recv();
+    JournalConfig {
+        messages: (has_records && !spec.no_messages()) || logs_messages,
+        history: has_records,
+        body_limit: spec.journal_limit(),
+    }
+}

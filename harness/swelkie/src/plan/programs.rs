@@ -1,0 +1,129 @@
+//! Finds the programs of a run: the nodes, the clients and the checker.
+
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+
+use swelkie_drivers::builtin;
+use swelkie_drivers::checker::Checker;
+use swelkie_drivers::programs::{
+    NodeCommand, NodeSettings, ProgramError, resolve_argument, resolve_program, resolve_wrapped,
+};
+use swelkie_nodes::registry;
+use swelkie_protocol::NodeId;
+use swelkie_spec::{Key, RunSpec};
+
+use crate::error::UsageError;
+
+/// The way in which nodes are instantiated.
+pub(crate) enum Nodes {
+    /// One process per node.
+    Processes(Vec<NodeSettings>),
+    /// In-process instances of the built-in node with this spec.
+    InProcess(String),
+}
+
+pub(super) fn nodes(spec: &RunSpec, names: &[NodeId]) -> Result<Nodes, UsageError> {
+    let Some(node) = &spec.builtin else {
+        let mut processes = Vec::new();
+        for name in names {
+            processes.push(NodeSettings {
+                name: name.clone(),
+                command: node_command(spec, name.as_str())?,
+            });
+        }
+        return Ok(Nodes::Processes(processes));
+    };
+
+    let entry =
+        registry::resolve(node).map_err(|error| UsageError::unresolved(Key::Builtin, error))?;
+    if spec.sim() && entry.process_only {
+        return Err(UsageError::ProcessOnlyNode(entry.name));
+    }
+    // Client programs need the traced driver, which runs only processes.
+    if spec.sim() && spec.client.is_none() {
+        return Ok(Nodes::InProcess(node.clone()));
+    }
+
+    let command =
+        builtin::command(node).map_err(|error| UsageError::unresolved(Key::Builtin, error))?;
+    let processes = names.iter().map(|name| NodeSettings {
+        name: name.clone(),
+        command: command.clone(),
+    });
+    Ok(Nodes::Processes(processes.collect()))
+}
+
+/// Resolves the command that starts the program of the node named `node`.
+///
+/// # Errors
+/// Returns an error if the node has no program, or if the program or its wrapper does not exist or
+/// is not executable.
+pub fn node_command(spec: &RunSpec, node: &str) -> Result<NodeCommand, UsageError> {
+    let Some(name) = spec.program_of(node) else {
+        return Err(UsageError::NoProgram(node.to_owned()));
+    };
+    let current_dir = std::env::current_dir().map_err(UsageError::CurrentDir)?;
+    let search_path = std::env::var_os("PATH");
+    let search_path = search_path.as_deref();
+
+    let mut wrap: Vec<OsString> = spec.wrap.clone().unwrap_or_default();
+    let program = if let Some(wrapper) = wrap.first_mut() {
+        *wrapper = resolve_program(wrapper, &current_dir, search_path)
+            .map_err(|error| UsageError::invalid(Key::Wrap, error))?
+            .into();
+        resolve_wrapped(name.as_os_str(), &current_dir, search_path)
+    } else {
+        resolve_program(name.as_os_str(), &current_dir, search_path)
+    };
+
+    let arguments = spec.args().iter();
+    Ok(NodeCommand {
+        program: program.map_err(|error| UsageError::invalid(Key::Bin, error))?,
+        args: arguments
+            .map(|argument| resolve_argument(argument, &current_dir))
+            .collect(),
+        env: spec.env.clone().unwrap_or_default(),
+        cwd: spec.cwd.clone(),
+        home: spec.home(),
+        wrap,
+    })
+}
+
+/// Resolves the command of the client program. Clients share the nodes' `--env`.
+pub(super) fn client(spec: &RunSpec) -> Result<Option<NodeCommand>, UsageError> {
+    let Some(name) = &spec.client else {
+        return Ok(None);
+    };
+    Ok(Some(NodeCommand {
+        program: resolve_helper(Key::Client, name)?,
+        env: spec.env.clone().unwrap_or_default(),
+        ..NodeCommand::default()
+    }))
+}
+
+pub(super) fn checker(spec: &RunSpec) -> Result<Option<Checker>, UsageError> {
+    let Some(name) = &spec.checker else {
+        return Ok(None);
+    };
+    Ok(Some(Checker {
+        name: name.display().to_string(),
+        program: resolve_helper(Key::Checker, name)?,
+        timeout: spec.checker_timeout(),
+    }))
+}
+
+/// Resolves the program of `--checker` or `--client`.
+fn resolve_helper(key: Key, name: &Path) -> Result<PathBuf, UsageError> {
+    let current_dir = std::env::current_dir().map_err(UsageError::CurrentDir)?;
+    let search_path = std::env::var_os("PATH");
+    match resolve_program(name.as_os_str(), &current_dir, search_path.as_deref()) {
+        Ok(program) => Ok(program),
+        Err(ProgramError::ContainsArguments { lookup, .. }) => {
+            let role = key.name();
+            let reason =
+                format!("{lookup}; a {role} takes no arguments, so wrap the command in a script");
+            Err(UsageError::invalid(key, reason))
+        }
+        Err(error) => Err(UsageError::invalid(key, error)),
+    }
+}

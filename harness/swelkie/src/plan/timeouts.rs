@@ -1,0 +1,104 @@
+//! The timeouts of a run. They scale with the network latency, so that a correct node is not
+//! blamed for a slow network.
+
+use std::time::Duration;
+
+use swelkie_engine::Recovery;
+use swelkie_faults::NetworkPlan;
+use swelkie_network::{Latency, LatencyShape, LinkFault};
+use swelkie_protocol::units::exact_duration;
+use swelkie_spec::RunSpec;
+use swelkie_workloads::Workload;
+use swelkie_workloads::topology::Topology;
+
+use crate::error::UsageError;
+
+/// The number of sequential messages that every timeout allows for, because a node may have to
+/// contact other nodes before it replies.
+const SEQUENTIAL_MESSAGES: u32 = 10;
+
+/// The effective timeouts of a run.
+pub(super) struct Timeouts {
+    /// The timeout for `init` and `topology`.
+    pub init: Duration,
+    /// The timeout for client requests.
+    pub rpc: Duration,
+    /// The recovery phase, with its timeout adjusted to the network.
+    pub recovery: Recovery,
+    /// A warning if `--rpc-timeout` leaves a node no time to contact another node.
+    pub warning: Option<String>,
+}
+
+impl Timeouts {
+    /// Computes the timeouts from the options, raising them if the network is slow.
+    ///
+    /// # Errors
+    /// Returns an error if clients would time out before any reply can arrive.
+    pub(super) fn new(
+        spec: &RunSpec,
+        workload: &dyn Workload,
+        network: &NetworkPlan,
+        topology: Option<&Topology>,
+    ) -> Result<Timeouts, UsageError> {
+        let client = network.client_latency.unwrap_or(Latency::ZERO);
+        let link = slowest_link(network);
+        let mut warning = None;
+        if let Some(rpc) = spec.rpc_timeout {
+            check_rpc_timeout(rpc, client)?;
+            warning = forwarding_warning(rpc, client.mean, link);
+        }
+
+        let init = spec.init_timeout().max(link.saturating_mul(SEQUENTIAL_MESSAGES));
+        let slowest_request = link.saturating_add(client.mean).saturating_mul(SEQUENTIAL_MESSAGES);
+        let rpc = spec.rpc_timeout.unwrap_or(workload.default_timeout().max(slowest_request));
+
+        // The diameter of the graph is at most twice the eccentricity of the first node.
+        let hops = topology.map_or(0, |topology| 2 * topology.eccentricity() as u32);
+        let traversal = link.saturating_mul(hops.max(SEQUENTIAL_MESSAGES));
+        let mut recovery = spec.recovery();
+        recovery.timeout = recovery.timeout.max(traversal);
+
+        Ok(Timeouts {
+            init,
+            rpc,
+            recovery,
+            warning,
+        })
+    }
+}
+
+/// Returns an upper bound on the mean latency between two nodes, without scheduled faults.
+fn slowest_link(network: &NetworkPlan) -> Duration {
+    let delays = network.permanent.iter().map(|permanent| match permanent.fault {
+        LinkFault::Latency(latency) | LinkFault::Delay(latency) => latency.mean,
+        LinkFault::Reorder { delay, .. } => delay.mean,
+        _ => Duration::ZERO,
+    });
+    let base = network.latency.unwrap_or(Latency::ZERO).mean;
+    base.saturating_add(delays.max().unwrap_or_default())
+}
+
+fn check_rpc_timeout(rpc: Duration, client: Latency) -> Result<(), UsageError> {
+    let round_trip = client.mean.saturating_mul(2);
+    if client.shape != LatencyShape::Constant || round_trip < rpc {
+        return Ok(());
+    }
+    Err(UsageError::RpcTimeoutTooShort {
+        timeout: rpc,
+        latency: client,
+    })
+}
+
+/// Returns a warning if a request that a node forwards over a `link` cannot be answered in time.
+fn forwarding_warning(rpc: Duration, client: Duration, link: Duration) -> Option<String> {
+    let round_trip = link.saturating_add(client).saturating_mul(2);
+    if link.is_zero() || rpc > round_trip {
+        return None;
+    }
+    Some(format!(
+        "--rpc-timeout {} is too short for a node that contacts another node or a service before \
+         it replies, which takes {} on this network; raise --rpc-timeout above that, or omit it",
+        exact_duration(rpc),
+        exact_duration(round_trip),
+    ))
+}

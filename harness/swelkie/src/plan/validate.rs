@@ -1,0 +1,260 @@
+//! The rules that a specification must satisfy, as far as they need no files.
+
+use std::collections::BTreeSet;
+
+use swelkie_engine::{Rate, services};
+use swelkie_network::LatencyShape;
+use swelkie_protocol::text::excerpt;
+use swelkie_spec::{Key, ModelName, RunSpec};
+
+use crate::error::UsageError;
+use crate::harness::Harness;
+
+/// The maximum number of clients. A larger number is almost certainly a typo.
+const MAX_CLIENTS: usize = 1_000_000;
+/// The maximum number of clients with `--client`, each of which is a process.
+const MAX_CLIENT_PROGRAMS: usize = 1_000;
+/// The maximum length of a node's name, in bytes.
+const MAX_NAME_LENGTH: usize = 64;
+
+/// Checks that the options are complete, in range and consistent with each other.
+pub(super) fn validate(spec: &RunSpec, harness: &Harness) -> Result<(), UsageError> {
+    for &key in Key::ALL {
+        spec.check_option(key)
+            .map_err(|error| UsageError::invalid_value(key, error.text, error.reason))?;
+    }
+    if spec.node_count.is_some() && !spec.named_nodes().is_empty() {
+        return Err(UsageError::NamesWithNodeCount);
+    }
+
+    let nodes = spec.nodes();
+    check_target(spec, &nodes)?;
+    check_workload(spec)?;
+    check_latency_parameters(spec)?;
+    check_operations(spec, harness.max_operations)?;
+    check_clients(spec, nodes.len())?;
+    check_trace(spec)?;
+    check_simulation_options(spec)?;
+    check_node_names(&nodes)
+}
+
+fn check_target(spec: &RunSpec, nodes: &[String]) -> Result<(), UsageError> {
+    match (&spec.builtin, spec.bin()) {
+        (Some(node), []) => check_builtin_options(spec, node),
+        (Some(_), _) => Err(UsageError::ProgramWithBuiltin),
+        (None, []) => {
+            // Every node can run without operations, so `none` would suggest nothing in particular.
+            let workload = match spec.workload() {
+                "none" => "broadcast",
+                workload => workload,
+            };
+            Err(UsageError::NothingToTest {
+                workload: workload.to_owned(),
+            })
+        }
+        (None, _) => check_programs(spec, nodes),
+    }
+}
+
+/// Rejects the options that apply only to programs.
+fn check_builtin_options(spec: &RunSpec, node: &str) -> Result<(), UsageError> {
+    let key = if spec.env.as_ref().is_some_and(|env| !env.is_empty()) {
+        Key::Env
+    } else if spec.cwd.is_some() {
+        Key::Cwd
+    } else if spec.home() {
+        Key::Home
+    } else if spec.wrap.is_some() {
+        Key::Wrap
+    } else if !spec.args().is_empty() {
+        Key::Args
+    } else {
+        return Ok(());
+    };
+    Err(UsageError::ProgramOptionWithBuiltin {
+        key,
+        node: node.to_owned(),
+    })
+}
+
+/// Checks that each node has exactly one program, and that each program has a node.
+fn check_programs(spec: &RunSpec, nodes: &[String]) -> Result<(), UsageError> {
+    let programs = spec.bin();
+    for (index, program) in programs.iter().enumerate() {
+        let mut earlier = programs[..index].iter();
+        if let Some(first) = earlier.find(|first| first.node == program.node) {
+            return Err(UsageError::TwoPrograms {
+                node: program.node.clone(),
+                first: first.path.clone(),
+                second: program.path.clone(),
+            });
+        }
+        if let Some(node) = &program.node
+            && !nodes.contains(node)
+        {
+            return Err(UsageError::UnknownNode {
+                name: excerpt(node.as_bytes(), 40),
+                program: program.path.clone(),
+                nodes: nodes.to_vec(),
+            });
+        }
+    }
+
+    match nodes.iter().find(|node| spec.program_of(node).is_none()) {
+        Some(node) => Err(UsageError::NoProgram(node.clone())),
+        None => Ok(()),
+    }
+}
+
+fn check_workload(spec: &RunSpec) -> Result<(), UsageError> {
+    let workload = spec.workload();
+    if spec.workload.is_none() && spec.client.is_none() {
+        return Err(UsageError::NoWorkload);
+    }
+    if spec.client.is_some() && workload != "none" {
+        return Err(UsageError::ClientWithWorkload(workload.to_owned()));
+    }
+    check_models(spec.consistency_models.as_deref().unwrap_or_default(), workload)
+}
+
+/// Checks that `workload` can be checked against the consistency `models`.
+///
+/// # Errors
+/// Returns an error if `linearizable` is requested of a workload other than `lin-kv`.
+pub fn check_models(models: &[ModelName], workload: &str) -> Result<(), UsageError> {
+    if models.contains(&ModelName::Linearizable) && workload != "lin-kv" {
+        return Err(UsageError::LinearizabilityUnsupported(workload.to_owned()));
+    }
+    Ok(())
+}
+
+fn check_latency_parameters(spec: &RunSpec) -> Result<(), UsageError> {
+    let shape = spec.latency().shape;
+    let has_deviation = matches!(
+        shape,
+        LatencyShape::Normal { .. } | LatencyShape::LogNormal { .. }
+    );
+    if spec.latency_sd.is_some() && !has_deviation {
+        return Err(UsageError::MisplacedLatencyParameter {
+            key: Key::LatencySd,
+            applies_to: "normal and lognormal",
+            distribution: shape.name(),
+        });
+    }
+    if spec.latency_alpha.is_some() && !matches!(shape, LatencyShape::Pareto { .. }) {
+        return Err(UsageError::MisplacedLatencyParameter {
+            key: Key::LatencyAlpha,
+            applies_to: "pareto",
+            distribution: shape.name(),
+        });
+    }
+    Ok(())
+}
+
+/// Checks that a simulation ends. It invokes every operation, however long that takes in wall time.
+fn check_operations(spec: &RunSpec, max: usize) -> Result<(), UsageError> {
+    if !spec.sim() {
+        return Ok(());
+    }
+    let Rate::PerSecond(rate) = spec.rate() else {
+        return Err(UsageError::MaxRateInSimulation);
+    };
+    let time_limit = spec.time_limit();
+    if rate * time_limit.as_secs_f64() > max as f64 {
+        return Err(UsageError::TooManyOperations {
+            rate,
+            time_limit,
+            max,
+        });
+    }
+    Ok(())
+}
+
+fn check_clients(spec: &RunSpec, nodes: usize) -> Result<(), UsageError> {
+    let clients = spec.clients();
+    let max = match spec.client {
+        Some(_) => MAX_CLIENT_PROGRAMS,
+        None => MAX_CLIENTS,
+    };
+    if clients > max {
+        return Err(UsageError::TooManyClients {
+            clients,
+            nodes,
+            max,
+        });
+    }
+    Ok(())
+}
+
+/// Rejects `--trace` unless built-in nodes run live and the run is stored.
+fn check_trace(spec: &RunSpec) -> Result<(), UsageError> {
+    if spec.trace.is_none() {
+        Ok(())
+    } else if spec.builtin.is_none() {
+        Err(UsageError::TraceWithProgram)
+    } else if spec.sim() {
+        Err(UsageError::TraceInSimulation)
+    } else if spec.no_store() {
+        Err(UsageError::TraceWithoutStore)
+    } else {
+        Ok(())
+    }
+}
+
+/// Rejects the options that need the tracer, unless the nodes are simulated programs.
+fn check_simulation_options(spec: &RunSpec) -> Result<(), UsageError> {
+    if spec.simulates_programs() {
+        return Ok(());
+    }
+    let (key, reason) = if spec.explore() {
+        (Key::Explore, "it preempts the threads of simulated programs")
+    } else if spec.disk_latency.is_some() {
+        (Key::DiskLatency, "only simulated programs have a virtual disk")
+    } else if spec.start_date.is_some() {
+        (Key::StartDate, "only simulated programs have a virtual date")
+    } else {
+        return Ok(());
+    };
+    Err(UsageError::RequiresSimulatedProgram { key, reason })
+}
+
+fn check_node_names(nodes: &[String]) -> Result<(), UsageError> {
+    let services = services::all();
+    let services: Vec<&str> = services.iter().map(|service| service.name()).collect();
+    let mut seen = BTreeSet::new();
+    for name in nodes {
+        if let Some(reason) = name_problem(name, &services) {
+            let name = excerpt(name.as_bytes(), 70);
+            return Err(UsageError::InvalidNodeName { name, reason });
+        }
+        if !seen.insert(name) {
+            return Err(UsageError::DuplicateNodeName(name.clone()));
+        }
+    }
+    Ok(())
+}
+
+/// Returns the reason why `name` is unsafe in file names, JSON or TOML, or could be confused with
+/// the name of a client or a service.
+fn name_problem(name: &str, services: &[&str]) -> Option<&'static str> {
+    let is_well_formed = (1..=MAX_NAME_LENGTH).contains(&name.len())
+        && !name.starts_with('.')
+        && name
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
+    let is_client = name
+        .strip_prefix('c')
+        .is_some_and(|rest| !rest.is_empty() && rest.bytes().all(|byte| byte.is_ascii_digit()));
+
+    if !is_well_formed {
+        Some("expected 1 to 64 letters, digits, `-`, `_` or `.`, not starting with a dot")
+    } else if is_client {
+        Some("`c` followed by a number is reserved for clients")
+    } else if matches!(name, "nodes" | "services" | "clients") {
+        Some("this word is reserved in fault schedules")
+    } else if services.contains(&name) {
+        Some("a service has this name")
+    } else {
+        None
+    }
+}

@@ -1,0 +1,196 @@
+//! Connects the engine to the driver that fits the run.
+
+use std::io;
+use std::path::PathBuf;
+
+use swelkie_drivers::programs::{Hooks, NodeSettings, ProgramSettings};
+use swelkie_drivers::sim::{Limits, Simulation};
+use swelkie_drivers::trace::Trace;
+use swelkie_drivers::{live, traced};
+use swelkie_engine::{Config, Engine, FinishedRun, Input};
+use swelkie_nodes::registry;
+use swelkie_protocol::text::excerpt;
+use swelkie_store::report::{MergedTrace, VirtualTime};
+use swelkie_store::store::Store;
+
+use super::recorder::{Recorder, Watcher};
+use crate::plan::{Nodes, Resolved};
+
+/// The maximum number of bytes that `--log-stderr` shows of one line.
+const MAX_LOGGED_LINE: usize = 2000;
+
+/// The results of a run that has not been checked yet.
+pub(super) struct Execution {
+    pub outcome: FinishedRun,
+    /// The panic message of each node, if any.
+    pub panics: Vec<Option<String>>,
+    pub virtual_time: Option<VirtualTime>,
+    pub trace: Option<MergedTrace>,
+    pub trace_warning: Option<String>,
+    pub store_warnings: Vec<String>,
+    pub driver_warnings: Vec<String>,
+}
+
+/// The results that are known to the driver but not to the engine.
+#[derive(Default)]
+struct DriverReport {
+    trace: Option<Trace>,
+    virtual_time: Option<VirtualTime>,
+    panics: Vec<Option<String>>,
+    warnings: Vec<String>,
+}
+
+/// Runs the engine to its end, and writes the journal to `store`.
+pub(super) fn execute(
+    config: Config,
+    resolved: &Resolved,
+    store: &mut Store,
+    watcher: &mut dyn Watcher,
+) -> io::Result<Execution> {
+    let mut engine = Engine::new(config);
+    let mut recorder = Recorder::new(store, watcher, &resolved.spec);
+    let result = match &resolved.nodes {
+        Nodes::InProcess(node) => simulate(&mut engine, resolved, node, &mut recorder),
+        Nodes::Processes(nodes) => run_processes(&mut engine, resolved, nodes, &mut recorder),
+    };
+    // The records are stored even if the driver failed.
+    let store_warning = recorder.finish(&mut engine);
+    let driver = result?;
+
+    let mut execution = Execution {
+        outcome: engine.into_outcome(),
+        panics: driver.panics,
+        virtual_time: driver.virtual_time,
+        trace: None,
+        trace_warning: None,
+        store_warnings: store_warning.into_iter().collect(),
+        driver_warnings: driver.warnings,
+    };
+    if let Some(trace) = driver.trace
+        && let Some(directory) = store.directory()
+    {
+        match trace.finish(&execution.outcome.nodes, directory) {
+            Ok(merged) => execution.trace = Some(merged),
+            Err(error) => execution.trace_warning = Some(format!("cannot produce the trace: {error}")),
+        }
+    }
+    Ok(execution)
+}
+
+/// Runs instances of the built-in `node` in this process, in virtual time.
+fn simulate(
+    engine: &mut Engine,
+    resolved: &Resolved,
+    node: &str,
+    recorder: &mut Recorder,
+) -> io::Result<DriverReport> {
+    let spec = &resolved.spec;
+    let names = &resolved.faults.cluster.nodes;
+    let limits = Limits {
+        queue_bytes: spec.queue_limit(),
+        ..Limits::default()
+    };
+    let mut make_node = |_index: usize| registry::build(node).expect("planning validated the node");
+    let simulation = Simulation::new(engine, &mut make_node, spec.seed(), names, limits);
+
+    simulation.run(&mut |engine, now| {
+        // Stop if the records cannot be written. The run can be reproduced from its seed.
+        if recorder.tick_if_due(engine, now) && recorder.store.write_error().is_some() {
+            engine.handle(now, Input::Interrupt { signal: 0 });
+        }
+    });
+    match recorder.store.write_error() {
+        Some(error) => Err(io::Error::new(error.kind(), error.to_string())),
+        None => Ok(DriverReport::default()),
+    }
+}
+
+/// Runs the nodes and any client programs as processes, live or under the tracer.
+fn run_processes(
+    engine: &mut Engine,
+    resolved: &Resolved,
+    nodes: &[NodeSettings],
+    recorder: &mut Recorder,
+) -> io::Result<DriverReport> {
+    let mut processes = nodes.to_vec();
+    if let Some(command) = &resolved.client {
+        processes.extend(engine.client_programs().map(|name| NodeSettings {
+            name: name.clone(),
+            command: command.clone(),
+        }));
+    }
+
+    if let Some(directory) = recorder.store.directory() {
+        let settings = program_settings(resolved, processes, directory.to_owned())?;
+        return drive_processes(engine, resolved, &settings, recorder);
+    }
+    // Nodes need a working directory even if the run is not stored.
+    let scratch = tempfile::Builder::new().prefix("swelkie-").tempdir()?;
+    let mut settings = program_settings(resolved, processes, scratch.path().to_owned())?;
+    settings.temporary = true;
+    drive_processes(engine, resolved, &settings, recorder)
+}
+
+fn program_settings(
+    resolved: &Resolved,
+    processes: Vec<NodeSettings>,
+    directory: PathBuf,
+) -> io::Result<ProgramSettings> {
+    let spec = &resolved.spec;
+    let trace = match spec.trace {
+        Some(_) => Some(Trace::start(&directory)?),
+        None => None,
+    };
+    Ok(ProgramSettings {
+        trace,
+        explore: spec.explore(),
+        log_syscalls: resolved.harness.log_syscalls,
+        disk_latency: spec.disk_latency(),
+        start_date: spec.start_date,
+        line_limit: spec.line_limit(),
+        queue_limit: spec.queue_limit(),
+        ..ProgramSettings::new(processes, directory, spec.seed())
+    })
+}
+
+fn drive_processes(
+    engine: &mut Engine,
+    resolved: &Resolved,
+    settings: &ProgramSettings,
+    recorder: &mut Recorder,
+) -> io::Result<DriverReport> {
+    let spec = &resolved.spec;
+    let mut print_stderr = |process: usize, line: &[u8]| {
+        let name = &settings.nodes[process].name;
+        eprintln!("{name}: {}", excerpt(line, MAX_LOGGED_LINE));
+    };
+    let hooks = Hooks {
+        tick: &mut |engine: &mut Engine, now| {
+            // A simulation ticks far more often than the wall clock requires.
+            if spec.sim() {
+                recorder.tick_if_due(engine, now);
+            } else {
+                recorder.tick(engine, now);
+            }
+            Ok(())
+        },
+        stderr: spec.log_stderr().then_some(&mut print_stderr),
+    };
+
+    let mut driver = DriverReport::default();
+    if spec.sim() {
+        let report = traced::run(engine, settings, hooks).map_err(io::Error::other)?;
+        driver.virtual_time = Some(report.time);
+        driver.panics = report.panics;
+        driver.warnings = report.warnings;
+    } else {
+        let report = live::run(engine, settings, hooks).map_err(io::Error::other)?;
+        driver.trace = settings.trace.clone();
+        driver.panics = report.panics;
+        driver.warnings = report.log_error.into_iter().collect();
+    }
+    if let Some(warning) = settings.antithesis_warning() {
+        driver.warnings.push(warning);
+    }
+    Ok(driver)
+}

@@ -1,0 +1,196 @@
+//! The files of a run, from the creation of its directory to its rendered reports.
+
+use std::io;
+use std::time::SystemTime;
+
+use swelkie_report::render;
+use swelkie_spec::{Keep, RunSpec};
+use swelkie_store::ExitStatus;
+use swelkie_store::archive::Archive;
+use swelkie_store::report::{Report, RunInfo};
+use swelkie_store::store::{RunPath, Store};
+use tempfile::TempDir;
+
+use super::timed;
+use crate::inputs::StoredInputs;
+use crate::plan::{Nodes, Resolved};
+
+/// The store of one run.
+pub(super) struct RunFiles<'a> {
+    pub store: Store,
+    resolved: &'a Resolved,
+    /// The root of the store if the run is not stored, but a checker program needs its directory.
+    _scratch: Option<TempDir>,
+}
+
+impl<'a> RunFiles<'a> {
+    /// Creates the directory, and writes what is known before the run starts.
+    ///
+    /// Also returns the stored placeholder report, which remains if Swelkie is killed.
+    pub(super) fn create(
+        resolved: &'a Resolved,
+        started: SystemTime,
+    ) -> io::Result<(RunFiles<'a>, Report)> {
+        let spec = &resolved.spec;
+        let scratch = if spec.no_store() && resolved.checker.is_some() {
+            Some(tempfile::Builder::new().prefix("swelkie-").tempdir()?)
+        } else {
+            None
+        };
+        let path = RunPath {
+            root: scratch.as_ref().map_or(spec.store(), TempDir::path).to_owned(),
+            workload: spec.workload().to_owned(),
+            name: RunPath::name(started, spec.seed().0),
+        };
+        let store = open_store(resolved, &path)?;
+        if resolved.harness.maelstrom_files {
+            store.link_maelstrom_paths(&path.root, &resolved.faults.cluster.nodes)?;
+        }
+
+        let inputs = StoredInputs::new(spec);
+        inputs.save()?;
+        store.write_faults(&resolved.schedule_toml(|_| None))?;
+        let report = placeholder(resolved, &inputs.spec, &store, started);
+        store.write_results(&report)?;
+
+        let files = RunFiles {
+            store,
+            resolved,
+            _scratch: scratch,
+        };
+        Ok((files, report))
+    }
+
+    /// Keeps or discards the records according to the verdict in `report`, stores the final
+    /// `schedule`, and sets the paths in `report`.
+    pub(super) fn close(
+        &mut self,
+        report: &mut Report,
+        schedule: &str,
+        warnings: &mut Vec<String>,
+    ) -> io::Result<()> {
+        let spec = &self.resolved.spec;
+        let is_kept = keeps(spec.keep(), report.exit_status);
+        self.store.finish(is_kept && !spec.no_store())?;
+        if spec.no_store() {
+            self.store = Store::disabled();
+        }
+        // A write error is only a warning, because it does not affect the verdict.
+        if let Err(error) = self.store.write_faults(schedule) {
+            warnings.push(error.to_string());
+        }
+
+        report.run.directory = self.store.directory().map(ToOwned::to_owned);
+        if let Some(directory) = self.store.directory() {
+            report.run.records_discarded = !is_kept;
+            if is_kept && !spec.no_report() {
+                report.run.report = Some(directory.join(render::REPORT));
+            }
+        }
+        Ok(())
+    }
+
+    /// Stores the final report, and renders the files that are derived from it.
+    pub(super) fn publish(&self, report: &mut Report) {
+        self.write_results(report);
+
+        // The HTML report needs the run's records.
+        let has_records = !report.run.records_discarded;
+        let needs_maelstrom_files = self.resolved.harness.maelstrom_files;
+        let directory = match self.store.directory() {
+            Some(directory) if has_records || needs_maelstrom_files => directory,
+            _ => return,
+        };
+        let archive = Archive::new(directory.to_owned(), report.clone());
+        let errors = &mut report.run.render_errors;
+        if has_records {
+            let needs_html = !self.resolved.spec.no_report();
+            *errors = timed("rendering", || render::after_run(&archive, needs_html));
+        }
+        if needs_maelstrom_files {
+            errors.extend(render::maelstrom_files(&archive));
+        }
+
+        if !errors.is_empty() {
+            report.run.report.take_if(|path| !path.is_file());
+            self.write_results(report);
+        }
+    }
+
+    fn write_results(&self, report: &mut Report) {
+        if let Err(error) = self.store.write_results(report) {
+            report.warnings.push(error.to_string());
+        }
+    }
+}
+
+fn open_store(resolved: &Resolved, path: &RunPath) -> io::Result<Store> {
+    if resolved.checker.is_some() {
+        return Store::create(path);
+    }
+    if resolved.spec.no_store() {
+        return Ok(Store::disabled());
+    }
+    // In-process nodes need no directory while they run, so records that may be discarded can stay
+    // in memory.
+    let can_buffer = resolved.spec.keep() != Keep::All
+        && matches!(resolved.nodes, Nodes::InProcess(_))
+        && !resolved.harness.maelstrom_files;
+    if can_buffer {
+        Ok(Store::buffered(path.clone()))
+    } else {
+        Store::create(path)
+    }
+}
+
+/// Returns `true` if a run that ends with `status` keeps its records.
+fn keeps(keep: Keep, status: ExitStatus) -> bool {
+    match keep {
+        Keep::All => true,
+        Keep::Failed => status != ExitStatus::Success,
+        Keep::None => false,
+    }
+}
+
+/// Returns the report of a run that has just started. `spec` names the stored copies of its inputs.
+fn placeholder(resolved: &Resolved, spec: &RunSpec, store: &Store, started: SystemTime) -> Report {
+    let run = RunInfo {
+        command: resolved.harness.format_command(spec),
+        started: humantime::format_rfc3339_seconds(started).to_string(),
+        directory: store.directory().map(ToOwned::to_owned),
+        // JSON cannot hold a path that is not UTF-8.
+        working_directory: std::env::current_dir().ok().filter(|path| path.to_str().is_some()),
+        swelkie: env!("CARGO_PKG_VERSION").to_owned(),
+        host: host(),
+        ..RunInfo::default()
+    };
+    let mut report = Report::in_progress(explicit_spec(resolved, spec), run);
+    report.planned_faults = resolved.faults.plan.schedule.faults.len();
+    report
+}
+
+/// Sets the options that readers of `results.json` can rely on, so that they need no defaults.
+fn explicit_spec(resolved: &Resolved, spec: &RunSpec) -> RunSpec {
+    let mut explicit = RunSpec {
+        workload: Some(spec.workload().to_owned()),
+        sim: Some(spec.sim()),
+        nodes: Some(spec.nodes()),
+        nodes_file: None,
+        node_count: None,
+        time_limit: Some(spec.time_limit()),
+        rate: Some(spec.rate()),
+        seed: Some(spec.seed()),
+        ..spec.reproducible()
+    };
+    explicit.set_latency(resolved.latency());
+    explicit
+}
+
+fn host() -> String {
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    format!(
+        "{} {}, {cores} cores",
+        std::env::consts::OS,
+        std::env::consts::ARCH
+    )
+}

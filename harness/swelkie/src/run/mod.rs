@@ -1,0 +1,112 @@
+//! Executes a plan: drives the engine, stores the journal, and builds the report.
+//!
+//! ```text
+//!   plan ─► engine ◄─► driver (live | sim)
+//!             │ journal, at least every 100 ms ─► store
+//!             ▼
+//!          outcome ─► user's checker ─► check ─► report ─► results.json
+//! ```
+
+mod drive;
+mod files;
+mod recorder;
+mod verdict;
+mod warnings;
+
+use std::time::{Instant, SystemTime};
+
+use swelkie_analysis::check::{self, CheckedRun};
+use swelkie_spec::RunSpec;
+use swelkie_store::report::Report;
+use tracing::{info, info_span};
+
+use self::drive::Execution;
+use self::files::RunFiles;
+use crate::error::RunError;
+use crate::plan::{Plan, Resolved};
+
+pub use recorder::Watcher;
+
+/// Plans and executes a run. Blocks the calling thread, which may belong to a tokio runtime.
+///
+/// # Errors
+/// Returns an error if the specification is invalid or the harness fails. Anomalies are not errors:
+/// they are part of the report.
+pub fn run(spec: &RunSpec) -> Result<Report, RunError> {
+    Plan::new(spec)?.run(&mut ())
+}
+
+impl Plan {
+    /// Executes the run and returns its report, regardless of how the nodes behave.
+    ///
+    /// # Errors
+    /// Returns an error if the harness itself fails. Records written until then remain on disk.
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "records the start time and wall time"
+    )]
+    pub fn run(self, watcher: &mut dyn Watcher) -> Result<Report, RunError> {
+        let Plan { config, resolved } = self;
+        let spec = &resolved.spec;
+        let stopwatch = Instant::now();
+        let _span = info_span!("run", seed = spec.seed().0).entered();
+        info!(workload = spec.workload(), sim = spec.sim(), "run started");
+
+        let (mut files, mut report) = RunFiles::create(&resolved, SystemTime::now())?;
+        let mut execution = drive::execute(config, &resolved, &mut files.store, watcher)?;
+        let schedule = verdict::annotated_schedule(&resolved, &execution.outcome);
+        let checked = verdict::check(&resolved, &mut execution, &files.store, &schedule, watcher);
+
+        record_verdict(&mut report, &resolved, checked);
+        files.close(&mut report, &schedule, &mut execution.store_warnings)?;
+        record_execution(&mut report, &resolved, execution);
+        report.run.wall_s = stopwatch.elapsed().as_secs_f64();
+        files.publish(&mut report);
+
+        info!(validity = ?report.validity, "run finished");
+        Ok(report)
+    }
+}
+
+/// Fills in the verdict, and the warnings from planning and checking.
+fn record_verdict(report: &mut Report, resolved: &Resolved, checked: CheckedRun) {
+    report.validity = checked.verdict.validity;
+    report.headline = checked.headline;
+    report.exit_status = checked.exit_status;
+    report.workload_verdict = checked.workload_verdict;
+    report.anomalies = checked.verdict.anomalies;
+    report.metrics = checked.verdict.metrics;
+    report.causes = checked.causes;
+    report.propagation = checked.propagation;
+    report.violations = checked.violations;
+    report.warnings = [resolved.warnings.clone(), checked.warnings].concat();
+}
+
+/// Fills in what the engine and the driver observed, and appends their warnings.
+fn record_execution(report: &mut Report, resolved: &Resolved, execution: Execution) {
+    let outcome = execution.outcome;
+    let run_warnings = [
+        execution.trace_warning,
+        warnings::operation_limit(&outcome, resolved),
+        warnings::relative_path(&outcome, &resolved.spec),
+    ];
+    report.warnings.extend(run_warnings.into_iter().flatten());
+    report.warnings.extend(execution.store_warnings);
+    report.warnings.extend(execution.driver_warnings);
+
+    report.assertions = outcome.assertions.outcomes().cloned().collect();
+    report.links = check::links(&outcome);
+    report.milestones = outcome.milestones;
+    report.faults = outcome.faults;
+    report.run.trace = execution.trace;
+    report.run.virtual_time = execution.virtual_time;
+}
+
+/// Calls `work`, and logs the wall time that this step took.
+#[expect(clippy::disallowed_methods, reason = "the time is only logged")]
+pub fn timed<T>(step: &str, work: impl FnOnce() -> T) -> T {
+    let start = Instant::now();
+    let result = work();
+    info!(elapsed = ?start.elapsed(), "{step} finished");
+    result
+}

@@ -1,0 +1,118 @@
+//! The periodic work of a run: flushing the journal, and informing the watcher.
+
+use std::time::{Duration, Instant};
+
+use swelkie_engine::{Engine, Input, Progress};
+use swelkie_protocol::Time;
+use swelkie_spec::RunSpec;
+use swelkie_store::store::Store;
+
+use crate::netlog::NetLog;
+
+/// The longest wall time between two flushes, and between two calls of the watcher.
+const INTERVAL: Duration = Duration::from_millis(100);
+
+/// An observer of a run, called at least every 100 ms while the run is in progress.
+///
+/// If a live run is started inside a tokio runtime, the calls come from another thread.
+pub trait Watcher: Send {
+    /// Receives the current progress of the run.
+    fn progress(&mut self, progress: &Progress) {
+        let _ = progress;
+    }
+
+    /// Returns a signal number to end the run early, for example when a time budget expires.
+    ///
+    /// The run ends as if that signal had interrupted it: its results are written and all nodes
+    /// are killed.
+    fn stop(&mut self) -> Option<i32> {
+        None
+    }
+
+    /// Receives a log line: a sent or delivered message (`--log-net-send`, `--log-net-recv`), or a
+    /// line from a node's stderr (`--log-stderr`). The text is already escaped for display.
+    fn line(&mut self, now: Time, line: &str) {
+        let _ = (now, line);
+    }
+}
+
+/// A watcher that ignores everything.
+impl Watcher for () {}
+
+/// Flushes the journal to the store and notifies the watcher.
+pub(super) struct Recorder<'a> {
+    pub store: &'a mut Store,
+    watcher: &'a mut dyn Watcher,
+    netlog: NetLog,
+    last_update: Instant,
+    /// The time of the store's first write error.
+    write_failed_at: Option<Time>,
+}
+
+#[expect(
+    clippy::disallowed_methods,
+    reason = "rate-limits flushes and progress updates"
+)]
+impl<'a> Recorder<'a> {
+    pub(super) fn new(
+        store: &'a mut Store,
+        watcher: &'a mut dyn Watcher,
+        spec: &RunSpec,
+    ) -> Recorder<'a> {
+        Recorder {
+            store,
+            watcher,
+            netlog: NetLog::new(spec.log_net_send(), spec.log_net_recv()),
+            last_update: Instant::now(),
+            write_failed_at: None,
+        }
+    }
+
+    /// Calls `tick` if the journal is full or the interval has elapsed. Returns `true` if it did.
+    ///
+    /// Simulations call this per event, and an event takes between 1 µs and, with thousands of
+    /// nodes, 10 ms.
+    pub(super) fn tick_if_due(&mut self, engine: &mut Engine, now: Time) -> bool {
+        let is_due = engine.journal().should_flush() || self.last_update.elapsed() >= INTERVAL;
+        if is_due {
+            self.tick(engine, now);
+        }
+        is_due
+    }
+
+    pub(super) fn tick(&mut self, engine: &mut Engine, now: Time) {
+        self.flush(engine, now);
+        if self.last_update.elapsed() < INTERVAL {
+            return;
+        }
+
+        self.watcher.progress(&engine.progress(now));
+        self.last_update = Instant::now();
+        if let Some(signal) = self.watcher.stop()
+            && !engine.is_finished()
+        {
+            engine.handle(now, Input::Interrupt { signal });
+        }
+    }
+
+    /// Flushes the rest of the journal. Returns a warning if the stored records are incomplete.
+    pub(super) fn finish(mut self, engine: &mut Engine) -> Option<String> {
+        self.flush(engine, engine.end_time());
+        let error = self.store.write_error()?;
+        let time = self.write_failed_at?;
+        Some(format!(
+            "the stored records end at {time}, but the verdict covers the entire run: {error}"
+        ))
+    }
+
+    fn flush(&mut self, engine: &mut Engine, now: Time) {
+        self.store.flush(now, engine.journal(), &mut |messages| {
+            if self.netlog.is_enabled() {
+                self.netlog.read(messages, &mut |time, line| self.watcher.line(time, line));
+            }
+        });
+        if self.store.write_error().is_some() {
+            self.write_failed_at.get_or_insert(now);
+        }
+    }
+}

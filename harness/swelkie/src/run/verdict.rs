@@ -1,0 +1,183 @@
+//! Checks a finished run, with the user's checker and with an analysis of the stored journal.
+
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
+use std::io::{self, BufRead, Read as _};
+
+use swelkie_analysis::causes::requests::RequestAnalysis;
+use swelkie_analysis::check::{self, CheckedRun, JournalAnalysis, StormStats, check_run};
+use swelkie_analysis::propagation::{Propagation, Query, Selection};
+use swelkie_checkers::Verdict;
+use swelkie_drivers::checker::Checker;
+use swelkie_engine::{EndReason, FaultRecord, FinishedRun};
+use swelkie_protocol::NodeId;
+use swelkie_store::checker::CheckerOutput;
+use swelkie_store::store::Store;
+
+use super::drive::Execution;
+use super::recorder::Watcher;
+use super::timed;
+use crate::inputs::StoredInputs;
+use crate::plan::Resolved;
+
+/// The journal size in bytes up to which propagation is analyzed. Reading this much takes about
+/// half a second.
+const MAX_JOURNAL_SIZE: u64 = 256 << 20;
+
+/// Returns the verdict of a run. `schedule` is the final content of `faults.toml`.
+pub(super) fn check(
+    resolved: &Resolved,
+    execution: &mut Execution,
+    store: &Store,
+    schedule: &str,
+    watcher: &mut dyn Watcher,
+) -> CheckedRun {
+    let panics = std::mem::take(&mut execution.panics);
+    let outcome = &execution.outcome;
+
+    // A checker cannot tell that a run ended early. Such a run is not valid in any case.
+    let checker_output = match &resolved.checker {
+        Some(checker) if outcome.end_reason == EndReason::Complete => {
+            Some(timed("checker program", || {
+                run_checker(checker, outcome, store, schedule, watcher)
+            }))
+        }
+        _ => None,
+    };
+
+    let mut checked = timed("check", || {
+        let requirements = &resolved.requirements;
+        check_run(outcome, requirements, checker_output.as_ref(), |verdict| {
+            let analysis = timed("journal analysis", || {
+                analyze_journal(resolved, outcome, verdict, store)
+            });
+            JournalAnalysis { panics, ..analysis }
+        })
+    });
+
+    for anomaly in &mut checked.verdict.anomalies {
+        if anomaly.kind == check::SIMULATOR_LIMIT {
+            let stored = StoredInputs::new(&resolved.spec);
+let command = resolved.harness.live_command(&stored.spec);
+            let _ = write!(anomaly.text, "\nhelp: run the test live:\n$ {command}");
+        }
+    }
+    checked
+}
+
+/// Completes the run's directory with the final `schedule`, and runs the user's checker on it.
+fn run_checker(
+    checker: &Checker,
+    outcome: &FinishedRun,
+    store: &Store,
+    schedule: &str,
+    watcher: &mut dyn Watcher,
+) -> CheckerOutput {
+    let write_error = store.write_faults(schedule).err();
+    let problem = if let Some(error) = store.write_error().or(write_error.as_ref()) {
+        error.to_string()
+    } else if outcome.omitted > 0 {
+        "they exceeded --journal-limit".to_owned()
+    } else {
+        let directory = store.directory().expect("a checked run has a directory");
+        return checker.run(directory, &mut || watcher.stop());
+    };
+    let reason = format!("the run's records are incomplete: {problem}");
+    CheckerOutput::not_run(&checker.name, reason)
+}
+
+/// Analyzes the message journal for storms, unanswered requests and the propagation of values.
+fn analyze_journal(
+    resolved: &Resolved,
+    outcome: &FinishedRun,
+    verdict: &Verdict,
+    store: &Store,
+) -> JournalAnalysis {
+    let mut analysis = JournalAnalysis::default();
+    if store.write_error().is_some() {
+        return analysis;
+    }
+    let nodes: BTreeSet<&str> = outcome.nodes.iter().map(NodeId::as_str).collect();
+    analysis.storm = storm_copies(outcome, &nodes, store);
+
+    let spec = &resolved.spec;
+    let has_started = outcome.milestones.zero.is_some();
+    if !has_started || spec.no_messages() || spec.no_store() {
+        return analysis;
+    }
+    let cluster = &resolved.faults.cluster;
+    let services: Vec<&str> = cluster.services.iter().map(NodeId::as_str).collect();
+    let requests = RequestAnalysis::read(
+        verdict,
+        &|name| nodes.contains(name),
+        &|name| services.contains(&name),
+        || messages_before_probes(outcome, store),
+    );
+    // Requests only help to explain anomalies, so a read error is not reported here.
+    analysis.requests = requests.unwrap_or_default();
+
+    if outcome.workload.propagates() {
+        let query = Query {
+            history: &outcome.history,
+            services: &services,
+            builtin: spec.builtin.is_some(),
+            selection: Selection::Missing(verdict),
+            limit: MAX_JOURNAL_SIZE,
+        };
+        match Propagation::read(&query, &|| messages_before_probes(outcome, store)) {
+            Ok(propagation) => analysis.propagation = Some(propagation),
+            Err(error) => {
+                let warning = format!("cannot analyze propagation: messages.jsonl: {error}");
+                analysis.warnings.push(warning);
+            }
+        }
+    }
+    analysis
+}
+
+/// Opens the message journal without its progress phase, whose messages may have delivered a value
+/// after the final reads.
+fn messages_before_probes<'a>(
+    outcome: &FinishedRun,
+    store: &'a Store,
+) -> io::Result<Box<dyn BufRead + 'a>> {
+    let size = outcome.milestones.journal_size_before_probes();
+    Ok(Box::new(store.messages()?.take(size)))
+}
+
+/// Counts the copies of the offending message if the run ended in a message storm.
+fn storm_copies(outcome: &FinishedRun, nodes: &BTreeSet<&str>, store: &Store) -> Option<StormStats> {
+    let EndReason::Storm(storm) = &outcome.end_reason else {
+        return None;
+    };
+    let journal = store.messages().ok()?;
+    let copies = StormStats::read(journal, &storm.body, &|name| nodes.contains(name)).ok()?;
+    (copies.total > 0).then_some(copies)
+}
+
+/// Returns the content of `faults.toml`, with a comment on what each fault did.
+pub(super) fn annotated_schedule(resolved: &Resolved, outcome: &FinishedRun) -> String {
+    let planned = &resolved.faults.plan.schedule.faults;
+    let mut comments = vec![String::new(); planned.len()];
+    for record in &outcome.faults {
+        comments[record.index] += &describe(record, &planned[record.index].summary);
+    }
+    resolved.schedule_toml(|index| Some(comments[index].clone()))
+}
+
+/// Describes one activation of the fault with the summary `planned`, as a line of a comment.
+fn describe(record: &FaultRecord, planned: &str) -> String {
+    let mut text = match record.start {
+        Some(start) => format!("started at {start}, affected {}", record.describe_affected()),
+        None if record.notes.is_empty() => "not started: the run ended first".to_owned(),
+        None => "not started".to_owned(),
+    };
+    // The targets of a reactive fault are known only now.
+    if record.summary != planned {
+        text = format!("{}: {text}", record.summary);
+    }
+    for note in &record.notes {
+        let _ = write!(text, "; {note}");
+    }
+    text + "\n"
+}

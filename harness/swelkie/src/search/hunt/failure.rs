@@ -1,0 +1,129 @@
+//! Decides which causes of failure a hunt reports, and which of them are the same bug.
+//!
+//! A bug that shows in every run must not hide a rare one. Each safety violation is therefore
+//! reported whatever else went wrong in its run, and is merged only with another description of
+//! the same anomaly.
+
+use swelkie_checkers::counterexample::Counterexample;
+use swelkie_checkers::coverage::NEVER_SUCCEEDED;
+use swelkie_store::report::{Cause, Report};
+
+use super::hazard::Hazard;
+
+/// The kinds of anomaly that say that the cluster did too little, rather than something wrong. They
+/// often follow from another failure of the same run. The most specific kind is first.
+const LIVENESS_KINDS: [&str; 6] = [
+    "all-crashed",
+    "unresponsive",
+    "no-progress",
+    "unavailable",
+    "assertion",
+    NEVER_SUCCEEDED,
+];
+
+/// A group of anomalies among which the kind rarely tells two bugs apart.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Family {
+    /// The violations of isolation. One lost update shows as many different cycles.
+    Transactions,
+    /// The violations of linearizability.
+    Linearizability,
+    /// Any other kind of anomaly.
+    Kind(String),
+}
+
+/// A cause that made a run invalid.
+#[derive(Clone, Debug)]
+pub(super) struct Failure {
+    /// The key of the cause.
+    pub key: String,
+    /// The position among the causes of the run, of which the first is the most important.
+    pub rank: usize,
+    /// `true` if the cause was proved, and is not only a kind of anomaly.
+    pub is_explained: bool,
+    /// The hazard without which the run does not have this failure, if any.
+    pub hazard: Option<Hazard>,
+    family: Family,
+}
+
+impl Failure {
+    /// Returns the safety violations of a run or, if it has none, one violation of liveness.
+    pub(super) fn reportable(report: &Report) -> Vec<Failure> {
+        let (liveness, safety): (Vec<_>, Vec<_>) =
+            Failure::all(report).partition(Failure::is_liveness);
+        if !safety.is_empty() {
+            return safety;
+        }
+        let most_specific = liveness.into_iter().min_by_key(Failure::liveness_rank);
+        most_specific.into_iter().collect()
+    }
+
+    fn all(report: &Report) -> impl Iterator<Item = Failure> {
+        let causes = report.invalidating_causes().enumerate();
+        causes.map(|(rank, cause)| Failure {
+            key: cause.key.clone(),
+            rank,
+            is_explained: !cause.text.is_empty() || cause.is_node_assertion(),
+            hazard: None,
+            family: Family::of(cause, report),
+        })
+    }
+
+    /// Returns the position of the failure's kind in [`LIVENESS_KINDS`].
+    fn liveness_rank(&self) -> Option<usize> {
+        let Family::Kind(kind) = &self.family else {
+            return None;
+        };
+        LIVENESS_KINDS.iter().position(|known| known == kind)
+    }
+
+    fn is_liveness(&self) -> bool {
+        self.liveness_rank().is_some()
+    }
+
+    /// Returns `true` if both failures may describe the same anomaly.
+    fn resembles(&self, other: &Failure) -> bool {
+        let have_proved_causes = self.is_explained && other.is_explained;
+        self.key == other.key || (self.family == other.family && !have_proved_causes)
+    }
+
+    /// Returns `true` if another run has this failure too.
+    pub(super) fn occurs_in(&self, report: &Report) -> bool {
+        Failure::all(report).any(|other| self.resembles(&other))
+    }
+
+    /// Returns `true` if the failures are repetitions of one finding.
+    pub(super) fn is_same_finding(&self, other: &Failure) -> bool {
+        if self.hazard != other.hazard {
+            return false;
+        }
+        match self.hazard {
+            // A node that restarts empty can show any anomaly, and all have this one cause.
+            Some(Hazard::DisklessCrash) => self.is_liveness() == other.is_liveness(),
+            Some(Hazard::Duplication) | None => self.key == other.key,
+        }
+    }
+
+    /// Returns `true` if this failure is probably the bug that `other` describes at least as well.
+    pub(super) fn is_symptom_of(&self, other: &Failure) -> bool {
+        // Removing duplicates changes the course of a run, which can hide any rare failure. If the
+        // same failure also occurred without duplicates, they were probably a coincidence.
+        let is_coincidence = self.hazard == Some(Hazard::Duplication) && other.hazard.is_none();
+        (self.hazard == other.hazard || is_coincidence) && self.resembles(other)
+    }
+}
+
+impl Family {
+    fn of(cause: &Cause, report: &Report) -> Family {
+        let first = cause.anomalies.first();
+        let Some(anomaly) = first.and_then(|&index| report.anomalies.get(index)) else {
+            let kind = cause.cases.keys().next().unwrap_or(&cause.key);
+            return Family::Kind(kind.clone());
+        };
+        match anomaly.counterexample.as_deref() {
+            Some(Counterexample::Transactions(_)) => Family::Transactions,
+            Some(Counterexample::Register(_)) => Family::Linearizability,
+            None => Family::Kind(anomaly.kind.to_string()),
+        }
+    }
+}

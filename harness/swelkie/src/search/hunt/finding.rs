@@ -1,0 +1,151 @@
+//! The last phase of a hunt: shrinks one run for each cause, and stores the minimized run.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::sync::Mutex;
+use std::time::Duration;
+
+use swelkie_store::report::Report;
+
+use super::hazard::Hazard;
+use super::leads::Lead;
+use crate::error::RunError;
+use crate::harness::Harness;
+use crate::plan::Plan;
+use crate::search::observer::{Observer, StopWatcher};
+use crate::search::shrink::{FailingRun, Setup, Shrinker, Shrunk, shows_cause};
+use crate::search::swarm::{Stage, Swarm};
+use crate::search::trial::run_parallel;
+use crate::suite::lock;
+
+/// The number of times that a live finding is repeated, to measure how often it reproduces.
+const LIVE_REPETITIONS: usize = 5;
+
+/// A cause of failure that a hunt found, with its minimized run.
+pub struct Finding {
+    /// The key of the cause, the first run that showed it, and the minimized run.
+    pub shrunk: Shrunk,
+    /// The report of the minimized run, which is stored. It has the reproduce command.
+    pub report: Report,
+    /// The time until any run showed this cause.
+    pub found_after: Duration,
+    /// The number of runs with this cause.
+    pub runs: u64,
+    /// The hazard without which the first run did not fail, if any.
+    pub hazard: Option<Hazard>,
+    /// `true` if the minimized run still has a fault of that hazard.
+    pub needs_hazard: bool,
+    /// The keys of other causes that are probably the same bug.
+    pub symptoms: BTreeSet<String>,
+    /// How often a live run failed again. `None` for a simulation, or after an interrupt.
+    pub reproduction: Option<Reproduction>,
+}
+
+/// The results of repeating a live run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Reproduction {
+    /// The number of repetitions that failed with the same cause.
+    pub failed: usize,
+    /// The number of repetitions.
+    pub runs: usize,
+}
+
+/// Turns leads into findings.
+pub(super) struct Investigator<'a> {
+    pub swarm: Swarm<'a>,
+    pub stages: &'a [Stage],
+    pub leads: &'a [Lead],
+    /// The directory for the minimized schedules.
+    pub directory: &'a Path,
+    pub harness: &'a Harness,
+    pub jobs: usize,
+    pub observer: &'a dyn Observer,
+}
+
+impl Investigator<'_> {
+    /// Shrinks the lead at `index` for at most `budget`, and stores the minimized run.
+    ///
+    /// Returns `None` if the lead turns out to repeat another one.
+    pub(super) fn investigate(&self, index: usize, budget: Duration) -> Result<Option<Finding>, RunError> {
+        let lead = &self.leads[index];
+        let cause = &lead.failure.key;
+        let mut shrunk = self.shrink(lead, budget)?;
+
+        // Shrinking has disproved a hazard if it removed all of the hazard's faults.
+        let hazard = lead.failure.hazard;
+        let needs_hazard = hazard.is_some_and(|hazard| shrunk.minimized.without(hazard.kinds()).is_some());
+        if hazard.is_some() && !needs_hazard && self.occurred_without_hazard(cause) {
+            return Ok(None);
+        }
+
+        let file_name = format!("{}-{}.toml", index + 1, cause.replace('/', "-"));
+        shrunk.save_schedule(&self.directory.join(file_name))?;
+        let (report, reproduction) = if shrunk.spec.sim() {
+            (Plan::with_harness(&shrunk.spec, self.harness)?.run(&mut ())?, None)
+        } else {
+            self.repeat_live(&shrunk)?
+        };
+
+        Ok(Some(Finding {
+            shrunk,
+            report,
+            found_after: lead.found_after,
+            runs: lead.runs.len() as u64,
+            hazard,
+            needs_hazard,
+            symptoms: lead.symptoms.clone(),
+            reproduction,
+        }))
+    }
+
+    fn shrink(&self, lead: &Lead, budget: Duration) -> Result<Shrunk, RunError> {
+        let run = lead.first_run;
+        let spec = self.swarm.draw(self.stages[run.stage], run.seed).spec;
+        let original = FailingRun {
+            setup: Setup::from_plan(&Plan::new(&spec)?),
+            report: lead.report.clone(),
+        };
+        let shrinker = Shrinker::new(&lead.failure.key, self.jobs, budget, self.observer);
+        Ok(Shrunk::find(original, &shrinker))
+    }
+
+    fn occurred_without_hazard(&self, cause: &str) -> bool {
+        let mut failures = self.leads.iter().map(|lead| &lead.failure);
+        failures.any(|failure| failure.hazard.is_none() && failure.key == cause)
+    }
+
+    /// Repeats and stores a minimized live run. Returns the report of a failing repetition, if there
+    /// is one, and the number of those.
+    fn repeat_live(&self, shrunk: &Shrunk) -> Result<(Report, Option<Reproduction>), RunError> {
+        let results = Mutex::new(Vec::new());
+        run_parallel(self.jobs, &|index| {
+            if index >= LIVE_REPETITIONS {
+                return false;
+            }
+            let result = Plan::with_harness(&shrunk.spec, self.harness)
+                .map_err(RunError::from)
+                .and_then(|plan| plan.run(&mut StopWatcher(|| self.observer.stop())));
+            lock(&results).push(result);
+            true
+        });
+        let reports: Vec<Report> = lock(&results).drain(..).collect::<Result<_, _>>()?;
+
+        let failed: Vec<&Report> = reports
+            .iter()
+            .filter(|report| shows_cause(report, &shrunk.cause))
+            .collect();
+        let reproduction = self.observer.stop().is_none().then_some(Reproduction {
+            failed: failed.len(),
+            runs: LIVE_REPETITIONS,
+        });
+        if let Some(&report) = failed.first() {
+            return Ok((report.clone(), reproduction));
+        }
+
+        // The evidence of the trial that did fail is more useful than a run without any.
+        let mut report = shrunk.minimized.report.clone();
+        report.run = reports[0].run.clone();
+        report.run.report = None;
+        Ok((report, reproduction))
+    }
+}

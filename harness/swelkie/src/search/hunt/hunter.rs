@@ -1,0 +1,192 @@
+//! The search phase of a hunt: executes the drawn runs, and collects their failures.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+use swelkie_store::ExitStatus;
+use swelkie_store::report::Report;
+
+use super::failure::Failure;
+use super::hazard::Hazard;
+use super::leads::{self, Lead, RunId};
+use crate::error::RunError;
+use crate::plan::Plan;
+use crate::run::Watcher;
+use crate::search::coverage::Coverage;
+use crate::search::observer::{Event, Observer};
+use crate::search::shrink::{FailingRun, Setup};
+use crate::search::swarm::{Stage, Swarm};
+use crate::search::trial::run_trial;
+use crate::suite::{Executor, TestCase, lock};
+
+/// The results of the runs so far.
+#[derive(Default)]
+pub(super) struct Tally {
+    pub coverage: Coverage,
+    pub leads: Vec<Lead>,
+}
+
+/// The [`Executor`] of a hunt, whose tests are its stages.
+pub(super) struct Hunter<'a> {
+    swarm: Swarm<'a>,
+    stages: &'a [Stage],
+    observer: &'a dyn Observer,
+    start: Instant,
+    budget: Duration,
+    tally: Mutex<Tally>,
+    /// `true` if a run could not be started, which ends the hunt.
+    has_error: AtomicBool,
+}
+
+impl<'a> Hunter<'a> {
+    /// Starts the clock of the search. After the first failure, the last third of `budget` is
+    /// reserved for shrinking.
+    #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
+    pub(super) fn new(
+        swarm: Swarm<'a>,
+        stages: &'a [Stage],
+        budget: Duration,
+        observer: &'a dyn Observer,
+    ) -> Hunter<'a> {
+        Hunter {
+            swarm,
+            stages,
+            observer,
+            start: Instant::now(),
+            budget,
+            tally: Mutex::default(),
+            has_error: AtomicBool::new(false),
+        }
+    }
+
+    /// Returns the results, with one lead per bug as far as that can be told.
+    pub(super) fn finish(self) -> Tally {
+        let tally = self.tally.into_inner().unwrap_or_else(PoisonError::into_inner);
+        Tally {
+            coverage: tally.coverage,
+            leads: leads::merge_symptoms(tally.leads),
+        }
+    }
+
+    /// Returns the hazards that apply to the node.
+    fn hazards(&self) -> &'static [Hazard] {
+        if self.swarm.profile.is_diskless {
+            &[Hazard::DisklessCrash, Hazard::Duplication]
+        } else {
+            &[Hazard::Duplication]
+        }
+    }
+
+    /// Executes a run. Returns its report and its failures.
+    ///
+    /// A failing run is repeated without each hazard, to find the failures that need the hazard.
+    fn run(&self, run: RunId, watcher: &mut dyn Watcher) -> Result<(Report, Vec<Failure>), RunError> {
+        let spec = self.swarm.draw(self.stages[run.stage], run.seed).spec;
+        let report = run_trial(spec.clone(), watcher)?;
+        let mut failures = Failure::reportable(&report);
+        if failures.is_empty() {
+            return Ok((report, failures));
+        }
+
+        let setup = Setup::from_plan(&Plan::new(&spec)?);
+        let failing = FailingRun { setup, report };
+        for &hazard in self.hazards() {
+            if failures.iter().all(|failure| failure.hazard.is_some()) {
+                break;
+            }
+            let Some(harmless) = failing.without(hazard.kinds()) else {
+                continue;
+            };
+            let control = run_trial(harmless.trial_spec(), watcher)?;
+            match control.exit_status {
+                ExitStatus::Success | ExitStatus::Failure | ExitStatus::Inconclusive => {
+                    attribute_to_hazard(&mut failures, hazard, &control);
+                }
+                // An unclassified failure would probably repeat an existing lead.
+                ExitStatus::Interrupted { .. } if !lock(&self.tally).leads.is_empty() => {
+                    return Ok((control, Vec::new()));
+                }
+                _ => {}
+            }
+        }
+        Ok((failing.report, failures))
+    }
+
+    fn record(&self, run: RunId, report: &Report, failures: Vec<Failure>) {
+        let mut tally = lock(&self.tally);
+        let known_count = tally.leads.len();
+        let elapsed = self.start.elapsed();
+        tally.coverage.record(report);
+        for failure in failures {
+            leads::record(&mut tally.leads, failure, run, report, elapsed);
+        }
+
+        for lead in &tally.leads[known_count..] {
+            self.observer.on_event(Event::Found {
+                cause: &lead.failure.key,
+                after: lead.found_after,
+            });
+        }
+        self.observer.on_event(Event::Searching {
+            coverage: &tally.coverage,
+            findings: tally.leads.len(),
+        });
+    }
+}
+
+/// Marks the `failures` that do not occur in `control`, the same run without `hazard`.
+fn attribute_to_hazard(failures: &mut [Failure], hazard: Hazard, control: &Report) {
+    for failure in failures {
+        if !failure.occurs_in(control) {
+            failure.hazard.get_or_insert(hazard);
+        }
+    }
+}
+
+impl Executor for Hunter<'_> {
+    fn execute(
+        &self,
+        stage: usize,
+        _test: &TestCase,
+        seed: u64,
+        watcher: &mut dyn Watcher,
+    ) -> Result<Report, RunError> {
+        let run = RunId { stage, seed };
+        let (report, failures) = self
+            .run(run, watcher)
+            .inspect_err(|_| self.has_error.store(true, Ordering::Relaxed))?;
+        if !report.exit_status.is_interrupted() {
+            self.record(run, &report, failures);
+        }
+        Ok(report)
+    }
+
+    /// Omits the runs with a hazard that already has a lead. Omitting runs, instead of changing
+    /// their faults, keeps the meaning of a seed independent of the order of runs.
+    fn omits(&self, stage: usize, seed: u64) -> bool {
+        // The faults that the user asked for are never avoided.
+        if self.swarm.given.nemesis.is_some() {
+            return false;
+        }
+        let kinds = self.swarm.draw(self.stages[stage], seed).kinds;
+        lock(&self.tally)
+            .leads
+            .iter()
+            .filter_map(|lead| lead.failure.hazard)
+            .flat_map(Hazard::kinds)
+            .any(|kind| kinds.contains(kind))
+    }
+
+    fn overlaps_live_runs(&self) -> bool {
+        true
+    }
+
+    fn is_finished(&self) -> bool {
+        let tally = lock(&self.tally);
+        let thirds = if tally.leads.is_empty() { 3 } else { 2 };
+        // At least one run completes, however small the budget is.
+        let is_expired = tally.coverage.runs > 0 && self.start.elapsed() >= self.budget / 3 * thirds;
+        is_expired || self.has_error.load(Ordering::Relaxed)
+    }
+}

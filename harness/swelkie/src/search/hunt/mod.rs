@@ -1,0 +1,336 @@
+//! Searches for failures across seeds and configurations, and groups them by cause.
+//!
+//! ```text
+//!   profile the node ─► search: draw and execute runs ─► leads ─► shrink each ─► findings
+//! ```
+//!
+//! The search is a suite with one test per stage: a few simple runs, and then one run per seed until
+//! the budget is exhausted.
+
+mod failure;
+mod finding;
+mod hazard;
+mod hunter;
+mod leads;
+
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+use std::{fs, io};
+
+use itertools::Itertools as _;
+use swelkie_lab::experiment::shard::Shard;
+use swelkie_spec::RunSpec;
+use swelkie_store::ExitStatus;
+
+use self::finding::Investigator;
+use self::hunter::{Hunter, Tally};
+use super::coverage::Coverage;
+use super::observer::{Event, Observer, StopWatcher};
+use super::profile::{MAX_LIVE_RECOVERY, Profile};
+use super::swarm::{Stage, Swarm};
+use super::trial::SearchOptions;
+use crate::error::{RunError, UsageError};
+use crate::harness::Harness;
+use crate::plan::Plan;
+use crate::suite::{self, RunResult, Seeds, Stress, SuiteLimits, TestCase};
+
+pub use finding::{Finding, Reproduction};
+pub use hazard::Hazard;
+
+/// The seed of the run that profiles the node. It is fixed, so that all hunts agree on the profile.
+const PROFILE_SEED: u64 = 0;
+
+/// The extent of a hunt.
+#[derive(Clone, Debug, Default)]
+pub struct HuntOptions {
+    /// The resources for searching and shrinking together. For live runs, profiling and the
+    /// repetitions of findings add to the budget.
+    pub search: SearchOptions,
+    /// A limit on the number of drawn runs, or on their time. With a count that fits the budget,
+    /// the result does not depend on the speed of the machine.
+    pub stress: Stress,
+    /// The share of the runs to execute, or `None` for all.
+    pub shard: Option<Shard>,
+    /// The settings for the minimized runs, which are stored.
+    pub harness: Harness,
+}
+
+/// Searches for failures of the node in `spec`, and minimizes one run for each cause.
+///
+/// See [`Hunt::new`] for the meaning of `spec`.
+///
+/// # Errors
+/// Returns an error if the specification is invalid or the harness fails. Failures of the node are
+/// not errors: they are part of the report.
+pub fn hunt(spec: &RunSpec, options: HuntOptions) -> Result<HuntReport, RunError> {
+    Hunt::new(spec, options)?.run(&())
+}
+
+/// A validated hunt, ready to be [run](Hunt::run).
+#[derive(Debug)]
+pub struct Hunt {
+    spec: RunSpec,
+    options: SearchOptions,
+    harness: Harness,
+    stages: Vec<Stage>,
+    tests: Vec<TestCase>,
+}
+
+impl Hunt {
+    /// Validates a hunt.
+    ///
+    /// The options that `spec` sets apply to every run, and [others](super::DRAWN_OPTIONS) are
+    /// drawn. Its seed is the first seed, and `nemesis` limits the kinds of fault. Runs are
+    /// simulated unless `sim` is `Some(false)`.
+    ///
+    /// # Errors
+    /// Returns an error if the first run cannot be planned, or if `no_store` or `keep` is set.
+    pub fn new(spec: &RunSpec, options: HuntOptions) -> Result<Hunt, UsageError> {
+        if spec.no_store.is_some() || spec.keep.is_some() {
+            return Err(UsageError::RetentionInHunt);
+        }
+        let mut spec = spec.clone();
+        spec.sim.get_or_insert(true);
+        let seed = spec.seed().0;
+
+        // The node is not profiled yet, so only the fault-free run can be drawn.
+        let swarm = Swarm {
+            given: &spec,
+            profile: &Profile::default(),
+        };
+        let mut fault_free = swarm.draw(Stage::FaultFree, seed).spec;
+        // Layering restores the user's `--nemesis`, so that it is validated too.
+        Plan::with_harness(&spec.or(&fault_free), &options.harness)?;
+        fault_free.nemesis = None;
+
+        let stages = swarm.stages();
+        let mut tests = Vec::new();
+        for &stage in &stages {
+            let mut test = TestCase::new(stage.name(), fault_free.clone());
+            test.harness = options.harness.clone();
+            if stage == Stage::Swarm {
+                test.seeds = Seeds::Consecutive {
+                    first: seed,
+                    count: options.stress.count,
+                    duration: options.stress.duration,
+                };
+            }
+            tests.push(test);
+        }
+        if let Some(shard) = options.shard {
+            suite::select_shard(&mut tests, shard);
+        }
+
+        Ok(Hunt {
+            spec,
+            options: options.search,
+harness: options.harness,
+            stages,
+            tests,
+        })
+    }
+
+    /// Returns one test per stage, which supplies the seeds of the stage.
+    ///
+    /// Every test has the specification of the first, fault-free run.
+    #[must_use]
+    pub fn tests(&self) -> &[TestCase] {
+        &self.tests
+    }
+
+    /// Executes the hunt. Only the minimized run of each finding is stored.
+    ///
+    /// # Errors
+    /// Returns an error if the node cannot be profiled, or a finding cannot be stored. An error in
+    /// another run ends the search, and is part of the report.
+    #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
+    pub fn run(&self, observer: &dyn Observer) -> Result<HuntReport, RunError> {
+        let start = Instant::now();
+        let profile = self.profile(observer)?;
+        let swarm = Swarm {
+            given: &self.spec,
+            profile: &profile,
+        };
+        let mut budget = Budget {
+            start,
+            total: self.options.budget(&self.spec),
+        };
+        if !self.spec.sim() {
+            // Profiling can take longer than the whole budget, which would leave nothing to search.
+            budget.total = budget.total.saturating_add(start.elapsed());
+        }
+
+        let (runs, tally) = self.search(swarm, budget.remaining(), observer);
+        let mut report = HuntReport {
+            findings: Vec::new(),
+            is_budget_too_short: budget.remaining().is_zero() && self.missed_all_faults(swarm, &tally),
+            coverage: tally.coverage,
+            directory: None,
+            runs,
+            signal: None,
+        };
+
+        if !tally.leads.is_empty() {
+            let directory = self.create_directory()?;
+            let investigator = Investigator {
+                swarm,
+                stages: &self.stages,
+                leads: &tally.leads,
+                directory: &directory,
+                harness: &self.harness,
+                jobs: self.options.jobs(&self.spec),
+                observer,
+            };
+            report.findings = investigate_all(&investigator, budget)?;
+            report.directory = Some(directory);
+        }
+        report.signal = observer.stop();
+        Ok(report)
+    }
+
+    fn profile(&self, observer: &dyn Observer) -> Result<Profile, RunError> {
+        let swarm = Swarm {
+            given: &self.spec,
+            profile: &Profile::default(),
+        };
+        let spec = swarm.draw(Stage::FaultFree, PROFILE_SEED).spec;
+        let needs_recovery_time = self.spec.recovery.is_none();
+        let recovery_wait = (needs_recovery_time && !spec.sim()).then_some(MAX_LIVE_RECOVERY);
+
+        let mut watcher = StopWatcher(|| {
+            observer.on_event(Event::Profiling { recovery_wait });
+            observer.stop()
+        });
+        Profile::measure(&spec, needs_recovery_time, &mut watcher)
+    }
+
+    /// Executes runs until the seeds or the search's part of the `budget` are exhausted.
+    fn search(&self, swarm: Swarm, budget: Duration, observer: &dyn Observer) -> (Vec<RunResult>, Tally) {
+        let hunter = Hunter::new(swarm, &self.stages, budget, observer);
+        let limits = SuiteLimits {
+            jobs: self.options.jobs(&self.spec),
+            budget: None,
+            fail_fast: false,
+            reports: false,
+            stop: &|| observer.stop(),
+        };
+        let runs = suite::run_suite_with(&self.tests, &limits, &hunter, &mut LineForwarder(observer));
+        (runs, hunter.finish())
+    }
+
+    /// Returns `true` if every completed run passed without faults, although there were faults to
+    /// inject. Failing runs are the slowest, so a short budget cancels exactly those.
+    fn missed_all_faults(&self, swarm: Swarm, tally: &Tally) -> bool {
+        tally.leads.is_empty()
+            && tally.coverage.undecided.runs == 0
+            && tally.coverage.runs_with_faults == 0
+            && !swarm.draw(Stage::Swarm, self.spec.seed().0).kinds.is_empty()
+    }
+
+    /// Creates an unused directory such as `store/hunt/7-1`. Directories are never reused, because
+    /// the output of earlier hunts refers to the files in them.
+    fn create_directory(&self) -> io::Result<PathBuf> {
+        let seed = self.spec.seed().0;
+        let directory = (1..)
+            .map(|attempt| self.spec.store().join(format!("hunt/{seed}-{attempt}")))
+            .find(|path| !path.exists())
+            .expect("the sequence of names is infinite");
+        fs::create_dir_all(&directory)?;
+        Ok(directory)
+    }
+}
+
+/// Investigates the leads in order. Each gets an equal share of the time that remains.
+fn investigate_all(investigator: &Investigator, budget: Budget) -> Result<Vec<Finding>, RunError> {
+    let count = investigator.leads.len();
+    let mut findings = Vec::new();
+    for index in 0..count {
+        let pending = u32::try_from(count - index).unwrap_or(u32::MAX);
+        if let Some(finding) = investigator.investigate(index, budget.remaining() / pending)? {
+            findings.push(finding);
+        }
+    }
+    Ok(findings)
+}
+
+/// The wall time of a whole hunt.
+#[derive(Clone, Copy)]
+struct Budget {
+    start: Instant,
+    total: Duration,
+}
+
+impl Budget {
+    fn remaining(self) -> Duration {
+        self.total.saturating_sub(self.start.elapsed())
+    }
+}
+
+/// Passes the log lines of runs to the observer.
+struct LineForwarder<'a>(&'a dyn Observer);
+
+impl suite::Watcher for LineForwarder<'_> {
+    fn on_line(&mut self, line: &str) {
+        self.0.on_event(Event::Line(line));
+    }
+}
+
+/// The results of a hunt.
+pub struct HuntReport {
+    /// The causes of failure, ordered by their first runs.
+    pub findings: Vec<Finding>,
+    /// The statistics of the search.
+    pub coverage: Coverage,
+    /// `true` if the budget was exhausted before any run with faults had finished.
+    pub is_budget_too_short: bool,
+    /// The directory with the minimized schedules, or `None` if there is no finding.
+    pub directory: Option<PathBuf>,
+    /// The runs of the search, ordered by stage and seed.
+    pub runs: Vec<RunResult>,
+    /// The signal with which the observer stopped the hunt, if any.
+    pub signal: Option<i32>,
+}
+
+impl HuntReport {
+    /// Returns the status with which `swelkie hunt` exits.
+    ///
+    /// Unlike a suite, a hunt tolerates [some](Coverage::is_mostly_undecided) undecided runs.
+    #[must_use]
+    pub fn exit_status(&self) -> ExitStatus {
+        let status = suite::exit_status(&self.runs, self.signal);
+        let is_error_or_interrupt = status > ExitStatus::Failure;
+        let tested_too_little = self.coverage.runs == 0
+            || self.coverage.is_mostly_undecided()
+            || self.is_budget_too_short;
+
+        if is_error_or_interrupt {
+            status
+        } else if !self.findings.is_empty() {
+            ExitStatus::Failure
+        } else if tested_too_little {
+            ExitStatus::Inconclusive
+        } else {
+            ExitStatus::Success
+        }
+    }
+
+    /// Asserts that the hunt tested enough and found no failure. Intended for tests.
+    ///
+    /// # Panics
+    /// Panics otherwise. The message contains each cause and the command that reproduces it.
+    #[track_caller]
+    pub fn assert_passed(&self) {
+        if self.exit_status() == ExitStatus::Success {
+            return;
+        }
+        if self.findings.is_empty() {
+            let first_problem = self.runs.iter().find(|run| !run.passed());
+            let reason = first_problem.map_or("no run with faults finished", RunResult::description);
+            panic!("the hunt is inconclusive: {reason}");
+        }
+        let mut findings = self.findings.iter().map(|finding| {
+            format!("{}\n    reproduce: {}", finding.shrunk.cause, finding.report.run.command)
+        });
+        panic!("the hunt found failures:\n  {}", findings.join("\n  "));
+    }
+}

@@ -1,0 +1,230 @@
+//! Minimizes a failing run while it keeps failing with the same cause.
+//!
+//! Shrinking reduces faults, nodes, operations, duration and latency:
+//!
+//! ```text
+//!   run ─► candidates, smallest first ─► first that fails with the same cause ─┐
+//!    ▲                                                                         │
+//!    └────────────────────────── until none fails ─────────────────────────────┘
+//! ```
+//!
+//! A simulated candidate is also tried with other seeds, because a smaller run draws different
+//! operations. A live candidate is retried, because it may fail only intermittently.
+
+mod reduce;
+mod setup;
+mod shrinker;
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use std::{fmt, io};
+
+use swelkie_protocol::text::counted;
+use swelkie_protocol::units::exact_duration;
+use swelkie_spec::{InputFile, RunSpec};
+use swelkie_store::archive::Archive;
+use swelkie_store::regular_file;
+
+use super::observer::{Event, Observer};
+use super::trial::SearchOptions;
+use crate::error::{RunError, UsageError};
+use crate::plan::Plan;
+use crate::stored::stored_spec;
+
+pub use setup::FailingRun;
+pub(super) use setup::Setup;
+pub(super) use shrinker::{Shrinker, shows_cause};
+
+/// The file name of the minimized schedule, in the directory of the original run.
+const MINIMIZED_SCHEDULE: &str = "minimized.toml";
+
+/// The reason why a run was not shrunk.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ShrinkError {
+    /// The run in this directory has no failure.
+    #[error("cannot shrink {}: the run is not invalid", .0.display())]
+    NotInvalid(PathBuf),
+    /// The run's `faults.toml` cannot be read.
+    #[error("cannot shrink {}: cannot read faults.toml: {error}", .directory.display())]
+    UnreadableSchedule {
+        /// The directory of the run.
+        directory: PathBuf,
+        /// The error from reading the file.
+        error: io::Error,
+    },
+    /// The stored specification is no longer valid, for example because its program was removed.
+    #[error("cannot shrink {}: {error}", .directory.display())]
+    InvalidSpec {
+        /// The directory of the run.
+        directory: PathBuf,
+        /// The error from planning the run.
+        error: Box<UsageError>,
+    },
+    /// The budget was exhausted before the failure occurred again.
+    #[error(
+        "cannot reproduce {cause} within the budget of {}\n\
+         help: allow time for several runs with a larger --budget",
+        exact_duration(*.budget)
+    )]
+    BudgetTooShort {
+        /// The key of the cause.
+        cause: String,
+        /// The wall-time limit.
+        budget: Duration,
+    },
+    /// No repetition of the run failed with the same cause.
+    #[error(
+        "cannot reproduce {cause} in {runs} runs\nhelp: {}",
+        if *.is_simulated {
+            "check whether the program is deterministic with `swelkie doctor audit`"
+        } else {
+            "the timing of live runs varies, so try again"
+        }
+    )]
+    NotReproduced {
+        /// The key of the cause.
+        cause: String,
+        /// The number of repetitions.
+        runs: u64,
+        /// `true` if the original run was simulated.
+        is_simulated: bool,
+    },
+    /// The observer stopped the search with this signal before the failure occurred again.
+    #[error("interrupted before a smaller run was found")]
+    Interrupted(i32),
+    /// A run could not be executed, or the minimized schedule could not be written.
+    #[error(transparent)]
+    Run(#[from] RunError),
+}
+
+/// Minimizes a stored run, which may have been started in any directory.
+///
+/// The result fails with the most important cause of the run. If it has faults or latency, they
+/// are written to `minimized.toml` in the run's directory.
+///
+/// # Errors
+/// Returns an error if the run is not invalid, or if its failure cannot be reproduced.
+pub fn shrink(
+    run: &Archive,
+    options: &SearchOptions,
+    observer: &dyn Observer,
+) -> Result<Shrunk, ShrinkError> {
+    let Some(cause) = run.report.invalidating_causes().next() else {
+        return Err(ShrinkError::NotInvalid(run.directory.clone()));
+    };
+    let setup = stored_setup(run)?;
+    let is_simulated = setup.spec.sim();
+    let budget = options.budget(&setup.spec);
+    let shrinker = Shrinker::new(&cause.key, options.jobs(&setup.spec), budget, observer);
+
+    observer.on_event(Event::Reproducing);
+    let reproduced = shrinker.reproduce(setup);
+    if let Some(signal) = observer.stop() {
+        return Err(ShrinkError::Interrupted(signal));
+    }
+    let Some(original) = reproduced? else {
+        let cause = cause.key.clone();
+        if shrinker.should_stop() {
+            return Err(ShrinkError::BudgetTooShort { cause, budget });
+        }
+        return Err(ShrinkError::NotReproduced {
+            cause,
+            runs: shrinker.runs(),
+            is_simulated,
+        });
+    };
+
+    let mut shrunk = Shrunk::find(original, &shrinker);
+    let schedule = relative_to_current_dir(&run.directory).join(MINIMIZED_SCHEDULE);
+    shrunk.save_schedule(&schedule).map_err(RunError::from)?;
+    Ok(shrunk)
+}
+
+/// Returns the setup of a stored run, with the faults that it had, whether scheduled or random.
+fn stored_setup(run: &Archive) -> Result<Setup, ShrinkError> {
+    let path = run.directory.join("faults.toml");
+    let schedule = regular_file::read_to_string(&path).map_err(|error| {
+        let directory = run.directory.clone();
+        ShrinkError::UnreadableSchedule { directory, error }
+    })?;
+
+    let spec = RunSpec {
+        faults: Some(InputFile::from_text(path, schedule).into()),
+        nemesis: None,
+        ..stored_spec(&run.report)
+    };
+    match Plan::new(&spec) {
+        Ok(plan) => Ok(Setup::from_plan(&plan)),
+        Err(error) => Err(ShrinkError::InvalidSpec {
+            directory: run.directory.clone(),
+            error: Box::new(error),
+        }),
+    }
+}
+
+/// Shortens a path inside the current directory, to keep reproduce commands short.
+fn relative_to_current_dir(path: &Path) -> &Path {
+    match std::env::current_dir() {
+        Ok(current_dir) => path.strip_prefix(current_dir).unwrap_or(path),
+        Err(_) => path,
+    }
+}
+
+/// A failing run, and the smallest run found that fails with the same cause.
+///
+/// It is displayed as both sizes, such as
+/// `3 faults, 5 nodes, 413 operations → kill n1, 2 nodes, 6 operations (71 runs)`.
+pub struct Shrunk {
+    /// The key of the cause that both runs show, such as `lost/not-retried`.
+    pub cause: String,
+    /// The run that shrinking started from.
+    pub original: FailingRun,
+    /// The smallest run found.
+    pub minimized: FailingRun,
+    /// The specification of the minimized run.
+    pub spec: RunSpec,
+    /// `false` if shrinking was interrupted or ran out of time, so that a smaller run may exist.
+    pub is_complete: bool,
+    /// The number of runs that shrinking executed.
+    pub runs: u64,
+}
+
+impl Shrunk {
+    /// Shrinks `original`. The result's `spec` lacks its faults until they are saved.
+    pub(super) fn find(original: FailingRun, shrinker: &Shrinker) -> Shrunk {
+        let minimized = shrinker.shrink(original.clone());
+        Shrunk {
+            cause: shrinker.cause.to_owned(),
+            spec: minimized.setup.spec.clone(),
+            original,
+            minimized,
+            is_complete: !shrinker.should_stop(),
+            runs: shrinker.runs(),
+        }
+    }
+
+    /// Writes the minimized faults and latency to `path`, if there are any, and adds them to `spec`.
+    pub(super) fn save_schedule(&mut self, path: &Path) -> io::Result<()> {
+        let setup = &self.minimized.setup;
+        if !setup.needs_schedule() {
+            return Ok(());
+        }
+        let run = if self.is_complete { "the smallest run found" } else { "a run" };
+        let text = setup.schedule(&format!("{run} that fails with {}", self.cause));
+        regular_file::write(path, &text)?;
+        self.spec.faults = Some(InputFile::from_text(path, text).into());
+        Ok(())
+    }
+}
+
+impl fmt::Display for Shrunk {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        let runs = counted(self.runs, "run", "runs");
+        write!(f, "{} → {} ({runs})", self.original, self.minimized)?;
+        if !self.is_complete {
+            f.write_str("; stopped early, so a smaller run may exist")?;
+        }
+        Ok(())
+    }
+}

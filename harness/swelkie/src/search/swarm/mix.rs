@@ -1,0 +1,136 @@
+//! Draws the kinds of fault that one run enables.
+//!
+//! A run enables only a few kinds, because one kind often hides the effects of another. For
+//! example, a restart clears the state that a long partition has built up.
+
+use rand::RngExt as _;
+use rand::seq::IndexedRandom as _;
+use swelkie_faults::FaultKind::{
+    self, Bandwidth, Clock, Duplicate, Hold, Kill, Latency, Loss, OneWay, Partition, Pause, Power,
+    Reorder, Restart, Slow, Stop,
+};
+use swelkie_protocol::Rng;
+
+use crate::search::profile::Profile;
+
+/// The faults that cut a node off for a while, with relative weights.
+const OUTAGES: [(FaultKind, f64); 5] = [
+    (Partition, 6.0),
+    (Hold, 2.5),
+    (OneWay, 1.5),
+    (Slow, 1.0),
+    (Pause, 0.6),
+];
+
+/// The faults that end a process, with relative weights.
+const CRASHES: [(FaultKind, f64); 4] = [(Power, 2.0), (Kill, 1.0), (Restart, 1.0), (Stop, 1.0)];
+
+/// The faults that react to a rare message, with relative weights.
+const REACTIONS: [(FaultKind, f64); 6] = [
+    (Partition, 2.0),
+    (Hold, 2.0),
+    (OneWay, 1.0),
+    (Power, 2.0),
+    (Restart, 1.0),
+    (Kill, 0.2),
+];
+
+/// The faults that can outlast a node's retries and buffers, with relative weights.
+const LONG_OUTAGES: [(FaultKind, f64); 6] = [
+    (Partition, 4.0),
+    (OneWay, 1.0),
+    (Hold, 0.5),
+    (Pause, 0.5),
+    (Kill, 1.0),
+    (Power, 0.5),
+];
+
+/// The faults that degrade a whole run, with the probability of each.
+const CONDITIONS: [(FaultKind, f64); 6] = [
+    (Reorder, 0.3),
+    (Clock, 0.2),
+    (Loss, 0.15),
+    (Duplicate, 0.15),
+    (Latency, 0.3),
+    (Bandwidth, 0.3),
+];
+
+/// The kinds of fault in one run, by the way in which they are scheduled.
+#[derive(Debug, Default)]
+pub(super) struct Mix {
+    /// A fault that happens once, for most of the run.
+    pub long_outage: Option<FaultKind>,
+    /// Faults that each repeat throughout the run.
+    pub series: Vec<FaultKind>,
+    /// Faults that each react to a rare type of message.
+    pub reactions: Vec<FaultKind>,
+    /// Faults that are active throughout the run.
+    pub conditions: Vec<FaultKind>,
+}
+
+impl Mix {
+    /// Draws a mix of the `available` kinds, which is empty only if `available` is.
+    pub(super) fn draw(available: &[FaultKind], profile: &Profile, rng: &mut Rng) -> Mix {
+        let has_rare_messages = !profile.rare_messages().is_empty();
+        let mut chooser = Chooser { available, rng };
+        loop {
+            let mut mix = Mix {
+                long_outage: chooser.choose(0.06, &LONG_OUTAGES),
+                ..Mix::default()
+            };
+            if mix.long_outage.is_none() {
+                chooser.maybe_add(0.9, &OUTAGES, &mut mix.series);
+                chooser.maybe_add(0.2, &OUTAGES, &mut mix.series);
+                chooser.maybe_add(0.45, &CRASHES, &mut mix.series);
+                if has_rare_messages {
+                    chooser.maybe_add(0.75, &REACTIONS, &mut mix.reactions);
+                    chooser.maybe_add(0.2, &REACTIONS, &mut mix.reactions);
+                }
+            }
+            for (kind, probability) in CONDITIONS {
+                chooser.maybe_add(probability, &[(kind, probability)], &mut mix.conditions);
+            }
+
+            if !mix.kinds().is_empty() || available.is_empty() {
+                return mix;
+            }
+        }
+    }
+
+    /// Returns each enabled kind once.
+    pub(super) fn kinds(&self) -> Vec<FaultKind> {
+        FaultKind::ALL
+            .into_iter()
+            .filter(|kind| self.contains(*kind))
+            .collect()
+    }
+
+    fn contains(&self, kind: FaultKind) -> bool {
+        self.long_outage == Some(kind)
+            || self.series.contains(&kind)
+            || self.reactions.contains(&kind)
+            || self.conditions.contains(&kind)
+    }
+}
+
+/// Draws kinds from weighted tables, leaving out those that are not available.
+struct Chooser<'a> {
+    available: &'a [FaultKind],
+    rng: &'a mut Rng,
+}
+
+impl Chooser<'_> {
+    /// With the given `probability`, returns an available kind from `table`, if there is one.
+    fn choose(&mut self, probability: f64, table: &[(FaultKind, f64)]) -> Option<FaultKind> {
+        let mut candidates = table.to_vec();
+        candidates.retain(|(kind, _)| self.available.contains(kind));
+        let (kind, _) = candidates.choose_weighted(self.rng, |(_, weight)| *weight).ok()?;
+        self.rng.random_bool(probability).then_some(*kind)
+    }
+
+    fn maybe_add(&mut self, probability: f64, table: &[(FaultKind, f64)], kinds: &mut Vec<FaultKind>) {
+        if let Some(kind) = self.choose(probability, table) {
+            kinds.push(kind);
+        }
+    }
+}

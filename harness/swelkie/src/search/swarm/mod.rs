@@ -1,0 +1,340 @@
+//! Draws the specification of each run of a hunt (swarm testing: Groce et al., ISSTA 2012).
+//!
+//! ```text
+//!   seed ───────────────┐
+//!   profile ────────────┼─► draw ─► RunSpec, with a fault schedule
+//!   the user's RunSpec ─┘
+//! ```
+//!
+//! Drawing is a pure function, so a seed means the same run for any `--jobs` and `--shard`. All
+//! times are in seconds, and are multiples of the node's [time scale](Profile::time_scale).
+//!
+//! A correct node must pass every run. Conditions that outlast the final heal (latency and disk
+//! latency) therefore stay far below the time scale, link faults spare clients and services, clock
+//! rates stay within 5%, and no fault wipes a disk.
+
+mod mix;
+mod random;
+mod schedule;
+#[cfg(test)]
+mod tests;
+
+use std::time::Duration;
+
+use rand::RngExt as _;
+use swelkie_engine::Rate;
+use swelkie_faults::FaultKind;
+use swelkie_network::{LatencyShape, node_names};
+use swelkie_protocol::{Rng, Seed};
+use swelkie_spec::{Concurrency, Key, LatencyDistribution, RunSpec};
+
+use self::mix::Mix;
+use self::random::{log_uniform, pick, round_time};
+use self::schedule::{MAX_CLOCK_STEP, ScheduleBuilder, Setting};
+use super::profile::Profile;
+use super::trial::two_digits;
+
+/// The options whose defaults a hunt replaces.
+pub const DRAWN_OPTIONS: [Key; 11] = [
+    Key::NodeCount,
+    Key::TimeLimit,
+    Key::Rate,
+    Key::Concurrency,
+    Key::RpcTimeout,
+    Key::Latency,
+    Key::LatencyDist,
+    Key::NemesisInterval,
+    Key::DiskLatency,
+    Key::Recovery,
+    Key::Agreement,
+];
+
+/// The kinds of fault that a hunt injects only if `--nemesis` names them.
+const OPT_IN_KINDS: [FaultKind; 3] = [FaultKind::Stop, FaultKind::Latency, FaultKind::Bandwidth];
+
+/// The usual number of nodes, which is the smallest that tolerates a failure.
+const SMALL_CLUSTER: usize = 3;
+const LARGE_CLUSTER: usize = 5;
+
+/// A stage of a hunt. The simple stages come first, so that the first failure is easy to read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Stage {
+    /// One run without faults.
+    FaultFree,
+    /// One run with a single fault.
+    Single(FaultKind),
+    /// Any number of runs, each with its own configuration.
+    Swarm,
+}
+
+impl Stage {
+    /// Returns the name of the stage in the results table.
+    pub(super) fn name(self) -> String {
+        match self {
+            Stage::FaultFree => "fault-free".to_owned(),
+            Stage::Single(kind) => format!("one {kind}"),
+            Stage::Swarm => "swarm".to_owned(),
+        }
+    }
+}
+
+/// One drawn run.
+pub(super) struct Draw {
+    /// The user's options, completed with the drawn options, the faults and the seed.
+    pub spec: RunSpec,
+    /// The enabled kinds of fault.
+    pub kinds: Vec<FaultKind>,
+}
+
+/// The drawn parameters of a run, other than its faults.
+struct Load {
+    time_limit: f64,
+    operations: f64,
+    latency: f64,
+}
+
+/// The inputs that all runs of a hunt are drawn from.
+#[derive(Clone, Copy)]
+pub(super) struct Swarm<'a> {
+    /// The user's options, which every run keeps. `sim` must be set.
+    pub given: &'a RunSpec,
+    pub profile: &'a Profile,
+}
+
+impl Swarm<'_> {
+    /// Returns the stages that apply to the user's options.
+    pub(super) fn stages(self) -> Vec<Stage> {
+        let available = self.available_kinds(self.nodes(SMALL_CLUSTER).len());
+        let mut stages = vec![Stage::FaultFree];
+        for kind in [FaultKind::Kill, FaultKind::Partition] {
+            if available.contains(&kind) {
+                stages.push(Stage::Single(kind));
+            }
+        }
+        stages.push(Stage::Swarm);
+        stages
+    }
+
+    /// Draws the run with `seed`. Changing the order of the draws changes the meaning of every seed.
+    pub(super) fn draw(self, stage: Stage, seed: u64) -> Draw {
+        let rng = &mut Seed(seed).fork("swarm");
+        let nodes = self.draw_nodes(stage, rng);
+        let mix = self.draw_mix(stage, nodes.len(), rng);
+        let load = self.draw_load(stage, &mix, rng);
+
+        let mut drawn = self.base_options(&load, &mix);
+        drawn.node_count = Some(nodes.len());
+        if stage == Stage::Swarm {
+            self.vary_options(&mut drawn, &load, rng);
+        }
+
+        let mut spec = self.given.or(&drawn);
+        spec.seed = Some(Seed(seed));
+        // The drawn faults replace `--nemesis`. The kinds that need a second node stay there, so
+        // that the run warns about them.
+        spec.nemesis_interval = None;
+        if let Some(named) = &mut spec.nemesis {
+            named.retain(|kind| nodes.len() == 1 && !kind.targets_processes());
+        }
+
+        let kinds = mix.kinds();
+        if kinds.is_empty() {
+            return Draw { spec, kinds };
+        }
+        if self.given.faults.is_some() {
+            // A run has only one schedule, so the user's is combined with `--nemesis` instead.
+            let gap = self.gap().unwrap_or_else(|| self.scale() * log_uniform(rng, 1.0, 6.0));
+            spec.nemesis = Some(kinds.clone());
+            spec.nemesis_interval = Some(round_time(gap));
+        } else {
+            let builder = ScheduleBuilder::new(rng, self.setting(&nodes, &load));
+            let schedule = match stage {
+                Stage::Single(kind) => builder.single(kind),
+                Stage::FaultFree | Stage::Swarm => builder.random(&mix, self.gap()),
+            };
+            spec.faults = Some(schedule.into());
+        }
+        Draw { spec, kinds }
+    }
+
+    /// Returns the node's time scale, which a high `--latency` stretches.
+    fn scale(self) -> f64 {
+        let latency = self.given.latency.unwrap_or_default();
+        self.profile.time_scale.max(latency * 4).as_secs_f64()
+    }
+
+    /// Returns the time between faults, if the user chose it.
+    fn gap(self) -> Option<f64> {
+        self.given.nemesis_interval.as_ref().map(Duration::as_secs_f64)
+    }
+
+    /// Returns the names of the user's nodes, or else `default_count` names.
+    fn nodes(self, default_count: usize) -> Vec<String> {
+        let named = self.given.named_nodes();
+        if named.is_empty() {
+            node_names(self.given.node_count.unwrap_or(default_count))
+        } else {
+            named
+        }
+    }
+
+    /// Returns the kinds of fault that can be injected.
+    fn available_kinds(self, node_count: usize) -> Vec<FaultKind> {
+        FaultKind::ALL
+            .into_iter()
+            .filter(|kind| match &self.given.nemesis {
+                Some(named) => named.contains(kind),
+                None => !OPT_IN_KINDS.contains(kind),
+            })
+            .filter(|kind| self.given.simulates_programs() || !kind.requires_simulation())
+            .filter(|kind| node_count > 1 || kind.targets_processes())
+            .collect()
+    }
+
+    fn setting<'s>(&'s self, nodes: &'s [String], load: &Load) -> Setting<'s> {
+        Setting {
+            profile: self.profile,
+            nodes,
+            scale: self.scale(),
+            time_limit: load.time_limit,
+            has_disk: self.given.simulates_programs() && !self.profile.is_diskless,
+        }
+    }
+
+    fn draw_nodes(self, stage: Stage, rng: &mut Rng) -> Vec<String> {
+        // Files and per-node programs may fit only one number of nodes.
+        let may_name_nodes = self.given.faults.is_some()
+            || self.given.topology.is_some()
+            || self.given.bin().iter().any(|program| program.node.is_some());
+        let is_large = stage == Stage::Swarm && !may_name_nodes && rng.random_bool(0.15);
+        self.nodes(if is_large { LARGE_CLUSTER } else { SMALL_CLUSTER })
+    }
+
+    fn draw_mix(self, stage: Stage, node_count: usize, rng: &mut Rng) -> Mix {
+        match stage {
+            Stage::FaultFree => Mix::default(),
+            Stage::Single(kind) => Mix {
+                series: vec![kind],
+                ..Mix::default()
+            },
+            Stage::Swarm => Mix::draw(&self.available_kinds(node_count), self.profile, rng),
+        }
+    }
+
+    fn draw_load(self, stage: Stage, mix: &Mix, rng: &mut Rng) -> Load {
+        let scale = self.scale();
+        let mut load = match stage {
+            Stage::FaultFree => Load::simple(50.0, scale),
+            Stage::Single(_) => Load::simple(15.0, scale),
+            Stage::Swarm => Load::draw(mix, scale, rng),
+        };
+        if stage == Stage::FaultFree && !self.given.sim() {
+            // The search waits for the profile, and real time is expensive.
+            load.time_limit /= 3.0;
+        }
+        if let Some(limit) = self.given.time_limit {
+            load.time_limit = limit.as_secs_f64();
+        }
+        load
+    }
+
+    /// Returns the operations per second.
+    fn rate(self, load: &Load) -> f64 {
+        match self.given.rate {
+            Some(Rate::PerSecond(rate)) => rate,
+            Some(Rate::Max) | None => two_digits(load.operations / load.time_limit.max(self.scale())),
+        }
+    }
+
+    /// Returns the time that a correct node may need to recover from the faults of `mix`.
+    fn recovery(self, load: &Load, mix: &Mix) -> f64 {
+        let scale = self.scale();
+        // Retries with exponential backoff can pause for about as long as the faults have lasted.
+        let mut recovery = (50.0 * scale).max(10.0) + 2.0 * load.time_limit;
+        // Under other faults, a value may need several retries, or one on each of several hops.
+        recovery += 5.0 * self.profile.recovery_time.as_secs_f64();
+        if mix.conditions.contains(&FaultKind::Clock) {
+            // A retry that is due at a time of day is late if the clock has stepped back.
+            recovery += MAX_CLOCK_STEP * scale;
+        }
+        recovery
+    }
+
+    /// Returns a longer timeout for the requests of a slow node, or `None` to keep the default.
+    fn rpc_timeout(self) -> Option<Duration> {
+        let slowdown = self.scale() / Profile::DEFAULT_TIME_SCALE.as_secs_f64();
+        if slowdown <= 1.0 {
+            return None;
+        }
+        let default = self.given.default_workload()?.default_timeout();
+        Some(round_time(default.as_secs_f64() * slowdown))
+    }
+
+    /// Returns the options that follow from the load, in every stage.
+    fn base_options(self, load: &Load, mix: &Mix) -> RunSpec {
+        let mut options = RunSpec {
+            time_limit: Some(round_time(load.time_limit)),
+            rate: Some(Rate::PerSecond(self.rate(load))),
+            latency: Some(round_time(load.latency)),
+            latency_dist: Some(LatencyDistribution::Exact(LatencyShape::Exponential)),
+            rpc_timeout: self.rpc_timeout(),
+            recovery: Some(round_time(self.recovery(load, mix))),
+            // Nodes that have converged rarely diverge again.
+            agreement: Some(round_time((3.0 * self.scale()).max(0.5))),
+            ..RunSpec::default()
+        };
+        if self.given.workload() == "lin-kv" {
+            // With many keys, a lost write is likely to be read before it is overwritten.
+            options.concurrency = Some(Concurrency::PerNode(16));
+            options.unique_values = Some(true);
+        }
+        options
+    }
+
+    /// Draws the options that vary only in the swarm stage.
+    fn vary_options(self, options: &mut RunSpec, load: &Load, rng: &mut Rng) {
+        let clients_per_node = pick(rng, &[1, 4, 8]);
+        options.concurrency.get_or_insert(Concurrency::PerNode(clients_per_node));
+
+        let shapes = [LatencyShape::Exponential, LatencyShape::Exponential, LatencyShape::Constant];
+        options.latency_dist = Some(LatencyDistribution::Exact(pick(rng, &shapes)));
+
+        if self.given.simulates_programs() {
+            // A node that syncs several times per operation must keep up.
+            let slowest = (self.scale() / 30.0).min(0.1 / self.rate(load));
+            options.disk_latency = Some(round_time(slowest * log_uniform(rng, 0.1, 1.0)));
+            if rng.random_bool(0.1) {
+                options.explore = Some(true);
+            }
+        }
+    }
+}
+
+impl Load {
+    /// Returns the load of a simple stage that lasts for `length` time scales.
+    fn simple(length: f64, scale: f64) -> Load {
+        Load {
+            time_limit: length * scale,
+            operations: 60.0,
+            latency: scale / 20.0,
+        }
+    }
+
+    fn draw(mix: &Mix, scale: f64, rng: &mut Rng) -> Load {
+        let length;
+        let operations;
+        if mix.long_outage.is_some() {
+            // A long outage lets retries run out and a large backlog build up.
+            length = log_uniform(rng, 40.0, 160.0);
+            operations = log_uniform(rng, 150.0, 800.0);
+        } else {
+            length = log_uniform(rng, 18.0, 50.0);
+            operations = length * log_uniform(rng, 1.2, 8.0);
+        }
+        Load {
+            time_limit: length * scale,
+            operations,
+            latency: scale * log_uniform(rng, 0.002, 0.12),
+        }
+    }
+}

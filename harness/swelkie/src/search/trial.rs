@@ -1,0 +1,66 @@
+//! Trials, the runs of a search whose files are discarded, and the resources for them.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use swelkie_spec::{Keep, RunSpec};
+use swelkie_store::report::Report;
+
+use crate::error::RunError;
+use crate::plan::Plan;
+use crate::run::Watcher;
+use crate::scratch;
+
+/// The number of live runs per core. Live nodes mostly sleep.
+const LIVE_RUNS_PER_CORE: usize = 3;
+
+/// The resources of a hunt or of shrinking.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct SearchOptions {
+    /// The wall-time limit. `None` means 1 minute, or 5 minutes for live runs.
+    pub budget: Option<Duration>,
+    /// The number of parallel runs. `None` means one per core, or three if they are live.
+    pub jobs: Option<usize>,
+}
+
+impl SearchOptions {
+    pub(super) fn budget(&self, spec: &RunSpec) -> Duration {
+        let minutes = if spec.sim() { 1 } else { 5 };
+        self.budget.unwrap_or(Duration::from_secs(60 * minutes))
+    }
+
+    pub(super) fn jobs(&self, spec: &RunSpec) -> usize {
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        let default = if spec.sim() { cores } else { LIVE_RUNS_PER_CORE * cores };
+        self.jobs.unwrap_or(default).max(1)
+    }
+}
+
+/// Executes a run and keeps only its report.
+pub(super) fn run_trial(mut spec: RunSpec, watcher: &mut dyn Watcher) -> Result<Report, RunError> {
+    let store = if spec.sim() {
+        scratch::create()?
+    } else {
+        tempfile::tempdir()?
+    };
+    spec.store = Some(store.path().to_owned());
+    spec.keep = Some(Keep::None);
+    spec.no_report = Some(true);
+    Plan::new(&spec)?.run(watcher)
+}
+
+/// Calls `work` with 0, 1, 2, … on `jobs` threads. A thread stops when `work` returns `false`.
+pub(super) fn run_parallel(jobs: usize, work: &(dyn Fn(usize) -> bool + Sync)) {
+    let next = AtomicUsize::new(0);
+    std::thread::scope(|scope| {
+        for _ in 0..jobs {
+            scope.spawn(|| while work(next.fetch_add(1, Ordering::Relaxed)) {});
+        }
+    });
+}
+
+/// Rounds a positive number to two significant digits, so that it prints without noise.
+pub(super) fn two_digits(number: f64) -> f64 {
+    // Scaling by a power of ten would not always give the double that is nearest to the decimal.
+    format!("{number:.1e}").parse().expect("a number")
+}

@@ -1,0 +1,51 @@
+//! Recovers the specification of a stored run, for use from any directory.
+
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+
+use swelkie_drivers::programs::resolve_argument;
+use swelkie_spec::RunSpec;
+use swelkie_store::report::Report;
+
+/// Returns the specification of a stored run, with paths that are valid in the current directory.
+///
+/// Relative paths refer to the directory in which the run was started. If that directory no longer
+/// exists, for example because the run was downloaded from CI, they are left unchanged.
+#[must_use]
+pub fn stored_spec(report: &Report) -> RunSpec {
+    let mut spec = report.spec.clone();
+    if let Some(directory) = &report.run.working_directory
+        && directory.is_dir()
+        && std::env::current_dir().ok().as_ref() != Some(directory)
+    {
+        make_absolute(&mut spec, directory);
+    }
+    spec
+}
+
+/// Resolves the paths in `spec` against the absolute `directory`, as planning would in there.
+fn make_absolute(spec: &mut RunSpec, directory: &Path) {
+    // The default store is a relative path too.
+    spec.store = Some(spec.store().to_owned());
+    spec.rebase_paths(directory);
+
+    for program in spec.programs_mut() {
+        if let Some(local) = local_file(directory, program) {
+            *program = local;
+        }
+    }
+    if let Some(wrapper) = spec.wrap.iter_mut().flatten().next()
+        && let Some(local) = local_file(directory, wrapper.as_ref())
+    {
+        *wrapper = OsString::from(local);
+    }
+    for argument in spec.args.iter_mut().flatten() {
+        *argument = resolve_argument(argument, directory);
+    }
+}
+
+/// Returns the file in `directory` that a program name refers to. It takes precedence over `PATH`.
+fn local_file(directory: &Path, program: &Path) -> Option<PathBuf> {
+    let path = directory.join(program);
+    path.is_file().then_some(path)
+}

@@ -1,0 +1,159 @@
+//! The format of suite files.
+
+mod keys;
+mod schema;
+mod table;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use schemars::JsonSchema;
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+use swelkie_protocol::diagnostic::{Diagnostic, Source, Span, Spanned, did_you_mean};
+use swelkie_spec::{Key, RunSpec};
+
+use self::keys::PositiveSeconds;
+use self::table::TestTable;
+use super::find_builtin;
+
+pub use schema::schema;
+pub use table::SuiteTest;
+
+/// A parsed suite file: a list of named tests.
+#[derive(Debug)]
+pub struct SuiteFile {
+    /// The name of the suite in reports.
+    pub name: Option<String>,
+    /// The wall-time limit for the whole suite.
+    pub budget: Option<Duration>,
+    /// The base seed of tests that list no seeds.
+    pub seed: Option<u64>,
+    /// The options of the `[defaults]` table.
+    pub defaults: RunSpec,
+    /// The tests, with the defaults applied.
+    pub tests: Vec<SuiteTest>,
+    locations: Locations,
+}
+
+/// A list of named tests.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(title = "Swelkie suite")]
+struct Document {
+    /// Settings of the suite as a whole.
+    #[serde(default)]
+    suite: SuiteTable,
+    /// Options for every test that does not set them itself.
+    #[serde(default)]
+    #[schemars(extend("propertyNames" = { "not": { "enum": ["name", "needs"] } }))]
+    defaults: TestTable,
+    /// The tests of the suite, one per `[[test]]` table.
+    #[serde(rename = "test")]
+    #[schemars(with = "Vec<TestTable>", length(min = 1), transform = require_names)]
+    tests: Vec<Spanned<TestTable>>,
+}
+
+fn require_names(tests: &mut schemars::Schema) {
+    if let Some(test) = tests.get_mut("items") {
+        test["required"] = serde_json::json!(["name"]);
+    }
+}
+
+/// The `[suite]` table.
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+struct SuiteTable {
+    /// The name of the suite in reports.
+    name: Option<String>,
+    /// The time limit for the whole suite, such as "5m".
+    budget: Option<PositiveSeconds>,
+    /// The base seed of tests that list no seeds. It is random by default.
+    seed: Option<u64>,
+}
+
+/// The location of each value in a suite file, by key.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct Locations {
+    defaults: BTreeMap<String, Spanned<IgnoredAny>>,
+    #[serde(rename = "test")]
+    tests: Vec<BTreeMap<String, Spanned<IgnoredAny>>>,
+}
+
+impl SuiteFile {
+    /// Parses a suite.
+    ///
+    /// # Errors
+    /// Returns the first unknown key, invalid value, missing or repeated name, or unknown
+    /// dependency. Whether the options of a test fit together is checked only by planning it.
+    pub fn parse(source: &Source) -> Result<SuiteFile, Diagnostic> {
+        let document: Document = source.parse_toml()?;
+
+        let defaults = document.defaults;
+        if let Some(key) = defaults.name.as_ref().or(defaults.needs.as_ref()) {
+            let error = source.error(key.span(), "`name` and `needs` cannot have defaults");
+            return Err(error.with_help("move this key to a `[[test]]` table"));
+        }
+        if document.tests.is_empty() {
+            let error = Diagnostic::error("the suite has no tests").with_source(source);
+            return Err(error.with_help("add a `[[test]]` table for each test"));
+        }
+
+        let mut tests: Vec<SuiteTest> = Vec::new();
+        for table in &document.tests {
+            let name = check_name(table, &tests, source)?;
+            tests.push(table.get_ref().to_test(name, &defaults));
+        }
+        Ok(SuiteFile {
+            name: document.suite.name,
+            budget: document.suite.budget.map(|budget| budget.0),
+            seed: document.suite.seed,
+            defaults: defaults.spec,
+            tests,
+            locations: source.parse_toml()?,
+        })
+    }
+
+    /// Returns the built-in suite called `name`, if there is one.
+    #[must_use]
+    pub fn builtin(name: &str) -> Option<SuiteFile> {
+        let (text, _) = find_builtin(name)?;
+        Some(SuiteFile::parse(&Source::new(name, text)).expect("built-in suites are valid"))
+    }
+
+    /// Returns the location of the first of `keys` that the file sets for the test at index `test`,
+    /// or else the location of the test's name.
+    #[must_use]
+    pub fn locate(&self, test: usize, keys: &[Key]) -> Option<Span> {
+        let table = self.locations.tests.get(test)?;
+        let mut names = keys.iter().map(|key| key.name()).chain(["name"]);
+        let value = names.find_map(|name| table.get(name).or(self.locations.defaults.get(name)))?;
+        Some(value.span())
+    }
+}
+
+/// Returns the name of a test, after checking it and its dependency against the `earlier` tests.
+fn check_name(
+    table: &Spanned<TestTable>,
+    earlier: &[SuiteTest],
+    source: &Source,
+) -> Result<String, Diagnostic> {
+    let earlier: Vec<&str> = earlier.iter().map(|test| test.name.as_str()).collect();
+    let Some(name) = &table.get_ref().name else {
+        let error = source.error(table.span(), "missing key `name`");
+        return Err(error.with_label(r#"expected a name, such as `name = "partition"`"#));
+    };
+    if earlier.contains(&name.get_ref().as_str()) {
+        return Err(source.error(name.span(), format!("duplicate test name `{name}`")));
+    }
+    if let Some(needs) = &table.get_ref().needs
+        && !earlier.contains(&needs.get_ref().as_str())
+    {
+        return Err(source
+            .error(needs.span(), format!("unknown test `{needs}`"))
+            .with_label("expected the name of an earlier test")
+            .with_suggestion(did_you_mean(needs.get_ref(), earlier)));
+    }
+    Ok(name.get_ref().clone())
+}

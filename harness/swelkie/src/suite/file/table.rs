@@ -1,0 +1,208 @@
+//! The `[[test]]` and `[defaults]` tables: the options of a run, and keys that only suites have.
+
+use std::fmt;
+use std::num::NonZeroU32;
+use std::time::Duration;
+
+use serde::de::{self, DeserializeSeed, MapAccess, Visitor};
+use serde::{Deserialize, Deserializer};
+use swelkie_protocol::diagnostic::{Spanned, did_you_mean};
+use swelkie_spec::{Key, RunSpec};
+
+use super::keys::{Count, ExpectKey, PositiveSeconds, SeedsKey, invalid_value};
+use crate::names;
+use crate::suite::{Expectation, Seeds, Stress};
+
+/// A test in a suite file.
+#[derive(Clone, Debug)]
+pub struct SuiteTest {
+    /// The name, which is unique within the suite.
+    pub name: String,
+    /// The options of every run.
+    pub spec: RunSpec,
+    /// The limits that replace the test's seeds by consecutive ones.
+    pub stress: Stress,
+    /// The name of an earlier test that must pass first.
+    pub needs: Option<String>,
+    /// The number of runs per seed.
+    pub repeat: u32,
+    /// The expected result of every run.
+    pub expect: Expectation,
+    /// The wall-time limit for all runs of the test together.
+    pub budget: Option<Duration>,
+    seeds: Option<SeedsKey>,
+}
+
+impl SuiteTest {
+    /// Returns the seeds to run, or `None` if they depend on a base seed and neither the test nor
+    /// `base_seed` has one.
+    #[must_use]
+    pub fn seeds(&self, base_seed: Option<u64>) -> Option<Seeds> {
+        let base_seed = self.spec.seed.map(|seed| seed.0).or(base_seed);
+        let seeds = match &self.seeds {
+            None => consecutive(base_seed?, 1),
+            Some(SeedsKey::Count(count)) => consecutive(base_seed?, count.get()),
+            Some(SeedsKey::Range(range)) => consecutive(range.first, range.count),
+            Some(SeedsKey::List(seeds)) => Seeds::List(seeds.clone()),
+        };
+        let first = seeds.get(0).unwrap_or_default();
+        Some(self.stress.seeds(first).unwrap_or(seeds))
+    }
+}
+
+fn consecutive(first: u64, count: u64) -> Seeds {
+    Seeds::Consecutive {
+        first,
+        count: Some(count),
+        duration: None,
+    }
+}
+
+/// A table as it is written.
+#[derive(Default)]
+pub(super) struct TestTable {
+    pub spec: RunSpec,
+    pub name: Option<Spanned<String>>,
+    pub needs: Option<Spanned<String>>,
+    stress: Stress,
+    seeds: Option<SeedsKey>,
+    repeat: Option<NonZeroU32>,
+    expect: Option<ExpectKey>,
+    budget: Option<Duration>,
+}
+
+impl TestTable {
+    pub(super) fn to_test(&self, name: String, defaults: &TestTable) -> SuiteTest {
+        let expect = self.expect.as_ref().or(defaults.expect.as_ref());
+        SuiteTest {
+            name,
+            spec: self.spec.or(&defaults.spec),
+            stress: self.stress.or(defaults.stress),
+            needs: self.needs.as_ref().map(|needs| needs.get_ref().clone()),
+            repeat: self.repeat.or(defaults.repeat).map_or(1, u32::from),
+            expect: expect.map(Expectation::from).unwrap_or_default(),
+            budget: self.budget.or(defaults.budget),
+            seeds: self.seeds.as_ref().or(defaults.seeds.as_ref()).cloned(),
+        }
+    }
+}
+
+/// A key of a table.
+#[derive(Clone, Copy)]
+pub(super) enum TableKey {
+    Option(Key),
+    StressCount,
+    StressDuration,
+    Name,
+    Needs,
+    Seeds,
+    Repeat,
+    Expect,
+    Budget,
+}
+
+impl TableKey {
+    pub(super) fn all() -> impl Iterator<Item = TableKey> {
+        // These options concern one interactive run, or exist only for Maelstrom's scripts.
+        const ONLY_FLAGS: [Key; 4] = [Key::LogStderr, Key::LogNetSend, Key::LogNetRecv, Key::NodesFile];
+
+        let options = Key::ALL.iter().filter(|key| !ONLY_FLAGS.contains(key));
+        options.map(|&key| TableKey::Option(key)).chain([
+            TableKey::StressCount,
+            TableKey::StressDuration,
+            TableKey::Name,
+            TableKey::Needs,
+            TableKey::Seeds,
+            TableKey::Repeat,
+            TableKey::Expect,
+            TableKey::Budget,
+        ])
+    }
+
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            TableKey::Option(key) => key.name(),
+            TableKey::StressCount => "stress-count",
+            TableKey::StressDuration => "stress-duration",
+            TableKey::Name => "name",
+            TableKey::Needs => "needs",
+            TableKey::Seeds => "seeds",
+            TableKey::Repeat => "repeat",
+            TableKey::Expect => "expect",
+            TableKey::Budget => "budget",
+        }
+    }
+}
+
+impl<'de> Deserialize<'de> for TableKey {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<TableKey, D::Error> {
+        let name = String::deserialize(deserializer)?;
+        if let Some(key) = TableKey::all().find(|key| key.name() == name) {
+            return Ok(key);
+        }
+
+        // A list of all keys would be too long to be helpful.
+        let mut message = format!(
+            "unknown key `{name}`; expected an option that describes a test, or `name`, `needs`, \
+             `seeds`, `repeat`, `expect` or `budget`"
+        );
+        if let Some(suggestion) = did_you_mean(&name, TableKey::all().map(TableKey::name)) {
+            message = format!("{message}; {suggestion}");
+        }
+        Err(de::Error::custom(message))
+    }
+}
+
+impl<'de> Deserialize<'de> for TestTable {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<TestTable, D::Error> {
+        deserializer.deserialize_map(TableVisitor)
+    }
+}
+
+struct TableVisitor;
+
+impl<'de> Visitor<'de> for TableVisitor {
+    type Value = TestTable;
+
+    fn expecting(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        f.write_str("a table")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<TestTable, A::Error> {
+        let mut table = TestTable::default();
+        while let Some(key) = map.next_key()? {
+            match key {
+                TableKey::Option(key) => map.next_value_seed(SetOption(key, &mut table.spec))?,
+                TableKey::StressCount => table.stress.count = Some(map.next_value::<Count>()?.0),
+                TableKey::StressDuration => {
+                    table.stress.duration = Some(map.next_value::<PositiveSeconds>()?.0);
+                }
+                TableKey::Name => table.name = Some(map.next_value()?),
+                TableKey::Needs => table.needs = Some(map.next_value()?),
+                TableKey::Seeds => table.seeds = Some(map.next_value()?),
+                TableKey::Repeat => table.repeat = Some(map.next_value()?),
+                TableKey::Expect => table.expect = Some(map.next_value()?),
+                TableKey::Budget => table.budget = Some(map.next_value::<PositiveSeconds>()?.0),
+            }
+        }
+        Ok(table)
+    }
+}
+
+/// Sets an option while its value is being deserialized, so that an error points at the value.
+struct SetOption<'a>(Key, &'a mut RunSpec);
+
+impl<'de> DeserializeSeed<'de> for SetOption<'_> {
+    type Value = ();
+
+    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
+        let SetOption(key, spec) = self;
+        let value = key.form().deserialize(deserializer)?;
+        for text in value.texts() {
+            names::check(key, text).map_err(|reason| invalid_value(text, &reason))?;
+        }
+        value
+            .assign(key, spec)
+            .map_err(|error| invalid_value(&error.text, &error.reason))
+    }
+}

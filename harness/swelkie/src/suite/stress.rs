@@ -1,0 +1,38 @@
+//! Repeats a test with consecutive seeds.
+
+use std::time::Duration;
+
+use super::Seeds;
+
+/// The limits of `--stress-count` and `--stress-duration`. The default sets neither.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Stress {
+    /// The number of seeds.
+    pub count: Option<u64>,
+    /// The wall time after which no further seeds are started.
+    pub duration: Option<Duration>,
+}
+
+impl Stress {
+    /// Returns these limits, with those that are not set taken from `defaults`.
+    #[must_use]
+    pub fn or(self, defaults: Stress) -> Stress {
+        Stress {
+            count: self.count.or(defaults.count),
+            duration: self.duration.or(defaults.duration),
+        }
+    }
+
+    /// Returns the seeds starting at `first`, or `None` if neither limit is set.
+    #[must_use]
+    pub fn seeds(self, first: u64) -> Option<Seeds> {
+        if self == Stress::default() {
+            return None;
+        }
+        Some(Seeds::Consecutive {
+            first,
+            count: self.count,
+            duration: self.duration,
+        })
+    }
+}
