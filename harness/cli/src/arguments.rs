@@ -94,7 +94,12 @@ pub(crate) struct RunnerArguments {
     pub junit: Option<PathBuf>,
     /// Report to this CI system: auto, github (annotations, job summary), gitlab (collapsible
     /// sections) or none
-    #[arg(long, value_name = "SYSTEM", default_value = "auto", hide_possible_values = true)]
+    #[arg(
+        long,
+        value_name = "SYSTEM",
+        default_value = "auto",
+        hide_possible_values = true
+    )]
     #[arg(help_heading = OUTPUT, hide_short_help = true)]
     pub ci: CiRule,
 }
@@ -102,7 +107,8 @@ pub(crate) struct RunnerArguments {
 impl RunnerArguments {
     /// Returns the number of parallel simulations.
     pub(crate) fn jobs(&self) -> usize {
-        self.jobs.unwrap_or_else(|| std::thread::available_parallelism().map_or(1, usize::from))
+        self.jobs
+            .unwrap_or_else(|| std::thread::available_parallelism().map_or(1, usize::from))
     }
 
     /// Returns `spec` with a random seed, unless it has a seed.

@@ -7,10 +7,10 @@ use std::path::PathBuf;
 use anyhow::{Context as _, Result};
 use clap::{Args, ValueEnum};
 use swelkie::{ExitStatus, ModelName, RunSpec};
-use swelkie_spec::parse;
 use swelkie_analysis::histories::{self, InitialValue};
 use swelkie_checkers::set::Duplicates;
 use swelkie_report::{html, summary};
+use swelkie_spec::parse;
 use swelkie_store::archive::Archive;
 use swelkie_store::report::Report;
 use swelkie_workloads::registry::{self, Options};
@@ -81,7 +81,8 @@ impl CheckArguments {
         swelkie::check_models(&self.consistency_models, &self.workload)?;
         let mut spec = RunSpec::default();
         if let Some(run) = run {
-            spec.consistency_models.clone_from(&run.spec.consistency_models);
+            spec.consistency_models
+                .clone_from(&run.spec.consistency_models);
             spec.duplicates = run.spec.duplicates;
         }
         if !self.consistency_models.is_empty() {

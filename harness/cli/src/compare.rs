@@ -41,13 +41,19 @@ Exit status: 0 every run is valid, 1 a run is invalid, 2 unknown or incomplete, 
 }
 
 fn scoreboard_defaults() -> RunSpec {
-    SuiteFile::builtin(SCOREBOARD).expect("the suite is built in").defaults
+    SuiteFile::builtin(SCOREBOARD)
+        .expect("the suite is built in")
+        .defaults
 }
 
 /// Returns the options for which the scoreboard has its own defaults.
 fn overridden_keys() -> Vec<Key> {
     let defaults = scoreboard_defaults();
-    Key::ALL.iter().copied().filter(|&key| defaults.is_set(key)).collect()
+    Key::ALL
+        .iter()
+        .copied()
+        .filter(|&key| defaults.is_set(key))
+        .collect()
 }
 
 /// The arguments of `swelkie compare`.
@@ -115,7 +121,10 @@ impl CompareArguments {
     fn suite(&self, harness: &Harness) -> Result<Suite> {
         let given = self.test.runner.with_seed(&self.test.flags.spec)?;
         let seed = given.seed().0;
-        let seeds = self.test.sweep_seeds(seed).unwrap_or(Seeds::List(vec![seed]));
+        let seeds = self
+            .test
+            .sweep_seeds(seed)
+            .unwrap_or(Seeds::List(vec![seed]));
         let contenders = self.contenders(&given.or(&scoreboard_defaults()));
         if contenders.is_empty() {
             bail_usage!(

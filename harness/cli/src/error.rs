@@ -7,9 +7,8 @@ use std::ffi::{OsStr, OsString};
 
 use itertools::Itertools as _;
 use swelkie::{ExitStatus, FaultKind, Key, RunError, SIMULATION_OPTIONS, UsageError};
-use swelkie_spec::Form;
 use swelkie_report::shell::quote;
-
+use swelkie_spec::Form;
 
 /// A marker for an error that the user can fix.
 #[derive(Debug, thiserror::Error)]

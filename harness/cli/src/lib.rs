@@ -160,8 +160,12 @@ pub fn main(arguments: Vec<OsString>) -> ExitCode {
             // Ignore a closed pipe, as in `swelkie --help | head`.
             let _ = error.print();
             // clap reports `--help` and `--version` as errors too.
-let status = if error.use_stderr() { ExitStatus::Usage } else { ExitStatus::Success };
-return status.into();
+            let status = if error.use_stderr() {
+                ExitStatus::Usage
+            } else {
+                ExitStatus::Success
+            };
+            return status.into();
         }
     };
 
@@ -170,8 +174,11 @@ return status.into();
     if !matches!(cli.command, Command::Node { .. }) {
         logging::init(cli.verbose);
     }
-    
-    let harness = Harness { program: arguments[0].clone(), ..Harness::default() };
+
+    let harness = Harness {
+        program: arguments[0].clone(),
+        ..Harness::default()
+    };
     match dispatch(cli.command, &harness) {
         Ok(status) => ExitCode::from(status),
         Err(mut error) => {

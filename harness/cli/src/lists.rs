@@ -8,8 +8,8 @@ use swelkie::ExitStatus;
 use swelkie_faults::FaultKind;
 use swelkie_nodes::registry as nodes;
 
-use super::print;
 use super::flags::workload_parser;
+use super::print;
 
 /// The subcommands of `swelkie list`.
 #[derive(Subcommand, Debug)]

@@ -20,7 +20,10 @@ pub(crate) fn format_plan(plan: &Plan) -> String {
 
     let mut out = SummaryWriter::new(false);
     out.fact("workload", spec.workload());
-    out.fact("nodes", &format!("{} ({target}, {})", format_names(&nodes), spec.mode()));
+    out.fact(
+        "nodes",
+        &format!("{} ({target}, {})", format_names(&nodes), spec.mode()),
+    );
     out.fact("operations", &format_operations(spec));
     if let Some(client) = &spec.client {
         out.fact("client", &safe(&client.to_string_lossy()));
@@ -67,11 +70,18 @@ fn write_topology(out: &mut SummaryWriter, plan: &Plan, nodes: &[String]) {
     };
     out.fact("topology", &safe(&choice.to_string()));
     for (node, name) in nodes.iter().enumerate().take(MAX_LISTED_NODES) {
-        let neighbors = topology.neighbors(node).iter().map(|&other| &nodes[other]).join(" ");
+        let neighbors = topology
+            .neighbors(node)
+            .iter()
+            .map(|&other| &nodes[other])
+            .join(" ");
         out.fact("", &format!("{name}: {neighbors}"));
     }
     if nodes.len() > MAX_LISTED_NODES {
-        out.fact("", &format!("… and {} more", nodes.len() - MAX_LISTED_NODES));
+        out.fact(
+            "",
+            &format!("… and {} more", nodes.len() - MAX_LISTED_NODES),
+        );
     }
 }
 
@@ -81,7 +91,10 @@ fn write_schedule(out: &mut SummaryWriter, plan: &Plan) {
         out.fact("faults", "none");
         return;
     }
-    out.fact("faults", &format!("{count}, reproducible with this schedule:"));
+    out.fact(
+        "faults",
+        &format!("{count}, reproducible with this schedule:"),
+    );
     out.blank_line();
     for line in plan.schedule_toml().lines() {
         out.line(line);

@@ -69,10 +69,18 @@ pub(crate) fn run(arguments: &ReplayArguments) -> Result<ExitStatus> {
 
     let status = if let Some((program, rest)) = arguments.command.split_first() {
         // The user's command may be a debugger, so it has no timeout.
-        let mut child = start_and_feed(Command::new(program).args(rest), &recording, arguments.timing)?;
+        let mut child = start_and_feed(
+            Command::new(program).args(rest),
+            &recording,
+            arguments.timing,
+        )?;
         Some(child.wait()?)
     } else {
-        let mut child = start_and_feed(&mut recorded_command(arguments)?, &recording, arguments.timing)?;
+        let mut child = start_and_feed(
+            &mut recorded_command(arguments)?,
+            &recording,
+            arguments.timing,
+        )?;
         wait_or_kill(&mut child)?
     };
 
@@ -83,7 +91,9 @@ pub(crate) fn run(arguments: &ReplayArguments) -> Result<ExitStatus> {
             Ok(ExitStatus::Failure)
         }
         None => {
-            anstream::eprintln!("killed the node, which was still running after the end of its input");
+            anstream::eprintln!(
+                "killed the node, which was still running after the end of its input"
+            );
             Ok(ExitStatus::Success)
         }
     }
@@ -130,7 +140,10 @@ fn read_recording(arguments: &ReplayArguments) -> Result<RecordedInput> {
     }
     let last = recording.incarnations - 1;
     if arguments.incarnation > last {
-        bail_usage!("{display}: {node} has no incarnation {}; the last is {last}", arguments.incarnation);
+        bail_usage!(
+            "{display}: {node} has no incarnation {}; the last is {last}",
+            arguments.incarnation
+        );
     }
     Ok(recording)
 }
@@ -209,7 +222,10 @@ fn recorded_command(arguments: &ReplayArguments) -> Result<Command> {
 fn recorded_spec(arguments: &ReplayArguments) -> Result<RunSpec> {
     let report = Report::from_json(&regular_file::read(&arguments.run.join("results.json"))?)?;
     let node = &arguments.node;
-    ensure!(report.nodes().contains(node), "{node} is a client, not a node");
+    ensure!(
+        report.nodes().contains(node),
+        "{node} is a client, not a node"
+    );
     Ok(swelkie::stored_spec(&report))
 }
 
@@ -228,7 +244,11 @@ fn program_command(spec: &RunSpec, node: &str) -> Result<Command> {
 /// Sets the working directory and environment that the node had in the run.
 ///
 /// The data directory is created empty, so state from earlier incarnations is not restored.
-fn set_environment(command: &mut Command, spec: &RunSpec, arguments: &ReplayArguments) -> Result<()> {
+fn set_environment(
+    command: &mut Command,
+    spec: &RunSpec,
+    arguments: &ReplayArguments,
+) -> Result<()> {
     let data = std::path::absolute(arguments.run.join("replay").join(&arguments.node))?;
     match swelkie_store::store::remove_tree(&data) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error.into()),

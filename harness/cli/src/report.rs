@@ -5,11 +5,11 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, anyhow};
 use clap::Args;
-use swelkie_spec::parse;
 use swelkie::ExitStatus;
 use swelkie_protocol::units::{short_duration, short_size};
 use swelkie_report::html::{self, HtmlOptions};
 use swelkie_report::render::REPORT;
+use swelkie_spec::parse;
 use swelkie_store::archive::Window;
 
 use super::error::{bail_usage, usage_error};

@@ -40,12 +40,20 @@ impl Suite {
     }
 
     /// Like [`Suite::new`], for `tests` that are already limited to the shard.
-    pub(crate) fn presharded(name: &str, tests: Vec<TestCase>, arguments: &RunnerArguments) -> Suite {
+    pub(crate) fn presharded(
+        name: &str,
+        tests: Vec<TestCase>,
+        arguments: &RunnerArguments,
+    ) -> Suite {
         let name = match arguments.shard {
             Some(shard) => format!("{name} (shard {shard})"),
             None => name.to_owned(),
         };
-        Suite { name, tests, budget: None }
+        Suite {
+            name,
+            tests,
+            budget: None,
+        }
     }
 
     /// Prints the plan of each test, for `--dry-run`. Returns the exit status.
@@ -53,7 +61,13 @@ impl Suite {
         let mut text = String::new();
         for test in self.tests.iter().filter(|test| !test.is_empty()) {
             let plan = Plan::with_harness(&test.spec, &test.harness)?;
-            writeln!(text, "{}: expected {}, {}", test.name, test.expect, describe_runs(test))?;
+            writeln!(
+                text,
+                "{}: expected {}, {}",
+                test.name,
+                test.expect,
+                describe_runs(test)
+            )?;
             for line in format_plan(&plan).lines() {
                 writeln!(text, "{}", format!("  {line}").trim_end())?;
             }
@@ -90,9 +104,14 @@ pub(crate) fn plan_test(
 fn describe_runs(test: &TestCase) -> String {
     const MAX_LISTED: usize = 1000;
 
-    let mut seeds = (0..).map_while(|index| test.nth_run(index)).map(|(seed, _)| seed);
+    let mut seeds = (0..)
+        .map_while(|index| test.nth_run(index))
+        .map(|(seed, _)| seed);
     let mut text = match test.len() {
-        Some(_) => format!("seeds {}", suite::format_seeds(seeds.dedup().take(MAX_LISTED))),
+        Some(_) => format!(
+            "seeds {}",
+            suite::format_seeds(seeds.dedup().take(MAX_LISTED))
+        ),
         None => format!("seeds starting at {}", seeds.next().unwrap_or_default()),
     };
 
@@ -127,11 +146,16 @@ pub(crate) struct Runner<'a> {
 impl<'a> Runner<'a> {
     /// Creates the JUnit file, if requested, and installs the signal handlers.
     #[expect(clippy::disallowed_methods, reason = "reports the wall time")]
-    pub(crate) fn new(suite: &'a Suite, arguments: &'a RunnerArguments, harness: &'a Harness) -> Result<Runner<'a>> {
+    pub(crate) fn new(
+        suite: &'a Suite,
+        arguments: &'a RunnerArguments,
+        harness: &'a Harness,
+    ) -> Result<Runner<'a>> {
         Ok(Runner {
             suite,
             arguments,
-            harness, reporter: Reporter::new(arguments, &suite.name)?,
+            harness,
+            reporter: Reporter::new(arguments, &suite.name)?,
             signals: Signals::install()?,
             start: Instant::now(),
             fail_fast: false,
@@ -168,7 +192,13 @@ impl<'a> Runner<'a> {
         'a: 'r,
     {
         let Suite { name, tests, .. } = self.suite;
-        Results::new(name, tests, runs, self.signals.received(), self.start.elapsed())
+        Results::new(
+            name,
+            tests,
+            runs,
+            self.signals.received(),
+            self.start.elapsed(),
+        )
     }
 
     /// Prints the output of `json` with `--json`, and the output of `write` otherwise.
@@ -212,7 +242,7 @@ impl<'a> Runner<'a> {
             .filter(|case| self.report_skipped || case.status() != ci::Status::Skipped)
             .collect();
         let should_shrink = self.arguments.shrink && self.signals.received().is_none();
-let harness = self.harness;
+        let harness = self.harness;
         self.finish_with(cases);
 
         let mut runs = results.runs().filter_map(RunResult::summary);

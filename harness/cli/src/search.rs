@@ -5,7 +5,6 @@ use swelkie_protocol::text::{counted, grouped};
 use swelkie_protocol::units::{exact_duration, short_duration};
 use swelkie_report::summary::safe;
 
-
 use crate::progress::ProgressLine;
 use crate::signals::Signals;
 
@@ -67,7 +66,10 @@ pub(crate) fn headline(coverage: &Coverage, findings: usize) -> String {
     match &coverage.undecided.first_headline {
         Some(reason) => {
             let undecided = grouped(coverage.undecided.runs);
-            format!("{found} in {runs}; {undecided} undecided ({})", safe(reason))
+            format!(
+                "{found} in {runs}; {undecided} undecided ({})",
+                safe(reason)
+            )
         }
         None => format!("{found} in {runs}"),
     }

@@ -78,7 +78,9 @@ fn shrink(run: &Archive, budget: Option<Duration>, harness: &Harness) -> Result<
     if let Some(status) = signals.exit_status() {
         // This run is not executed, so the command must not name a copy of its schedule.
         let command = harness.format_command(&shrunk.spec);
-        print(&format!("Interrupted. The smallest run so far: {command}\n"))?;
+        print(&format!(
+            "Interrupted. The smallest run so far: {command}\n"
+        ))?;
         return Ok(status);
     }
 

@@ -53,7 +53,10 @@ fn finish_as_maelstrom(
     spec: &RunSpec,
     result: &Result<ExitStatus>,
 ) -> Result<()> {
-    let has_no_verdict = matches!(result, Err(_) | Ok(ExitStatus::Usage | ExitStatus::Internal));
+    let has_no_verdict = matches!(
+        result,
+        Err(_) | Ok(ExitStatus::Usage | ExitStatus::Internal)
+    );
     if has_no_verdict && !spec.no_store() {
         // A script must not read an earlier run's verdict as the verdict of this command.
         store::unlink(spec.store(), name(spec));
@@ -87,7 +90,12 @@ fn run_once(arguments: &TestArguments, spec: &RunSpec, harness: &Harness) -> Res
         Ok(report) => report,
         Err(error) => {
             let class = ci::class_name(name, &spec.target());
-            reporter.add(Case::not_run(name, class, spec.seed().0, error_message(&error)));
+            reporter.add(Case::not_run(
+                name,
+                class,
+                spec.seed().0,
+                error_message(&error),
+            ));
             reporter.finish();
             return Err(error);
         }
@@ -130,7 +138,10 @@ fn print_report(case: &Case, arguments: &TestArguments, reporter: &Reporter) -> 
     } else {
         let color = terminal::color_on_stdout();
         let width = terminal::stdout_width().unwrap_or(usize::MAX);
-        print(&reporter.fold_output(case, &wrapped_summary(report, color, width, Detail::Abridged)))?;
+        print(&reporter.fold_output(
+            case,
+            &wrapped_summary(report, color, width, Detail::Abridged),
+        ))?;
     }
     Ok(())
 }

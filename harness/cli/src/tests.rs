@@ -1,5 +1,5 @@
-//! Tests of argument parsing, error messages and help. Errors from planning are tested with the
-//! real binary in `tests/command_line.rs`.
+//! Tests of argument parsing, error messages and help. Most errors from planning are tested with
+//! the real binary in `tests/command_line.rs`.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -7,35 +7,34 @@ use std::time::Duration;
 
 use anyhow::Result;
 use clap::{Args as _, CommandFactory as _, Parser as _};
-use swelkie_checkers::availability::Availability;
-use swelkie_engine::Rate;
-use swelkie_network::{Latency, LatencyShape};
+use swelkie::suite::{SuiteFile, schema};
+use swelkie::{
+    Availability, Concurrency, Duplicates, FaultKind, Harness, InputFile, Key, Latency,
+    LatencyShape, Plan, Priority, Rate, RunSpec, Seed, Sensitivity, Shape, TopologyChoice,
+    TraceFormat, names,
+};
 use swelkie_protocol::diagnostic::Source;
-use swelkie_protocol::{Priority, Sensitivity};
-use swelkie_workloads::topology;
 
-use super::error::error_message;
-use super::suite::{SuiteFile, schema};
-use super::test_options::TestOptions;
-use super::{Cli, Command};
-use swelkie::{Concurrency, Options, Target, TopologyChoice};
+use crate::error::error_message;
+use crate::flags::TestFlags;
+use crate::{Cli, Command};
 
 fn words(line: &str) -> Vec<OsString> {
     let words = shlex::split(line).expect("unbalanced quotes");
     words.into_iter().map(OsString::from).collect()
 }
 
-/// Parses and resolves the arguments of `swelkie test`.
-fn options(line: &str) -> Result<Options> {
+/// Parses the arguments of `swelkie test`.
+fn options(line: &str) -> Result<RunSpec> {
     let line = words(&format!("swelkie test {line}"));
     match Cli::try_parse_from(line)?.command {
-        Command::Test(test) => test.spec.resolve(7),
+        Command::Test(test) => Ok(test.flags.spec),
         other => panic!("not a test: {other:?}"),
     }
 }
 
-/// Resolves `line` with a workload and a node added, and expects success.
-fn accepted(line: &str) -> Options {
+/// Parses `line` with a workload and a node added, and expects success.
+fn accepted(line: &str) -> RunSpec {
     options(&format!("-w broadcast --builtin flood {line}"))
         .unwrap_or_else(|error| panic!("{line}: {error}"))
 }
@@ -45,9 +44,10 @@ fn rejected(line: &str) -> String {
     error_for(&format!("-w broadcast --builtin flood {line}"))
 }
 
-/// Returns the first paragraph of the error for `line`, without clap's usage hint.
+/// Returns the first paragraph of the error from parsing or planning `line`, without clap's usage hint.
 fn error_for(line: &str) -> String {
-    let error = error_message(&options(line).expect_err(line));
+    let planned = options(line).and_then(|spec| Ok(Plan::new(&spec).map(drop)?));
+    let error = error_message(&planned.expect_err(line));
     let paragraph = error.split("\n\n").next().unwrap_or_default();
     paragraph
         .strip_prefix("error: ")
@@ -94,26 +94,18 @@ fn clap_definition_is_consistent() {
 #[test]
 fn defaults_match_maelstrom() {
     let options = accepted("");
-    assert_eq!(options.nodes, ["n0", "n1", "n2", "n3", "n4"]);
-    assert_eq!(options.time_limit, s(60));
-    assert_eq!(options.rate, Rate::PerSecond(5.0));
-    assert_eq!(options.concurrency, None);
-    assert_eq!(options.latency, Latency::constant(Duration::ZERO));
-    assert!(matches!(
-        options.topology,
-        TopologyChoice::Shape(topology::Shape::Grid)
-    ));
-    assert_eq!(options.nemesis_interval, s(10));
-    assert_eq!(
-        (options.recovery.timeout, options.recovery.fixed),
-        (s(10), false)
-    );
-    assert_eq!(options.store, PathBuf::from("store"));
-    assert!(
-        options.nemesis.is_empty()
-            && options.availability.is_none()
-            && options.rpc_timeout.is_none()
-    );
+    assert_eq!(options.nodes(), ["n0", "n1", "n2", "n3", "n4"]);
+    assert_eq!(options.time_limit(), s(60));
+    assert_eq!(options.rate(), Rate::PerSecond(5.0));
+    assert_eq!(options.clients(), 5);
+    assert_eq!(options.latency(), Latency::ZERO);
+    assert_eq!(options.topology(), Some(Shape::Grid.into()));
+    assert_eq!(options.nemesis_interval(), s(10));
+    assert_eq!(options.recovery().timeout, s(10));
+    assert!(!options.recovery().fixed);
+    assert_eq!(options.store(), Path::new("store"));
+    assert!(options.nemesis().is_empty());
+    assert!(options.availability.is_none() && options.rpc_timeout.is_none());
 }
 
 #[test]
@@ -127,7 +119,7 @@ fn durations_accept_units_and_bare_numbers() {
         ("1m30s", s(90)),
     ] {
         assert_eq!(
-            accepted(&format!("--time-limit {line}")).time_limit,
+            accepted(&format!("--time-limit {line}")).time_limit(),
             time,
             "{line}"
         );
@@ -138,15 +130,15 @@ fn durations_accept_units_and_bare_numbers() {
         ("2s", s(2)),
     ] {
         assert_eq!(
-            accepted(&format!("--latency {line}")).latency.mean,
+            accepted(&format!("--latency {line}")).latency().mean,
             time,
             "{line}"
         );
     }
-    assert_eq!(accepted("--nemesis-interval 3").nemesis_interval, s(3));
-    assert_eq!(accepted("--init-timeout 30").init_timeout, s(30));
+    assert_eq!(accepted("--nemesis-interval 3").nemesis_interval(), s(3));
+    assert_eq!(accepted("--init-timeout 30").init_timeout(), s(30));
     assert_eq!(accepted("--rpc-timeout 250ms").rpc_timeout, Some(ms(250)));
-    let recovery = accepted("--recovery 20s --recovery-fixed").recovery;
+    let recovery = accepted("--recovery 20s --recovery-fixed").recovery();
     assert_eq!((recovery.timeout, recovery.fixed), (s(20), true));
     assert_eq!(accepted("--agreement 0").agreement, Some(Duration::ZERO));
 }
@@ -159,7 +151,7 @@ fn rate_and_concurrency_are_parsed() {
         ("0", Rate::PerSecond(0.0)),
         ("max", Rate::Max),
     ] {
-        assert_eq!(accepted(&format!("--rate {line}")).rate, rate, "{line}");
+        assert_eq!(accepted(&format!("--rate {line}")).rate(), rate, "{line}");
     }
     for (line, concurrency) in [
         ("10", Concurrency::Clients(10)),
@@ -178,7 +170,7 @@ fn rate_and_concurrency_are_parsed() {
 
 #[test]
 fn latency_parameters_accept_every_syntax() {
-    let shape = |line: &str| accepted(&format!("--latency 100 {line}")).latency.shape;
+    let shape = |line: &str| accepted(&format!("--latency 100 {line}")).latency().shape;
     assert_eq!(shape("--latency-dist uniform"), LatencyShape::Uniform);
     assert_eq!(
         shape("--latency-dist exponential"),
@@ -209,7 +201,7 @@ fn latency_parameters_accept_every_syntax() {
         LatencyShape::Pareto { alpha: 4.0 }
     );
     assert_eq!(
-        accepted("--client-latency '5ms exponential'").client_latency,
+        accepted("--client-latency '5ms exponential'").client_latency(),
         Latency::exponential(ms(5))
     );
 }
@@ -220,67 +212,53 @@ fn remaining_flags_set_their_options() {
         "--nodes a,b,c --nemesis partition,kill --faults f.toml --strict --duplicates allow --wipe --store s \
          --no-messages --queue-limit 64MiB --line-limit 1MB --journal-limit 5000 --spawn-limit 4 --log-stderr \
          --log-net-send --log-net-recv --availability total --assert 'ops.ok > 3' --assert 'ops.fail < 1' --sim \
-         --storm-limit 77 --trace chrome",
+         --storm-limit 77 --trace flame",
     );
-    assert_eq!(options.nodes, ["a", "b", "c"]);
-    assert_eq!(options.nemesis, ["partition", "kill"]);
-    assert_eq!(options.faults.as_ref().unwrap().path(), Path::new("f.toml"));
-    assert!(
-        options.strict
-            && options.allow_duplicates
-            && options.engine.wipe
-            && !options.journal_messages
-            && options.sim
-    );
-    assert_eq!(options.store, PathBuf::from("s"));
+    assert_eq!(options.nodes(), ["a", "b", "c"]);
+    assert_eq!(options.nemesis(), [FaultKind::Partition, FaultKind::Kill]);
+    assert_eq!(options.faults, Some(InputFile::new("f.toml").into()));
+    assert!(options.strict() && options.no_messages() && options.sim());
+    assert_eq!(options.duplicates, Some(Duplicates::Allow));
+    assert_eq!(options.store(), Path::new("s"));
+    assert_eq!(options.queue_limit(), 64 << 20);
+    assert_eq!(options.line_limit(), 1_000_000);
+    assert_eq!(options.journal_limit(), 5000);
+
+    let engine = options.engine_options();
     assert_eq!(
-        (
-            options.queue_limit,
-            options.line_limit,
-            options.journal_limit
-        ),
-        (64 << 20, 1_000_000, 5000)
+        (engine.wipe, engine.spawn_limit, engine.storm_limit),
+        (true, 4, 77)
     );
-    assert_eq!(
-        (options.engine.spawn_limit, options.engine.storm_limit),
-        (4, 77)
-    );
-    assert_eq!(
-        options.trace,
-        Some(swelkie_drivers::trace::TraceFormat::Chrome)
-    );
-    assert!(options.log_stderr && options.log_net_send && options.log_net_recv);
+    assert_eq!(options.trace, Some(TraceFormat::Flame));
+    assert!(options.log_stderr() && options.log_net_send() && options.log_net_recv());
     assert_eq!(options.availability, Some(Availability::Total));
-    assert_eq!(options.assertions, ["ops.ok > 3", "ops.fail < 1"]);
+    assert_eq!(options.assertions(), ["ops.ok > 3", "ops.fail < 1"]);
+
     assert_eq!(
         accepted("--availability 99.9%").availability,
         Some(Availability::AtLeast(0.999))
     );
-    assert!(
-        matches!(accepted("--topology graph.json").topology, TopologyChoice::File(file) if file.path() == Path::new("graph.json"))
+    assert_eq!(
+        accepted("--topology graph.json").topology,
+        Some(TopologyChoice::File(InputFile::new("graph.json")))
     );
-    assert!(matches!(
+    assert_eq!(
         accepted("--topology tree4").topology,
-        TopologyChoice::Shape(topology::Shape::Tree { branching: 4 })
-    ));
+        Some(Shape::Tree { branching: 4 }.into())
+    );
 }
 
 #[test]
 fn program_takes_arguments_environment_and_overrides() {
     let line = "-w echo --bin ./node --bin n0=./old --node-count 2 --env A=b=c --cwd d --home --wrap 'strace -f' -- -x --seed 3";
     let options = options(line).unwrap();
-    let Target::Binary(binary) = options.target else {
-        panic!("expected a program");
-    };
-    assert_eq!(binary.program, PathBuf::from("./node"));
-    assert_eq!(
-        binary.programs.into_iter().collect::<Vec<_>>(),
-        [("n0".to_owned(), PathBuf::from("./old"))]
-    );
-    assert_eq!(binary.args, words("-x --seed 3"));
-    assert_eq!(binary.env, [("A".into(), "b=c".into())]);
-    assert_eq!((binary.cwd, binary.home), (Some(PathBuf::from("d")), true));
-    assert_eq!(binary.wrap, words("strace -f"));
+    assert_eq!(options.program_of("n0"), Some(Path::new("./old")));
+    assert_eq!(options.program_of("n1"), Some(Path::new("./node")));
+    assert_eq!(options.args(), words("-x --seed 3"));
+    assert_eq!(options.env, Some(vec![("A".into(), "b=c".into())]));
+    assert_eq!(options.cwd, Some(PathBuf::from("d")));
+    assert!(options.home());
+    assert_eq!(options.wrap, Some(words("strace -f")));
 }
 
 #[test]
@@ -294,12 +272,12 @@ fn maelstrom_flags_are_accepted() {
         ("--nodes 'a, b'".to_owned(), &["a", "b"]),
         (format!("--nodes-file {file} -n c"), &["a", "b", "c"]),
     ] {
-        assert_eq!(accepted(&line).nodes, names, "{line}");
+        assert_eq!(accepted(&line).nodes(), names, "{line}");
     }
     let repeated = accepted("--rate 5 --nemesis 'partition, kill' --rate 7");
-    assert_eq!(repeated.nemesis, ["partition", "kill"]);
+    assert_eq!(repeated.nemesis(), [FaultKind::Partition, FaultKind::Kill]);
     assert_eq!(
-        repeated.rate,
+        repeated.rate(),
         Rate::PerSecond(7.0),
         "the last value should win"
     );
@@ -307,10 +285,7 @@ fn maelstrom_flags_are_accepted() {
     assert!(missing.contains("one node name per line"), "{missing}");
 
     let line = "-w echo --bin ./node serve --time-limit 3 fast -- -x";
-    let Target::Binary(binary) = options(line).unwrap().target else {
-        panic!("expected a program");
-    };
-    assert_eq!(binary.args, words("serve fast -x"));
+    assert_eq!(options(line).unwrap().args(), words("serve fast -x"));
 
     let ignored = "test -w echo --username root --password s3cret --ssh-private-key k --no-ssh \
                 --strict-host-key-checking --leave-db-running --logging-json";
@@ -330,14 +305,13 @@ fn maelstrom_flags_are_accepted() {
 fn labels_are_parsed_and_validated() {
     let labels = accepted(
         "--priorities urgent,bulk,bulk --sensitivities team,3,everyone --team-size 5 --branching 2",
-    )
-    .labels;
+    );
     assert_eq!(
-        labels.priorities,
+        labels.priorities.unwrap(),
         [Priority::Urgent, Priority::Bulk, Priority::Bulk]
     );
     assert_eq!(
-        labels.sensitivities,
+        labels.sensitivities.unwrap(),
         [
             Sensitivity::Team,
             Sensitivity::Level(3),
@@ -358,10 +332,7 @@ fn labels_are_parsed_and_validated() {
 #[test]
 fn per_node_programs_are_validated() {
     let options = options("-w echo --nodes a,b --bin a=./x --bin b=/y=z").unwrap();
-    let Target::Binary(binary) = options.target else {
-        panic!("expected a program");
-    };
-    assert_eq!(binary.programs["b"], PathBuf::from("/y=z"));
+    assert_eq!(options.program_of("b"), Some(Path::new("/y=z")));
     insta::assert_snapshot!(error_for("-w echo --nodes a,b --bin a=./x"), @"
     no program for node b
     help: pass --bin b=PATH for this node, or --bin PATH for all remaining nodes
@@ -443,7 +414,7 @@ fn mistyped_names_get_suggestions() {
     invalid value 'flod' for '--builtin <SPEC>': unknown built-in node `flod`; did you mean `flood`? (expected one of: echo, unique-ids, g-counter, pn-counter, lin-kv-proxy, raft, kafka, txn, shared-file, full-set, set-hash, bloom, merkle, scuttlebutt, flood, flood-forever, own-file, flood-retry, g-set, sample, sample-rounds, gossip, views, rumor, leader, expiring, strangers, shared-with, hop-limit, visited, hub, hub-acked, plumtree)
     invalid value 'grdi' for '--topology <SHAPE>': unknown topology `grdi`; did you mean `grid`? (expected one of: line, grid, tree, tree3, tree4, total, ring, star, random-regular(4), small-world(4,0.1), scale-free(2)); for a custom topology, pass a path that ends in .json
     invalid value 'kil' for '--nemesis <KINDS>': unknown fault kind; did you mean `kill`? (expected one of: partition, one-way, hold, loss, duplicate, reorder, latency, slow, bandwidth, kill, stop, pause, restart, power, clock)
-    --latency-dist expnential: unknown distribution "expnential"; expected constant, uniform, exponential, normal, lognormal or pareto; did you mean "exponential"?
+    invalid value 'expnential' for '--latency-dist <NAME>': unknown distribution "expnential"; expected constant, uniform, exponential, normal, lognormal or pareto; did you mean "exponential"?
     "#);
     let error = options("-w broadcast --builtin flood --node-conut 3").unwrap_err();
     assert!(error.to_string().contains("'--node-count'"), "{error}");
@@ -461,7 +432,7 @@ fn short_help_is_short_and_lists_faults() {
     assert!(help.lines().filter(is_option).count() <= 25, "{help}");
     assert!(help.lines().count() <= 70, "{help}");
     let words: Vec<&str> = help.split([' ', '\n', ',', ']']).collect();
-    for (kind, _) in super::lists::known_faults() {
+    for kind in names::known(Key::Nemesis).iter().map(|known| known.name) {
         assert!(words.contains(&kind), "{kind} is missing from\n{help}");
     }
 }
@@ -490,7 +461,7 @@ fn long_help_has_every_option_in_groups() {
             "Examples"
         ]
     );
-    let definition = TestOptions::augment_args(clap::Command::new("test"));
+    let definition = TestFlags::augment_args(clap::Command::new("test"));
     let visible = definition
         .get_arguments()
         .filter(|option| !option.is_hide_set());
@@ -499,10 +470,34 @@ fn long_help_has_every_option_in_groups() {
     }
 }
 
+/// Describes the value of every option that has a fixed default.
+fn effective_values(spec: &RunSpec) -> String {
+    let load = (
+        spec.nodes(),
+        spec.time_limit(),
+        spec.rate(),
+        spec.topology(),
+        spec.workload_options(),
+    );
+    let network = (
+        spec.latency(),
+        spec.client_latency(),
+        spec.nemesis_interval(),
+    );
+    let timeouts = (spec.init_timeout(), spec.checker_timeout(), spec.recovery());
+    let limits = (
+        spec.queue_limit(),
+        spec.line_limit(),
+        spec.journal_limit(),
+        spec.engine_options(),
+    );
+    format!("{:?}", (load, network, timeouts, limits, spec.store()))
+}
+
 #[test]
 fn documented_defaults_match_the_library() {
-    let defaults = format!("{:?}", accepted(""));
-    let definition = TestOptions::augment_args(clap::Command::new("test"));
+    let defaults = effective_values(&accepted(""));
+    let definition = TestFlags::augment_args(clap::Command::new("test"));
     let mut checked = 0;
     for option in definition.get_arguments() {
         let help = option
@@ -514,10 +509,10 @@ fn documented_defaults_match_the_library() {
             .and_then(|(_, rest)| rest.strip_suffix(']'));
         // A default with spaces is a description, and the tail index applies only to `pareto`.
         if let Some(default) = default.filter(|default| !default.contains(' '))
-            && option.get_id() != "latency_alpha"
+            && option.get_id() != Key::LatencyAlpha.name()
         {
             let line = format!("--{} {default}", option.get_long().unwrap());
-            assert_eq!(format!("{:?}", accepted(&line)), defaults, "{line}");
+            assert_eq!(effective_values(&accepted(&line)), defaults, "{line}");
             checked += 1;
         }
     }
@@ -552,7 +547,7 @@ const EVERY_FORM: [&str; 2] = [
     keep = "none"
     "#,
     "-w broadcast --bin a=./old --bin b=./new --nodes a,b --env 'A=b c' --home --wrap 'strace -f' \
-     --time-limit 20 --rate 0.5 --nemesis partition,pause --assert 'ops.ok > 1' --duplicates allow \
+     --time-limit 20s --rate 0.5 --nemesis partition,pause --assert 'ops.ok > 1' --duplicates allow \
      --seed 7 -- -x 3",
 ];
 
@@ -560,15 +555,20 @@ const EVERY_FORM: [&str; 2] = [
 fn suite_keys_match_flags() {
     let [text, line] = EVERY_FORM;
     let file = SuiteFile::parse(&Source::new("ci.toml", text)).unwrap();
-    let (_, test) = file.tests().next().unwrap();
+    let spec = file.tests[0].spec.clone();
     assert_eq!(
-        test.command("swelkie".as_ref())(7),
+        command_with_seed_7(spec.clone()),
         format!("swelkie test {line}")
     );
-    assert_eq!(
-        format!("{:?}", test.resolve(7).unwrap()),
-        format!("{:?}", options(&format!("--keep none {line}")).unwrap())
-    );
+
+    // A flag can neither turn a switch off nor set an empty list.
+    let expected = RunSpec {
+        strict: Some(false),
+        sensitivities: Some(Vec::new()),
+        seed: None,
+        ..options(&format!("--keep none {line}")).unwrap()
+    };
+    assert_eq!(spec, expected);
 }
 
 #[test]

@@ -467,13 +467,8 @@ fn maelstrom_incompatibilities_fail_strict_runs() {
 #[test]
 fn every_init_timeout_is_reported() {
     // `cat` echoes the request; `sleep` writes nothing at all.
-    for (program, args) in [("cat", vec![]), ("sleep", vec!["60".into()])] {
-        let binary = swelkie::Binary {
-            program: program.into(),
-            args,
-            ..Default::default()
-        };
-        let mut run = Run::new("echo", swelkie::Target::Binary(binary)).nodes(20);
+    for (program, args) in [("cat", vec![]), ("sleep", vec!["60"])] {
+        let mut run = Run::program("echo", program, args).nodes(20);
         run.options.init_timeout = Some(Duration::from_millis(200));
         assert_eq!(
             run.report_unchecked().headline,

@@ -56,7 +56,7 @@ fn simulate(run: Run, seed: u64, nemesis: &str) -> Report {
         options.seed = Some(Seed(seed));
         options.rate = Some(Rate::PerSecond(20.0));
         options.latency = Some(Duration::from_millis(20));
-        options.nemesis = Some(nemesis.split_terminator(',').collect());
+        options.nemesis = Some(nemesis.split_terminator(',').map(|kind| swelkie::FaultKind::parse(kind).unwrap()).collect());
         options.nemesis_interval = Some(Duration::from_secs(2));
     });
     run.report()

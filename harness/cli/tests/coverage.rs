@@ -91,8 +91,8 @@ fn empty_schedule_warns() {
         ("[network]\nlatency = '5ms'", 0),
         ("[network]\nloss = '5%'", 0),
     ] {
-        let plan = Run::sim("echo", "echo").schedule(schedule).swelkie::Plan::new(&options);
-        assert_eq!(plan.unwrap().warnings.len(), warnings, "{schedule}");
+        let plan = swelkie::Plan::new(&Run::sim("echo", "echo").schedule(schedule).options);
+        assert_eq!(plan.unwrap().warnings().len(), warnings, "{schedule}");
     }
 }
 
@@ -100,6 +100,6 @@ fn empty_schedule_warns() {
 fn schedule_warning_has_no_source_excerpt() {
     let run =
         Run::sim("echo", "echo").schedule("[[fault]]\nkind = 'kill'\ntargets = 'n0'\nat = '1h'");
-    let warning = &swelkie::Plan::new(&run.options).unwrap().warnings[0];
+    let warning = &swelkie::Plan::new(&run.options).unwrap().warnings()[0];
     insta::assert_snapshot!(crate::common::redact(warning));
 }

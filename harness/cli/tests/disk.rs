@@ -26,7 +26,7 @@ fn durable(mode: &str) -> Run {
 }
 
 fn with_nemesis(mut run: Run, kinds: &[&str], seed: u64) -> Run {
-    run.options.nemesis = Some(kinds.iter().map(|&kind| kind.to_owned()).collect());
+    run.options.nemesis = Some(kinds.iter().map(|kind| swelkie::FaultKind::parse(kind).unwrap()).collect());
     run.options.nemesis_interval = Some(Duration::from_millis(250));
     run.options.seed = Some(Seed(seed));
     run
@@ -178,13 +178,8 @@ fn only_a_wipe_makes_an_empty_directory_durable() {
             let run = simulated("echo", "", &[])
                 .schedule(schedule)
                 .with(|options| {
-                    options.target = Target::Binary(Binary {
-                        program: "sh".into(),
-                        args: ["-c", script, env!("CARGO_BIN_EXE_swelkie")]
-                            .map(Into::into)
-                            .into(),
-                        ..Binary::default()
-                    });
+                    options.bin = Some(vec![swelkie::Program::new("sh")]);
+options.args = Some(["-c", script, env!("CARGO_BIN_EXE_swelkie")].map(Into::into).into());
                     options.seed = Some(Seed(seed)); options.wipe = Some(wipe);
                 });
             run.report().faults[1].notes == ["on n0, removal of x was undone"]

@@ -16,15 +16,12 @@ use crate::common::{Run, report_json};
 fn with_labels(options: &mut RunSpec) {
     options.rate = Some(Rate::PerSecond(40.0));
     options.time_limit = Some(Duration::from_secs(5));
-    options.labels = LabelChoice {
-        priorities: vec![Priority::Urgent, Priority::Normal, Priority::Bulk],
-        sensitivities: vec![
+    options.priorities = Some(vec![Priority::Urgent, Priority::Normal, Priority::Bulk]);
+options.sensitivities = Some(vec![
             Sensitivity::Team,
             Sensitivity::Department,
             Sensitivity::Everyone,
-        ],
-        ..LabelChoice::default()
-    };
+        ]);
 }
 
 fn sim(spec: &str, nodes: usize) -> Run {

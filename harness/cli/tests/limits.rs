@@ -108,12 +108,10 @@ fn large_simulation_is_interruptible_during_startup() {
 
 #[test]
 fn operation_limit_ends_run_early() {
-    let run = Run::sim("echo", "echo").with(|options| {
-        options.sim = Some(false);
+    let mut run = Run::builtin("echo", "echo").with(|options| {
         options.rate = Some(Rate::Max);
-        options.engine.max_operations = 200;
-        options.time_limit = Some(Duration::from_secs(1000));
-    });
+        options.time_limit = Some(Duration::from_secs(1000)); });
+run.harness.max_operations = 200;
     let report = run.report();
     assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
     // The run is live, so the time in the warning varies.

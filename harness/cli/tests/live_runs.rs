@@ -22,7 +22,7 @@ fn script(workload: &str, script: &str) -> Run {
 
 /// Returns a live run of a built-in node.
 fn builtin(workload: &str, spec: &str) -> Run {
-    Run::new(workload, Target::Builtin(spec.to_owned())).with(default_options)
+    Run::builtin(workload, spec).with(default_options)
 }
 
 fn default_options(options: &mut RunSpec) {

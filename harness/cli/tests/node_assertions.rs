@@ -14,7 +14,7 @@ use crate::common::{Run, nodes_directory, report_json, require_tracer, swelkie, 
 const CHANNELS: [&str; 2] = ["stderr", "sdk"];
 const KILL: &str = "[[fault]]\nkind = 'kill'\ntargets = 'n0'\nat = '50ms'\nfor = '50ms'";
 
-/// Returns the values of `Options::sim` that this platform supports.
+/// Returns the values of `RunSpec::sim` that this platform supports.
 fn modes() -> &'static [bool] {
     match swelkie_drivers::traced::is_available() {
         true => &[false, true],

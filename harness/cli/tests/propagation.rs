@@ -34,7 +34,7 @@ fn history(run: &Run) -> History {
         last_served: 0,
     };
     let mut history = History {
-        nodes: run.options.nodes.iter().map(record).collect(),
+        nodes: run.options.nodes().iter().map(record).collect(),
         ..History::default()
     };
     let lines = String::from_utf8(run.bytes("history.jsonl")).expect("UTF-8");

@@ -155,13 +155,8 @@ fn raft_is_linearizable_under_faults() {
 #[test]
 fn raft_survives_cluster_wide_power_loss() {
     require_tracer!();
-    let binary = Binary {
-        program: env!("CARGO_BIN_EXE_swelkie").into(),
-        args: ["node", "raft"].map(Into::into).into(),
-        ..Binary::default()
-    };
-    let schedule = "[[fault]]\nkind = \"power\"\ntargets = \"nodes\"\nat = \"2s\"\nfor = \"200ms\"\nevery = \"2s\"\n";
-    let run = Run::new("lin-kv", Target::Binary(binary))
+        let schedule = "[[fault]]\nkind = \"power\"\ntargets = \"nodes\"\nat = \"2s\"\nfor = \"200ms\"\nevery = \"2s\"\n";
+    let run = Run::program("lin-kv", env!("CARGO_BIN_EXE_swelkie"), ["node", "raft"])
         .nodes(3)
         .schedule(schedule);
     let run = run.with(|options| {

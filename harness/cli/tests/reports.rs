@@ -144,7 +144,7 @@ fn inject(directory: &Path, payload: &str) {
     let text: String = serde_json::from_str(payload).expect("a JSON string");
     let mut report = Report::from_json(&fs::read(&path).unwrap()).expect("a report");
     report.headline = text.clone();
-    report.plan.target = text.clone();
+    report.spec.builtin = Some(text.clone());
     report.run.command = text.clone();
     report.warnings.push(text.clone());
     for anomaly in &mut report.anomalies {
@@ -234,12 +234,7 @@ fn untrusted_text_is_escaped() {
 fn write_failure_does_not_change_verdict() {
     let node = crate::common::nodes_directory().join("gossip.py");
     let script = format!("mkdir -p ../../../report.html; exec {}", node.display());
-    let binary = Binary {
-        program: "/bin/sh".into(),
-        args: vec!["-c".into(), script.into()],
-        ..Binary::default()
-    };
-    let run = Run::new("broadcast", Target::Binary(binary))
+    let run = Run::program("broadcast", "/bin/sh", ["-c", &script])
         .nodes(2)
         .with(|options| options.no_report = Some(false));
     let run = run.with(|options| options.time_limit = Some(Duration::from_secs(1)));
@@ -309,7 +304,7 @@ fn report_can_be_disabled() {
 fn killed_run_gets_partial_report() {
     let run = flood();
     let finished = run.report();
-    let mut in_progress = Report::in_progress(finished.plan.clone(), finished.run.clone());
+    let mut in_progress = Report::in_progress(finished.spec.clone(), finished.run.clone());
     in_progress.run.report = None;
     let directory = tempfile::tempdir().unwrap();
     let json = serde_json::to_vec(&in_progress).expect("the report should serialize");

@@ -206,8 +206,7 @@ fn kill_tolerance_guarantees_are_exact() {
 
 /// Checks a short live run of a strategy.
 fn check_live(entry: &NodeEntry) -> Result<(), String> {
-    let target = Target::Builtin(entry.name.to_owned());
-    let run = Run::new("broadcast", target).with(|options| {
+    let run = Run::builtin("broadcast", entry.name).with(|options| {
         options.rate = Some(Rate::PerSecond(40.0));
         options.time_limit = Some(Duration::from_secs(1));
         options.latency = Some(Duration::from_millis(1));

@@ -12,7 +12,7 @@ use swelkie_engine::Rate;
 use crate::common::{Run, report_json};
 
 fn live(workload: &str, spec: &str) -> Run {
-    Run::new(workload, Target::Builtin(spec.to_owned())).with(|options| {
+    Run::builtin(workload, spec).with(|options| {
         options.time_limit = Some(Duration::from_secs(2));
         options.rate = Some(Rate::PerSecond(40.0));
     })

@@ -307,12 +307,7 @@ fn find_race(source: &str) -> Option<u64> {
     let directory = tempfile::tempdir().unwrap();
     let node = prepare(source, directory.path())?;
     let is_invalid = |seed: u64, explore: bool| {
-        let target = Target::Binary(Binary {
-            program: (&node[0]).into(),
-            args: node[1..].iter().map(Into::into).collect(),
-            ..Binary::default()
-        });
-        let run = Run::new("broadcast", target).nodes(1).with(|options| {
+        let run = Run::program("broadcast", &node[0], &node[1..]).nodes(1).with(|options| {
             options.sim = Some(true);
             options.explore = Some(explore);
             options.time_limit = Some(Duration::from_secs(5));

@@ -14,7 +14,6 @@
 
 use std::collections::VecDeque;
 use std::f64::consts::TAU;
-use std::str::FromStr as _;
 
 use swelkie_workloads::topology::Shape;
 
@@ -32,8 +31,11 @@ type Point = (f64, f64);
 /// # Panics
 /// May panic if an edge refers to an index that is not less than `nodes`.
 #[must_use]
-pub(crate) fn positions(nodes: usize, edges: &[(usize, usize)], shape: Option<&str>) -> Vec<Point> {
-    let shape = shape.and_then(|shape| Shape::from_str(shape).ok());
+pub(crate) fn positions(
+    nodes: usize,
+    edges: &[(usize, usize)],
+    shape: Option<Shape>,
+) -> Vec<Point> {
     fit_to_unit_square(match shape {
         Some(Shape::Line) => line(nodes),
         Some(Shape::Grid) => grid(nodes),
@@ -263,7 +265,7 @@ mod tests {
                     .copied()
                     .filter(|&(_, to)| to < nodes)
                     .collect();
-                let points = positions(nodes, &edges, Some(shape));
+                let points = positions(nodes, &edges, shape.parse().ok());
                 assert_eq!(points.len(), nodes);
                 let inside = |value: f64| (-1e-9..=1.0 + 1e-9).contains(&value);
                 assert!(

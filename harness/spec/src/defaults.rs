@@ -66,7 +66,8 @@ impl RunSpec {
     /// Returns `true` if the workload reads every node after the faults have ended.
     #[must_use]
     pub fn has_final_reads(&self) -> bool {
-        self.default_workload().is_some_and(|workload| workload.final_invocation(0, 0).is_some())
+        self.default_workload()
+            .is_some_and(|workload| workload.final_invocation(0, 0).is_some())
     }
 
     /// Returns the programs under test. There are none if the nodes are built in.
@@ -79,7 +80,9 @@ impl RunSpec {
     #[must_use]
     pub fn program_of(&self, node: &str) -> Option<&Path> {
         let programs = self.bin();
-        let own = programs.iter().find(|program| program.node.as_deref() == Some(node));
+        let own = programs
+            .iter()
+            .find(|program| program.node.as_deref() == Some(node));
         let program = own.or_else(|| programs.iter().find(|program| program.node.is_none()))?;
         Some(&program.path)
     }
@@ -119,7 +122,10 @@ impl RunSpec {
     #[must_use]
     pub fn named_nodes(&self) -> Vec<String> {
         let from_file = self.nodes_file.iter().flat_map(|list| &list.names);
-        from_file.chain(self.nodes.iter().flatten()).cloned().collect()
+        from_file
+            .chain(self.nodes.iter().flatten())
+            .cloned()
+            .collect()
     }
 
     /// Returns the names of the nodes, which are `n0` to `n4` by default.
@@ -166,7 +172,11 @@ impl RunSpec {
     /// Returns the rate at which operations are actually invoked, which is zero if there are none.
     #[must_use]
     pub fn operation_rate(&self) -> Rate {
-        if self.has_operations() { self.rate() } else { Rate::PerSecond(0.0) }
+        if self.has_operations() {
+            self.rate()
+        } else {
+            Rate::PerSecond(0.0)
+        }
     }
 
     /// Returns the total number of clients.
@@ -197,7 +207,10 @@ impl RunSpec {
     pub fn workload_options(&self) -> registry::Options {
         let default = registry::Options::default();
         let models = match &self.consistency_models {
-            Some(names) => names.iter().filter_map(|name| name.isolation_level()).collect(),
+            Some(names) => names
+                .iter()
+                .filter_map(|name| name.isolation_level())
+                .collect(),
             None => default.transactions.models,
         };
         registry::Options {
@@ -207,7 +220,9 @@ impl RunSpec {
                 max_writes: self.max_writes_per_key.unwrap_or(default.keys.max_writes),
             },
             transactions: TransactionOptions {
-                max_length: self.max_txn_length.unwrap_or(default.transactions.max_length),
+                max_length: self
+                    .max_txn_length
+                    .unwrap_or(default.transactions.max_length),
                 models,
             },
             unique_values: self.unique_values == Some(true),

@@ -4,9 +4,9 @@
 
 use std::error::Error;
 use std::ffi::{OsStr, OsString};
+use std::ops::Range;
 use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
 use std::path::PathBuf;
-use std::ops::Range;
 use std::time::{Duration, SystemTime};
 
 use swelkie_checkers::transactions::Model;

@@ -121,7 +121,9 @@ fn deserialize_list<'de, D: Deserializer<'de>>(
         visitor = visitor.map(|table| {
             let table: BTreeMap<String, Text> = table.deserialize().map_err(strip_context)?;
             let entries = table.into_iter();
-            Ok(entries.map(|(key, Text(value))| format!("{key}={value}")).collect())
+            Ok(entries
+                .map(|(key, Text(value))| format!("{key}={value}"))
+                .collect())
         });
     }
     visitor.deserialize(deserializer)

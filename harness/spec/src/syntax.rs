@@ -250,7 +250,8 @@ pub(crate) const POSITIVE_SECONDS: Scalar<Duration> =
 pub(crate) const MILLIS: Scalar<Duration> =
     Scalar::new(|text| parse::millis(utf8(text)?), write_duration).checked(parse::check_duration);
 
-pub(crate) const DATE: Scalar<SystemTime> = Scalar::new(|text| parse::date(utf8(text)?), write_date).checked(parse::check_date);
+pub(crate) const DATE: Scalar<SystemTime> =
+    Scalar::new(|text| parse::date(utf8(text)?), write_date).checked(parse::check_date);
 
 pub(crate) const LATENCY: Scalar<Latency> = Scalar::new(
     |text| Ok(Latency::parse(utf8(text)?, Some(Unit::Millis))?),

@@ -47,7 +47,8 @@ fn schedule_is_serialized_inline() {
 #[test]
 fn rebasing_spares_names_absolute_paths_and_stdin() {
     let unchanged = json!({"checker": "true", "cwd": "/tmp", "topology": "-", "args": "./x"});
-    let mut rebased = spec(json!({"bin": "n0=./a", "faults": "f.toml"})).or(&spec(unchanged.clone()));
+    let mut rebased =
+        spec(json!({"bin": "n0=./a", "faults": "f.toml"})).or(&spec(unchanged.clone()));
     rebased.rebase_paths(Path::new("ci"));
     let expected = spec(json!({"bin": "n0=ci/a", "faults": "ci/f.toml"}));
     assert_eq!(rebased, expected.or(&spec(unchanged)));
@@ -63,9 +64,16 @@ fn values_from_code_are_checked_like_flags() {
         .recovery(Duration::ZERO)
         .build();
     let keys = Key::ALL.iter().copied();
-    let rejected: Vec<Key> = keys.filter(|&key| invalid.check_option(key).is_err()).collect();
+    let rejected: Vec<Key> = keys
+        .filter(|&key| invalid.check_option(key).is_err())
+        .collect();
     assert_eq!(
         rejected,
-        [Key::NodeCount, Key::TimeLimit, Key::Rate, Key::NemesisInterval]
+        [
+            Key::NodeCount,
+            Key::TimeLimit,
+            Key::Rate,
+            Key::NemesisInterval
+        ]
     );
 }

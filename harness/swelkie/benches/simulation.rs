@@ -51,7 +51,9 @@ fn main() {
 /// Measures messages that circulate among 25 nodes.
 #[divan::bench(args = [Journal::Off, Journal::On], sample_count = 5, sample_size = 1)]
 fn circulate(bencher: Bencher, journal: Journal) {
-    let mut circulate = RunSpec::builder("echo").builtin("circulate:window=64").build();
+    let mut circulate = RunSpec::builder("echo")
+        .builtin("circulate:window=64")
+        .build();
     circulate.sim = Some(true);
     circulate.node_count = Some(25);
     circulate.latency = Some(Duration::from_millis(1));

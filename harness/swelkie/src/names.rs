@@ -73,7 +73,10 @@ pub fn check(key: Key, text: &str) -> Result<(), ValueError> {
 /// Returns the names of all workloads, separated by commas.
 #[must_use]
 pub fn workload_names() -> String {
-    workloads::WORKLOADS.iter().map(|entry| entry.name).join(", ")
+    workloads::WORKLOADS
+        .iter()
+        .map(|entry| entry.name)
+        .join(", ")
 }
 
 /// Returns a few correct built-in nodes for `workload`, separated by commas.

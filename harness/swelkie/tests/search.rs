@@ -14,13 +14,18 @@ fn few_seeds() -> HuntOptions {
 }
 
 fn broadcast(node: &str, store: &tempfile::TempDir) -> RunSpecBuilder {
-    RunSpec::builder("broadcast").builtin(node).store(store.path()).seed(1)
+    RunSpec::builder("broadcast")
+        .builtin(node)
+        .store(store.path())
+        .seed(1)
 }
 
 #[test]
 fn hunt_finds_a_bug_and_returns_a_regression_test() {
     let store = tempfile::tempdir().unwrap();
-    let spec = broadcast("flood", &store).nemesis([FaultKind::Partition]).build();
+    let spec = broadcast("flood", &store)
+        .nemesis([FaultKind::Partition])
+        .build();
     let hunt = search::hunt(&spec, few_seeds()).unwrap();
     assert_eq!(hunt.exit_status(), ExitStatus::Failure);
     let [finding] = &hunt.findings[..] else {
@@ -29,7 +34,10 @@ fn hunt_finds_a_bug_and_returns_a_regression_test() {
     assert_eq!(finding.shrunk.cause, "lost/not-retried");
 
     let mut minimized = finding.shrunk.spec.clone();
-    assert_eq!(swelkie::run(&minimized).unwrap().causes[0].key, "lost/not-retried");
+    assert_eq!(
+        swelkie::run(&minimized).unwrap().causes[0].key,
+        "lost/not-retried"
+    );
     minimized.builtin = Some("flood-retry".to_owned());
     swelkie::run(&minimized).unwrap().assert_valid();
 }
@@ -37,7 +45,9 @@ fn hunt_finds_a_bug_and_returns_a_regression_test() {
 #[test]
 fn hunt_passes_a_correct_node() {
     let store = tempfile::tempdir().unwrap();
-    let spec = broadcast("flood-retry", &store).nemesis([FaultKind::Partition]).build();
+    let spec = broadcast("flood-retry", &store)
+        .nemesis([FaultKind::Partition])
+        .build();
     let hunt = search::hunt(&spec, few_seeds()).unwrap();
     hunt.assert_passed();
     assert!(hunt.coverage.faults[&FaultKind::Partition] > 0);
@@ -56,7 +66,11 @@ fn run_with_a_schedule_value_can_be_shrunk() {
         .faults(swelkie::faults::parse("inline", schedule).unwrap())
         .build();
     let report = swelkie::run(&spec).unwrap();
-    assert!(report.run.command.contains("faults.toml --seed 1"), "{}", report.run.command);
+    assert!(
+        report.run.command.contains("faults.toml --seed 1"),
+        "{}",
+        report.run.command
+    );
 
     let stored = Archive::open(&report.run.directory.unwrap()).unwrap();
     let shrunk = search::shrink(&stored, &few_seeds().search, &()).unwrap();
@@ -69,8 +83,15 @@ fn run_with_a_schedule_value_can_be_shrunk() {
 #[test]
 fn valid_run_is_not_shrunk() {
     let store = tempfile::tempdir().unwrap();
-    let spec = broadcast("flood", &store).sim(true).time_limit(Duration::from_secs(2)).build();
+    let spec = broadcast("flood", &store)
+        .sim(true)
+        .time_limit(Duration::from_secs(2))
+        .build();
     let directory = swelkie::run(&spec).unwrap().run.directory.unwrap();
-    let result = search::shrink(&Archive::open(&directory).unwrap(), &SearchOptions::default(), &());
+    let result = search::shrink(
+        &Archive::open(&directory).unwrap(),
+        &SearchOptions::default(),
+        &(),
+    );
     assert!(matches!(result, Err(ShrinkError::NotInvalid(_))));
 }

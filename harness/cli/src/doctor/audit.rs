@@ -69,23 +69,39 @@ pub(crate) fn run(arguments: &TestArguments) -> Result<ExitStatus> {
     if report_divergent_calls(&first, &second)? || report_divergent_message(&first, &second)? {
         return Ok(ExitStatus::Failure);
     }
-    print("Deterministic: every node made the same system calls and sent the same messages in both runs.\n")?;
+    print(
+        "Deterministic: every node made the same system calls and sent the same messages in both runs.\n",
+    )?;
     Ok(ExitStatus::Success)
 }
 
 /// Executes a run in `store`, prints its warnings, and reads its system calls.
 fn record(spec: &RunSpec, store: PathBuf) -> Result<Recording> {
     let directory = store.join("latest");
-    let spec = RunSpec { store: Some(store), ..spec.clone() };
-    let harness = Harness { log_syscalls: true, ..Harness::default() };
+    let spec = RunSpec {
+        store: Some(store),
+        ..spec.clone()
+    };
+    let harness = Harness {
+        log_syscalls: true,
+        ..Harness::default()
+    };
     let report = Plan::with_harness(&spec, &harness)?.run(&mut ())?;
-    for warning in &report.warnings { terminal::warn(warning); }
+    for warning in &report.warnings {
+        terminal::warn(warning);
+    }
 
     let mut calls = Vec::new();
     for node in report.nodes() {
-        calls.push(read_lines(&directory.join(format!("nodes/{node}.calls.log")))?);
+        calls.push(read_lines(
+            &directory.join(format!("nodes/{node}.calls.log")),
+        )?);
     }
-    Ok(Recording { report, calls, directory })
+    Ok(Recording {
+        report,
+        calls,
+        directory,
+    })
 }
 
 fn read_lines(path: &Path) -> Result<Vec<String>> {
@@ -106,7 +122,9 @@ fn report_divergent_calls(first: &Recording, second: &Recording) -> Result<bool>
             continue;
         };
         has_diverged = true;
-        let last_open = calls[..difference.index].iter().rfind(|call| call.starts_with("open"));
+        let last_open = calls[..difference.index]
+            .iter()
+            .rfind(|call| call.starts_with("open"));
         print(&format!(
             "{name} diverges at system call {}:\n{difference}last open before the divergence: {}\n",
             grouped(difference.index as u64 + 1),
@@ -142,7 +160,11 @@ struct Difference<'a> {
 impl<'a> Difference<'a> {
     fn find(first: &'a [String], second: &'a [String]) -> Option<Difference<'a>> {
         (0..first.len().max(second.len()))
-            .map(|index| Difference { index, first: first.get(index), second: second.get(index) })
+            .map(|index| Difference {
+                index,
+                first: first.get(index),
+                second: second.get(index),
+            })
             .find(|lines| lines.first != lines.second)
     }
 }

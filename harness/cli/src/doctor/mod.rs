@@ -8,8 +8,8 @@ use anyhow::Result;
 use clap::{Args, Subcommand};
 
 use swelkie::ExitStatus;
-use swelkie::RunSpec;
 use swelkie::RunError;
+use swelkie::RunSpec;
 use swelkie_drivers::traced;
 use swelkie_store::report::Determinism;
 
@@ -80,7 +80,13 @@ pub(crate) fn run(arguments: &DoctorArguments) -> Result<ExitStatus> {
 
 /// Simulates a node, and explains how to lift any restriction that it hits.
 fn check_machine() -> Result<ExitStatus> {
-    let spec = RunSpec::builder("echo").bin(std::env::current_exe()?).args(["node", "echo"]).sim(true).time_limit(Duration::from_millis(100)).no_store().build();
+    let spec = RunSpec::builder("echo")
+        .bin(std::env::current_exe()?)
+        .args(["node", "echo"])
+        .sim(true)
+        .time_limit(Duration::from_millis(100))
+        .no_store()
+        .build();
     let report = match swelkie::run(&spec) {
         Ok(report) => report,
         Err(RunError::Usage(error)) => return Err(error.into()),

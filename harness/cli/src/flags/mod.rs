@@ -63,7 +63,9 @@ impl FromArgMatches for TestFlags {
         Ok(TestFlags {
             spec,
             stress: Stress {
-                count: matches.get_one::<usize>(STRESS_COUNT).map(|&count| count as u64),
+                count: matches
+                    .get_one::<usize>(STRESS_COUNT)
+                    .map(|&count| count as u64),
                 duration: matches.get_one::<Duration>(STRESS_DURATION).copied(),
             },
             builtins: builtins.iter().map(|text| to_name(text)).collect(),
@@ -104,7 +106,10 @@ fn flag(key: Key) -> Arg {
         Key::Workload => flag.short('w'),
         Key::Builtin => flag.action(ArgAction::Append),
         // Maelstrom has these flags.
-        Key::Nodes => flag.alias("node").short_alias('n').conflicts_with(Key::NodeCount.name()),
+        Key::Nodes => flag
+            .alias("node")
+            .short_alias('n')
+            .conflicts_with(Key::NodeCount.name()),
         Key::NodesFile => flag.hide(true).conflicts_with(Key::NodeCount.name()),
         _ => flag,
     }
@@ -165,6 +170,8 @@ impl TypedValueParser for OptionParser {
             return None;
         }
         let values = known.into_iter();
-        Some(Box::new(values.map(|known| PossibleValue::new(known.name).help(known.summary))))
+        Some(Box::new(values.map(|known| {
+            PossibleValue::new(known.name).help(known.summary)
+        })))
     }
 }

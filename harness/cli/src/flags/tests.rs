@@ -28,7 +28,9 @@ fn switch() -> impl Strategy<Value = Option<bool>> {
 }
 
 /// A flag cannot set an empty list either.
-fn list<T: std::fmt::Debug>(element: impl Strategy<Value = T>) -> impl Strategy<Value = Option<Vec<T>>> {
+fn list<T: std::fmt::Debug>(
+    element: impl Strategy<Value = T>,
+) -> impl Strategy<Value = Option<Vec<T>>> {
     maybe(vec(element, 1..4))
 }
 
@@ -54,7 +56,11 @@ fn size() -> impl Strategy<Value = u64> {
 
 fn shape() -> impl Strategy<Value = LatencyShape> {
     prop_oneof![
-        select(vec![LatencyShape::Constant, LatencyShape::Uniform, LatencyShape::Exponential]),
+        select(vec![
+            LatencyShape::Constant,
+            LatencyShape::Uniform,
+            LatencyShape::Exponential
+        ]),
         duration().prop_map(|sd| LatencyShape::Normal { sd }),
         duration().prop_map(|sd| LatencyShape::LogNormal { sd }),
         (1.001..9.0).prop_map(|alpha| LatencyShape::Pareto { alpha }),
@@ -65,7 +71,11 @@ fn topology() -> impl Strategy<Value = TopologyChoice> {
     prop_oneof![
         select(vec![Shape::Line, Shape::Grid, Shape::Total]).prop_map(TopologyChoice::from),
         (2..9_usize).prop_map(|branching| Shape::Tree { branching }.into()),
-        (0.0..1.0).prop_map(|shortcuts| Shape::SmallWorld { nearest: 4, shortcuts }.into()),
+        (0.0..1.0).prop_map(|shortcuts| Shape::SmallWorld {
+            nearest: 4,
+            shortcuts
+        }
+        .into()),
         path().prop_map(|path| TopologyChoice::File(InputFile::new(path.with_extension("json")))),
     ]
 }
@@ -174,7 +184,12 @@ prop_compose! {
 
 /// Generates specifications whose input files do not exist, so that commands name the originals.
 fn spec() -> impl Strategy<Value = RunSpec> {
-    let groups = (nodes(), operations(), network_and_faults(), verdict_and_limits());
+    let groups = (
+        nodes(),
+        operations(),
+        network_and_faults(),
+        verdict_and_limits(),
+    );
     groups.prop_map(|(nodes, operations, faults, verdict)| {
         let mut spec = verdict.or(&nodes).or(&operations).or(&faults);
         // With a store, the command would read standard input in order to copy it.
@@ -213,9 +228,14 @@ proptest! {
 #[test]
 fn round_trips_cover_every_option() {
     let mut runner = TestRunner::deterministic();
-    let specs: Vec<RunSpec> = (0..50).map(|_| spec().new_tree(&mut runner).unwrap().current()).collect();
+    let specs: Vec<RunSpec> = (0..50)
+        .map(|_| spec().new_tree(&mut runner).unwrap().current())
+        .collect();
     // `--nodes-file` needs a file, so `tests/inputs.rs` covers it.
-    for &key in Key::ALL.iter().filter(|key| key.is_reproduced() && **key != Key::NodesFile) {
+    for &key in Key::ALL
+        .iter()
+        .filter(|key| key.is_reproduced() && **key != Key::NodesFile)
+    {
         assert!(specs.iter().any(|spec| spec.is_set(key)), "{key}");
     }
 }

@@ -129,7 +129,10 @@ pub(crate) fn run(arguments: &HuntArguments, harness: &Harness) -> Result<ExitSt
 /// Prints the results, and writes the HTML page and the CI reports.
 fn publish(report: &HuntReport, spec: &RunSpec, harness: &Harness, runner: Runner) -> Result<()> {
     let summary = output::summary(report, spec, harness);
-    let page = report.directory.as_ref().map(|directory| directory.join("hunt.html"));
+    let page = report
+        .directory
+        .as_ref()
+        .map(|directory| directory.join("hunt.html"));
     if let Some(page) = &page {
         std::fs::write(page, summary.html(spec.store()))?;
     }
@@ -151,7 +154,11 @@ fn publish(report: &HuntReport, spec: &RunSpec, harness: &Harness, runner: Runne
 
 /// Returns the error of a run that could not be started.
 fn start_error(run: &RunResult) -> Option<anyhow::Error> {
-    let RunOutcome::Error { reason, exit_status } = &run.outcome else {
+    let RunOutcome::Error {
+        reason,
+        exit_status,
+    } = &run.outcome
+    else {
         return None;
     };
     let error = anyhow!("{reason}");

@@ -23,7 +23,8 @@ assertions in the node find them sooner (see \"Assertions\" in the guide)";
 /// Describes the hunt of `spec` for the terminal and the HTML page.
 pub(super) fn summary(report: &HuntReport, spec: &RunSpec, harness: &Harness) -> HuntSummary {
     let coverage = &report.coverage;
-    let needs_assertions = report.findings.is_empty() && !coverage.has_assertions && spec.bin.is_some();
+    let needs_assertions =
+        report.findings.is_empty() && !coverage.has_assertions && spec.bin.is_some();
     let findings = report.findings.iter();
     HuntSummary {
         headline: headline(coverage, report.findings.len()) + caveat(report),
@@ -31,7 +32,9 @@ pub(super) fn summary(report: &HuntReport, spec: &RunSpec, harness: &Harness) ->
         coverage: describe_coverage(coverage, spec),
         advice: needs_assertions.then_some(ADD_ASSERTIONS),
         seed: spec.seed().0,
-        causes: findings.map(|finding| describe_finding(finding, spec, harness)).collect(),
+        causes: findings
+            .map(|finding| describe_finding(finding, spec, harness))
+            .collect(),
     }
 }
 
@@ -54,7 +57,10 @@ fn caveat(report: &HuntReport) -> &'static str {
 fn describe_coverage(coverage: &Coverage, spec: &RunSpec) -> String {
     let runs = counted(coverage.runs, "run", "runs");
     let mode = if spec.sim() { "simulated" } else { "live" };
-    let mut parts = vec![format!("{runs}, {} {mode}", short_duration(coverage.run_time))];
+    let mut parts = vec![format!(
+        "{runs}, {} {mode}",
+        short_duration(coverage.run_time)
+    )];
 
     if !coverage.faults.is_empty() {
         let counts = faults_by_name(coverage)
@@ -64,9 +70,15 @@ fn describe_coverage(coverage: &Coverage, spec: &RunSpec) -> String {
         parts.push(format!("faults: {counts}"));
     }
     if !coverage.sometimes.is_empty() {
-        let covered = coverage.sometimes.values().filter(|was_true| **was_true).count();
+        let covered = coverage
+            .sometimes
+            .values()
+            .filter(|was_true| **was_true)
+            .count();
         let total = coverage.sometimes.len();
-        parts.push(format!("`sometimes` assertions: {covered} of {total} were true"));
+        parts.push(format!(
+            "`sometimes` assertions: {covered} of {total} were true"
+        ));
     }
     parts.join("; ")
 }
@@ -90,7 +102,9 @@ fn describe_finding(finding: &Finding, spec: &RunSpec, harness: &Harness) -> Hun
         runs: finding.runs,
         sizes: [shrunk.original.to_string(), shrunk.minimized.to_string()],
         shrink_command,
-        reproduced: finding.reproduction.map(|repeated| (repeated.failed, repeated.runs)),
+        reproduced: finding
+            .reproduction
+            .map(|repeated| (repeated.failed, repeated.runs)),
         notes: notes(finding, spec),
         report: finding.report.clone(),
     }
@@ -131,13 +145,20 @@ fn explain(hazard: Hazard) -> &'static str {
 }
 
 /// Returns the JSON of a suite, with the findings instead of the individual runs.
-pub(super) fn json(results: &Results, report: &HuntReport, summary: &HuntSummary, page: Option<&Path>) -> Value {
+pub(super) fn json(
+    results: &Results,
+    report: &HuntReport,
+    summary: &HuntSummary,
+    page: Option<&Path>,
+) -> Value {
     let coverage = &report.coverage;
     let findings = report.findings.iter().zip(&summary.causes);
 
     let mut json = suite::summary_json(results);
     json["seed"] = json!(summary.seed);
-    json["findings"] = findings.map(|(finding, text)| finding_json(finding, text)).collect();
+    json["findings"] = findings
+        .map(|(finding, text)| finding_json(finding, text))
+        .collect();
     json["coverage"] = json!({
         "runs": coverage.runs,
         "undecided": coverage.undecided.runs,

@@ -34,7 +34,9 @@ pub(crate) fn run_all(experiments: Vec<Experiment>, flags: &RunFlags) -> Result<
         bail_usage!("--jobs 0: expected at least 1 thread");
     }
     let signals = Signals::install()?;
-if !flags.common.quiet { terminal::note_if_unoptimized(); }
+    if !flags.common.quiet {
+        terminal::note_if_unoptimized();
+    }
     let has_several = experiments.len() > 1;
     let headers = ["experiment", "agree", "disagree", "inconclusive", "time"];
     let mut summary = Table {

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use swelkie_engine::Progress;
 use swelkie_protocol::Time;
-use swelkie_protocol::units::{exact_duration, short_duration};
 use swelkie_protocol::text::excerpt;
+use swelkie_protocol::units::{exact_duration, short_duration};
 
 use super::signals::Signals;
 use swelkie::RunSpec;
@@ -28,7 +28,7 @@ pub(crate) struct RunProgress {
 impl RunProgress {
     /// Prints the opening line of the run. The run is interrupted when one of `signals` arrives.
     pub(crate) fn new(spec: &RunSpec, quiet: bool, signals: Signals) -> RunProgress {
-                let line = ProgressLine::new(quiet);
+        let line = ProgressLine::new(quiet);
         line.info(&opening_line(spec));
         RunProgress {
             line,
@@ -118,7 +118,13 @@ mod tests {
 
     #[test]
     fn opening_line_includes_the_seed() {
-        let spec = RunSpec::builder("broadcast").builtin("flood").sim(true).node_count(1).time_limit(Duration::from_secs(20)).seed(7).build();
+        let spec = RunSpec::builder("broadcast")
+            .builtin("flood")
+            .sim(true)
+            .node_count(1)
+            .time_limit(Duration::from_secs(20))
+            .seed(7)
+            .build();
         assert_eq!(
             opening_line(&spec),
             "broadcast on 1 node of flood, 20s simulated, seed 7"

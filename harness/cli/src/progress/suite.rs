@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use swelkie_protocol::units::{exact_duration, short_duration};
 use swelkie::RunSpec;
+use swelkie_protocol::units::{exact_duration, short_duration};
 
 use super::{ProgressLine, opening_line, status_line};
 use swelkie::suite::{RunResult, SuiteState, TestCase, Watcher, format_run_line};

@@ -46,7 +46,8 @@ pub(crate) fn run(
     if let Some(workload) = &arguments.workload
         && !store.join(workload).is_dir()
     {
-        names::check(Key::Workload, workload).map_err(anyhow::Error::from_boxed)
+        names::check(Key::Workload, workload)
+            .map_err(anyhow::Error::from_boxed)
             .with_context(|| format!("--workload {}", terminal::display_name(workload)))
             .map_err(usage_error)?;
     }

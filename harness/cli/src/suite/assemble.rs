@@ -76,7 +76,9 @@ impl<'a> LoadedSuite<'a> {
             let (case, _) = plan_test(&test.name, test.spec.clone(), seeds, harness)
                 .map_err(|error| self.locate(&error, index, &test))?;
             // A dependency that is not selected is not waited for.
-            let needs = cases.iter().position(|earlier| Some(&earlier.name) == test.needs.as_ref());
+            let needs = cases
+                .iter()
+                .position(|earlier| Some(&earlier.name) == test.needs.as_ref());
             cases.push(TestCase {
                 needs,
                 repeat: test.repeat,
@@ -95,7 +97,12 @@ impl<'a> LoadedSuite<'a> {
 
     /// Returns the names of the tests to run.
     fn select(&self, only: &[String]) -> Result<Vec<&str>> {
-        let names: Vec<&str> = self.file.tests.iter().map(|test| test.name.as_str()).collect();
+        let names: Vec<&str> = self
+            .file
+            .tests
+            .iter()
+            .map(|test| test.name.as_str())
+            .collect();
         let mut selected = names.clone();
         if let Origin::Builtin { prefix } = &self.origin {
             selected.retain(|name| name.starts_with(prefix));
@@ -149,7 +156,9 @@ impl<'a> LoadedSuite<'a> {
                 let name = excerpt(&test.name, 80);
                 usage_error(anyhow!("{diagnostic}\n  = note: in test `{name}`"))
             }
-            (UsageError::Schedule(diagnostic), _) => self.test_error(test, span, &diagnostic.to_line()),
+            (UsageError::Schedule(diagnostic), _) => {
+                self.test_error(test, span, &diagnostic.to_line())
+            }
             _ => self.test_error(test, span, &error.to_string()),
         }
     }

@@ -13,12 +13,11 @@ use clap::Args;
 
 use self::assemble::LoadedSuite;
 use super::arguments::RunnerArguments;
+use super::flags::TestFlags;
 use super::progress::SuiteProgress;
 use super::runner::Runner;
-use super::flags::TestFlags;
-use swelkie::{ExitStatus, Harness};
 use swelkie::suite;
-
+use swelkie::{ExitStatus, Harness};
 
 /// The text at the end of `swelkie suite --help`.
 pub(crate) const EXAMPLES: &str = "\
@@ -79,7 +78,12 @@ pub(crate) struct SuiteArguments {
 /// Runs a suite. Returns the exit status.
 pub(crate) fn run(arguments: &SuiteArguments, harness: &Harness) -> Result<ExitStatus> {
     let loaded = LoadedSuite::load(&arguments.file)?;
-let suite = loaded.assemble(&arguments.only, &arguments.flags, &arguments.runner, harness)?;
+    let suite = loaded.assemble(
+        &arguments.only,
+        &arguments.flags,
+        &arguments.runner,
+        harness,
+    )?;
     if arguments.runner.dry_run {
         return suite.dry_run();
     }

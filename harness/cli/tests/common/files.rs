@@ -132,11 +132,12 @@ impl RunFiles {
             serde_json::from_str(&text("results.json")).expect("results.json is not valid JSON");
         let nodes = results["spec"]["nodes"]
             .as_array()
-            .expect("missing plan.nodes");
+            .expect("missing spec.nodes");
         let nodes: Vec<String> = nodes
             .iter()
             .map(|name| name.as_str().expect("node name is not a string").to_owned())
             .collect();
+        let spec: swelkie::RunSpec = serde_json::from_value(results["spec"].clone()).expect("invalid spec");
         let mut records: Vec<MessageRecord> = parse_lines(&text("messages.jsonl"));
         let mut history: Vec<HistoryEntry> = parse_lines(&text("history.jsonl"));
         remove_progress_phase(&mut history, &mut records);
@@ -146,7 +147,7 @@ impl RunFiles {
             schedule: parse_schedule(
                 &text("faults.toml"),
                 &nodes,
-                results["spec"]["time_limit_s"].as_f64(),
+                spec.time_limit(),
             ),
             zero: results["milestones"]["zero_ns"].as_u64().unwrap_or(0),
             records,
@@ -272,7 +273,7 @@ fn collect_messages(records: &[MessageRecord]) -> BTreeMap<u64, Message> {
     messages
 }
 
-fn parse_schedule(text: &str, nodes: &[String], limit: Option<f64>) -> Schedule {
+fn parse_schedule(text: &str, nodes: &[String], time_limit: Duration) -> Schedule {
     let services = swelkie_engine::services::all();
     let cluster = Participants {
         nodes: nodes
@@ -283,7 +284,7 @@ fn parse_schedule(text: &str, nodes: &[String], limit: Option<f64>) -> Schedule 
             .iter()
             .map(|service| NodeId::from(service.name()))
             .collect(),
-        time_limit: Duration::from_secs_f64(limit.expect("missing plan.time_limit_s")),
+        time_limit,
     };
     let file = faults::parse("faults.toml", text).unwrap_or_else(|err| panic!("{err}"));
     faults::resolve(&file, &cluster, Seed(0))

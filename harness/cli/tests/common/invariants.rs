@@ -57,7 +57,7 @@ const SIMULATION_INVARIANTS: [(&str, Invariant); 1] = [(
 
 /// Checks every invariant and describes the first violation.
 pub(crate) fn check(files: &RunFiles) -> Result<(), String> {
-    let simulated = files.results["spec"]["mode"] == "sim";
+    let simulated = files.results["spec"]["sim"].as_bool().expect("missing spec.sim");
     let extra = SIMULATION_INVARIANTS.iter().filter(|_| simulated);
     for (description, invariant) in INVARIANTS.iter().chain(extra) {
         invariant(files)

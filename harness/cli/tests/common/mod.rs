@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::time::Duration;
 
-use swelkie::{RunSpec};
+use swelkie::{Harness, Plan, RunSpec, RunSpecBuilder};
 use swelkie_network::node_names;
 use swelkie_store::report::Report;
 
@@ -90,37 +90,43 @@ pub(crate) fn set_signal_action(command: &mut Command, signal: i32, action: libc
 /// A test run whose store is in a temporary directory.
 pub(crate) struct Run {
     pub options: RunSpec,
+    pub harness: Harness,
     directory: tempfile::TempDir,
 }
 
 impl Run {
-    pub(crate) fn new(workload: &str, target: Target) -> Run {
+    pub(crate) fn new(node: RunSpecBuilder) -> Run {
         let directory = tempfile::tempdir().expect("failed to create a temporary directory");
-        let mut options = RunSpec::new(workload, target);
+        let mut options = node.build();
         options.store = Some(directory.path().join("store"));
         options.time_limit = Some(Duration::from_secs(20));
         // Few tests need the HTML report, and rendering it dominates a short debug run.
         options.no_report = Some(true);
         // Few tests depend on what nodes do after they have converged.
         options.agreement = Some(Duration::ZERO);
-        Run { options, directory }
+        Run { options, harness: Harness::default(), directory }
+    }
+
+    /// Creates a live run of the built-in node `spec`.
+    pub(crate) fn builtin(workload: &str, spec: &str) -> Run {
+        Run::new(RunSpec::builder(workload).builtin(spec))
+    }
+
+    /// Creates a live run of a program.
+    pub(crate) fn program(workload: &str, program: impl Into<PathBuf>, args: impl IntoIterator<Item = impl Into<OsString>>) -> Run {
+        Run::new(RunSpec::builder(workload).bin(program).args(args))
     }
 
     /// Creates a simulation of the built-in node `spec`.
     pub(crate) fn sim(workload: &str, spec: &str) -> Run {
-        let mut run = Run::new(workload, Target::Builtin(spec.to_owned()));
+        let mut run = Run::builtin(workload, spec);
         run.options.sim = Some(true);
         run
     }
 
     /// Creates a short live run of a program under `tests/nodes`.
     pub(crate) fn script(workload: &str, script: &str, args: &[&str]) -> Run {
-        let binary = Binary {
-            program: nodes_directory().join(script),
-            args: args.iter().map(OsString::from).collect(),
-            ..Binary::default()
-        };
-        let mut run = Run::new(workload, Target::Binary(binary));
+        let mut run = Run::program(workload, nodes_directory().join(script), args);
         run.options.time_limit = Some(Duration::from_secs(1));
         run.options.recovery = Some(Duration::from_secs(3));
         run
@@ -139,7 +145,7 @@ impl Run {
     /// Executes the run and asserts that its files satisfy every invariant.
     pub(crate) fn report(&self) -> Report {
         let report = self.report_unchecked();
-        if self.options.journal_messages
+        if !self.options.no_messages()
             && let Err(violation) = invariants::check(&self.files())
         {
             let schedule = String::from_utf8_lossy(&self.bytes("faults.toml")).into_owned();
@@ -150,7 +156,8 @@ impl Run {
 
     /// Executes the run without checking the invariants of its files.
     pub(crate) fn report_unchecked(&self) -> Report {
-        let report = swelkie::run(&self.options).unwrap_or_else(|err| panic!("{err}"));
+        let plan = Plan::with_harness(&self.options, &self.harness).unwrap_or_else(|err| panic!("{err}"));
+let report = plan.run(&mut ()).unwrap_or_else(|err| panic!("{err}"));
         assert!(
             self.file("results.json").exists(),
             "results.json is missing"

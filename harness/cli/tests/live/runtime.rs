@@ -7,7 +7,7 @@ use super::script::{run, sh};
 use crate::common::Run;
 
 fn run_echo() {
-    let run = Run::new("echo", Target::Builtin("echo".to_owned())).nodes(2);
+    let run = Run::builtin("echo", "echo").nodes(2);
     let run = run.with(|options| options.time_limit = Some(Duration::from_millis(200)));
     run.report().assert_valid();
 }

@@ -381,7 +381,7 @@ fn escapes_node_output() {
     }
     results["headline"] = HOSTILE.into();
     results["spec"]["nodes"][0] = HOSTILE.into();
-    results["spec"]["target"] = HOSTILE.into();
+    results["spec"]["builtin"] = HOSTILE.into();
     results["run"]["command"] = HOSTILE.into();
     results["warnings"] = serde_json::json!([HOSTILE]);
     results["faults"][0]["name"] = HOSTILE.into();

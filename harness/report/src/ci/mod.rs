@@ -225,7 +225,7 @@ impl Case {
     #[must_use]
     pub fn file(&self) -> Option<String> {
         let spec = &self.report()?.spec;
-if spec.builtin.is_some() {
+        if spec.builtin.is_some() {
             return None;
         }
 

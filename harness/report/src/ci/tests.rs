@@ -1,9 +1,9 @@
 use std::collections::BTreeMap;
 
 use roxmltree::{Document, Node};
-use swelkie_spec::Program;
 use swelkie::options::{Options, Target};
 use swelkie_checkers::{Anomaly, Metric};
+use swelkie_spec::Program;
 use swelkie_store::ExitStatus;
 
 use super::*;

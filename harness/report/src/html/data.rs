@@ -177,7 +177,9 @@ impl<'a> Records<'a> {
                 uptimes: uptimes(report.nodes(), &report.faults, messages, end),
                 topology,
                 omissions,
-                end, time_limit: report.spec.time_limit().as_nanos() as Nanos, columns: directory,
+                end,
+                time_limit: report.spec.time_limit().as_nanos() as Nanos,
+                columns: directory,
             };
             serde_json::to_vec(&header).expect("the header serializes")
         })

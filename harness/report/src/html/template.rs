@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
-use swelkie_engine::Rate;
 use swelkie_analysis::causes::group_by_kind;
 use swelkie_checkers::{Anomaly, Metrics, Validity, Verdict};
 use swelkie_engine::FaultRecord;
+use swelkie_engine::Rate;
 use swelkie_protocol::Time;
 use swelkie_protocol::text::{counted, excerpt, grouped, three_digits};
 use swelkie_protocol::units::exact_duration;
@@ -111,7 +111,9 @@ pub(super) fn render(report: &Report, data: &ReportData) -> String {
     let badge = Badge::for_run(report);
     let title = format!(
         "{}: {} {}",
-        badge.label, report.spec.workload(), report.spec.target()
+        badge.label,
+        report.spec.workload(),
+        report.spec.target()
     );
     let (above, below) = split_sections(report);
 
@@ -244,7 +246,7 @@ fn header(report: &Report, data: &ReportData, badge: Badge) -> Markup {
 /// Renders the parameters of a run, and how to reproduce it.
 fn run_facts(report: &Report, data: &ReportData) -> Markup {
     let spec = &report.spec;
-let network = match spec.topology() {
+    let network = match spec.topology() {
         Some(topology) => format!("latency {}, topology {topology}", spec.latency()),
         None => format!("latency {}", spec.latency()),
     };
@@ -288,7 +290,8 @@ fn describe_load(report: &Report) -> String {
     }
 
     let clients = counted(spec.clients() as u64, "client", "clients");
-    match spec.rate() { Rate::PerSecond(rate) => format!(
+    match spec.rate() {
+        Rate::PerSecond(rate) => format!(
             "{} operations per second for {limit} from {clients}",
             three_digits(rate)
         ),

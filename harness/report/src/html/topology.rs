@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use rustc_hash::FxHashMap;
 use serde::Serialize;
+use swelkie_spec::TopologyChoice;
 use swelkie_store::archive::{Archive, Messages, Window};
 
 use super::columns::Columns;
@@ -37,10 +38,9 @@ pub(super) fn add(
     columns.add_plain("edge.to", edges.iter().map(|&(_, to)| to as u64));
 
     // Observed edges need not have the shape of the topology.
-    let shape = if is_assigned {
-        archive.report.plan.topology.as_deref()
-    } else {
-        None
+    let shape = match archive.report.spec.topology() {
+        Some(TopologyChoice::Shape(shape)) if is_assigned => Some(shape),
+        _ => None,
     };
     let position = positions(nodes.len(), &edges, shape)
         .into_iter()

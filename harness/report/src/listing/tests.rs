@@ -9,7 +9,10 @@ use swelkie_store::report::{Report, RunInfo};
 use super::*;
 
 fn report(change: impl FnOnce(&mut Report)) -> Report {
-    let spec = swelkie_spec::RunSpec::builder("broadcast").bin("/home/me/my-\u{1b}[31mnode").seed(7).build();
+    let spec = swelkie_spec::RunSpec::builder("broadcast")
+        .bin("/home/me/my-\u{1b}[31mnode")
+        .seed(7)
+        .build();
     let run = RunInfo {
         started: "2026-11-22T12:18:54Z".into(),
         ..RunInfo::default()

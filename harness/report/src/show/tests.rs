@@ -79,8 +79,13 @@ fn fault(name: &str, summary: &str, action: &'static str, span: (u64, u64)) -> F
 
 /// Stores the sample run, finished or unfinished, with `messages` as its journal.
 fn store_run(finished: bool, messages: &str) -> (tempfile::TempDir, Archive) {
-    let mut spec = swelkie_spec::RunSpec::builder("broadcast").builtin("flood").sim(true).seed(7).time_limit(std::time::Duration::from_secs(4)).build();
-spec.nodes = Some(["n0", "n1", "n2"].map(str::to_owned).into());
+    let mut spec = swelkie_spec::RunSpec::builder("broadcast")
+        .builtin("flood")
+        .sim(true)
+        .seed(7)
+        .time_limit(std::time::Duration::from_secs(4))
+        .build();
+    spec.nodes = Some(["n0", "n1", "n2"].map(str::to_owned).into());
     let mut report = Report::in_progress(spec, RunInfo::default());
     if finished {
         report.milestones.end = Time(5_000_000_000);

@@ -134,7 +134,7 @@ pub(crate) fn describe_duration(report: &Report) -> String {
 
 /// Writes the seed, the command that reproduces the run, and the paths of its files.
 fn write_footer(out: &mut SummaryWriter, report: &Report) {
-        let nodes = counted(report.nodes().len() as u64, "node", "nodes");
+    let nodes = counted(report.nodes().len() as u64, "node", "nodes");
     let size = if report.is_finished() {
         format!("{nodes}, {}", describe_duration(report))
     } else {

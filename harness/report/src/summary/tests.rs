@@ -2,11 +2,11 @@
 
 use std::path::PathBuf;
 
-use swelkie_spec::RunSpec;
 use swelkie_analysis::causes::group_by_kind;
 use swelkie_checkers::{Anomaly, Metric, Metrics, Validity};
 use swelkie_engine::{FaultRecord, Milestones};
 use swelkie_protocol::Time;
+use swelkie_spec::RunSpec;
 use swelkie_store::ExitStatus;
 use swelkie_store::report::{Report, RunInfo, ViolationReport};
 
@@ -47,8 +47,18 @@ fn valid() -> Report {
         headline: "all 52 acknowledged values reached all 5 nodes".into(),
         exit_status: ExitStatus::Success,
         workload_verdict: None,
-        spec: RunSpec { nodes: Some((0..5).map(|node| format!("n{node}")).collect()), ..RunSpec::builder("broadcast").bin("./node").seed(7).time_limit(std::time::Duration::from_secs(20)).latency(swelkie_network::Latency::exponential(std::time::Duration::from_millis(100))).build() },
-planned_faults: 0,
+        spec: RunSpec {
+            nodes: Some((0..5).map(|node| format!("n{node}")).collect()),
+            ..RunSpec::builder("broadcast")
+                .bin("./node")
+                .seed(7)
+                .time_limit(std::time::Duration::from_secs(20))
+                .latency(swelkie_network::Latency::exponential(
+                    std::time::Duration::from_millis(100),
+                ))
+                .build()
+        },
+        planned_faults: 0,
         anomalies: Vec::new(),
         causes: Vec::new(),
         assertions: Vec::new(),

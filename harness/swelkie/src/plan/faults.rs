@@ -34,15 +34,27 @@ impl ResolvedFaults {
         // The options supply any latency that the schedule does not set, so that the stored
         // schedule is complete.
         plan.network.latency.get_or_insert(spec.latency());
-        plan.network.client_latency.get_or_insert(spec.client_latency());
+        plan.network
+            .client_latency
+            .get_or_insert(spec.client_latency());
         Ok(ResolvedFaults { plan, cluster })
     }
 
     /// Returns the faults as a schedule file. `header` is the comment at its top, and `comment`
     /// returns the comment above the fault with an index.
-    pub(crate) fn to_toml(&self, header: &str, comment: impl Fn(usize) -> Option<String>) -> String {
+    pub(crate) fn to_toml(
+        &self,
+        header: &str,
+        comment: impl Fn(usize) -> Option<String>,
+    ) -> String {
         let plan = &self.plan;
-        swelkie_faults::to_toml(&plan.schedule, &plan.network, &self.cluster, header, comment)
+        swelkie_faults::to_toml(
+            &plan.schedule,
+            &plan.network,
+            &self.cluster,
+            header,
+            comment,
+        )
     }
 }
 
@@ -52,9 +64,9 @@ fn read_schedule(spec: &RunSpec) -> Result<Cow<'_, ScheduleSpec>, UsageError> {
         Some(Faults::Schedule(schedule)) => Ok(Cow::Borrowed(schedule)),
         Some(Faults::File(file)) => {
             let name = file.path().display().to_string();
-            let text = file
-                .text()
-                .map_err(|error| UsageError::invalid_value(Key::Faults, &name, error.to_string()))?;
+            let text = file.text().map_err(|error| {
+                UsageError::invalid_value(Key::Faults, &name, error.to_string())
+            })?;
             let schedule = swelkie_faults::parse(&name, text).map_err(UsageError::Schedule)?;
             Ok(Cow::Owned(schedule))
         }
@@ -62,13 +74,14 @@ fn read_schedule(spec: &RunSpec) -> Result<Cow<'_, ScheduleSpec>, UsageError> {
 }
 
 fn random_options(spec: &RunSpec) -> Result<RandomOptions, UsageError> {
-    let nemesis = Nemesis::new(spec.nemesis().to_vec(), spec.nemesis_interval()).map_err(|error| {
-        let key = match error {
-            NemesisError::ZeroInterval => Key::NemesisInterval,
-            _ => Key::Nemesis,
-        };
-        UsageError::unresolved(key, error)
-    })?;
+    let nemesis =
+        Nemesis::new(spec.nemesis().to_vec(), spec.nemesis_interval()).map_err(|error| {
+            let key = match error {
+                NemesisError::ZeroInterval => Key::NemesisInterval,
+                _ => Key::Nemesis,
+            };
+            UsageError::unresolved(key, error)
+        })?;
     Ok(RandomOptions {
         nemesis,
         operation_gap: spec.rate().max_interval(),
@@ -88,7 +101,11 @@ fn check_supported(spec: &RunSpec, plan: &swelkie_faults::Plan) -> Result<(), Us
 
     let is_nemesis_at_fault = spec.nemesis().iter().any(|kind| kind.requires_simulation());
     Err(UsageError::FaultRequiresSimulatedProgram {
-        key: if is_nemesis_at_fault { Key::Nemesis } else { Key::Faults },
+        key: if is_nemesis_at_fault {
+            Key::Nemesis
+        } else {
+            Key::Faults
+        },
         name: fault.name.clone(),
     })
 }

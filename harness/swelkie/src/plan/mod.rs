@@ -73,7 +73,11 @@ impl Plan {
     /// Returns the same errors as [`Plan::new`].
     pub fn with_harness(spec: &RunSpec, harness: &Harness) -> Result<Plan, UsageError> {
         validate::validate(spec, harness)?;
-        let names: Vec<NodeId> = spec.nodes().iter().map(|name| name.as_str().into()).collect();
+        let names: Vec<NodeId> = spec
+            .nodes()
+            .iter()
+            .map(|name| name.as_str().into())
+            .collect();
 
         let labels = labels::resolve(spec, &names)?;
         let workload = build_workload(spec, labels.clone())?;
@@ -217,9 +221,9 @@ fn build_topology(spec: &RunSpec, names: &[NodeId]) -> Result<Option<Topology>, 
             .map_err(|error| UsageError::invalid(Key::Topology, error))?,
         Some(TopologyChoice::File(file)) => {
             let path = file.path().display();
-            let text = file
-                .text()
-                .map_err(|error| UsageError::invalid_value(Key::Topology, &path, error.to_string()))?;
+            let text = file.text().map_err(|error| {
+                UsageError::invalid_value(Key::Topology, &path, error.to_string())
+            })?;
             Topology::from_json(text, names)
                 .map_err(|error| UsageError::invalid_value(Key::Topology, &path, error))?
         }
@@ -231,7 +235,10 @@ fn participants(spec: &RunSpec, nodes: Vec<NodeId>) -> Participants {
     let services = services::all();
     Participants {
         nodes,
-        services: services.iter().map(|service| service.name().into()).collect(),
+        services: services
+            .iter()
+            .map(|service| service.name().into())
+            .collect(),
         time_limit: spec.time_limit(),
     }
 }

@@ -48,9 +48,15 @@ impl Timeouts {
             warning = forwarding_warning(rpc, client.mean, link);
         }
 
-        let init = spec.init_timeout().max(link.saturating_mul(SEQUENTIAL_MESSAGES));
-        let slowest_request = link.saturating_add(client.mean).saturating_mul(SEQUENTIAL_MESSAGES);
-        let rpc = spec.rpc_timeout.unwrap_or(workload.default_timeout().max(slowest_request));
+        let init = spec
+            .init_timeout()
+            .max(link.saturating_mul(SEQUENTIAL_MESSAGES));
+        let slowest_request = link
+            .saturating_add(client.mean)
+            .saturating_mul(SEQUENTIAL_MESSAGES);
+        let rpc = spec
+            .rpc_timeout
+            .unwrap_or(workload.default_timeout().max(slowest_request));
 
         // The diameter of the graph is at most twice the eccentricity of the first node.
         let hops = topology.map_or(0, |topology| 2 * topology.eccentricity() as u32);
@@ -69,11 +75,14 @@ impl Timeouts {
 
 /// Returns an upper bound on the mean latency between two nodes, without scheduled faults.
 fn slowest_link(network: &NetworkPlan) -> Duration {
-    let delays = network.permanent.iter().map(|permanent| match permanent.fault {
-        LinkFault::Latency(latency) | LinkFault::Delay(latency) => latency.mean,
-        LinkFault::Reorder { delay, .. } => delay.mean,
-        _ => Duration::ZERO,
-    });
+    let delays = network
+        .permanent
+        .iter()
+        .map(|permanent| match permanent.fault {
+            LinkFault::Latency(latency) | LinkFault::Delay(latency) => latency.mean,
+            LinkFault::Reorder { delay, .. } => delay.mean,
+            _ => Duration::ZERO,
+        });
     let base = network.latency.unwrap_or(Latency::ZERO).mean;
     base.saturating_add(delays.max().unwrap_or_default())
 }

@@ -114,7 +114,10 @@ fn check_workload(spec: &RunSpec) -> Result<(), UsageError> {
     if spec.client.is_some() && workload != "none" {
         return Err(UsageError::ClientWithWorkload(workload.to_owned()));
     }
-    check_models(spec.consistency_models.as_deref().unwrap_or_default(), workload)
+    check_models(
+        spec.consistency_models.as_deref().unwrap_or_default(),
+        workload,
+    )
 }
 
 /// Checks that `workload` can be checked against the consistency `models`.
@@ -207,11 +210,20 @@ fn check_simulation_options(spec: &RunSpec) -> Result<(), UsageError> {
         return Ok(());
     }
     let (key, reason) = if spec.explore() {
-        (Key::Explore, "it preempts the threads of simulated programs")
+        (
+            Key::Explore,
+            "it preempts the threads of simulated programs",
+        )
     } else if spec.disk_latency.is_some() {
-        (Key::DiskLatency, "only simulated programs have a virtual disk")
+        (
+            Key::DiskLatency,
+            "only simulated programs have a virtual disk",
+        )
     } else if spec.start_date.is_some() {
-        (Key::StartDate, "only simulated programs have a virtual date")
+        (
+            Key::StartDate,
+            "only simulated programs have a virtual date",
+        )
     } else {
         return Ok(());
     };

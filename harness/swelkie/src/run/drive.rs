@@ -71,7 +71,9 @@ pub(super) fn execute(
     {
         match trace.finish(&execution.outcome.nodes, directory) {
             Ok(merged) => execution.trace = Some(merged),
-            Err(error) => execution.trace_warning = Some(format!("cannot produce the trace: {error}")),
+            Err(error) => {
+                execution.trace_warning = Some(format!("cannot produce the trace: {error}"))
+            }
         }
     }
     Ok(execution)
@@ -138,7 +140,10 @@ fn program_settings(
 ) -> io::Result<ProgramSettings> {
     let spec = &resolved.spec;
     let trace = match spec.trace {
-        Some(_) => Some(Trace::start(&directory)?),
+        Some(_) => Some(Trace::start(
+            swelkie_drivers::trace::TraceFormat::Flame,
+            &directory,
+        )?),
         None => None,
     };
     Ok(ProgramSettings {
@@ -146,7 +151,6 @@ fn program_settings(
         explore: spec.explore(),
         log_syscalls: resolved.harness.log_syscalls,
         disk_latency: spec.disk_latency(),
-        start_date: spec.start_date,
         line_limit: spec.line_limit(),
         queue_limit: spec.queue_limit(),
         ..ProgramSettings::new(processes, directory, spec.seed())

@@ -38,7 +38,10 @@ impl<'a> RunFiles<'a> {
             None
         };
         let path = RunPath {
-            root: scratch.as_ref().map_or(spec.store(), TempDir::path).to_owned(),
+            root: scratch
+                .as_ref()
+                .map_or(spec.store(), TempDir::path)
+                .to_owned(),
             workload: spec.workload().to_owned(),
             name: RunPath::name(started, spec.seed().0),
         };
@@ -159,7 +162,9 @@ fn placeholder(resolved: &Resolved, spec: &RunSpec, store: &Store, started: Syst
         started: humantime::format_rfc3339_seconds(started).to_string(),
         directory: store.directory().map(ToOwned::to_owned),
         // JSON cannot hold a path that is not UTF-8.
-        working_directory: std::env::current_dir().ok().filter(|path| path.to_str().is_some()),
+        working_directory: std::env::current_dir()
+            .ok()
+            .filter(|path| path.to_str().is_some()),
         swelkie: env!("CARGO_PKG_VERSION").to_owned(),
         host: host(),
         ..RunInfo::default()

@@ -108,7 +108,8 @@ impl<'a> Recorder<'a> {
     fn flush(&mut self, engine: &mut Engine, now: Time) {
         self.store.flush(now, engine.journal(), &mut |messages| {
             if self.netlog.is_enabled() {
-                self.netlog.read(messages, &mut |time, line| self.watcher.line(time, line));
+                self.netlog
+                    .read(messages, &mut |time, line| self.watcher.line(time, line));
             }
         });
         if self.store.write_error().is_some() {

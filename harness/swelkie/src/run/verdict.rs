@@ -5,9 +5,9 @@ use std::fmt::Write as _;
 use std::io::{self, BufRead, Read as _};
 
 use swelkie_analysis::causes::requests::RequestAnalysis;
-use swelkie_analysis::check::{self, CheckedRun, JournalAnalysis, StormStats, check_run};
+use swelkie_analysis::check::{CheckedRun, JournalAnalysis, StormStats, check_run};
 use swelkie_analysis::propagation::{Propagation, Query, Selection};
-use swelkie_checkers::Verdict;
+use swelkie_checkers::{AnomalyKind, Verdict};
 use swelkie_drivers::checker::Checker;
 use swelkie_engine::{EndReason, FaultRecord, FinishedRun};
 use swelkie_protocol::NodeId;
@@ -56,9 +56,9 @@ pub(super) fn check(
     });
 
     for anomaly in &mut checked.verdict.anomalies {
-        if anomaly.kind == check::SIMULATOR_LIMIT {
+        if anomaly.kind == AnomalyKind::SimulatorLimit {
             let stored = StoredInputs::new(&resolved.spec);
-let command = resolved.harness.live_command(&stored.spec);
+            let command = resolved.harness.live_command(&stored.spec);
             let _ = write!(anomaly.text, "\nhelp: run the test live:\n$ {command}");
         }
     }
@@ -146,7 +146,11 @@ fn messages_before_probes<'a>(
 }
 
 /// Counts the copies of the offending message if the run ended in a message storm.
-fn storm_copies(outcome: &FinishedRun, nodes: &BTreeSet<&str>, store: &Store) -> Option<StormStats> {
+fn storm_copies(
+    outcome: &FinishedRun,
+    nodes: &BTreeSet<&str>,
+    store: &Store,
+) -> Option<StormStats> {
     let EndReason::Storm(storm) = &outcome.end_reason else {
         return None;
     };
@@ -168,7 +172,10 @@ pub(super) fn annotated_schedule(resolved: &Resolved, outcome: &FinishedRun) -> 
 /// Describes one activation of the fault with the summary `planned`, as a line of a comment.
 fn describe(record: &FaultRecord, planned: &str) -> String {
     let mut text = match record.start {
-        Some(start) => format!("started at {start}, affected {}", record.describe_affected()),
+        Some(start) => format!(
+            "started at {start}, affected {}",
+            record.describe_affected()
+        ),
         None if record.notes.is_empty() => "not started: the run ended first".to_owned(),
         None => "not started".to_owned(),
     };

@@ -30,7 +30,10 @@ pub(super) fn relative_path(outcome: &FinishedRun, spec: &RunSpec) -> Option<Str
     if !matches!(outcome.end_reason, EndReason::StartFailed { .. }) || spec.cwd.is_some() {
         return None;
     }
-    let argument = spec.args().iter().find(|argument| is_unresolved_path(argument))?;
+    let argument = spec
+        .args()
+        .iter()
+        .find(|argument| is_unresolved_path(argument))?;
     Some(format!(
         "`{}` is in the current directory, but each node runs in its own data directory; use an \
          absolute path, or pass --cwd .",

@@ -76,7 +76,10 @@ impl Coverage {
 
     fn record_verdict(&mut self, report: &Report) {
         self.runs += 1;
-        if matches!(report.exit_status, ExitStatus::Success | ExitStatus::Failure) {
+        if matches!(
+            report.exit_status,
+            ExitStatus::Success | ExitStatus::Failure
+        ) {
             if report.faults.iter().any(|fault| fault.start.is_some()) {
                 self.runs_with_faults += 1;
             }
@@ -84,7 +87,9 @@ impl Coverage {
         }
 
         self.undecided.runs += 1;
-        self.undecided.first_headline.get_or_insert_with(|| report.headline.clone());
+        self.undecided
+            .first_headline
+            .get_or_insert_with(|| report.headline.clone());
         if !report.faults.is_empty() {
             self.runs_with_faults += 1;
             self.undecided.runs_with_faults += 1;

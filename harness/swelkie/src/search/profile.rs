@@ -152,7 +152,11 @@ fn measure_recovery(
         return Ok(Duration::ZERO);
     }
 
-    let partition = FaultTable::new(FaultKind::Partition, Duration::ZERO, Selection::targets("one"));
+    let partition = FaultTable::new(
+        FaultKind::Partition,
+        Duration::ZERO,
+        Selection::targets("one"),
+    );
     let schedule = ScheduleSpec::new(Document {
         fault: vec![partition],
         ..Document::default()
@@ -209,8 +213,16 @@ impl JournalReader {
             nodes: vec![NodeActivity::default(); names.len()],
             names,
             recipients: InFlight::default(),
-            reaction_time: if spec.sim() { REACTION_TIME } else { LIVE_REACTION_TIME },
-            min_time_scale: if spec.sim() { MIN_TIME_SCALE } else { MIN_LIVE_TIME_SCALE },
+            reaction_time: if spec.sim() {
+                REACTION_TIME
+            } else {
+                LIVE_REACTION_TIME
+            },
+            min_time_scale: if spec.sim() {
+                MIN_TIME_SCALE
+            } else {
+                MIN_LIVE_TIME_SCALE
+            },
             first_timer: None,
             timer_intervals: Vec::new(),
         }

@@ -31,7 +31,11 @@ impl SearchOptions {
 
     pub(super) fn jobs(&self, spec: &RunSpec) -> usize {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
-        let default = if spec.sim() { cores } else { LIVE_RUNS_PER_CORE * cores };
+        let default = if spec.sim() {
+            cores
+        } else {
+            LIVE_RUNS_PER_CORE * cores
+        };
         self.jobs.unwrap_or(default).max(1)
     }
 }

@@ -17,7 +17,9 @@ pub(crate) trait Executor: Sync {
     /// Returns an error if the run cannot be planned or started.
     fn execute(
         &self,
-        index: usize, test: &TestCase, seed: u64,
+        index: usize,
+        test: &TestCase,
+        seed: u64,
         watcher: &mut dyn Watcher,
     ) -> Result<Report, RunError>;
 
@@ -48,7 +50,9 @@ pub(super) struct DefaultExecutor;
 impl Executor for DefaultExecutor {
     fn execute(
         &self,
-        _index: usize, test: &TestCase, seed: u64,
+        _index: usize,
+        test: &TestCase,
+        seed: u64,
         watcher: &mut dyn Watcher,
     ) -> Result<Report, RunError> {
         Plan::with_harness(&test.spec_with_seed(seed), &test.harness)?.run(watcher)

@@ -54,8 +54,8 @@ pub use file::{SuiteFile, SuiteTest, schema};
 pub use json::{json, summary_json};
 pub use results::{Results, TestResults};
 pub use run_result::{RunOutcome, RunResult, RunSummary};
-pub use scheduler::{SuiteLimits, SuiteState, Watcher, run_suite};
 pub(crate) use scheduler::run_suite_with;
+pub use scheduler::{SuiteLimits, SuiteState, Watcher, run_suite};
 pub use seeds::{Seeds, format_seeds};
 pub use shard::{Stride, select_shard};
 pub use status::{Counts, exit_status};
@@ -93,7 +93,9 @@ impl TestCase {
     pub fn new(name: impl Into<String>, spec: RunSpec) -> TestCase {
         TestCase {
             name: name.into(),
-            seeds: Seeds::List(vec![spec.seed().0]), spec, harness: Harness::default(),
+            seeds: Seeds::List(vec![spec.seed().0]),
+            spec,
+            harness: Harness::default(),
             repeat: 1,
             stride: Stride::ALL,
             expect: Expectation::default(),
@@ -105,7 +107,10 @@ impl TestCase {
     /// Returns the specification of the run with `seed`.
     #[must_use]
     pub fn spec_with_seed(&self, seed: u64) -> RunSpec {
-        RunSpec { seed: Some(Seed(seed)), ..self.spec.clone() }
+        RunSpec {
+            seed: Some(Seed(seed)),
+            ..self.spec.clone()
+        }
     }
 
     /// Returns the command that reproduces the run with `seed`.

@@ -10,11 +10,12 @@ use swelkie_report::summary::SummaryWriter;
 use swelkie_store::ExitStatus;
 
 use super::*;
-use crate::{Keep};
+use crate::Keep;
 
 fn test_case(name: &str, builtin: &str, seeds: &[u64]) -> TestCase {
     let mut options = RunSpec::builder("broadcast").builtin(builtin).build();
-    options.sim = Some(true); options.no_store = Some(true);
+    options.sim = Some(true);
+    options.no_store = Some(true);
     options.time_limit = Some(Duration::from_secs(3));
     TestCase {
         seeds: Seeds::List(seeds.to_vec()),
@@ -221,7 +222,7 @@ fn planning_error_fails_only_its_run() {
         test_case("wrong", "flood", &[1]),
         test_case("right", "flood", &[1]),
     ];
-    tests[0].spec.target = Target::Builtin("no-such-node".to_owned());
+    tests[0].spec.builtin = Some("no-such-node".to_owned());
     let runs = run_suite(&tests, &limits(1), &mut ());
     assert_eq!(
         outcomes(&tests, &runs),
@@ -435,7 +436,7 @@ fn worst_tracks_asserted_or_default_metrics() {
         assert!(found["ops.ok"].value.as_f64() <= metric(seed, "ops.ok"));
         assert!(found["ops.read.ok"].value.as_f64() >= metric(seed, "ops.read.ok"));
     }
-    test.spec.assertions.clear();
+    test.spec.assert = None;
     assert_eq!(
         worst::tracked_metrics(&test.spec)
             .into_iter()

@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use swelkie_checkers::Validity;
 use swelkie_engine::Progress;
+use swelkie_protocol::Time;
 use swelkie_protocol::text::panic_message;
 use swelkie_protocol::units::short_duration;
-use swelkie_protocol::Time;
 use swelkie_store::ExitStatus;
 use swelkie_store::report::Report;
 
@@ -90,7 +90,10 @@ impl Worker<'_, '_> {
             live: !test.spec.sim(),
             sender,
         };
-        let execute = || self.executor.execute(job.test, test, job.seed, &mut watcher);
+        let execute = || {
+            self.executor
+                .execute(job.test, test, job.seed, &mut watcher)
+        };
         let (reason, exit_status) = match catch_unwind(AssertUnwindSafe(execute)) {
             Ok(Ok(report)) => return self.summarize(report, job),
             Ok(Err(RunError::Usage(error))) => (error.to_string(), ExitStatus::Usage),

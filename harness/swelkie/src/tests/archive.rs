@@ -9,7 +9,7 @@ use swelkie_protocol::Time;
 use swelkie_store::archive::*;
 use swelkie_store::report::Report;
 
-use crate::{RunSpec};
+use crate::RunSpec;
 
 fn run(configure: impl FnOnce(&mut RunSpec)) -> (tempfile::TempDir, Archive) {
     let directory = tempfile::tempdir().unwrap();
@@ -26,8 +26,15 @@ fn run(configure: impl FnOnce(&mut RunSpec)) -> (tempfile::TempDir, Archive) {
 #[test]
 fn rows_match_network_metrics() {
     let (_directory, archive) = run(|options| {
-        options.nemesis = Some([FaultKind::Partition, FaultKind::Loss, FaultKind::Duplicate, FaultKind::Kill]
-            .into());
+        options.nemesis = Some(
+            [
+                FaultKind::Partition,
+                FaultKind::Loss,
+                FaultKind::Duplicate,
+                FaultKind::Kill,
+            ]
+            .into(),
+        );
     });
     let messages = archive.messages(&Window::ALL).unwrap();
     let count = |name: &str| {

@@ -10,7 +10,7 @@ use swelkie_network::Latency;
 use swelkie_nodes::registry;
 use swelkie_protocol::{NodeId, Time};
 
-use crate::{RunSpec};
+use crate::RunSpec;
 
 /// Simulates five nodes for 10 s, and interrupts the run after `after_ms` milliseconds. With 0, the
 /// run is interrupted before the nodes start.
@@ -25,10 +25,14 @@ fn run_interrupted(workload: &str, node: &str, after_ms: u64, assertions: &[&str
     if after_ms == 0 {
         engine.handle(Time::ZERO, Input::Interrupt { signal: 15 });
     }
-    let names: Vec<NodeId> = options.nodes.iter().map(|name| (&**name).into()).collect();
+    let names: Vec<NodeId> = options
+        .nodes()
+        .iter()
+        .map(|name| (&**name).into())
+        .collect();
     let mut make_node = |_: usize| registry::build(node).unwrap();
     let limits = Limits::default();
-    let simulation = Simulation::new(&mut engine, &mut make_node, options.seed, &names, limits);
+    let simulation = Simulation::new(&mut engine, &mut make_node, options.seed(), &names, limits);
     simulation.run(&mut |engine, now| {
         // Between two rounds of final reads, the next deadline is near. During a round, it is not.
         let soon = now + Duration::from_secs(1);
@@ -37,9 +41,12 @@ fn run_interrupted(workload: &str, node: &str, after_ms: u64, assertions: &[&str
             engine.handle(now, Input::Interrupt { signal: 15 });
         }
     });
-    let checked = check_run(&engine.into_outcome(), &plan.requirements, None, |_| {
-        JournalAnalysis::default()
-    });
+    let checked = check_run(
+        &engine.into_outcome(),
+        &plan.resolved.requirements,
+        None,
+        |_| JournalAnalysis::default(),
+    );
     assert_eq!(checked.exit_status.code(), 143);
     checked
 }

@@ -12,7 +12,8 @@ use crate::{Concurrency, RunSpec};
 /// Runs 10 s of `echo` at 100 operations per second, and returns the number of operations.
 fn count_operations(timer_delay: Duration) -> usize {
     let mut options = RunSpec::builder("echo").builtin("echo").build();
-    options.time_limit = Some(Duration::from_secs(10)); options.rate = Some(Rate::PerSecond(100.0));
+    options.time_limit = Some(Duration::from_secs(10));
+    options.rate = Some(Rate::PerSecond(100.0));
     options.concurrency = Some(Concurrency::Clients(100));
     options.init_timeout = Some(Duration::from_secs(60));
     let mut engine = Engine::new(crate::Plan::new(&options).unwrap().config);
@@ -33,7 +34,7 @@ fn count_operations(timer_delay: Duration) -> usize {
                     node, src, body, ..
                 } => {
                     let request: Value = body.parse().unwrap();
-                    let reply = json!({"src": options.nodes[node], "dest": src.as_str(), "body": {
+                    let reply = json!({"src": options.nodes()[node], "dest": src.as_str(), "body": {
                         "type": format!("{}_ok", request["type"].as_str().unwrap()),
                         "in_reply_to": request["msg_id"],
                         "echo": request["echo"],

@@ -12,7 +12,7 @@ use swelkie_network::{Latency, node_names};
 use swelkie_nodes::{Context, Node};
 use swelkie_protocol::{Message, NodeId, Seed, Time};
 
-use crate::{RunSpec};
+use crate::RunSpec;
 
 /// The time limit. A longer run would not cover anything more.
 const TIME_LIMIT: Duration = Duration::from_secs(5);
@@ -24,7 +24,9 @@ fn run_counter(
     mut make_node: impl FnMut(usize) -> Box<dyn Node>,
 ) -> FinishedRun {
     let mut options = RunSpec::builder("g-counter").builtin("g-counter").build();
-    options.sim = Some(true); options.no_store = Some(true); options.seed = Some(Seed(seed));
+    options.sim = Some(true);
+    options.no_store = Some(true);
+    options.seed = Some(Seed(seed));
     options.node_count = Some(nodes);
     options.time_limit = Some(TIME_LIMIT);
     options.rate = Some(Rate::PerSecond(20.0));
@@ -35,7 +37,7 @@ fn run_counter(
     let simulation = Simulation::new(
         &mut engine,
         &mut make_node,
-        options.seed,
+        options.seed(),
         &names,
         Limits::default(),
     );

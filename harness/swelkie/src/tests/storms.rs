@@ -12,8 +12,8 @@ use swelkie_network::{Latency, LatencyShape, node_names};
 use swelkie_nodes::{Context, Node, Timer};
 use swelkie_protocol::{Body, Message, NodeId, Seed};
 
-use crate::{RunSpec};
 use crate::Plan;
+use crate::RunSpec;
 
 /// A node that forwards every broadcast to all other nodes, without deduplication.
 #[derive(Default)]
@@ -67,14 +67,17 @@ fn run(
     configure: impl FnOnce(&mut RunSpec),
 ) -> FinishedRun {
     let mut options = RunSpec::builder("broadcast").builtin("flood").build();
-    options.sim = Some(true); options.no_store = Some(true); options.set_latency(latency);
+    options.sim = Some(true);
+    options.no_store = Some(true);
+    options.set_latency(latency);
     configure(&mut options);
     let plan: Plan = crate::Plan::new(&options).unwrap();
     let names = plan.config.nodes.clone();
     let mut engine = Engine::new(plan.config);
     let mut make_node = |_: usize| node();
     let limits = Limits::default();
-    Simulation::new(&mut engine, &mut make_node, options.seed, &names, limits).run(&mut |_, _| {});
+    Simulation::new(&mut engine, &mut make_node, options.seed(), &names, limits)
+        .run(&mut |_, _| {});
     engine.into_outcome()
 }
 

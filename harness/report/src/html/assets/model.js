@@ -40,6 +40,7 @@ export async function loadRun(read = embeddedReader()) {
     uptimes: header.uptimes,
     topology: header.topology && readTopology(file, header),
     end: header.end,
+    timeLimit: header.time_limit,
   };
 }
 

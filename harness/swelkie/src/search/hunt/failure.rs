@@ -4,21 +4,21 @@
 //! reported whatever else went wrong in its run, and is merged only with another description of
 //! the same anomaly.
 
+use swelkie_checkers::AnomalyKind;
 use swelkie_checkers::counterexample::Counterexample;
-use swelkie_checkers::coverage::NEVER_SUCCEEDED;
 use swelkie_store::report::{Cause, Report};
 
 use super::hazard::Hazard;
 
 /// The kinds of anomaly that say that the cluster did too little, rather than something wrong. They
 /// often follow from another failure of the same run. The most specific kind is first.
-const LIVENESS_KINDS: [&str; 6] = [
-    "all-crashed",
-    "unresponsive",
-    "no-progress",
-    "unavailable",
-    "assertion",
-    NEVER_SUCCEEDED,
+const LIVENESS_KINDS: [AnomalyKind; 6] = [
+    AnomalyKind::AllCrashed,
+    AnomalyKind::Unresponsive,
+    AnomalyKind::NoProgress,
+    AnomalyKind::Unavailable,
+    AnomalyKind::Assertion,
+    AnomalyKind::NeverSucceeded,
 ];
 
 /// A group of anomalies among which the kind rarely tells two bugs apart.
@@ -29,7 +29,7 @@ enum Family {
     /// The violations of linearizability.
     Linearizability,
     /// Any other kind of anomaly.
-    Kind(String),
+    Kind(AnomalyKind),
 }
 
 /// A cause that made a run invalid.
@@ -118,12 +118,12 @@ impl Family {
         let first = cause.anomalies.first();
         let Some(anomaly) = first.and_then(|&index| report.anomalies.get(index)) else {
             let kind = cause.cases.keys().next().unwrap_or(&cause.key);
-            return Family::Kind(kind.clone());
+            return Family::Kind(kind.as_str().into());
         };
         match anomaly.counterexample.as_deref() {
             Some(Counterexample::Transactions(_)) => Family::Transactions,
             Some(Counterexample::Register(_)) => Family::Linearizability,
-            None => Family::Kind(anomaly.kind.to_string()),
+            None => Family::Kind(anomaly.kind.clone()),
         }
     }
 }

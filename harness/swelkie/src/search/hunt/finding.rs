@@ -66,14 +66,19 @@ impl Investigator<'_> {
     /// Shrinks the lead at `index` for at most `budget`, and stores the minimized run.
     ///
     /// Returns `None` if the lead turns out to repeat another one.
-    pub(super) fn investigate(&self, index: usize, budget: Duration) -> Result<Option<Finding>, RunError> {
+    pub(super) fn investigate(
+        &self,
+        index: usize,
+        budget: Duration,
+    ) -> Result<Option<Finding>, RunError> {
         let lead = &self.leads[index];
         let cause = &lead.failure.key;
         let mut shrunk = self.shrink(lead, budget)?;
 
         // Shrinking has disproved a hazard if it removed all of the hazard's faults.
         let hazard = lead.failure.hazard;
-        let needs_hazard = hazard.is_some_and(|hazard| shrunk.minimized.without(hazard.kinds()).is_some());
+        let needs_hazard =
+            hazard.is_some_and(|hazard| shrunk.minimized.without(hazard.kinds()).is_some());
         if hazard.is_some() && !needs_hazard && self.occurred_without_hazard(cause) {
             return Ok(None);
         }
@@ -81,7 +86,10 @@ impl Investigator<'_> {
         let file_name = format!("{}-{}.toml", index + 1, cause.replace('/', "-"));
         shrunk.save_schedule(&self.directory.join(file_name))?;
         let (report, reproduction) = if shrunk.spec.sim() {
-            (Plan::with_harness(&shrunk.spec, self.harness)?.run(&mut ())?, None)
+            (
+                Plan::with_harness(&shrunk.spec, self.harness)?.run(&mut ())?,
+                None,
+            )
         } else {
             self.repeat_live(&shrunk)?
         };

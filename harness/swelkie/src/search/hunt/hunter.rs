@@ -62,7 +62,10 @@ impl<'a> Hunter<'a> {
 
     /// Returns the results, with one lead per bug as far as that can be told.
     pub(super) fn finish(self) -> Tally {
-        let tally = self.tally.into_inner().unwrap_or_else(PoisonError::into_inner);
+        let tally = self
+            .tally
+            .into_inner()
+            .unwrap_or_else(PoisonError::into_inner);
         Tally {
             coverage: tally.coverage,
             leads: leads::merge_symptoms(tally.leads),
@@ -81,7 +84,11 @@ impl<'a> Hunter<'a> {
     /// Executes a run. Returns its report and its failures.
     ///
     /// A failing run is repeated without each hazard, to find the failures that need the hazard.
-    fn run(&self, run: RunId, watcher: &mut dyn Watcher) -> Result<(Report, Vec<Failure>), RunError> {
+    fn run(
+        &self,
+        run: RunId,
+        watcher: &mut dyn Watcher,
+    ) -> Result<(Report, Vec<Failure>), RunError> {
         let spec = self.swarm.draw(self.stages[run.stage], run.seed).spec;
         let report = run_trial(spec.clone(), watcher)?;
         let mut failures = Failure::reportable(&report);
@@ -186,7 +193,8 @@ impl Executor for Hunter<'_> {
         let tally = lock(&self.tally);
         let thirds = if tally.leads.is_empty() { 3 } else { 2 };
         // At least one run completes, however small the budget is.
-        let is_expired = tally.coverage.runs > 0 && self.start.elapsed() >= self.budget / 3 * thirds;
+        let is_expired =
+            tally.coverage.runs > 0 && self.start.elapsed() >= self.budget / 3 * thirds;
         is_expired || self.has_error.load(Ordering::Relaxed)
     }
 }

@@ -32,8 +32,16 @@ pub(super) struct Lead {
 }
 
 /// Adds a `failure` of `run` to the lead with the same cause, or else appends a new lead.
-pub(super) fn record(leads: &mut Vec<Lead>, failure: Failure, run: RunId, report: &Report, time: Duration) {
-    let known = leads.iter_mut().find(|lead| lead.failure.is_same_finding(&failure));
+pub(super) fn record(
+    leads: &mut Vec<Lead>,
+    failure: Failure,
+    run: RunId,
+    report: &Report,
+    time: Duration,
+) {
+    let known = leads
+        .iter_mut()
+        .find(|lead| lead.failure.is_same_finding(&failure));
     let Some(lead) = known else {
         leads.push(Lead {
             failure,
@@ -71,7 +79,10 @@ pub(super) fn merge_symptoms(mut leads: Vec<Lead>) -> Vec<Lead> {
 
     let mut merged: Vec<Lead> = Vec::new();
     for lead in leads {
-        match merged.iter_mut().find(|cause| lead.failure.is_symptom_of(&cause.failure)) {
+        match merged
+            .iter_mut()
+            .find(|cause| lead.failure.is_symptom_of(&cause.failure))
+        {
             Some(cause) => cause.absorb(lead),
             None => merged.push(lead),
         }

@@ -124,7 +124,7 @@ impl Hunt {
         Ok(Hunt {
             spec,
             options: options.search,
-harness: options.harness,
+            harness: options.harness,
             stages,
             tests,
         })
@@ -163,7 +163,8 @@ harness: options.harness,
         let (runs, tally) = self.search(swarm, budget.remaining(), observer);
         let mut report = HuntReport {
             findings: Vec::new(),
-            is_budget_too_short: budget.remaining().is_zero() && self.missed_all_faults(swarm, &tally),
+            is_budget_too_short: budget.remaining().is_zero()
+                && self.missed_all_faults(swarm, &tally),
             coverage: tally.coverage,
             directory: None,
             runs,
@@ -205,7 +206,12 @@ harness: options.harness,
     }
 
     /// Executes runs until the seeds or the search's part of the `budget` are exhausted.
-    fn search(&self, swarm: Swarm, budget: Duration, observer: &dyn Observer) -> (Vec<RunResult>, Tally) {
+    fn search(
+        &self,
+        swarm: Swarm,
+        budget: Duration,
+        observer: &dyn Observer,
+    ) -> (Vec<RunResult>, Tally) {
         let hunter = Hunter::new(swarm, &self.stages, budget, observer);
         let limits = SuiteLimits {
             jobs: self.options.jobs(&self.spec),
@@ -214,7 +220,8 @@ harness: options.harness,
             reports: false,
             stop: &|| observer.stop(),
         };
-        let runs = suite::run_suite_with(&self.tests, &limits, &hunter, &mut LineForwarder(observer));
+        let runs =
+            suite::run_suite_with(&self.tests, &limits, &hunter, &mut LineForwarder(observer));
         (runs, hunter.finish())
     }
 
@@ -224,7 +231,10 @@ harness: options.harness,
         tally.leads.is_empty()
             && tally.coverage.undecided.runs == 0
             && tally.coverage.runs_with_faults == 0
-            && !swarm.draw(Stage::Swarm, self.spec.seed().0).kinds.is_empty()
+            && !swarm
+                .draw(Stage::Swarm, self.spec.seed().0)
+                .kinds
+                .is_empty()
     }
 
     /// Creates an unused directory such as `store/hunt/7-1`. Directories are never reused, because
@@ -325,11 +335,15 @@ impl HuntReport {
         }
         if self.findings.is_empty() {
             let first_problem = self.runs.iter().find(|run| !run.passed());
-            let reason = first_problem.map_or("no run with faults finished", RunResult::description);
+            let reason =
+                first_problem.map_or("no run with faults finished", RunResult::description);
             panic!("the hunt is inconclusive: {reason}");
         }
         let mut findings = self.findings.iter().map(|finding| {
-            format!("{}\n    reproduce: {}", finding.shrunk.cause, finding.report.run.command)
+            format!(
+                "{}\n    reproduce: {}",
+                finding.shrunk.cause, finding.report.run.command
+            )
         });
         panic!("the hunt found failures:\n  {}", findings.join("\n  "));
     }

@@ -210,7 +210,11 @@ impl Shrunk {
         if !setup.needs_schedule() {
             return Ok(());
         }
-        let run = if self.is_complete { "the smallest run found" } else { "a run" };
+        let run = if self.is_complete {
+            "the smallest run found"
+        } else {
+            "a run"
+        };
         let text = setup.schedule(&format!("{run} that fails with {}", self.cause));
         regular_file::write(path, &text)?;
         self.spec.faults = Some(InputFile::from_text(path, text).into());

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use itertools::Itertools as _;
-use swelkie_checkers::coverage::NEVER_SUCCEEDED;
+use swelkie_checkers::AnomalyKind;
 use swelkie_engine::{FaultRecord, Rate};
 use swelkie_faults::{Fault, Reactive};
 use swelkie_network::Latency;
@@ -21,7 +21,7 @@ type Reduction = fn(&FailingRun) -> Vec<Setup>;
 /// they speed up all later attempts.
 pub(super) fn reductions(cause: &str) -> Vec<Reduction> {
     // A short enough run trivially has no successful operation.
-    let can_shorten = cause != NEVER_SUCCEEDED;
+    let can_shorten = cause != AnomalyKind::NeverSucceeded.as_str();
 
     let mut reductions: Vec<Reduction> = vec![remove_unrelated_faults];
     if can_shorten {
@@ -31,7 +31,12 @@ pub(super) fn reductions(cause: &str) -> Vec<Reduction> {
     if can_shorten {
         reductions.push(shorten_run);
     }
-    reductions.extend([lower_rate, simplify_triggers, shorten_faults, remove_latency]);
+    reductions.extend([
+        lower_rate,
+        simplify_triggers,
+        shorten_faults,
+        remove_latency,
+    ]);
     reductions
 }
 
@@ -52,7 +57,10 @@ fn remove_unrelated_faults(failing: &FailingRun) -> Vec<Setup> {
 }
 
 /// Returns the faults of which any activation satisfies `predicate`.
-fn faults_with_record(failing: &FailingRun, predicate: impl Fn(&FaultRecord) -> bool) -> Vec<Fault> {
+fn faults_with_record(
+    failing: &FailingRun,
+    predicate: impl Fn(&FaultRecord) -> bool,
+) -> Vec<Fault> {
     let faults = failing.setup.scheduled_faults().iter();
     faults
         .filter(|fault| failing.records(fault).any(&predicate))

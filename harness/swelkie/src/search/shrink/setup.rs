@@ -89,7 +89,11 @@ impl Setup {
     /// faults adapted to them.
     pub(super) fn restricted_to(&self, spec: RunSpec) -> Setup {
         let cluster = Participants {
-            nodes: spec.nodes().iter().map(|name| name.as_str().into()).collect(),
+            nodes: spec
+                .nodes()
+                .iter()
+                .map(|name| name.as_str().into())
+                .collect(),
             services: self.faults.cluster.services.clone(),
             time_limit: spec.time_limit(),
         };
@@ -102,7 +106,9 @@ impl Setup {
 }
 
 fn nonzero_mean(latency: Option<Latency>) -> Option<Duration> {
-    latency.map(|latency| latency.mean).filter(|mean| !mean.is_zero())
+    latency
+        .map(|latency| latency.mean)
+        .filter(|mean| !mean.is_zero())
 }
 
 /// A run that failed.
@@ -151,8 +157,13 @@ impl FailingRun {
     ///
     /// The run has sorted its schedule again, so the indices in its records may differ.
     pub(super) fn records<'a>(&'a self, fault: &'a Fault) -> impl Iterator<Item = &'a FaultRecord> {
-        let records = self.report.faults.iter();
-        records.filter(|record| record.scheduled_name() == fault.name)
+        self.report.faults.iter().filter(|record| {
+            // The activations of a repeating fault are named `name.1`, `name.2`, ….
+            match record.name.rsplit_once('.') {
+                Some((name, _)) if fault.reactive.times() > 1 => name == fault.name,
+                _ => record.name == fault.name,
+            }
+        })
     }
 
     /// Returns the time after the start of operations at which the named fault last ended.

@@ -116,7 +116,9 @@ impl<'a> Shrinker<'a> {
         loop {
             let mut made_progress = false;
             for reduction in reductions(self.cause) {
-                while let Some(reduced) = self.first_failing(&reduction(&failing), goal_for(&failing)) {
+                while let Some(reduced) =
+                    self.first_failing(&reduction(&failing), goal_for(&failing))
+                {
                     failing = reduced;
                     made_progress = true;
                     self.observer.on_event(Event::Shrinking {
@@ -169,8 +171,8 @@ impl<'a> Shrinker<'a> {
 
         // A candidate may be invalid, for example if an option names a removed node. Skip it.
         let report = self.run(&setup).ok()?;
-        let meets_goal = shows_cause(&report, self.cause)
-            && (goal == Goal::Fail || exercises_workload(&report));
+        let meets_goal =
+            shows_cause(&report, self.cause) && (goal == Goal::Fail || exercises_workload(&report));
         if meets_goal {
             return Some(FailingRun { setup, report });
         }

@@ -124,11 +124,18 @@ impl Chooser<'_> {
     fn choose(&mut self, probability: f64, table: &[(FaultKind, f64)]) -> Option<FaultKind> {
         let mut candidates = table.to_vec();
         candidates.retain(|(kind, _)| self.available.contains(kind));
-        let (kind, _) = candidates.choose_weighted(self.rng, |(_, weight)| *weight).ok()?;
+        let (kind, _) = candidates
+            .choose_weighted(self.rng, |(_, weight)| *weight)
+            .ok()?;
         self.rng.random_bool(probability).then_some(*kind)
     }
 
-    fn maybe_add(&mut self, probability: f64, table: &[(FaultKind, f64)], kinds: &mut Vec<FaultKind>) {
+    fn maybe_add(
+        &mut self,
+        probability: f64,
+        table: &[(FaultKind, f64)],
+        kinds: &mut Vec<FaultKind>,
+    ) {
         if let Some(kind) = self.choose(probability, table) {
             kinds.push(kind);
         }

@@ -143,7 +143,9 @@ impl Swarm<'_> {
         }
         if self.given.faults.is_some() {
             // A run has only one schedule, so the user's is combined with `--nemesis` instead.
-            let gap = self.gap().unwrap_or_else(|| self.scale() * log_uniform(rng, 1.0, 6.0));
+            let gap = self
+                .gap()
+                .unwrap_or_else(|| self.scale() * log_uniform(rng, 1.0, 6.0));
             spec.nemesis = Some(kinds.clone());
             spec.nemesis_interval = Some(round_time(gap));
         } else {
@@ -165,7 +167,10 @@ impl Swarm<'_> {
 
     /// Returns the time between faults, if the user chose it.
     fn gap(self) -> Option<f64> {
-        self.given.nemesis_interval.as_ref().map(Duration::as_secs_f64)
+        self.given
+            .nemesis_interval
+            .as_ref()
+            .map(Duration::as_secs_f64)
     }
 
     /// Returns the names of the user's nodes, or else `default_count` names.
@@ -205,9 +210,17 @@ impl Swarm<'_> {
         // Files and per-node programs may fit only one number of nodes.
         let may_name_nodes = self.given.faults.is_some()
             || self.given.topology.is_some()
-            || self.given.bin().iter().any(|program| program.node.is_some());
+            || self
+                .given
+                .bin()
+                .iter()
+                .any(|program| program.node.is_some());
         let is_large = stage == Stage::Swarm && !may_name_nodes && rng.random_bool(0.15);
-        self.nodes(if is_large { LARGE_CLUSTER } else { SMALL_CLUSTER })
+        self.nodes(if is_large {
+            LARGE_CLUSTER
+        } else {
+            SMALL_CLUSTER
+        })
     }
 
     fn draw_mix(self, stage: Stage, node_count: usize, rng: &mut Rng) -> Mix {
@@ -242,7 +255,9 @@ impl Swarm<'_> {
     fn rate(self, load: &Load) -> f64 {
         match self.given.rate {
             Some(Rate::PerSecond(rate)) => rate,
-            Some(Rate::Max) | None => two_digits(load.operations / load.time_limit.max(self.scale())),
+            Some(Rate::Max) | None => {
+                two_digits(load.operations / load.time_limit.max(self.scale()))
+            }
         }
     }
 
@@ -294,9 +309,15 @@ impl Swarm<'_> {
     /// Draws the options that vary only in the swarm stage.
     fn vary_options(self, options: &mut RunSpec, load: &Load, rng: &mut Rng) {
         let clients_per_node = pick(rng, &[1, 4, 8]);
-        options.concurrency.get_or_insert(Concurrency::PerNode(clients_per_node));
+        options
+            .concurrency
+            .get_or_insert(Concurrency::PerNode(clients_per_node));
 
-        let shapes = [LatencyShape::Exponential, LatencyShape::Exponential, LatencyShape::Constant];
+        let shapes = [
+            LatencyShape::Exponential,
+            LatencyShape::Exponential,
+            LatencyShape::Constant,
+        ];
         options.latency_dist = Some(LatencyDistribution::Exact(pick(rng, &shapes)));
 
         if self.given.simulates_programs() {

@@ -111,7 +111,8 @@ impl<'a> ScheduleBuilder<'a> {
         let half = self.end / 2.0;
         // A fault on a named node always fires, but there may be no busiest node.
         let may_not_fire = self.run.profile.has_peer_traffic;
-        self.add(kind, half, half, Selection::targets([target])).optional = Some(may_not_fire);
+        self.add(kind, half, half, Selection::targets([target]))
+            .optional = Some(may_not_fire);
         self.finish()
     }
 
@@ -164,7 +165,11 @@ impl<'a> ScheduleBuilder<'a> {
     fn add_series(&mut self, kind: FaultKind, gap: Option<f64>) {
         let start = self.series_start(kind);
         let weight_of_all = f64::from(kind.targets_processes());
-        let aims = [(Aim::Subject, 3.0), (Aim::Random, 1.2), (Aim::All, weight_of_all)];
+        let aims = [
+            (Aim::Subject, 3.0),
+            (Aim::Random, 1.2),
+            (Aim::All, weight_of_all),
+        ];
         let aim = pick_weighted(self.rng, &aims);
         // Cutting a single link lets two leaders share a follower.
         let single_link_probability = pick(self.rng, &[0.0, 0.0, 0.4, 0.4, 1.0]);
@@ -174,7 +179,9 @@ impl<'a> ScheduleBuilder<'a> {
         } else {
             self.time(1.5, 8.0)
         };
-        let typical_gap = gap.unwrap_or_else(|| self.time(1.0, 4.0)).max(self.min_period());
+        let typical_gap = gap
+            .unwrap_or_else(|| self.time(1.0, 4.0))
+            .max(self.min_period());
 
         // Faults from the very start disturb the first election, at which all logs are equal.
         let starts_immediately: bool = self.rng.random();
@@ -185,12 +192,13 @@ impl<'a> ScheduleBuilder<'a> {
         };
         while at < self.end {
             let duration = (typical_duration * log_uniform(self.rng, 0.5, 2.0)).min(self.end - at);
-            let selection = if !kind.targets_processes() && self.rng.random_bool(single_link_probability) {
-                self.single_link(kind)
-            } else {
-                let targets = self.targets(aim, &start);
-                self.selection(kind, targets)
-            };
+            let selection =
+                if !kind.targets_processes() && self.rng.random_bool(single_link_probability) {
+                    self.single_link(kind)
+                } else {
+                    let targets = self.targets(aim, &start);
+                    self.selection(kind, targets)
+                };
             let skip = self.rng.random_range(0..4);
             self.add(kind, at, duration, selection).on = start.trigger(skip);
             at += typical_gap.max(0.8 * duration) * log_uniform(self.rng, 0.6, 1.7);
@@ -211,7 +219,10 @@ impl<'a> ScheduleBuilder<'a> {
                 (CrashPoint::Write, 1.0),
                 (CrashPoint::Rename, 0.5),
                 (CrashPoint::Sync, 1.0),
-                (CrashPoint::UnsyncedSend, 2.0 * f64::from(kind == FaultKind::Power)),
+                (
+                    CrashPoint::UnsyncedSend,
+                    2.0 * f64::from(kind == FaultKind::Power),
+                ),
             ];
             return Start::Disk(pick_weighted(self.rng, &points));
         }
@@ -365,7 +376,13 @@ impl<'a> ScheduleBuilder<'a> {
     }
 
     /// Adds an optional fault with random parameters, and returns it for further changes.
-    fn add(&mut self, kind: FaultKind, at: f64, duration: f64, selection: Selection) -> &mut FaultTable {
+    fn add(
+        &mut self,
+        kind: FaultKind,
+        at: f64,
+        duration: f64,
+        selection: Selection,
+    ) -> &mut FaultTable {
         let mut fault = FaultTable::new(kind, round_time(at), selection);
         fault.optional = Some(true);
         if !kind.is_instantaneous() {

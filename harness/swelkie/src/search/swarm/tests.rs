@@ -67,7 +67,11 @@ fn runs_vary_and_cover_every_kind() {
     let subsets: BTreeSet<_> = plans.iter().map(kinds).collect();
     assert!(subsets.len() > 50, "{subsets:?}");
     let covered: BTreeSet<_> = subsets.iter().flatten().collect();
-    assert_eq!(covered.len(), FaultKind::ALL.len() - OPT_IN_KINDS.len(), "{covered:?}");
+    assert_eq!(
+        covered.len(),
+        FaultKind::ALL.len() - OPT_IN_KINDS.len(),
+        "{covered:?}"
+    );
 
     assert!((110..150).contains(&count(&plans, |plan| plan.spec().nodes().len() == 3)));
     assert!((1..40).contains(&count(&plans, |plan| plan.spec().explore())));
@@ -105,7 +109,10 @@ fn runs_stay_within_what_nodes_may_assume() {
 fn times_follow_the_time_scale() {
     require_tracer!();
     for (fast, slow) in plans(200, 20).iter().zip(plans(2000, 20)) {
-        let ratio = slow.spec().time_limit().div_duration_f64(fast.spec().time_limit());
+        let ratio = slow
+            .spec()
+            .time_limit()
+            .div_duration_f64(fast.spec().time_limit());
         assert!((9.9..10.1).contains(&ratio), "{ratio}");
         assert_eq!(slow.schedule().faults.len(), fast.schedule().faults.len());
         assert_eq!(slow.spec().rpc_timeout, Some(Duration::from_secs(10)));
@@ -117,7 +124,11 @@ fn given_options_are_kept() {
     require_tracer!();
     let allowed = [FaultKind::Pause, FaultKind::Hold];
     let time_limit = Duration::from_secs(7);
-    let mut given = program("lin-kv").time_limit(time_limit).rate(3.0).nemesis(allowed).build();
+    let mut given = program("lin-kv")
+        .time_limit(time_limit)
+        .rate(3.0)
+        .nemesis(allowed)
+        .build();
     given.set_nodes(["a", "b", "c", "d"].map(String::from).to_vec());
 
     for plan in plans_of(&given, 200, 30) {
@@ -154,6 +165,9 @@ fn drawn_schedules_equal_their_files() {
         let Some(swelkie_spec::Faults::Schedule(schedule)) = spec.faults else {
             panic!("seed {seed} has no schedule");
         };
-        assert_eq!(swelkie_faults::parse("faults.toml", &schedule.text()).unwrap(), *schedule);
+        assert_eq!(
+            swelkie_faults::parse("faults.toml", &schedule.text()).unwrap(),
+            *schedule
+        );
     }
 }

@@ -79,7 +79,12 @@ impl SeedRange {
         let (first, end) = text.split_once("..")?;
         let first: u64 = first.trim().parse().ok()?;
         let count = match end.strip_prefix('=') {
-            Some(last) => last.trim().parse::<u64>().ok()?.checked_sub(first)?.checked_add(1)?,
+            Some(last) => last
+                .trim()
+                .parse::<u64>()
+                .ok()?
+                .checked_sub(first)?
+                .checked_add(1)?,
             None => end.trim().parse::<u64>().ok()?.checked_sub(first)?,
         };
         (count > 0).then_some(SeedRange { first, count })
@@ -106,8 +111,16 @@ impl<'de> Deserialize<'de> for SeedsKey {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         UntaggedEnumVisitor::new()
             .expecting(SEED_FORMS)
-            .u64(|count| NonZeroU64::new(count).map(SeedsKey::Count).ok_or_else(invalid_seeds))
-            .string(|text| SeedRange::parse(text).map(SeedsKey::Range).ok_or_else(invalid_seeds))
+            .u64(|count| {
+                NonZeroU64::new(count)
+                    .map(SeedsKey::Count)
+                    .ok_or_else(invalid_seeds)
+            })
+            .string(|text| {
+                SeedRange::parse(text)
+                    .map(SeedsKey::Range)
+                    .ok_or_else(invalid_seeds)
+            })
             .seq(|array| seed_list(array.deserialize().map_err(strip_context)?))
             .deserialize(deserializer)
     }

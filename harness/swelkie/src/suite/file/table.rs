@@ -104,7 +104,12 @@ pub(super) enum TableKey {
 impl TableKey {
     pub(super) fn all() -> impl Iterator<Item = TableKey> {
         // These options concern one interactive run, or exist only for Maelstrom's scripts.
-        const ONLY_FLAGS: [Key; 4] = [Key::LogStderr, Key::LogNetSend, Key::LogNetRecv, Key::NodesFile];
+        const ONLY_FLAGS: [Key; 4] = [
+            Key::LogStderr,
+            Key::LogNetSend,
+            Key::LogNetRecv,
+            Key::NodesFile,
+        ];
 
         let options = Key::ALL.iter().filter(|key| !ONLY_FLAGS.contains(key));
         options.map(|&key| TableKey::Option(key)).chain([
