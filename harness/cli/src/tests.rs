@@ -61,7 +61,12 @@ fn reproduce_command(line: &str) -> String {
     let Command::Test(test) = cli.command else {
         panic!("not a test: {line}");
     };
-    test.spec.command("swelkie".as_ref())(7)
+    command_with_seed_7(test.flags.spec)
+}
+
+fn command_with_seed_7(mut spec: RunSpec) -> String {
+    spec.seed = Some(Seed(7));
+    Harness::default().command(&spec)
 }
 
 #[test]

@@ -142,7 +142,8 @@ fn segfault_reports_signal_name() {
 #[test]
 fn unanswered_init_times_out() {
     // Leave Python enough time to start and write the stderr line that the diagnostic quotes.
-    let run = echo("ignore-init").with(|options| options.init_timeout = Some(Duration::from_secs(3)));
+    let run =
+        echo("ignore-init").with(|options| options.init_timeout = Some(Duration::from_secs(3)));
     let report = run.report();
     assert_eq!(
         (report.validity, report.exit_status.code()),
@@ -175,7 +176,9 @@ fn text_on_stdout_is_not_fatal() {
 
 #[test]
 fn text_on_stdout_fails_strict_runs() {
-    let report = echo("text").with(|options| options.strict = Some(true)).report();
+    let report = echo("text")
+        .with(|options| options.strict = Some(true))
+        .report();
     assert_eq!(
         report.validity,
         Validity::Invalid,

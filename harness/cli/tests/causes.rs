@@ -56,7 +56,12 @@ fn simulate(run: Run, seed: u64, nemesis: &str) -> Report {
         options.seed = Some(Seed(seed));
         options.rate = Some(Rate::PerSecond(20.0));
         options.latency = Some(Duration::from_millis(20));
-        options.nemesis = Some(nemesis.split_terminator(',').map(|kind| swelkie::FaultKind::parse(kind).unwrap()).collect());
+        options.nemesis = Some(
+            nemesis
+                .split_terminator(',')
+                .map(|kind| swelkie::FaultKind::parse(kind).unwrap())
+                .collect(),
+        );
         options.nemesis_interval = Some(Duration::from_secs(2));
     });
     run.report()
@@ -188,7 +193,8 @@ fn headline_counts_unlisted_anomalies() {
     let mut run = Run::script("unique-ids", "buggy/ids.py", &["duplicate-id"])
         .nodes(1)
         .schedule(restart);
-    run.options.sim = Some(true); run.options.time_limit = Some(Duration::from_secs(20));
+    run.options.sim = Some(true);
+    run.options.time_limit = Some(Duration::from_secs(20));
     let report = run.report();
     let count = report
         .metrics

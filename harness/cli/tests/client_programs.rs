@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use swelkie::Seed;
+use swelkie::Concurrency;
 use swelkie::FaultKind;
-use swelkie::{Concurrency};
+use swelkie::Seed;
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 use swelkie_store::report::Report;
@@ -180,7 +180,11 @@ fn simulation_is_deterministic() {
     let history = |seed| {
         let run = registers().with(|options| {
             options.seed = Some(Seed(seed));
-            options.nemesis = Some(vec![FaultKind::Partition, FaultKind::Kill, FaultKind::Pause]);
+            options.nemesis = Some(vec![
+                FaultKind::Partition,
+                FaultKind::Kill,
+                FaultKind::Pause,
+            ]);
             options.nemesis_interval = Some(Duration::from_millis(500));
         });
         run.report_unchecked().assert_valid();
@@ -195,7 +199,8 @@ fn simulation_is_deterministic() {
 fn live_run_completes() {
     let script = "start(); rpc('a'); receive(); start_final_phase(); rpc('b')";
     let run = scripted(script).with(|options| {
-        options.sim = Some(false); options.rpc_timeout = None;
+        options.sim = Some(false);
+        options.rpc_timeout = None;
         options.recovery = Some(Duration::from_secs(60));
         options.time_limit = Some(Duration::from_secs(2));
     });
@@ -233,7 +238,8 @@ fn crash_is_unknown_with_stderr() {
     require_tracer!();
     for sim in [true, false] {
         let run = scripted("start(); rpc('a'); raise KeyError('lease')").with(|options| {
-            options.sim = Some(sim); options.rpc_timeout = None;
+            options.sim = Some(sim);
+            options.rpc_timeout = None;
             options.time_limit = Some(Duration::from_secs(60));
             // The checker, which would add an anomaly, must not see the incomplete history.
             options.checker = Some("false".into());

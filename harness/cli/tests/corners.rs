@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use swelkie::FaultKind;
-use swelkie::{TopologyChoice};
+use swelkie::TopologyChoice;
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 use swelkie_network::Latency;
@@ -84,8 +84,7 @@ fn unsatisfiable_rpc_timeout_is_rejected() {
         options.client_latency = Some(Latency::constant(Duration::from_secs(3)));
         options.rpc_timeout = Some(Duration::from_secs(5));
     });
-    let error = run
-        .swelkie::Plan::new(&options)
+    let error = swelkie::Plan::new(&run.options)
         .err()
         .expect("the plan should be rejected");
     insta::assert_snapshot!(error.to_string());
@@ -98,7 +97,10 @@ fn rpc_timeout_below_peer_round_trip_warns() {
             options.latency = Some(Duration::from_secs(3));
             options.rpc_timeout = Some(Duration::from_secs(timeout));
         });
-        swelkie::Plan::new(&run.options).unwrap().warnings
+        swelkie::Plan::new(&run.options)
+            .unwrap()
+            .warnings()
+            .to_vec()
     };
     let [warning] = &warnings(6)[..] else {
         panic!("expected exactly one warning");

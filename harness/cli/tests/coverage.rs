@@ -3,8 +3,8 @@
 use std::fs;
 use std::time::Duration;
 
-use swelkie::Seed;
 use swelkie::FaultKind;
+use swelkie::Seed;
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 
@@ -21,7 +21,8 @@ fn rejected_operations() {
         ("cas", "10", Validity::Invalid),
     ] {
         let mut run = Run::script("lin-kv", "errors.py", &[request, code]).nodes(1);
-        run.options.sim = Some(true); run.options.rate = Some(Rate::PerSecond(50.0));
+        run.options.sim = Some(true);
+        run.options.rate = Some(Rate::PerSecond(50.0));
         let report = run.report();
         assert_eq!(report.validity, expected, "{}", report_json(&report));
     }
@@ -34,7 +35,8 @@ fn short_runs_inject_faults_or_warn() {
             let run = Run::sim("echo", "echo").with(|options| {
                 options.nemesis = Some(vec![FaultKind::Kill]);
                 options.time_limit = Some(Duration::from_secs(5));
-                options.rate = Some(Rate::PerSecond(rate)); options.seed = Some(Seed(seed));
+                options.rate = Some(Rate::PerSecond(rate));
+                options.seed = Some(Seed(seed));
             });
             let report = run.report_unchecked();
             assert!(report.faults.iter().any(|fault| fault.affected > 0));

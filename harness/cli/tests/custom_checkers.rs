@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
-use swelkie::{Keep};
+use swelkie::Keep;
 use swelkie_checkers::Validity::{Invalid, Unknown, Valid};
 use swelkie_engine::Rate;
 use swelkie_store::report::Report;
@@ -129,7 +129,8 @@ fn run_directory_is_complete() {
             });
         let live = checked_by(live, node_files);
         for mut run in [checked_by(echo().schedule(KILL), records), live] {
-            run.options.no_store = Some(no_store); run.options.keep = Some(keep);
+            run.options.no_store = Some(no_store);
+            run.options.keep = Some(keep);
             let report = swelkie::run(&run.options).unwrap();
             report.assert_valid();
             assert_eq!(report.run.directory.is_none(), no_store);

@@ -8,6 +8,7 @@ use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
+use crate::common::fault_notes;
 use crate::common::{Run, report_json, require_tracer, text};
 
 fn simulated(workload: &str, script: &str, args: &[&str]) -> Run {
@@ -26,7 +27,12 @@ fn durable(mode: &str) -> Run {
 }
 
 fn with_nemesis(mut run: Run, kinds: &[&str], seed: u64) -> Run {
-    run.options.nemesis = Some(kinds.iter().map(|kind| swelkie::FaultKind::parse(kind).unwrap()).collect());
+    run.options.nemesis = Some(
+        kinds
+            .iter()
+            .map(|kind| swelkie::FaultKind::parse(kind).unwrap())
+            .collect(),
+    );
     run.options.nemesis_interval = Some(Duration::from_millis(250));
     run.options.seed = Some(Seed(seed));
     run
@@ -117,7 +123,7 @@ fn kill_lands_before_the_named_call() {
         let report = durable(mode).schedule(&crash_at("kill", point)).report();
         assert_eq!(report.validity, validity, "{mode}, {point}");
         let note = format!("started when n0 was about to {note}");
-        assert_eq!(report.faults[0].notes, [note]);
+        assert_eq!(fault_notes(&report.faults[0]), [note]);
     }
 }
 
@@ -133,7 +139,7 @@ fn power_failure_names_the_undone_rename() {
         "started when n0 sent a message while it had unsynced changes",
         "on n0, rename of state.tmp to state was undone",
     ];
-    assert_eq!(report.faults[0].notes, expected);
+    assert_eq!(fault_notes(&report.faults[0]), expected);
     let text = &report.causes[0].text;
     assert!(text.contains("rename of state.tmp to state"), "{text}");
 
@@ -157,7 +163,7 @@ fn changes_stay_unsynced_after_a_kill() {
             let run = simulated("broadcast", "persistent.py", &[]).schedule(&schedule);
             let report = run.with(|options| options.seed = Some(Seed(seed))).report();
             let power = &report.faults[1];
-            power.notes == ["on n0, creation of values.jsonl was undone"]
+            fault_notes(power) == ["on n0, creation of values.jsonl was undone"]
                 && power.affected == 1
                 && report.validity == Validity::Invalid
         };
@@ -179,10 +185,15 @@ fn only_a_wipe_makes_an_empty_directory_durable() {
                 .schedule(schedule)
                 .with(|options| {
                     options.bin = Some(vec![swelkie::Program::new("sh")]);
-options.args = Some(["-c", script, env!("CARGO_BIN_EXE_swelkie")].map(Into::into).into());
-                    options.seed = Some(Seed(seed)); options.wipe = Some(wipe);
+                    options.args = Some(
+                        ["-c", script, env!("CARGO_BIN_EXE_swelkie")]
+                            .map(Into::into)
+                            .into(),
+                    );
+                    options.seed = Some(Seed(seed));
+                    options.wipe = Some(wipe);
                 });
-            run.report().faults[1].notes == ["on n0, removal of x was undone"]
+            fault_notes(&run.report().faults[1]) == ["on n0, removal of x was undone"]
         };
         assert_eq!((1..=5).any(undoes_removal), !wipe);
     }
@@ -205,7 +216,7 @@ fn crash_points_replay_exactly() {
     let first = with_nemesis(durable("no-dir-sync"), &["power", "kill"], 1);
     let report = first.report();
     let mut notes = report.faults.iter().flat_map(|fault| &fault.notes);
-    assert!(notes.any(|note| note.starts_with("started when")));
+    assert!(notes.any(|note| matches!(note, swelkie_engine::FaultNote::Started { .. })));
     let replay = durable("no-dir-sync").schedule(&text(&first.bytes("faults.toml")));
     replay.report();
     for name in ["history.jsonl", "messages.jsonl", "faults.toml"] {
@@ -243,7 +254,12 @@ fn wait_for_a_crash_point_is_bounded() {
 #[test]
 fn misuse_is_rejected() {
     require_tracer!();
-    let error = |run: Run| swelkie::Plan::new(&run.options).err().expect("an error").to_string();
+    let error = |run: Run| {
+        swelkie::Plan::new(&run.options)
+            .err()
+            .expect("an error")
+            .to_string()
+    };
     let builtin = || Run::sim("broadcast", "flood");
     let mut errors = vec![
         error(builtin().with(|options| options.disk_latency = Some(Duration::ZERO))),

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use swelkie::FaultKind;
-use swelkie::{RunSpec};
+use swelkie::RunSpec;
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 use swelkie_network::Latency;
@@ -17,11 +17,11 @@ fn with_labels(options: &mut RunSpec) {
     options.rate = Some(Rate::PerSecond(40.0));
     options.time_limit = Some(Duration::from_secs(5));
     options.priorities = Some(vec![Priority::Urgent, Priority::Normal, Priority::Bulk]);
-options.sensitivities = Some(vec![
-            Sensitivity::Team,
-            Sensitivity::Department,
-            Sensitivity::Everyone,
-        ]);
+    options.sensitivities = Some(vec![
+        Sensitivity::Team,
+        Sensitivity::Department,
+        Sensitivity::Everyone,
+    ]);
 }
 
 fn sim(spec: &str, nodes: usize) -> Run {
@@ -45,8 +45,15 @@ fn leader_respects_audiences_under_faults() {
         let run = sim("leader", 12).with(|options| {
             options.seed = Some(Seed(seed));
             options.set_latency(Latency::exponential(Duration::from_millis(50)));
-            options.nemesis = Some([FaultKind::Partition, FaultKind::Kill, FaultKind::Pause, FaultKind::Loss]
-                .into());
+            options.nemesis = Some(
+                [
+                    FaultKind::Partition,
+                    FaultKind::Kill,
+                    FaultKind::Pause,
+                    FaultKind::Loss,
+                ]
+                .into(),
+            );
             options.nemesis_interval = Some(Duration::from_secs(1));
         });
         let report = run.report();

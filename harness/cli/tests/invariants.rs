@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 use proptest::test_runner::{TestCaseError, TestRunner};
-use swelkie::{Concurrency};
+use swelkie::Concurrency;
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 use swelkie_faults::FaultKind;

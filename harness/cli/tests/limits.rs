@@ -110,8 +110,9 @@ fn large_simulation_is_interruptible_during_startup() {
 fn operation_limit_ends_run_early() {
     let mut run = Run::builtin("echo", "echo").with(|options| {
         options.rate = Some(Rate::Max);
-        options.time_limit = Some(Duration::from_secs(1000)); });
-run.harness.max_operations = 200;
+        options.time_limit = Some(Duration::from_secs(1000));
+    });
+    run.harness.max_operations = 200;
     let report = run.report();
     assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
     // The run is live, so the time in the warning varies.

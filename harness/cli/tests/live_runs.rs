@@ -291,12 +291,9 @@ fn node_receives_environment_and_arguments() {
         .nodes(1)
         .schedule(KILL_ONCE)
         .with(|options| {
-            let Target::Binary(binary) = &mut options.target else {
-                unreachable!("a script")
-            };
-            binary.env = vec![("COLOR".into(), "blue ü".into())];
-            binary.args = vec!["--verbose".into(), "two words".into()];
-            binary.home = true;
+            options.env = Some(vec![("COLOR".into(), "blue ü".into())]);
+            options.args = Some(vec!["--verbose".into(), "two words".into()]);
+            options.home = Some(true);
         });
     assert_valid(&run);
     let data = std::fs::canonicalize(run.file("nodes/n0/data")).expect("a directory");
@@ -328,13 +325,11 @@ fn node_receives_environment_and_arguments() {
 #[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
 fn cluster_can_mix_programs() {
     let run = script("broadcast", "flood.py").nodes(4).with(|options| {
-        let Target::Binary(binary) = &mut options.target else {
-            unreachable!("a script")
-        };
         for node in ["n1", "n3"] {
-            binary
-                .programs
-                .insert(node.to_owned(), nodes_directory().join("flood.pl"));
+            options.bin.get_or_insert_default().push(swelkie::Program {
+                node: Some(node.to_owned()),
+                path: nodes_directory().join("flood.pl"),
+            });
         }
     });
     let (_, files) = assert_valid(&run);
@@ -409,11 +404,11 @@ fn valid_run_ends_soon_after_time_limit() {
         assert!(report.violations.is_empty(), "{:?}", report.violations);
         let start = report.milestones.zero.expect("operations started");
         let elapsed = report.milestones.end - start;
-        let limit = run.options.time_limit;
+        let limit = run.options.time_limit();
         assert!(
             limit <= elapsed && elapsed < limit + Duration::from_millis(1500),
             "{:?} took {elapsed:?} of {limit:?}",
-            run.options.target
+            run.options.target()
         );
     }
 }

@@ -162,10 +162,10 @@ fn own_antithesis_file_is_kept_and_reported() {
     let run = asserting(&["two", "sdk"], false);
     let file = run.directory().join("own.jsonl");
     let run = run.with(|options| {
-        if let Target::Binary(binary) = &mut options.target {
-            let variable = "ANTITHESIS_SDK_LOCAL_OUTPUT";
-            binary.env.push((variable.into(), file.clone().into()));
-        }
+        options.env = Some(vec![(
+            "ANTITHESIS_SDK_LOCAL_OUTPUT".into(),
+            file.clone().into(),
+        )]);
     });
     let warnings = run.report().warnings.concat();
     assert!(warnings.contains("were not checked"), "{warnings}");
@@ -223,16 +223,12 @@ fn real_python_sdk() {
     let scanned = scanned.expect("failed to start Python; run .ci/install");
     assert!(scanned.status.success(), "{}", text(&scanned.stderr));
     let run = |argument: &str, sim| {
-        let binary = Binary {
-            program: python.clone(),
-            args: vec![node.clone().into(), argument.into()],
-            env: vec![(
-                "ANTITHESIS_ASSERTION_CATALOG".into(),
-                catalog.clone().into(),
-            )],
-            ..Binary::default()
-        };
-        configure(Run::new("echo", Target::Binary(binary)), sim).report()
+        let spec = swelkie::RunSpec::builder("echo")
+            .bin(&python)
+            .args([&node])
+            .args([argument])
+            .env("ANTITHESIS_ASSERTION_CATALOG", &catalog);
+        configure(Run::new(spec), sim).report()
     };
     for &sim in modes() {
         let report = run("correct", sim);

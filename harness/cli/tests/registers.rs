@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use swelkie::FaultKind;
-use swelkie::{RunSpec};
+use swelkie::RunSpec;
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 use swelkie_network::Latency;
@@ -138,7 +138,8 @@ fn raft_is_linearizable_under_faults() {
         for nemesis in [&["partition", "kill", "pause"][..], &["partition"]] {
             for unique in [false, true] {
                 let report = simulated("raft", seed, nemesis, |options| {
-                    options.unique_values = Some(unique)});
+                    options.unique_values = Some(unique)
+                });
                 let case = format!("seed {seed}, {nemesis:?}, {unique}");
                 assert_eq!(
                     report.validity,
@@ -155,7 +156,7 @@ fn raft_is_linearizable_under_faults() {
 #[test]
 fn raft_survives_cluster_wide_power_loss() {
     require_tracer!();
-        let schedule = "[[fault]]\nkind = \"power\"\ntargets = \"nodes\"\nat = \"2s\"\nfor = \"200ms\"\nevery = \"2s\"\n";
+    let schedule = "[[fault]]\nkind = \"power\"\ntargets = \"nodes\"\nat = \"2s\"\nfor = \"200ms\"\nevery = \"2s\"\n";
     let run = Run::program("lin-kv", env!("CARGO_BIN_EXE_swelkie"), ["node", "raft"])
         .nodes(3)
         .schedule(schedule);

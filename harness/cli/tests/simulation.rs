@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use swelkie::FaultKind;
-use swelkie::{RunSpec};
+use swelkie::RunSpec;
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 use swelkie_network::{Latency, LatencyShape};
@@ -261,7 +261,8 @@ fn msgs_per_op_is_always_assertable() {
 
 #[test]
 fn run_without_operations_is_unknown() {
-    let run = Run::sim("broadcast", "flood").with(|options| options.time_limit = Some(Duration::ZERO));
+    let run =
+        Run::sim("broadcast", "flood").with(|options| options.time_limit = Some(Duration::ZERO));
     let report = run.report();
     assert_eq!(
         (report.validity, report.exit_status.code()),

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use swelkie::{TopologyChoice};
+use swelkie::TopologyChoice;
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 use swelkie_engine::storm::DEFAULT_LIMIT;

@@ -307,14 +307,16 @@ fn find_race(source: &str) -> Option<u64> {
     let directory = tempfile::tempdir().unwrap();
     let node = prepare(source, directory.path())?;
     let is_invalid = |seed: u64, explore: bool| {
-        let run = Run::program("broadcast", &node[0], &node[1..]).nodes(1).with(|options| {
-            options.sim = Some(true);
-            options.explore = Some(explore);
-            options.time_limit = Some(Duration::from_secs(5));
-            options.rate = Some(swelkie_engine::Rate::PerSecond(100.0));
-            options.concurrency = Some(swelkie::Concurrency::Clients(10));
-            options.seed = Some(swelkie_protocol::Seed(seed));
-        });
+        let run = Run::program("broadcast", &node[0], &node[1..])
+            .nodes(1)
+            .with(|options| {
+                options.sim = Some(true);
+                options.explore = Some(explore);
+                options.time_limit = Some(Duration::from_secs(5));
+                options.rate = Some(swelkie_engine::Rate::PerSecond(100.0));
+                options.concurrency = Some(swelkie::Concurrency::Clients(10));
+                options.seed = Some(swelkie_protocol::Seed(seed));
+            });
         run.report().validity == Validity::Invalid
     };
     let found = (1..100)

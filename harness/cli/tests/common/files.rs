@@ -137,18 +137,15 @@ impl RunFiles {
             .iter()
             .map(|name| name.as_str().expect("node name is not a string").to_owned())
             .collect();
-        let spec: swelkie::RunSpec = serde_json::from_value(results["spec"].clone()).expect("invalid spec");
+        let spec: swelkie::RunSpec =
+            serde_json::from_value(results["spec"].clone()).expect("invalid spec");
         let mut records: Vec<MessageRecord> = parse_lines(&text("messages.jsonl"));
         let mut history: Vec<HistoryEntry> = parse_lines(&text("history.jsonl"));
         remove_progress_phase(&mut history, &mut records);
         RunFiles {
             messages: collect_messages(&records),
             history,
-            schedule: parse_schedule(
-                &text("faults.toml"),
-                &nodes,
-                spec.time_limit(),
-            ),
+            schedule: parse_schedule(&text("faults.toml"), &nodes, spec.time_limit()),
             zero: results["milestones"]["zero_ns"].as_u64().unwrap_or(0),
             records,
             results,

@@ -104,7 +104,11 @@ impl Run {
         options.no_report = Some(true);
         // Few tests depend on what nodes do after they have converged.
         options.agreement = Some(Duration::ZERO);
-        Run { options, harness: Harness::default(), directory }
+        Run {
+            options,
+            harness: Harness::default(),
+            directory,
+        }
     }
 
     /// Creates a live run of the built-in node `spec`.
@@ -113,7 +117,11 @@ impl Run {
     }
 
     /// Creates a live run of a program.
-    pub(crate) fn program(workload: &str, program: impl Into<PathBuf>, args: impl IntoIterator<Item = impl Into<OsString>>) -> Run {
+    pub(crate) fn program(
+        workload: &str,
+        program: impl Into<PathBuf>,
+        args: impl IntoIterator<Item = impl Into<OsString>>,
+    ) -> Run {
         Run::new(RunSpec::builder(workload).bin(program).args(args))
     }
 
@@ -156,8 +164,9 @@ impl Run {
 
     /// Executes the run without checking the invariants of its files.
     pub(crate) fn report_unchecked(&self) -> Report {
-        let plan = Plan::with_harness(&self.options, &self.harness).unwrap_or_else(|err| panic!("{err}"));
-let report = plan.run(&mut ()).unwrap_or_else(|err| panic!("{err}"));
+        let plan =
+            Plan::with_harness(&self.options, &self.harness).unwrap_or_else(|err| panic!("{err}"));
+        let report = plan.run(&mut ()).unwrap_or_else(|err| panic!("{err}"));
         assert!(
             self.file("results.json").exists(),
             "results.json is missing"
@@ -314,4 +323,9 @@ pub(crate) fn report_json(report: &Report) -> String {
     let mut report = report.clone();
     report.links.clear();
     serde_json::to_string_pretty(&report).expect("failed to serialize the report")
+}
+
+/// Returns the notes of a fault as they are displayed.
+pub(crate) fn fault_notes(fault: &swelkie_engine::FaultRecord) -> Vec<String> {
+    fault.notes.iter().map(ToString::to_string).collect()
 }

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-
 use super::script::{run, sh};
 use crate::common::Run;
 

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 use swelkie::FaultKind;
-use swelkie::{RunSpec};
+use swelkie::RunSpec;
 use swelkie_protocol::Seed;
 
 use crate::common::{OPENER, program, redact, set_signal_action, text};

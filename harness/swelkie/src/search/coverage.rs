@@ -62,7 +62,7 @@ impl Coverage {
         self.warnings.merge(&Warnings::from_report(report));
 
         for fault in report.faults.iter().filter(|fault| fault.affected > 0) {
-            *self.faults.entry(fault.scope.kind).or_default() += 1;
+            *self.faults.entry(fault.scope.action).or_default() += 1;
         }
 
         self.has_assertions |= !report.assertions.is_empty();

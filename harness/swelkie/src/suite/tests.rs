@@ -454,24 +454,19 @@ fn verdict_is_independent_of_retention() {
     let directory = tempfile::tempdir().unwrap();
     for builtin in ["flood", "broken-never-gossip"] {
         let reports = [Keep::All, Keep::Failed, Keep::None].map(|keep| {
-            let mut options = test_case("one", builtin, &[1]).options;
+            let mut options = test_case("one", builtin, &[1]).spec;
             options.no_store = Some(false);
             options.keep = Some(keep);
             options.store = Some(directory.path().to_owned());
             let mut report = crate::run(&options).unwrap();
+            let is_kept = keep == Keep::All || (keep == Keep::Failed && builtin != "flood");
             let run_directory = report.run.directory.take().unwrap();
-            assert_eq!(
-                run_directory.join("messages.jsonl").exists(),
-                keep.keeps(report.exit_status)
-            );
+            assert_eq!(run_directory.join("messages.jsonl").exists(), is_kept);
             assert!(
                 run_directory.join("results.json").exists()
                     && run_directory.join("faults.toml").exists()
             );
-            assert_eq!(
-                report.run.records_discarded,
-                !keep.keeps(report.exit_status)
-            );
+            assert_eq!(report.run.records_discarded, !is_kept);
             report.run = Default::default();
             serde_json::to_string(&report).unwrap()
         });

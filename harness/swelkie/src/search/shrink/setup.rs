@@ -126,7 +126,7 @@ impl FailingRun {
     pub(in crate::search) fn without(&self, kinds: &[FaultKind]) -> Option<Setup> {
         let all = self.setup.scheduled_faults();
         let mut kept = all.to_vec();
-        kept.retain(|fault| !kinds.contains(&fault.scope.kind));
+        kept.retain(|fault| !kinds.contains(&fault.scope.action));
         (kept.len() < all.len()).then(|| self.with_faults(kept))
     }
 
@@ -157,13 +157,8 @@ impl FailingRun {
     ///
     /// The run has sorted its schedule again, so the indices in its records may differ.
     pub(super) fn records<'a>(&'a self, fault: &'a Fault) -> impl Iterator<Item = &'a FaultRecord> {
-        self.report.faults.iter().filter(|record| {
-            // The activations of a repeating fault are named `name.1`, `name.2`, ….
-            match record.name.rsplit_once('.') {
-                Some((name, _)) if fault.reactive.times() > 1 => name == fault.name,
-                _ => record.name == fault.name,
-            }
-        })
+        let records = self.report.faults.iter();
+        records.filter(|record| record.scheduled_name() == fault.name)
     }
 
     /// Returns the time after the start of operations at which the named fault last ended.

@@ -44,7 +44,7 @@ fn plans(millis: u64, seeds: u64) -> Vec<Plan> {
 
 fn kinds(plan: &Plan) -> BTreeSet<FaultKind> {
     let faults = plan.schedule().faults.iter();
-    faults.map(|fault| fault.scope.kind).collect()
+    faults.map(|fault| fault.scope.action).collect()
 }
 
 fn count(plans: &[Plan], predicate: fn(&Plan) -> bool) -> usize {
