@@ -145,7 +145,7 @@ fn net(report: &Report) -> Map {
 fn workload(report: &Report) -> Map {
     let workload = report.spec.workload();
     let metric = |name: &str| integer(report, &format!("{workload}.{name}"));
-    let counts: &[&str] = match workload.as_str() {
+    let counts: &[&str] = match workload {
         "broadcast" | "g-set" => &["duplicated", "lost", "stable", "stale", "never-read"],
         "unique-ids" => &["attempted", "acknowledged", "duplicated"],
         _ => &[],
@@ -156,7 +156,7 @@ fn workload(report: &Report) -> Map {
     for name in counts {
         map = map.with_some(&format!(":{name}-count"), metric(&format!("{name}-count")));
     }
-    if matches!(workload.as_str(), "broadcast" | "g-set") {
+    if matches!(workload, "broadcast" | "g-set") {
         for kind in ["stable", "lost"] {
             let mut quantiles = Map::default();
             for (key, name) in QUANTILES {
