@@ -15,7 +15,7 @@ mod warnings;
 
 use std::time::{Instant, SystemTime};
 
-use swelkie_analysis::check::{self, CheckedRun};
+use swelkie_analysis::check::{self, CheckResult};
 use swelkie_spec::RunSpec;
 use swelkie_store::report::Report;
 use tracing::{info, info_span};
@@ -69,7 +69,7 @@ impl Plan {
 }
 
 /// Fills in the verdict, and the warnings from planning and checking.
-fn record_verdict(report: &mut Report, resolved: &Resolved, checked: CheckedRun) {
+fn record_verdict(report: &mut Report, resolved: &Resolved, checked: CheckResult) {
     report.validity = checked.verdict.validity;
     report.headline = checked.headline;
     report.exit_status = checked.exit_status;

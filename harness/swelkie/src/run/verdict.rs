@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use std::io::{self, BufRead, Read as _};
 
 use swelkie_analysis::causes::requests::RequestAnalysis;
-use swelkie_analysis::check::{CheckedRun, JournalAnalysis, StormStats, check_run};
+use swelkie_analysis::check::{CheckResult, JournalAnalysis, StormStats, check_run};
 use swelkie_analysis::propagation::{Propagation, Query, Selection};
 use swelkie_checkers::{AnomalyKind, Verdict};
 use swelkie_drivers::checker::Checker;
@@ -31,7 +31,7 @@ pub(super) fn check(
     store: &Store,
     schedule: &str,
     watcher: &mut dyn Watcher,
-) -> CheckedRun {
+) -> CheckResult {
     let panics = std::mem::take(&mut execution.panics);
     let outcome = &execution.outcome;
 

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use crate::FaultKind;
 use swelkie_analysis::propagation::{Propagation, Selection};
-use swelkie_network::Latency;
 use swelkie_protocol::Time;
 use swelkie_store::archive::*;
 use swelkie_store::report::Report;

@@ -6,7 +6,6 @@ use swelkie_analysis::check::{CheckResult, JournalAnalysis, check_run};
 use swelkie_checkers::Validity;
 use swelkie_drivers::sim::{Limits, Simulation};
 use swelkie_engine::{Engine, Input};
-use swelkie_network::Latency;
 use swelkie_nodes::registry;
 use swelkie_protocol::{NodeId, Time};
 

@@ -8,7 +8,6 @@ use swelkie_analysis::check::{JournalAnalysis, Requirements, check_run};
 use swelkie_checkers::Validity;
 use swelkie_drivers::sim::{Limits, Simulation};
 use swelkie_engine::{Engine, FinishedRun, Rate};
-use swelkie_network::{Latency, node_names};
 use swelkie_nodes::{Context, Node};
 use swelkie_protocol::{Message, NodeId, Seed, Time};
 

@@ -8,7 +8,7 @@ use swelkie_analysis::check::{JournalAnalysis, Requirements, check_run};
 use swelkie_checkers::Validity;
 use swelkie_drivers::sim::{Limits, Simulation};
 use swelkie_engine::{EndReason, Engine, FinishedRun};
-use swelkie_network::{Latency, LatencyShape, node_names};
+use swelkie_network::{Latency, LatencyShape};
 use swelkie_nodes::{Context, Node, Timer};
 use swelkie_protocol::{Body, Message, NodeId, Seed};
 
