@@ -137,8 +137,7 @@ In a schedule file, a fault can also react to the run:
 /// Returns the output of `swelkie list faults`.
 fn faults() -> String {
     let mut out = String::new();
-    for (name, description) in known_faults() {
-        let _ = writeln!(out, "{name}\n    {description}");
+    for kind in FaultKind::ALL { let _ = writeln!(out, "{kind}\n    {}", kind.doc());
     }
     out.push_str(REACTIVE_KEYS);
     out.push_str(

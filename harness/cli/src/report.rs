@@ -14,7 +14,7 @@ use swelkie_store::archive::Window;
 
 use super::error::{bail_usage, usage_error};
 use super::runs::{self, RunSelector};
-use super::{print, terminal, values};
+use super::{print, terminal};
 
 /// The text at the end of `swelkie report --help`.
 pub(crate) const EXAMPLES: &str = "\

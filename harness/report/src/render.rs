@@ -75,15 +75,12 @@ fn render(renderers: &[Renderer], archive: &Archive) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use swelkie::options::{Options, Target};
-
+    
     #[test]
     fn failed_renderer_does_not_stop_the_others() {
         let directory = tempfile::tempdir().expect("a temporary directory");
-        let mut options = Options::new("broadcast", Target::Builtin("flood".to_owned()));
-        options.sim = true;
-        options.store = directory.path().to_owned();
-        options.run().expect("the simulation starts");
+        let spec = swelkie::RunSpec::builder("broadcast").builtin("flood").sim(true).store(directory.path()).build();
+swelkie::run(&spec).expect("the simulation starts");
         let archive = Archive::open(&directory.path().join("latest")).expect("a run");
         let renderers: &[Renderer] = &[
             ("a.html", |_| Err(io::Error::other("the disk is full"))),

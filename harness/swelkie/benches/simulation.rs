@@ -10,8 +10,6 @@ use std::time::Duration;
 use divan::Bencher;
 use swelkie::{RunSpec, TopologyChoice};
 use swelkie_engine::Rate;
-use swelkie_network::Latency;
-use swelkie_network::node_names;
 use swelkie_protocol::Seed;
 use tempfile::TempDir;
 

@@ -11,7 +11,7 @@ use swelkie_report::show::{self, Terminal};
 use swelkie_store::archive::{self, RunState, StoredRun};
 
 use crate::error::{bail_usage, usage_error};
-use crate::{lists, print, terminal};
+use crate::{print, terminal};
 
 /// `--list` and its filters.
 #[derive(Args, Clone, Debug)]

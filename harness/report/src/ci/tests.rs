@@ -1,7 +1,6 @@
 use std::collections::BTreeMap;
 
 use roxmltree::{Document, Node};
-use swelkie::options::{Options, Target};
 use swelkie_checkers::{Anomaly, Metric};
 use swelkie_spec::Program;
 use swelkie_store::ExitStatus;
@@ -14,14 +13,8 @@ const HOSTILE: &str = "]]></failure>&amp;&#0;\u{0}\u{8}\u{b}\u{1b}[31m\u{85}\u{2
 
 /// Simulates a `flood` run, which loses values under a partition.
 fn report(nemesis: &[&str], seed: u64) -> Report {
-    let mut options = Options::new("broadcast", Target::Builtin("flood".to_owned()));
-    options.sim = true;
-    options.no_store = true;
-    options.time_limit = Duration::from_secs(20);
-    options.nemesis = nemesis.iter().map(|&kind| kind.to_owned()).collect();
-    options.nemesis_interval = Duration::from_secs(3);
-    options.seed = swelkie_protocol::Seed(seed);
-    options.run().expect("the simulation starts")
+    let spec = swelkie::RunSpec::builder("broadcast").builtin("flood").sim(true).no_store().time_limit(Duration::from_secs(20)).nemesis(nemesis.iter().map(|kind| swelkie::FaultKind::parse(kind).unwrap())).nemesis_interval(Duration::from_secs(3)).seed(seed).build();
+swelkie::run(&spec).expect("the simulation starts")
 }
 
 fn hostile_report() -> Report {

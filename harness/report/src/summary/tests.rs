@@ -54,9 +54,6 @@ fn valid() -> Report {
                 .bin("./node")
                 .seed(7)
                 .time_limit(std::time::Duration::from_secs(20))
-                .latency(swelkie_network::Latency::exponential(
-                    std::time::Duration::from_millis(100),
-                ))
                 .build()
         },
         planned_faults: 0,
