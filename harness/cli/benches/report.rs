@@ -15,8 +15,6 @@ use divan::Bencher;
 use swelkie::FaultKind;
 use swelkie::{RunSpec, TopologyChoice};
 use swelkie_engine::Rate;
-use swelkie_network::Latency;
-use swelkie_network::node_names;
 use swelkie_protocol::Seed;
 use swelkie_report::html::{self, HtmlOptions};
 use swelkie_store::archive::Archive;

@@ -137,7 +137,8 @@ In a schedule file, a fault can also react to the run:
 /// Returns the output of `swelkie list faults`.
 fn faults() -> String {
     let mut out = String::new();
-    for kind in FaultKind::ALL { let _ = writeln!(out, "{kind}\n    {}", kind.doc());
+    for kind in FaultKind::ALL {
+        let _ = writeln!(out, "{kind}\n    {}", kind.doc());
     }
     out.push_str(REACTIVE_KEYS);
     out.push_str(

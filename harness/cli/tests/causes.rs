@@ -293,7 +293,11 @@ fn restart_that_kept_the_value_is_not_blamed() {
                     on = { disk = 'write' }, for = '100ms' }";
     let run = Run::script("g-set", "durable.py", &["in-place"]).nodes(1);
     let run = run.schedule(&format!("fault = [{faults}]"));
-    let report = simulate(run.with(|it| it.time_limit = Duration::from_secs(3)), 1, "");
+    let report = simulate(
+        run.with(|it| it.time_limit = Some(Duration::from_secs(3))),
+        1,
+        "",
+    );
     assert_eq!(report.causes[0].key, "lost/lost-on-restart");
     assert_eq!(report.causes[0].faults, ["culprit"]);
 }
@@ -302,7 +306,11 @@ fn restart_that_kept_the_value_is_not_blamed() {
 fn transactions_get_no_counter_advice() {
     require_tracer!();
     let run = Run::script("txn-list-append", "transactions.py", &["blind-write"]).nodes(3);
-    let report = simulate(run.with(|it| it.time_limit = Duration::from_secs(3)), 1, "");
+    let report = simulate(
+        run.with(|it| it.time_limit = Some(Duration::from_secs(3))),
+        1,
+        "",
+    );
     let cause = report.causes.iter().find(|it| it.key == "overwritten");
     let advice = cause.and_then(|cause| cause.advice()).unwrap();
     assert!(!advice.contains("per node"), "{advice}");
@@ -316,7 +324,11 @@ fn restart_at_the_instant_of_a_reply_is_blamed() {
         );
         let run = Run::sim("broadcast", "broken-forgets-on-kill").nodes(1);
         let run = run.schedule(&format!("fault = [{faults}]"));
-        let report = simulate(run.with(|it| it.time_limit = Duration::from_secs(1)), 1, "");
+        let report = simulate(
+            run.with(|it| it.time_limit = Some(Duration::from_secs(1))),
+            1,
+            "",
+        );
         let keys = Vec::from_iter(report.causes.iter().map(|cause| &*cause.key));
         assert_eq!(keys, ["lost/lost-on-restart"], "{reply}");
     }
@@ -330,7 +342,7 @@ fn stall_cites_the_last_reply_and_the_faults_around_it() {
     let run = Run::script("broadcast", "beginner.py", &["waits"]).nodes(2);
     let run = run.schedule(&format!("fault = [{partition}]"));
     let report = simulate(
-        run.with(|it| it.time_limit = Duration::from_secs(30)),
+        run.with(|it| it.time_limit = Some(Duration::from_secs(30))),
         1,
         "",
     );

@@ -102,6 +102,7 @@ fn empty_schedule_warns() {
 fn schedule_warning_has_no_source_excerpt() {
     let run =
         Run::sim("echo", "echo").schedule("[[fault]]\nkind = 'kill'\ntargets = 'n0'\nat = '1h'");
-    let warning = &swelkie::Plan::new(&run.options).unwrap().warnings()[0];
+    let plan = swelkie::Plan::new(&run.options).unwrap();
+    let warning = &plan.warnings()[0];
     insta::assert_snapshot!(crate::common::redact(warning));
 }

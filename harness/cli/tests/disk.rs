@@ -27,12 +27,7 @@ fn durable(mode: &str) -> Run {
 }
 
 fn with_nemesis(mut run: Run, kinds: &[&str], seed: u64) -> Run {
-    run.options.nemesis = Some(
-        kinds
-            .iter()
-            .map(|kind| swelkie::FaultKind::parse(kind).unwrap())
-            .collect(),
-    );
+    run.options.nemesis = Some(crate::common::fault_kinds(kinds));
     run.options.nemesis_interval = Some(Duration::from_millis(250));
     run.options.seed = Some(Seed(seed));
     run

@@ -111,7 +111,7 @@ impl Case {
                 });
                 options.client_latency = Some(Latency::constant(millis(self.client_latency_ms)));
                 options.time_limit = Some(Duration::from_secs(self.seconds));
-                options.nemesis = Some(self.nemesis.iter().map(|&kind| kind.to_owned()).collect());
+                options.nemesis = Some(crate::common::fault_kinds(&self.nemesis));
                 options.nemesis_interval = Some(millis(self.interval_ms));
                 options.rpc_timeout = Some(millis(self.rpc_timeout_ms));
                 options.wipe = Some(self.wipe);

@@ -8,7 +8,6 @@ use std::time::Duration;
 use swelkie::{RunSpec, TopologyChoice};
 use swelkie_checkers::{Anomaly, Validity};
 use swelkie_engine::Rate;
-use swelkie_network::Latency;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
@@ -35,7 +34,7 @@ fn default_options(options: &mut RunSpec) {
 fn with_nemesis(run: Run, kinds: &[&str]) -> Run {
     run.with(|options| {
         options.time_limit = Some(Duration::from_secs(3));
-        options.nemesis = Some(kinds.iter().map(|&kind| kind.to_owned()).collect());
+        options.nemesis = Some(crate::common::fault_kinds(kinds));
         options.nemesis_interval = Some(Duration::from_millis(400));
     })
 }

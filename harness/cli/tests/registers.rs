@@ -7,7 +7,6 @@ use swelkie::FaultKind;
 use swelkie::RunSpec;
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
-use swelkie_network::Latency;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
@@ -119,7 +118,7 @@ fn simulated(
         options.rate = Some(Rate::PerSecond(50.0));
         options.latency = Some(Duration::from_millis(10));
         options.seed = Some(Seed(seed));
-        options.nemesis = Some(nemesis.iter().map(|&kind| kind.to_owned()).collect());
+        options.nemesis = Some(crate::common::fault_kinds(nemesis));
         options.nemesis_interval = Some(Duration::from_secs(3));
         configure(options);
     });

@@ -10,7 +10,6 @@ use std::path::Path;
 use std::time::Duration;
 
 use swelkie::FaultKind;
-use swelkie_network::Latency;
 use swelkie_report::html::{HtmlOptions, HtmlReport, render};
 use swelkie_store::archive::{Archive, Window};
 use swelkie_store::report::Report;
@@ -268,7 +267,7 @@ fn failed_rewrite_leaves_no_temporary_file() {
     let original = run.report();
     let directory = run
         .options
-        .store
+        .store()
         .join("latest")
         .canonicalize()
         .expect("the run directory should exist");

@@ -20,7 +20,7 @@ fn broadcast(spec: &str, seed: u64, nemesis: &[&str]) -> Run {
             mean: Duration::from_millis(50),
             shape: LatencyShape::Exponential,
         });
-        options.nemesis = Some(nemesis.iter().map(|&kind| kind.to_owned()).collect());
+        options.nemesis = Some(crate::common::fault_kinds(nemesis));
         options.nemesis_interval = Some(Duration::from_secs(2));
     })
 }

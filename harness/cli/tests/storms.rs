@@ -6,7 +6,6 @@ use swelkie::TopologyChoice;
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 use swelkie_engine::storm::DEFAULT_LIMIT;
-use swelkie_network::Latency;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 

@@ -1,7 +1,5 @@
 //! Tests of `--trace`, and of the `shared-file` node, whose file I/O makes a useful trace.
 
-use std::collections::BTreeSet;
-use std::path::Path;
 use std::time::Duration;
 
 use swelkie::FaultKind;

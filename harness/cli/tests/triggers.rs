@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use swelkie_checkers::Validity;
 use swelkie_engine::{FaultRecord, Rate};
-use swelkie_network::Latency;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 

@@ -75,12 +75,16 @@ fn render(renderers: &[Renderer], archive: &Archive) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    
+
     #[test]
     fn failed_renderer_does_not_stop_the_others() {
         let directory = tempfile::tempdir().expect("a temporary directory");
-        let spec = swelkie::RunSpec::builder("broadcast").builtin("flood").sim(true).store(directory.path()).build();
-swelkie::run(&spec).expect("the simulation starts");
+        let spec = swelkie::RunSpec::builder("broadcast")
+            .builtin("flood")
+            .sim(true)
+            .store(directory.path())
+            .build();
+        swelkie::run(&spec).expect("the simulation starts");
         let archive = Archive::open(&directory.path().join("latest")).expect("a run");
         let renderers: &[Renderer] = &[
             ("a.html", |_| Err(io::Error::other("the disk is full"))),

@@ -14,7 +14,14 @@ const STDIN: &str = "/dev/stdin";
 #[derive(Clone, Debug)]
 pub struct InputFile {
     path: PathBuf,
-    text: Arc<OnceLock<io::Result<String>>>,
+    text: Arc<OnceLock<Result<String, ReadError>>>,
+}
+
+/// The parts of an [`io::Error`], which cannot be cloned for each reader.
+#[derive(Debug)]
+struct ReadError {
+    kind: io::ErrorKind,
+    message: String,
 }
 
 impl InputFile {
@@ -60,20 +67,27 @@ impl InputFile {
     ///
     /// # Errors
     /// Returns an error if the file could not be read or is not UTF-8.
-    pub fn text(&self) -> Result<&str, &io::Error> {
-        self.text.get_or_init(|| self.read()).as_deref()
+    pub fn text(&self) -> io::Result<&str> {
+        self.text
+            .get_or_init(|| self.read())
+            .as_deref()
+            .map_err(|error| io::Error::new(error.kind, error.message.clone()))
     }
 
     pub(crate) fn is_stdin(&self) -> bool {
         self.path == Path::new(STDIN)
     }
 
-    fn read(&self) -> io::Result<String> {
-        if self.is_stdin() {
+    fn read(&self) -> Result<String, ReadError> {
+        let result = if self.is_stdin() {
             io::read_to_string(io::stdin())
         } else {
             fs::read_to_string(&self.path)
-        }
+        };
+        result.map_err(|error| ReadError {
+            kind: error.kind(),
+            message: error.to_string(),
+        })
     }
 }
 

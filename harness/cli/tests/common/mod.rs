@@ -14,7 +14,6 @@ use std::process::{Command, Output, Stdio};
 use std::time::Duration;
 
 use swelkie::{Harness, Plan, RunSpec, RunSpecBuilder};
-use swelkie_network::node_names;
 use swelkie_store::report::Report;
 
 /// Ends the test if programs cannot be simulated, as on macOS or with `SWELKIE_PORTABLE=1`.
@@ -85,6 +84,12 @@ pub(crate) fn set_signal_action(command: &mut Command, signal: i32, action: libc
             Ok(())
         })
     };
+}
+
+/// Parses the names of kinds of fault.
+pub(crate) fn fault_kinds(names: &[&str]) -> Vec<swelkie::FaultKind> {
+    let kinds = names.iter().map(|name| swelkie::FaultKind::parse(name));
+    kinds.collect::<Option<_>>().expect("known kinds of fault")
 }
 
 /// A test run whose store is in a temporary directory.

@@ -7,7 +7,6 @@ mod replay;
 use std::time::Duration;
 
 use swelkie_engine::{FaultRecord, Rate};
-use swelkie_network::Latency;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 

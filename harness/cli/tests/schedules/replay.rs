@@ -27,7 +27,7 @@ const RANDOM_KINDS: [&str; 13] = [
 
 fn with_nemesis(kinds: &[&str]) -> Run {
     simulated("flood-retry").with(|options| {
-        options.nemesis = Some(kinds.iter().map(|&kind| kind.to_owned()).collect());
+        options.nemesis = Some(crate::common::fault_kinds(kinds));
         options.nemesis_interval = Some(Duration::from_secs(1));
     })
 }

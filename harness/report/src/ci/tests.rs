@@ -13,8 +13,20 @@ const HOSTILE: &str = "]]></failure>&amp;&#0;\u{0}\u{8}\u{b}\u{1b}[31m\u{85}\u{2
 
 /// Simulates a `flood` run, which loses values under a partition.
 fn report(nemesis: &[&str], seed: u64) -> Report {
-    let spec = swelkie::RunSpec::builder("broadcast").builtin("flood").sim(true).no_store().time_limit(Duration::from_secs(20)).nemesis(nemesis.iter().map(|kind| swelkie::FaultKind::parse(kind).unwrap())).nemesis_interval(Duration::from_secs(3)).seed(seed).build();
-swelkie::run(&spec).expect("the simulation starts")
+    let spec = swelkie::RunSpec::builder("broadcast")
+        .builtin("flood")
+        .sim(true)
+        .no_store()
+        .time_limit(Duration::from_secs(20))
+        .nemesis(
+            nemesis
+                .iter()
+                .map(|kind| swelkie::FaultKind::parse(kind).unwrap()),
+        )
+        .nemesis_interval(Duration::from_secs(3))
+        .seed(seed)
+        .build();
+    swelkie::run(&spec).expect("the simulation starts")
 }
 
 fn hostile_report() -> Report {

@@ -1,6 +1,5 @@
 //! The HTML template of the report: the static content, and the containers that the script fills.
 
-
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use swelkie_analysis::causes::group_by_kind;

@@ -64,9 +64,9 @@ fn read_schedule(spec: &RunSpec) -> Result<Cow<'_, ScheduleSpec>, UsageError> {
         Some(Faults::Schedule(schedule)) => Ok(Cow::Borrowed(schedule)),
         Some(Faults::File(file)) => {
             let name = file.path().display().to_string();
-            let text = file.text().map_err(|error| {
-                UsageError::invalid_value(Key::Faults, &name, error.to_string())
-            })?;
+            let text = file
+                .text()
+                .map_err(|error| UsageError::invalid_value(Key::Faults, &name, error))?;
             let schedule = swelkie_faults::parse(&name, text).map_err(UsageError::Schedule)?;
             Ok(Cow::Owned(schedule))
         }

@@ -221,9 +221,9 @@ fn build_topology(spec: &RunSpec, names: &[NodeId]) -> Result<Option<Topology>, 
             .map_err(|error| UsageError::invalid(Key::Topology, error))?,
         Some(TopologyChoice::File(file)) => {
             let path = file.path().display();
-            let text = file.text().map_err(|error| {
-                UsageError::invalid_value(Key::Topology, &path, error.to_string())
-            })?;
+            let text = file
+                .text()
+                .map_err(|error| UsageError::invalid_value(Key::Topology, &path, error))?;
             Topology::from_json(text, names)
                 .map_err(|error| UsageError::invalid_value(Key::Topology, &path, error))?
         }
