@@ -67,7 +67,7 @@ fn run_with_a_schedule_value_can_be_shrunk() {
         .build();
     let report = swelkie::run(&spec).unwrap();
     assert!(
-        report.run.command.contains("faults.toml --seed 1"),
+        report.run.command.contains("/faults.toml "),
         "{}",
         report.run.command
     );

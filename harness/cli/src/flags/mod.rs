@@ -91,7 +91,8 @@ fn to_name(text: &OsStr) -> String {
 fn flag(key: Key) -> Arg {
     let plain = Arg::new(key.name()).value_parser(OptionParser(key));
     let flag = match key.form() {
-        Form::Switch => plain.num_args(0).default_missing_value("true"),
+        // `SetTrue` would set an absent switch to `false`, which would override a suite.
+Form::Switch => plain.action(ArgAction::Set).num_args(0).default_missing_value("true"),
         Form::Single | Form::Choice(_) | Form::Schedule => plain.action(ArgAction::Set),
         Form::List(Shorthand::Commas) => plain.action(ArgAction::Append).value_delimiter(','),
         Form::List(Shorthand::None | Shorthand::Table) => plain.action(ArgAction::Append),
