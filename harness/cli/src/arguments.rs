@@ -107,8 +107,7 @@ pub(crate) struct RunnerArguments {
 impl RunnerArguments {
     /// Returns the number of parallel simulations.
     pub(crate) fn jobs(&self) -> usize {
-        self.jobs
-            .unwrap_or_else(|| std::thread::available_parallelism().map_or(1, usize::from))
+        self.jobs.unwrap_or_else(crate::cores)
     }
 
     /// Returns `spec` with a random seed, unless it has a seed.

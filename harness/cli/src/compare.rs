@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
 use clap::Args;
-use swelkie::suite::{self, Ranking, Seeds, SuiteFile};
+use clap::builder::{PossibleValuesParser, TypedValueParser};
+use swelkie::suite::{self, Ranking, RankingKind, RankingMetric, Seeds, SuiteFile};
 use swelkie::{ExitStatus, Harness, Key, RunSpec, ValueLabels};
 use swelkie_nodes::registry;
 
@@ -73,11 +74,16 @@ pub(crate) struct CompareArguments {
     test: TestArguments,
     /// Sort the table by msgs, median, max, bytes or lost
     #[arg(long, help_heading = OUTPUT, value_name = "METRIC", default_value = "msgs")]
-    #[arg(value_parser = suite::sort_keys(), hide_possible_values = true)]
-    sort: String,
+    #[arg(value_parser = metric_parser(), hide_possible_values = true)]
+    sort: RankingMetric,
     /// Also write the table to this file as CSV
     #[arg(long, help_heading = OUTPUT, value_name = "FILE")]
     csv: Option<PathBuf>,
+}
+
+fn metric_parser() -> impl TypedValueParser<Value = RankingMetric> {
+    PossibleValuesParser::new(RankingMetric::ALL.map(RankingMetric::key))
+        .map(|key| RankingMetric::from_key(&key).expect("clap accepts only the listed keys"))
 }
 
 /// A node to compare.
@@ -100,7 +106,12 @@ pub(crate) fn run(arguments: &CompareArguments, harness: &Harness) -> Result<Exi
     let mut runner = Runner::new(&suite, flags, harness)?;
     runner.keep_reports = true;
     let runs = runner.run(SuiteProgress::suite(&suite.name, &suite.tests, flags.quiet));
-    let ranking = Ranking::new(runner.results(&runs), &arguments.sort, arguments.all);
+    let kind = if arguments.all {
+        RankingKind::Survey
+    } else {
+        RankingKind::Comparison
+    };
+    let ranking = Ranking::new(runner.results(&runs), arguments.sort, kind);
 
     // The table is printed even if the file cannot be written.
     let written = csv.map_or(Ok(()), |file| ranking.csv(file));

@@ -221,3 +221,8 @@ fn print_bytes(bytes: &[u8]) -> io::Result<()> {
         result => result,
     }
 }
+
+/// Returns the available parallelism, or 1 if it is unknown.
+fn cores() -> usize {
+    std::thread::available_parallelism().map_or(1, usize::from)
+}

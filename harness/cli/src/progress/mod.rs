@@ -5,17 +5,20 @@ mod suite;
 
 use std::time::Duration;
 
+use swelkie::RunSpec;
+use swelkie::Watcher;
 use swelkie_engine::Progress;
 use swelkie_protocol::Time;
 use swelkie_protocol::text::excerpt;
 use swelkie_protocol::units::{exact_duration, short_duration};
 
 use super::signals::Signals;
-use swelkie::RunSpec;
-use swelkie::Watcher;
 
 pub(crate) use line::ProgressLine;
 pub(crate) use suite::SuiteProgress;
+
+/// The length at which names are truncated in an opening line.
+const MAX_NAME_LENGTH: usize = 80;
 
 /// The progress display of a single run.
 pub(crate) struct RunProgress {
@@ -59,6 +62,7 @@ impl Watcher for RunProgress {
     }
 }
 
+/// Formats an opening line, such as `broadcast on 5 nodes of flood, 20s simulated, seed 7`.
 fn opening_line(spec: &RunSpec) -> String {
     let nodes = match spec.nodes().len() {
         1 => "1 node".to_owned(),
@@ -66,10 +70,10 @@ fn opening_line(spec: &RunSpec) -> String {
     };
     let limit = exact_duration(spec.time_limit());
     let mode = if spec.sim() { " simulated" } else { "" };
-    let target = excerpt(spec.target(), 80);
+    let target = excerpt(spec.target(), MAX_NAME_LENGTH);
     let load = match &spec.client {
-        Some(program) => excerpt(program.as_os_str().as_encoded_bytes(), 80),
-        None => excerpt(spec.workload(), 80),
+        Some(program) => excerpt(program.as_os_str().as_encoded_bytes(), MAX_NAME_LENGTH),
+        None => excerpt(spec.workload(), MAX_NAME_LENGTH),
     };
     let seed = spec.seed().0;
     format!("{load} on {nodes} of {target}, {limit}{mode}, seed {seed}")
@@ -84,6 +88,7 @@ fn status_line(progress: &Progress, nodes: usize, limit: Duration) -> String {
         _ => short_duration(elapsed),
     };
     let [ok, fail, info] = progress.operations;
+
     let mut parts = vec![
         format!("{} {clock}", progress.stage),
         format!("{ok} ok, {fail} fail, {info} info"),

@@ -20,16 +20,20 @@ pub struct Bodies<'a> {
 
 const BUFFER_SIZE: usize = 1 << 20;
 
-impl<'a> Bodies<'a> {
-    pub(super) fn new(messages: &'a Messages) -> Bodies<'a> {
+impl Messages {
+    /// Returns a buffered reader, which is faster than [`Messages::body`] for reading many bodies.
+    #[must_use]
+    pub fn bodies(&self) -> Bodies<'_> {
         Bodies {
-            file: messages.file.as_ref(),
+            file: self.file.as_ref(),
             buffer: Vec::new(),
             buffer_start: 0,
             duplicate: Vec::new(),
         }
     }
+}
 
+impl Bodies<'_> {
     /// Returns the body of a message as JSON text, or `None` if the body was not recorded.
     ///
     /// # Errors
@@ -44,24 +48,32 @@ impl<'a> Bodies<'a> {
             file.read_exact_at(&mut self.duplicate, offset)?;
             return Ok(Some(&self.duplicate));
         }
-        let end = self.buffer_start + self.buffer.len() as u64;
-        if offset < self.buffer_start || offset + size as u64 > end {
-            self.buffer.resize(BUFFER_SIZE.max(size), 0);
-            let mut filled = 0;
-            while filled < self.buffer.len() {
-                match file.read_at(&mut self.buffer[filled..], offset + filled as u64) {
-                    Ok(0) => break,
-                    Ok(count) => filled += count,
-                    Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                    Err(error) => return Err(error),
-                }
-            }
-            self.buffer.truncate(filled);
-            self.buffer_start = offset;
+
+        let buffer_end = self.buffer_start + self.buffer.len() as u64;
+        if offset < self.buffer_start || offset + size as u64 > buffer_end {
+            self.fill(file, offset, BUFFER_SIZE.max(size))?;
         }
         let start = (offset - self.buffer_start) as usize;
-        let body = self.buffer.get(start..start + size);
-        body.map(Some)
-            .ok_or_else(|| io::ErrorKind::UnexpectedEof.into())
+        match self.buffer.get(start..start + size) {
+            Some(body) => Ok(Some(body)),
+            None => Err(io::ErrorKind::UnexpectedEof.into()),
+        }
+    }
+
+    /// Replaces the buffer with `size` bytes from `offset`, or with fewer at the end of the file.
+    fn fill(&mut self, file: &File, offset: u64, size: usize) -> io::Result<()> {
+        self.buffer.resize(size, 0);
+        let mut filled = 0;
+        while filled < size {
+            match file.read_at(&mut self.buffer[filled..], offset + filled as u64) {
+                Ok(0) => break,
+                Ok(count) => filled += count,
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                Err(error) => return Err(error),
+            }
+        }
+        self.buffer.truncate(filled);
+        self.buffer_start = offset;
+        Ok(())
     }
 }

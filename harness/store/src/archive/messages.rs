@@ -10,18 +10,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
-use std::io::{self, BufReader};
+use std::io;
 use std::os::unix::fs::FileExt as _;
 
 use rustc_hash::FxHashMap;
 use serde::Deserialize;
-use serde_json::value::RawValue;
 use swelkie_checkers::Nanos;
-use swelkie_engine::{Omitted, services};
-use swelkie_protocol::Header;
-
-use super::bodies::Bodies;
-use crate::journal::{Event, InFlight, Line, Lines, Record, SentMessage};
+use swelkie_engine::Omitted;
 
 /// The sentinel for an absent index, such as that of a row or a fault.
 pub const NONE: u32 = u32::MAX;
@@ -152,6 +147,11 @@ pub struct Omissions {
     pub lines: u64,
 }
 
+#[derive(Deserialize)]
+struct TopologyRequest {
+    topology: BTreeMap<String, Option<Vec<String>>>,
+}
+
 impl Messages {
     /// Returns the topology as `(node, neighbor)` pairs of node indices.
     ///
@@ -159,51 +159,28 @@ impl Messages {
     /// `None` if there is no such request or its body cannot be read.
     #[must_use]
     pub fn topology(&self) -> Option<BTreeSet<(usize, usize)>> {
-        #[derive(Deserialize)]
-        struct Request {
-            topology: BTreeMap<String, Option<Vec<String>>>,
-        }
         let kind = self.kinds.iter().position(|kind| kind == "topology")?;
-        let is_from_client = |row: &&Row| self.roles[row.src as usize] == Role::Client;
-        let mut requests = self.rows.iter().filter(|row| row.kind as usize == kind);
-        let body = self.body(requests.find(is_from_client)?).ok()??;
-        let request: Request = serde_json::from_str(&body).ok()?;
-        let endpoints = self.endpoints.iter().map(String::as_str).zip(0..);
-        let nodes: FxHashMap<&str, usize> = endpoints
-            .filter(|(_, endpoint)| self.roles[*endpoint] == Role::Node)
+        let row = self.rows.iter().find(|row| {
+            row.kind as usize == kind && self.roles[row.src as usize] == Role::Client
+        })?;
+        let request: TopologyRequest = serde_json::from_str(&self.body(row).ok()??).ok()?;
+
+        let nodes: FxHashMap<&str, usize> = (0..self.endpoints.len())
+            .filter(|&endpoint| self.roles[endpoint] == Role::Node)
+            .map(|node| (self.endpoints[node].as_str(), node))
             .collect();
-        let node = |name: &str| nodes.get(name).copied();
         let mut links = BTreeSet::new();
         for (name, neighbors) in &request.topology {
-            let others = neighbors.iter().flatten().filter_map(|other| node(other));
-            links.extend(others.filter_map(|other| Some((node(name)?, other))));
-        }
-        Some(links)
-    }
-
-    /// Returns the empty table of a run that recorded no messages.
-    pub(super) fn empty(nodes: &[String]) -> Messages {
-        MessageReader::new(nodes, Window::ALL).messages
-    }
-
-    /// Reads the messages within `window` from a journal file.
-    ///
-    /// # Errors
-    /// Returns an error if the file cannot be read.
-    pub fn read(file: File, nodes: &[String], window: &Window) -> io::Result<Messages> {
-        let mut reader = MessageReader::new(nodes, *window);
-        let source = BufReader::with_capacity(1 << 18, file.try_clone()?);
-        let mut lines = Lines::new(source);
-        while !reader.done
-            && let Some(line) = lines.read()?
-        {
-            match line.record() {
-                Some(record) => reader.handle_record(&record, &line),
-                None => reader.messages.omissions.lines += 1,
+            let Some(&node) = nodes.get(name.as_str()) else {
+                continue;
+            };
+            for name in neighbors.iter().flatten() {
+                if let Some(&neighbor) = nodes.get(name.as_str()) {
+                    links.insert((node, neighbor));
+                }
             }
         }
-        reader.messages.file = Some(file);
-        Ok(reader.messages)
+        Some(links)
     }
 
     /// Returns the body of a message as JSON text, or `None` if the body was not recorded.
@@ -219,189 +196,12 @@ impl Messages {
         Ok(Some(String::from_utf8_lossy(&body).into_owned()))
     }
 
-    /// Returns a buffered reader, which is faster than [`Messages::body`] for reading many bodies.
-    #[must_use]
-    pub fn bodies(&self) -> Bodies<'_> {
-        Bodies::new(self)
-    }
-
     /// Returns the name of an endpoint.
     ///
     /// # Panics
     /// Panics if the index is out of bounds.
     #[must_use]
-    pub fn endpoint_name(&self, endpoint_name: u32) -> &str {
-        &self.endpoints[endpoint_name as usize]
+    pub fn endpoint_name(&self, endpoint: u32) -> &str {
+        &self.endpoints[endpoint as usize]
     }
-}
-
-/// A string interner that assigns indices in order of appearance.
-#[derive(Default)]
-struct NameTable(FxHashMap<String, u32>);
-
-impl NameTable {
-    fn intern(&mut self, name: &str, list: &mut Vec<String>) -> u32 {
-        if let Some(&index) = self.0.get(name) {
-            return index;
-        }
-        let index = list.len() as u32;
-        list.push(name.to_owned());
-        self.0.insert(name.to_owned(), index);
-        index
-    }
-}
-
-struct MessageReader {
-    messages: Messages,
-    window: Window,
-    done: bool,
-    endpoints: NameTable,
-    kinds: NameTable,
-    reasons: NameTable,
-    faults: NameTable,
-    /// The rows of each message in flight, with the original before its duplicates.
-    in_flight: InFlight<Vec<u32>>,
-    /// The row of each request, keyed by sender, recipient and `msg_id`.
-    requests: FxHashMap<(u32, u32, u64), u32>,
-}
-
-impl MessageReader {
-    fn new(nodes: &[String], window: Window) -> MessageReader {
-        let mut reader = MessageReader {
-            messages: Messages::default(),
-            window,
-            done: false,
-            endpoints: NameTable::default(),
-            kinds: NameTable::default(),
-            reasons: NameTable::default(),
-            faults: NameTable::default(),
-            in_flight: InFlight::default(),
-            requests: FxHashMap::default(),
-        };
-        for node in nodes {
-            reader
-                .endpoints
-                .intern(node, &mut reader.messages.endpoints);
-            reader.messages.roles.push(Role::Node);
-        }
-        reader
-    }
-
-    fn handle_record(&mut self, record: &Record, line: &Line) {
-        match &record.event {
-            Event::Send(message) => {
-                let Window { from, to, limit } = self.window;
-                if record.time < from || self.messages.omissions.since.is_some() {
-                    return;
-                }
-                if record.time >= to || self.messages.rows.len() >= limit {
-                    if record.time < to {
-                        self.messages.omissions.since = Some(record.time);
-                    }
-                    self.window.to = 0;
-                    self.done = self.in_flight.is_empty();
-                    return;
-                }
-                self.on_send(record, message, line);
-            }
-            Event::Duplicate => self.on_duplicate(record),
-            Event::Deliver(_) => self.on_completion(record, MessageOutcome::Delivered),
-            Event::Omit(Omitted::Bodies) => {}
-            Event::Omit(omitted) => {
-                self.messages.omissions.messages = Some((record.time, *omitted))
-            }
-            Event::Drop { reason, fault } => {
-                let reason = self.reasons.intern(reason, &mut self.messages.reasons);
-                let fault = fault.as_ref().map_or(NONE, |fault| {
-                    self.faults.intern(fault, &mut self.messages.faults)
-                });
-                self.on_completion(record, MessageOutcome::Dropped { reason, fault });
-            }
-        }
-    }
-
-    fn on_send(&mut self, record: &Record, message: &SentMessage, line: &Line) {
-        let row = self.messages.rows.len() as u32;
-        let (src, dest) = (
-            self.intern_endpoint(&message.src),
-            self.intern_endpoint(&message.dest),
-        );
-        let body = message.body;
-        let header: Option<Header> =
-            body.and_then(|body| serde_json::from_str(str::from_utf8(body).ok()?).ok());
-        let kind = header.as_ref().map_or("", |header| &header.kind);
-        let kind = self.kinds.intern(kind, &mut self.messages.kinds);
-        let header = header.as_ref();
-        let in_reply_to = header.and_then(|header| header.in_reply_to());
-        let request = in_reply_to.and_then(|id| self.requests.get(&(dest, src, id)));
-        let request = request.copied().unwrap_or(NONE);
-        if let Some(id) = header.and_then(|header| parse_id(header.msg_id)) {
-            self.requests.insert((src, dest, id), row);
-        }
-        self.messages.omissions.bodies += u64::from(body.is_none());
-        self.messages.rows.push(Row {
-            id: record.id,
-            sent: record.time,
-            completed: None,
-            src,
-            dest,
-            kind,
-            outcome: MessageOutcome::InFlight,
-            request,
-            size: body.map_or(0, |body| body.len() as u32),
-            is_duplicate: false,
-            body_offset: body.map(|body| {
-                line.offset + (body.as_ptr() as usize - line.text.as_ptr() as usize) as u64
-            }),
-        });
-        self.in_flight.send(record.id, vec![row]);
-    }
-
-    fn on_duplicate(&mut self, record: &Record) {
-        let Some(rows) = self.in_flight.update(record) else {
-            return;
-        };
-        let row = self.messages.rows.len() as u32;
-        let original = self.messages.rows[rows[0] as usize];
-        rows.push(row);
-        self.messages.rows.push(Row {
-            sent: record.time,
-            is_duplicate: true,
-            ..original
-        });
-    }
-
-    fn on_completion(&mut self, record: &Record, outcome: MessageOutcome) {
-        let Some(rows) = self.in_flight.update(record) else {
-            return;
-        };
-        let row = &mut self.messages.rows[rows.remove(0) as usize];
-        row.completed = Some(record.time);
-        row.outcome = outcome;
-        self.done = self.window.to == 0 && self.in_flight.is_empty();
-    }
-
-    fn intern_endpoint(&mut self, name: &str) -> u32 {
-        let index = self.endpoints.intern(name, &mut self.messages.endpoints);
-        if self.messages.roles.len() < self.messages.endpoints.len() {
-            self.messages.roles.push(role(name));
-        }
-        index
-    }
-}
-
-/// Returns the role of an endpoint that is not a node.
-fn role(name: &str) -> Role {
-    let digits = name.strip_prefix('c').filter(|rest| !rest.is_empty());
-    if digits.is_some_and(|digits| digits.bytes().all(|byte| byte.is_ascii_digit())) {
-        Role::Client
-    } else if services::all().iter().any(|service| service.name() == name) {
-        Role::Service
-    } else {
-        Role::Unknown
-    }
-}
-
-fn parse_id(raw: Option<&RawValue>) -> Option<u64> {
-    raw.and_then(|raw| raw.get().parse().ok())
 }

@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use swelkie_checkers::Nanos;
-
-use super::line::HistoryLine;
+use swelkie_engine::journal::{EventType, HistoryRecord, OperationEvent};
 
 /// The client operations of a run.
 #[derive(Clone, Debug, Default)]
@@ -50,6 +49,40 @@ pub struct StoredOperation {
     output: Range<usize>,
 }
 
+impl StoredOperation {
+    fn invoke(event: OperationEvent, input: Range<usize>) -> StoredOperation {
+        StoredOperation {
+            op: event.op,
+            process: event.process,
+            f: event.f.into_owned(),
+            node: event.node.into_owned(),
+            client: event.client.into_owned(),
+            invoked: event.time,
+            completed: None,
+            completion: Completion::Pending,
+            recovery: event.recovery,
+            progress: event.progress,
+            error: None,
+            input,
+            output: 0..0,
+        }
+    }
+
+    fn complete(&mut self, event: OperationEvent, output: Range<usize>) {
+        self.completed = Some(event.time);
+        self.completion = match event.kind {
+            EventType::Ok => Completion::Ok,
+            EventType::Fail => Completion::Fail,
+            // A second invocation leaves the outcome unknown.
+            EventType::Info | EventType::Invoke => Completion::Info,
+        };
+        self.error = event
+            .error
+            .map(|(kind, text)| (kind.into_owned(), text.into_owned()));
+        self.output = output;
+    }
+}
+
 /// The outcome of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Completion {
@@ -79,54 +112,38 @@ impl Completion {
 impl Operations {
     /// Parses the contents of `history.jsonl`. Malformed lines are counted and skipped.
     #[must_use]
-    pub fn read(text: Vec<u8>) -> Operations {
-        let mut operations = Operations::default();
-        let mut index: BTreeMap<usize, usize> = BTreeMap::new();
+    pub(super) fn read(text: Vec<u8>) -> Operations {
+        let mut all: Vec<StoredOperation> = Vec::new();
+        let mut malformed_lines = 0;
+        // For each operation index, the position in `all`.
+        let mut positions: BTreeMap<usize, usize> = BTreeMap::new();
+
         for line in text.split_inclusive(|&byte| byte == b'\n') {
-            let Some(line) = HistoryLine::parse(line) else {
-                operations.malformed_lines += 1;
-                continue;
+            let event = match HistoryRecord::parse(line) {
+                Some(HistoryRecord::Operation(event)) => event,
+                Some(HistoryRecord::Fault(_)) => continue,
+                None => {
+                    malformed_lines += 1;
+                    continue;
+                }
             };
-            // Nemesis events have no operation index.
-            let Some(op) = line.op else { continue };
-            let op = op as usize;
-            let value = subslice_range(&text, line.value.get());
-            match (&*line.kind, index.get(&op).copied()) {
-                ("invoke", None) => {
-                    index.insert(op, operations.all.len());
-                    operations.all.push(StoredOperation {
-                        op,
-                        process: line.process.get().parse().unwrap_or(u64::MAX),
-                        f: line.f.into_owned(),
-                        node: line.node.into_owned(),
-                        client: line.client.into_owned(),
-                        invoked: line.time,
-                        completed: None,
-                        completion: Completion::Pending,
-                        recovery: line.recovery,
-                        progress: line.progress,
-                        error: None,
-                        input: value,
-                        output: 0..0,
-                    });
-                }
-                (kind, Some(position)) => {
-                    let operation = &mut operations.all[position];
-                    operation.completed = Some(line.time);
-                    operation.completion = match kind {
-                        "ok" => Completion::Ok,
-                        "fail" => Completion::Fail,
-                        _ => Completion::Info,
-                    };
-                    operation.error =
-                        (line.error).map(|(kind, description)| (kind.into(), description.into()));
-                    operation.output = value;
-                }
-                _ => operations.malformed_lines += 1,
+
+            let value = subslice_range(&text, event.value);
+            if let Some(&position) = positions.get(&event.op) {
+                all[position].complete(event, value);
+            } else if event.kind == EventType::Invoke {
+                positions.insert(event.op, all.len());
+                all.push(StoredOperation::invoke(event, value));
+            } else {
+                malformed_lines += 1;
             }
         }
-        operations.text = text;
-        operations
+
+        Operations {
+            all,
+            malformed_lines,
+            text,
+        }
     }
 
     /// Returns the argument of an operation as JSON text.

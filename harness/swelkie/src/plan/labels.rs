@@ -6,7 +6,7 @@
 use std::fmt;
 
 use itertools::Itertools as _;
-use swelkie_nodes::strategies::hierarchy::leader;
+use swelkie_nodes::registry::hierarchy_shape;
 use swelkie_protocol::hierarchy::HierarchyShape;
 use swelkie_protocol::{NodeId, Priority, Sensitivity};
 use swelkie_spec::{Key, RunSpec};
@@ -42,7 +42,7 @@ pub(super) fn resolve(spec: &RunSpec, members: &[NodeId]) -> Result<Option<Label
 }
 
 fn shape(spec: &RunSpec) -> Result<HierarchyShape, UsageError> {
-    let node_shape = spec.builtin.as_deref().and_then(leader::shape_from_spec);
+    let node_shape = spec.builtin.as_deref().and_then(hierarchy_shape);
     let default = node_shape.unwrap_or_default();
     let team = spec.team_size.unwrap_or(default.team);
     let branching = spec.branching.unwrap_or(default.branching);

@@ -151,6 +151,7 @@ fn program_settings(
         explore: spec.explore(),
         log_syscalls: resolved.harness.log_syscalls,
         disk_latency: spec.disk_latency(),
+        start_date: spec.start_date,
         line_limit: spec.line_limit(),
         queue_limit: spec.queue_limit(),
         ..ProgramSettings::new(processes, directory, spec.seed())

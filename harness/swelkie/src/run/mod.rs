@@ -70,6 +70,7 @@ impl Plan {
 
 /// Fills in the verdict, and the warnings from planning and checking.
 fn record_verdict(report: &mut Report, resolved: &Resolved, checked: CheckResult) {
+    report.in_progress = false;
     report.validity = checked.verdict.validity;
     report.headline = checked.headline;
     report.exit_status = checked.exit_status;

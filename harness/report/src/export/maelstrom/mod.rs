@@ -8,10 +8,11 @@ mod edn;
 use std::collections::BTreeMap;
 use std::io::{self, BufRead as _, BufReader, BufWriter, Write as _};
 
-use swelkie_checkers::{Metric, Validity};
+use swelkie_checkers::{AnomalyKind, Metric, Validity};
+use swelkie_engine::journal::{EventType, FaultEvent, HistoryRecord, OperationEvent};
 use swelkie_faults::{FaultEdge, FaultKind};
 use swelkie_store::ExitStatus;
-use swelkie_store::archive::{Archive, HistoryLine};
+use swelkie_store::archive::Archive;
 use swelkie_store::regular_file;
 use swelkie_store::report::Report;
 
@@ -54,28 +55,33 @@ pub fn write_results(archive: &Archive) -> io::Result<()> {
 fn results(report: &Report) -> Map {
     // Maelstrom's plotting checkers are always valid. They are here so that every later key is on
     // the line where scripts expect it.
-    let valid = || Map::default().with(":valid?", true);
     let perf = Map::default()
-        .with_map(":latency-graph", valid())
-        .with_map(":rate-graph", valid())
+        .with_map(":latency-graph", always_valid())
+        .with_map(":rate-graph", always_valid())
         .with(":valid?", true);
+
     let is_available = report
         .anomalies
         .iter()
-        .all(|anomaly| anomaly.kind != "unavailable" || anomaly.inconclusive);
+        .all(|anomaly| anomaly.kind != AnomalyKind::Unavailable || anomaly.inconclusive);
     let ok_fraction = report.metrics.get("availability").map(Metric::as_f64);
     let availability = Map::default()
         .with(":valid?", is_available)
         .with_some(":ok-fraction", ok_fraction.map(edn::float));
+
     Map::default()
         .with_map(":perf", perf)
-        .with_map(":timeline", valid())
-        .with_map(":exceptions", valid())
+        .with_map(":timeline", always_valid())
+        .with_map(":exceptions", always_valid())
         .with_map(":stats", stats(report))
         .with_map(":availability", availability)
         .with_map(":net", net(report))
         .with_map(":workload", workload(report))
         .with(":valid?", validity(report.validity))
+}
+
+fn always_valid() -> Map {
+    Map::default().with(":valid?", true)
 }
 
 fn validity(validity: Validity) -> &'static str {
@@ -88,7 +94,10 @@ fn validity(validity: Validity) -> &'static str {
 
 /// Returns a metric rounded down to an integer. Durations are in milliseconds.
 fn integer(report: &Report, name: &str) -> Option<u64> {
-    (report.metrics.get(name)).map(|metric| metric.as_f64() as u64)
+    report
+        .metrics
+        .get(name)
+        .map(|metric| metric.as_f64() as u64)
 }
 
 fn count(report: &Report, name: &str) -> u64 {
@@ -97,84 +106,151 @@ fn count(report: &Report, name: &str) -> u64 {
 
 /// Returns the completed operations by outcome. They are valid if every function succeeded.
 fn stats(report: &Report) -> Map {
-    let counts = |prefix: &str, is_valid: bool| {
-        let [ok, fail, info] =
-            ["ok", "fail", "info"].map(|outcome| count(report, &format!("{prefix}.{outcome}")));
-        Map::default()
-            .with(":valid?", if is_valid { "true" } else { ":unknown" })
-            .with(":count", ok + fail + info)
-            .with(":ok-count", ok)
-            .with(":fail-count", fail)
-            .with(":info-count", info)
-    };
-    let names = report.metrics.0.keys();
-    let functions = names.filter_map(|name| name.strip_prefix("ops.")?.strip_suffix(".count"));
-    let (mut by_f, mut all_succeeded) = (Map::default(), count(report, "ops.ok") > 0);
-    for f in functions {
-        let succeeded = count(report, &format!("ops.{f}.ok")) > 0;
-        all_succeeded &= succeeded;
-        by_f = by_f.with_map(&keyword(f), counts(&format!("ops.{f}"), succeeded));
+    let functions = report
+        .metrics
+        .0
+        .keys()
+        .filter_map(|name| name.strip_prefix("ops.")?.strip_suffix(".count"));
+
+    let mut overall = success_validity(report, "ops");
+    let mut by_function = Map::default();
+    for function in functions {
+        let prefix = format!("ops.{function}");
+        let verdict = success_validity(report, &prefix);
+        if verdict != Validity::Valid {
+            overall = verdict;
+        }
+        by_function = by_function.with_map(&keyword(function), outcomes(report, &prefix, verdict));
     }
-    counts("ops", all_succeeded).with_map(":by-f", by_f)
+    outcomes(report, "ops", overall).with_map(":by-f", by_function)
+}
+
+/// Returns the verdict of Jepsen's `stats` checker for the operations whose metrics have `prefix`.
+fn success_validity(report: &Report, prefix: &str) -> Validity {
+    if count(report, &format!("{prefix}.ok")) > 0 {
+        Validity::Valid
+    } else {
+        Validity::Unknown
+    }
+}
+
+/// Returns the counts by outcome of the operations whose metrics have `prefix`.
+fn outcomes(report: &Report, prefix: &str, verdict: Validity) -> Map {
+    let ok = count(report, &format!("{prefix}.ok"));
+    let fail = count(report, &format!("{prefix}.fail"));
+    let info = count(report, &format!("{prefix}.info"));
+    Map::default()
+        .with(":valid?", validity(verdict))
+        .with(":count", ok + fail + info)
+        .with(":ok-count", ok)
+        .with(":fail-count", fail)
+        .with(":info-count", info)
+}
+
+/// The message counts of clients, of servers, or of both.
+#[derive(Clone, Copy)]
+struct Traffic {
+    sent: u64,
+    received: u64,
+}
+
+impl Traffic {
+    fn read(report: &Report, prefix: &str) -> Traffic {
+        Traffic {
+            sent: count(report, &format!("{prefix}.msgs")),
+            received: count(report, &format!("{prefix}.delivered")),
+        }
+    }
+
+    fn counts(self) -> Map {
+        Map::default()
+            .with(":send-count", self.sent)
+            .with(":recv-count", self.received)
+            .with(":msg-count", self.sent)
+    }
+
+    fn counts_with_ratio(self, operations: u64) -> Map {
+        if operations == 0 {
+            return self.counts();
+        }
+        let ratio = self.sent as f64 / operations as f64;
+        self.counts().with(":msgs-per-op", edn::float(ratio))
+    }
 }
 
 fn net(report: &Report) -> Map {
-    let [clients, servers] = ["clients", "servers"].map(|side| {
-        ["msgs", "delivered"].map(|total| count(report, &format!("net.{side}.{total}")))
-    });
-    let counts = |[sent, received]: [u64; 2]| {
-        Map::default()
-            .with(":send-count", sent)
-            .with(":recv-count", received)
-            .with(":msg-count", sent)
+    let clients = Traffic::read(report, "net.clients");
+    let servers = Traffic::read(report, "net.servers");
+    let all = Traffic {
+        sent: clients.sent + servers.sent,
+        received: clients.received + servers.received,
     };
+
     let operations = count(report, "ops.count");
-    let with_ratio = |totals: [u64; 2]| {
-        let ratio = (operations > 0).then(|| totals[0] as f64 / operations as f64);
-        counts(totals).with_some(":msgs-per-op", ratio.map(edn::float))
-    };
-    let all = [clients[0] + servers[0], clients[1] + servers[1]];
     Map::default()
-        .with_map(":all", with_ratio(all))
-        .with_map(":clients", counts(clients))
-        .with_map(":servers", with_ratio(servers))
+        .with_map(":all", all.counts_with_ratio(operations))
+        .with_map(":clients", clients.counts())
+        .with_map(":servers", servers.counts_with_ratio(operations))
         .with(":valid?", true)
 }
 
 /// Returns the results of the workload's checker alone.
 fn workload(report: &Report) -> Map {
-    let workload = report.spec.workload();
-    let metric = |name: &str| integer(report, &format!("{workload}.{name}"));
-    let counts: &[&str] = match workload {
-        "broadcast" | "g-set" => &["duplicated", "lost", "stable", "stale", "never-read"],
-        "unique-ids" => &["attempted", "acknowledged", "duplicated"],
-        _ => &[],
-    };
     let verdict = report.workload_verdict.as_ref();
     let outcome = verdict.map_or(Validity::Unknown, |verdict| verdict.validity);
     let mut map = Map::default().with(":valid?", validity(outcome));
-    for name in counts {
-        map = map.with_some(&format!(":{name}-count"), metric(&format!("{name}-count")));
+
+    map = match report.spec.workload().as_str() {
+        "broadcast" | "g-set" => with_set_results(map, report),
+        "unique-ids" => with_counts(map, report, &["attempted", "acknowledged", "duplicated"]),
+        _ => map,
+    };
+
+    if let Some(verdict) = verdict
+        && !verdict.anomaly_kinds.is_empty()
+    {
+        let kinds: Vec<String> = verdict
+            .anomaly_kinds
+            .iter()
+            .map(|kind| keyword(kind))
+            .collect();
+        map = map.with(":anomaly-types", format!("({})", kinds.join(" ")));
     }
-    if matches!(workload, "broadcast" | "g-set") {
-        for kind in ["stable", "lost"] {
-            let mut quantiles = Map::default();
-            for (key, name) in QUANTILES {
-                quantiles = quantiles.with_some(key, metric(&format!("{kind}-latency.{name}")));
-            }
-            if !quantiles.is_empty() {
-                map = map.with_map(&format!(":{kind}-latencies"), quantiles);
-            }
+    map
+}
+
+/// Returns a metric of the workload's checker, rounded down to an integer.
+fn workload_metric(report: &Report, name: &str) -> Option<u64> {
+    integer(report, &format!("{}.{name}", report.spec.workload()))
+}
+
+/// Adds `:NAME-count` for each of `names` that the workload's checker measured.
+fn with_counts(mut map: Map, report: &Report, names: &[&str]) -> Map {
+    for name in names {
+        let metric = format!("{name}-count");
+        map = map.with_some(&format!(":{metric}"), workload_metric(report, &metric));
+    }
+    map
+}
+
+/// Adds the results of Jepsen's `set-full` checker.
+fn with_set_results(mut map: Map, report: &Report) -> Map {
+    map = with_counts(
+        map,
+        report,
+        &["duplicated", "lost", "stable", "stale", "never-read"],
+    );
+    for kind in ["stable", "lost"] {
+        let mut quantiles = Map::default();
+        for (key, name) in QUANTILES {
+            let latency = workload_metric(report, &format!("{kind}-latency.{name}"));
+            quantiles = quantiles.with_some(key, latency);
         }
-        map = map.with_some(":attempt-count", metric("attempt-count"));
+        if !quantiles.is_empty() {
+            map = map.with_map(&format!(":{kind}-latencies"), quantiles);
+        }
     }
-    let kinds: Vec<String> = verdict
-        .iter()
-        .flat_map(|verdict| &verdict.anomaly_kinds)
-        .map(|kind| keyword(kind))
-        .collect();
-    let kinds = (!kinds.is_empty()).then(|| format!("({})", kinds.join(" ")));
-    map.with_some(":anomaly-types", kinds)
+    with_counts(map, report, &["attempt"])
 }
 
 /// Converts `history.jsonl` to `history.edn`, which has one event per line.
@@ -182,63 +258,74 @@ fn workload(report: &Report) -> Map {
 /// # Errors
 /// Returns an error if the history cannot be read, or the file cannot be written.
 pub fn write_history(archive: &Archive) -> io::Result<()> {
-    // Recovery reads each node repeatedly, but Jepsen's checkers expect one final read.
-    let mut final_reads = BTreeMap::new();
-    for_each_line(archive, |line| {
-        if line.recovery && line.kind == "invoke" && line.f == "read" {
-            final_reads.insert(line.node.to_string(), line.op);
-        }
-        Ok(())
-    })?;
-    let faults = archive.report.faults.iter();
-    let actions: BTreeMap<&str, FaultKind> = faults
+    let final_reads = final_reads(archive)?;
+    let fault_kinds: BTreeMap<&str, FaultKind> = archive
+        .report
+        .faults
+        .iter()
         .map(|fault| (&*fault.name, fault.scope.action))
         .collect();
-    let mut out = BufWriter::new(regular_file::create(
-        &archive.directory.join("history.edn"),
-    )?);
+
+    let file = regular_file::create(&archive.directory.join("history.edn"))?;
+    let mut out = BufWriter::new(file);
     let mut index = 0_u64;
     for_each_line(archive, |line| {
-        let event = Map::default()
-            .with(":index", index)
-            .with(":time", line.time)
-            .with(":type", keyword(&line.kind));
-        let event = match &line.fault {
-            Some(name) => {
-                let kind = actions.get(&**name).copied();
-                let edge = if line.f == "begin" {
-                    FaultEdge::Start
-                } else {
-                    FaultEdge::End
-                };
-                event
-                    .with(":process", ":nemesis")
-                    .with(":f", keyword(&nemesis_function(kind, edge)))
-                    .with(":value", edn::from_json(line.value.get()))
+        let common = Map::default().with(":index", index);
+        index += 1;
+
+        let event = match line {
+            HistoryRecord::Fault(line) => {
+                with_fault(common, line, fault_kinds.get(&*line.name).copied())
             }
-            None => {
+            HistoryRecord::Operation(line) => {
                 let is_final = final_reads.get(&*line.node) == Some(&line.op);
-                with_operation(event, line, is_final)
+                with_operation(common, line, is_final)
             }
         };
-        index += 1;
         writeln!(out, "{event}")
     })?;
     out.flush()
 }
 
+/// Returns the operation of each node's last read in recovery. Recovery reads each node repeatedly,
+/// but Jepsen's checkers expect one final read.
+fn final_reads(archive: &Archive) -> io::Result<BTreeMap<String, usize>> {
+    let mut final_reads = BTreeMap::new();
+    for_each_line(archive, |line| {
+        if let HistoryRecord::Operation(line) = line
+            && line.recovery
+            && line.kind == EventType::Invoke
+            && line.f == "read"
+        {
+            final_reads.insert(line.node.to_string(), line.op);
+        }
+        Ok(())
+    })?;
+    Ok(final_reads)
+}
+
 fn for_each_line(
     archive: &Archive,
-    mut visit: impl FnMut(&HistoryLine) -> io::Result<()>,
+    mut visit: impl FnMut(&HistoryRecord) -> io::Result<()>,
 ) -> io::Result<()> {
-    let file = regular_file::open(&archive.directory.join("history.jsonl"))?;
+    let file = archive.history_file()?;
     for line in BufReader::new(file).split(b'\n') {
         // The last line is truncated if the disk filled up.
-        if let Some(line) = HistoryLine::parse(&line?) {
+        if let Some(line) = HistoryRecord::parse(&line?) {
             visit(&line)?;
         }
     }
     Ok(())
+}
+
+/// Adds the fields of the start or end of a fault.
+fn with_fault(event: Map, line: &FaultEvent, kind: Option<FaultKind>) -> Map {
+    event
+        .with(":time", line.time)
+        .with(":type", ":info")
+        .with(":process", ":nemesis")
+        .with(":f", keyword(&nemesis_function(kind, line.edge)))
+        .with(":value", edn::string(&line.summary))
 }
 
 /// Returns Jepsen's name for the start or end of a fault, whose kind may be unknown.
@@ -259,14 +346,19 @@ fn nemesis_function(kind: Option<FaultKind>, edge: FaultEdge) -> String {
 }
 
 /// Adds the fields of a client's event. Those after `:final?` are for `swelkie check`.
-fn with_operation(event: Map, line: &HistoryLine, is_final: bool) -> Map {
+fn with_operation(event: Map, line: &OperationEvent, is_final: bool) -> Map {
     let value = match &*line.f {
-        "txn" | "send" | "poll" => edn::from_steps(line.value.get()),
-        _ => edn::from_json(line.value.get()),
+        "txn" | "send" | "poll" => edn::from_steps(line.value),
+        _ => edn::from_json(line.value),
     };
-    let error = line.error.as_ref();
-    let error = error.map(|(kind, text)| format!("[{} {}]", keyword(kind), edn::string(text)));
+    let error = line
+        .error
+        .as_ref()
+        .map(|(kind, text)| format!("[{} {}]", keyword(kind), edn::string(text)));
+
     event
+        .with(":time", line.time)
+        .with(":type", keyword(line.kind.as_str()))
         .with(":process", line.process)
         .with(":f", keyword(&line.f))
         .with(":value", value)

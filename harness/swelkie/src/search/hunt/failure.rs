@@ -117,8 +117,8 @@ impl Family {
     fn of(cause: &Cause, report: &Report) -> Family {
         let first = cause.anomalies.first();
         let Some(anomaly) = first.and_then(|&index| report.anomalies.get(index)) else {
-            let kind = cause.cases.keys().next().unwrap_or(&cause.key);
-            return Family::Kind(kind.as_str().into());
+            let kind = cause.cases.keys().next().cloned();
+            return Family::Kind(kind.unwrap_or_else(|| cause.key.as_str().into()));
         };
         match anomaly.counterexample.as_deref() {
             Some(Counterexample::Transactions(_)) => Family::Transactions,

@@ -1,0 +1,245 @@
+//! Builds the table of a run's messages from the records of its journal.
+
+use std::fs::File;
+use std::io::{self, BufReader};
+
+use rustc_hash::FxHashMap;
+use swelkie_checkers::Nanos;
+use swelkie_engine::{Omitted, services};
+use swelkie_protocol::Header;
+
+use super::messages::{MessageOutcome, Messages, NONE, Role, Row, Window};
+use crate::journal::{Event, InFlight, Line, Lines, Record, SentMessage};
+use crate::layout::READ_BUFFER_SIZE;
+
+impl Messages {
+    /// Returns the empty table of a run that recorded no messages.
+    pub(super) fn empty(nodes: &[String]) -> Messages {
+        MessageReader::new(nodes, Window::ALL).messages
+    }
+
+    /// Reads the messages within `window` from a journal file.
+    ///
+    /// # Errors
+    /// Returns an error if the file cannot be read.
+    pub fn read(file: File, nodes: &[String], window: &Window) -> io::Result<Messages> {
+        let mut reader = MessageReader::new(nodes, *window);
+        let source = BufReader::with_capacity(READ_BUFFER_SIZE, file.try_clone()?);
+        let mut lines = Lines::new(source);
+        while !reader.is_done()
+            && let Some(line) = lines.read()?
+        {
+            match line.record() {
+                Some(record) => reader.on_record(&record, &line),
+                None => reader.messages.omissions.lines += 1,
+            }
+        }
+
+        reader.messages.file = Some(file);
+        Ok(reader.messages)
+    }
+}
+
+/// A string interner that assigns indices in order of appearance.
+#[derive(Default)]
+struct NameTable(FxHashMap<String, u32>);
+
+impl NameTable {
+    /// Returns the index of `name` in `list`, to which it is appended if it is new.
+    fn intern(&mut self, name: &str, list: &mut Vec<String>) -> u32 {
+        if let Some(&index) = self.0.get(name) {
+            return index;
+        }
+        let index = list.len() as u32;
+        list.push(name.to_owned());
+        self.0.insert(name.to_owned(), index);
+        index
+    }
+}
+
+/// The identity of a request.
+#[derive(PartialEq, Eq, Hash)]
+struct RequestKey {
+    src: u32,
+    dest: u32,
+    msg_id: u64,
+}
+
+struct MessageReader {
+    messages: Messages,
+    window: Window,
+    /// `true` once a message has fallen outside the end of the window.
+    is_past_window: bool,
+    endpoints: NameTable,
+    kinds: NameTable,
+    reasons: NameTable,
+    faults: NameTable,
+    /// The rows of each message in flight, with the original before its duplicates.
+    in_flight: InFlight<Vec<u32>>,
+    /// The row of each request.
+    requests: FxHashMap<RequestKey, u32>,
+}
+
+impl MessageReader {
+    fn new(nodes: &[String], window: Window) -> MessageReader {
+        let mut messages = Messages::default();
+        let mut endpoints = NameTable::default();
+        for node in nodes {
+            endpoints.intern(node, &mut messages.endpoints);
+            messages.roles.push(Role::Node);
+        }
+        MessageReader {
+            messages,
+            window,
+            is_past_window: false,
+            endpoints,
+            kinds: NameTable::default(),
+            reasons: NameTable::default(),
+            faults: NameTable::default(),
+            in_flight: InFlight::default(),
+            requests: FxHashMap::default(),
+        }
+    }
+
+    /// Returns `true` if the rest of the journal cannot change any row.
+    fn is_done(&self) -> bool {
+        self.is_past_window && self.in_flight.is_empty()
+    }
+
+    fn on_record(&mut self, record: &Record, line: &Line) {
+        match &record.event {
+            Event::Send(message) => {
+                if self.admit(record.time) {
+                    self.on_send(record, message, line);
+                }
+            }
+            Event::Duplicate { .. } => self.on_duplicate(record),
+            Event::Deliver(_) => self.on_completion(record, MessageOutcome::Delivered),
+            Event::Drop { reason, fault, .. } => {
+                let reason = self
+                    .reasons
+                    .intern(reason.as_str(), &mut self.messages.reasons);
+                let fault = match fault {
+                    Some(name) => self.faults.intern(name, &mut self.messages.faults),
+                    None => NONE,
+                };
+                self.on_completion(record, MessageOutcome::Dropped { reason, fault });
+            }
+            // Each row shows whether it has a body.
+            Event::Omit(Omitted::Bodies) => {}
+            Event::Omit(omitted) => {
+                self.messages.omissions.messages = Some((record.time, *omitted));
+            }
+        }
+    }
+
+    /// Returns `true` if a message that is sent at `time` gets a row, and notes the end of the
+    /// window otherwise.
+    fn admit(&mut self, time: Nanos) -> bool {
+        if time < self.window.from || self.is_past_window {
+            return false;
+        }
+        if time >= self.window.to {
+            self.is_past_window = true;
+        } else if self.messages.rows.len() >= self.window.limit {
+            self.is_past_window = true;
+            self.messages.omissions.since = Some(time);
+        }
+        !self.is_past_window
+    }
+
+    fn on_send(&mut self, record: &Record, message: &SentMessage, line: &Line) {
+        let row = self.messages.rows.len() as u32;
+        let src = self.intern_endpoint(&message.src);
+        let dest = self.intern_endpoint(&message.dest);
+
+        let header = message.body.and_then(parse_header);
+        let kind = header.as_ref().map_or("", |header| &header.kind);
+        let request = match &header {
+            Some(header) => self.link_to_request(header, src, dest, row),
+            None => None,
+        };
+
+        self.messages.omissions.bodies += u64::from(message.body.is_none());
+        self.messages.rows.push(Row {
+            id: record.id,
+            sent: record.time,
+            completed: None,
+            src,
+            dest,
+            kind: self.kinds.intern(kind, &mut self.messages.kinds),
+            outcome: MessageOutcome::InFlight,
+            request: request.unwrap_or(NONE),
+            size: message.body.map_or(0, |body| body.len() as u32),
+            is_duplicate: false,
+            body_offset: message.body.map(|body| line.offset_of(body)),
+        });
+        self.in_flight.send(record.id, vec![row]);
+    }
+
+    /// Returns the row of the request that the message in `row` replies to, and remembers the
+    /// message if it can be replied to itself.
+    fn link_to_request(&mut self, header: &Header, src: u32, dest: u32, row: u32) -> Option<u32> {
+        let request = header.in_reply_to().and_then(|msg_id| {
+            let key = RequestKey {
+                src: dest,
+                dest: src,
+                msg_id,
+            };
+            self.requests.get(&key).copied()
+        });
+        if let Some(msg_id) = header.msg_id.and_then(|json| json.get().parse().ok()) {
+            self.requests.insert(RequestKey { src, dest, msg_id }, row);
+        }
+        request
+    }
+
+    fn on_duplicate(&mut self, record: &Record) {
+        let Some(rows) = self.in_flight.update(record) else {
+            return;
+        };
+        let original = self.messages.rows[rows[0] as usize];
+        rows.push(self.messages.rows.len() as u32);
+        self.messages.rows.push(Row {
+            sent: record.time,
+            is_duplicate: true,
+            ..original
+        });
+    }
+
+    fn on_completion(&mut self, record: &Record, outcome: MessageOutcome) {
+        let Some(rows) = self.in_flight.update(record) else {
+            return;
+        };
+        // The journal does not tell copies apart, so they complete in the order of their rows.
+        let row = &mut self.messages.rows[rows.remove(0) as usize];
+        row.completed = Some(record.time);
+        row.outcome = outcome;
+    }
+
+    fn intern_endpoint(&mut self, name: &str) -> u32 {
+        let index = self.endpoints.intern(name, &mut self.messages.endpoints);
+        if self.messages.roles.len() < self.messages.endpoints.len() {
+            self.messages.roles.push(role(name));
+        }
+        index
+    }
+}
+
+fn parse_header(body: &[u8]) -> Option<Header<'_>> {
+    serde_json::from_str(str::from_utf8(body).ok()?).ok()
+}
+
+/// Returns the role of an endpoint that is not a node. The protocol names clients `c1`, `c2`, ….
+fn role(name: &str) -> Role {
+    let is_client = name.strip_prefix('c').is_some_and(|digits| {
+        !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit())
+    });
+    if is_client {
+        Role::Client
+    } else if services::all().iter().any(|service| service.name() == name) {
+        Role::Service
+    } else {
+        Role::Unknown
+    }
+}

@@ -1,0 +1,109 @@
+//! The two files that are appended to during a run.
+
+use std::fs::File;
+use std::io::{self, Write as _};
+use std::os::unix::fs::FileExt as _;
+use std::path::PathBuf;
+
+use rustix::fs::FlockOperation;
+use swelkie_engine::Omitted;
+use swelkie_protocol::Time;
+
+use super::files::{create_dirs, create_file, path_error};
+use super::run_path::RunPath;
+use crate::journal::{Event, Record};
+use crate::layout::{HISTORY, MESSAGES};
+use crate::regular_file;
+
+/// The number of bytes to leave free on the disk, capped at a sixteenth of its size.
+const DISK_RESERVE: u64 = 16 << 20;
+
+/// The number of bytes that are searched for the start of a line when the journal is truncated.
+const LINE_SEARCH_LEN: u64 = 1 << 20;
+
+/// The open history and message journal of a run.
+pub(super) struct Streams {
+    pub directory: PathBuf,
+    history: File,
+    messages: File,
+}
+
+impl Streams {
+    /// Creates the run's directory and its empty streams.
+    pub(super) fn create(path: &RunPath) -> io::Result<Streams> {
+        let directory = path.create()?;
+        create_dirs(&directory.join("nodes"))?;
+
+        let history = create_file(&directory.join(HISTORY))?;
+        // The lock marks the run as in progress, and is released however this process exits. Errors
+        // are ignored because some file systems do not support locks.
+        let _ = rustix::fs::flock(&history, FlockOperation::NonBlockingLockExclusive);
+
+        let messages = create_file(&directory.join(MESSAGES))?;
+        Ok(Streams {
+            directory,
+            history,
+            messages,
+        })
+    }
+
+    pub(super) fn append(&mut self, history: &[u8], messages: &[u8]) -> io::Result<()> {
+        self.check_free_space(history.len() + messages.len())
+            .map_err(|error| self.write_error(MESSAGES, &error))?;
+        self.history
+            .write_all(history)
+            .map_err(|error| self.write_error(HISTORY, &error))?;
+        self.messages
+            .write_all(messages)
+            .map_err(|error| self.write_error(MESSAGES, &error))
+    }
+
+    fn write_error(&self, name: &str, error: &io::Error) -> io::Error {
+        path_error("write", &self.directory.join(name), error)
+    }
+
+    /// Returns an error unless writing `bytes` would leave the reserve free. Without the reserve,
+    /// a node that fails to write its own files would appear to be buggy.
+    fn check_free_space(&self, bytes: usize) -> io::Result<()> {
+        let disk = rustix::fs::fstatvfs(&self.history)?;
+        let size = disk.f_blocks * disk.f_frsize;
+        let free = disk.f_bavail * disk.f_frsize;
+        let reserve = DISK_RESERVE.min(size / 16);
+
+        // Some file systems report a size of zero.
+        if disk.f_blocks > 0 && free < reserve + bytes as u64 {
+            return Err(io::Error::other("the disk is full"));
+        }
+        Ok(())
+    }
+
+    /// Frees disk space by replacing the end of the journal with an `omit` record.
+    pub(super) fn truncate_journal(&self, now: Time) -> io::Result<()> {
+        let path = self.directory.join(MESSAGES);
+        let file = regular_file::open_with(File::options().read(true).write(true), &path)?;
+        let length = file.metadata()?.len();
+        let freed = DISK_RESERVE.min(length / 2);
+        let end = start_of_line(&file, length - freed)?;
+        file.set_len(end)?;
+
+        let record = Record {
+            time: now.nanos(),
+            id: 0,
+            event: Event::Omit(Omitted::Everything),
+        };
+        let mut line = Vec::new();
+        record.write(&mut line);
+        file.write_all_at(&line, end)
+    }
+}
+
+/// Returns the offset at which the line that contains `offset` starts. If that is more than
+/// [`LINE_SEARCH_LEN`] bytes back, returns the offset at which the search ended.
+fn start_of_line(file: &File, offset: u64) -> io::Result<u64> {
+    let search_start = offset.saturating_sub(LINE_SEARCH_LEN);
+    let mut preceding = vec![0; (offset - search_start) as usize];
+    file.read_exact_at(&mut preceding, search_start)?;
+
+    let newline = preceding.iter().rposition(|&byte| byte == b'\n');
+    Ok(search_start + newline.map_or(0, |index| index as u64 + 1))
+}
