@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use swelkie::RunSpec;
 use swelkie::Watcher;
-use swelkie_engine::Progress;
+use swelkie_engine::{Progress, Stage};
 use swelkie_protocol::Time;
 use swelkie_protocol::text::excerpt;
 use swelkie_protocol::units::{exact_duration, short_duration};
@@ -84,7 +84,7 @@ fn opening_line(spec: &RunSpec) -> String {
 fn status_line(progress: &Progress, nodes: usize, limit: Duration) -> String {
     let elapsed = Duration::from_nanos(progress.elapsed.nanos());
     let clock = match progress.stage {
-        "running" => format!("{:.1}s of {}", elapsed.as_secs_f64(), exact_duration(limit)),
+        Stage::Operating => format!("{:.1}s of {}", elapsed.as_secs_f64(), exact_duration(limit)),
         _ => short_duration(elapsed),
     };
     let [ok, fail, info] = progress.operations;
@@ -108,7 +108,7 @@ mod tests {
     #[test]
     fn status_line_shows_counts_and_faults() {
         let progress = Progress {
-            stage: "running",
+            stage: Stage::Operating,
             elapsed: Time(7_345_000_000),
             operations: [73, 2, 1],
             messages: 1234,

@@ -35,8 +35,8 @@ mod message_record;
 use swelkie_faults::FaultEdge;
 use swelkie_protocol::{Body, NodeId, Time};
 
-use crate::DropReason;
 use crate::config::JournalConfig;
+use crate::messaging::DropReason;
 use first_deliveries::DeliveryTracker;
 
 pub use history_record::{EventType, FaultEvent, HistoryRecord, OperationEvent};

@@ -150,15 +150,9 @@ impl Worker<'_, '_> {
 }
 
 fn error_outcome(error: &RunError) -> RunOutcome {
-    match error {
-        RunError::Usage(usage) => RunOutcome::Error {
-            reason: usage.to_string(),
-            exit_status: ExitStatus::Usage,
-        },
-        RunError::Failed(_) => RunOutcome::Error {
-            reason: error.to_string(),
-            exit_status: ExitStatus::Internal,
-        },
+    RunOutcome::Error {
+        reason: error.to_string(),
+        exit_status: error.exit_status(),
     }
 }
 

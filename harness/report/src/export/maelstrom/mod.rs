@@ -200,7 +200,7 @@ fn workload(report: &Report) -> Map {
     let outcome = verdict.map_or(Validity::Unknown, |verdict| verdict.validity);
     let mut map = Map::default().with(":valid?", validity(outcome));
 
-    map = match report.spec.workload().as_str() {
+    map = match report.spec.workload() {
         "broadcast" | "g-set" => with_set_results(map, report),
         "unique-ids" => with_counts(map, report, &["attempted", "acknowledged", "duplicated"]),
         _ => map,
