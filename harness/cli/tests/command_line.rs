@@ -487,3 +487,21 @@ fn interrupt_writes_results_and_exits_with_130() {
     let results = std::fs::read_to_string(directory.path().join("store/latest/results.json"));
     assert!(results.unwrap().contains("\"exit_status\": 130"));
 }
+
+#[test]
+fn unoptimized_binary_says_so_before_a_search_or_an_experiment() {
+    let directory = tempfile::tempdir().unwrap();
+    let has_note = |line: &str| {
+        let output = crate::common::swelkie(directory.path(), &line.split(' ').collect::<Vec<_>>());
+        String::from_utf8_lossy(&output.stderr).contains(crate::common::UNOPTIMIZED_NOTE)
+    };
+    for line in [
+        "hunt -w echo --builtin echo --budget 1us",
+        "lab threshold --builtin sample --vary fanout --target 0.5 --n 3 --trials 10",
+    ] {
+        assert_eq!(has_note(line), cfg!(unoptimized), "{line}");
+    }
+    assert!(!has_note(
+        "test -w echo --builtin echo --sim --time-limit 1"
+    ));
+}

@@ -143,11 +143,8 @@ fn crash_after_a_fallback_is_invalid() {
 fn file_size_limit_does_not_affect_the_tracer() {
     require_tracer!();
     let run = echo(&["date"]).with(|options| {
-        let Target::Binary(binary) = &mut options.target else {
-            unreachable!("a script is a binary");
-        };
         let wrapper = ["/bin/sh", "-c", r#"ulimit -f 0; exec "$@""#, "sh"];
-        binary.wrap = wrapper.map(Into::into).into();
+        options.wrap = Some(wrapper.map(Into::into).into());
     });
     assert_valid(&run.report());
 }

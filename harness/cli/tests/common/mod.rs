@@ -238,9 +238,15 @@ pub(crate) fn swelkie(directory: &Path, arguments: &[&str]) -> Output {
     output.expect("failed to start swelkie")
 }
 
-/// Decodes process output, replacing invalid UTF-8.
+/// The start of the note that only an unoptimized binary prints.
+pub(crate) const UNOPTIMIZED_NOTE: &str = "note: this build is unoptimized";
+
+/// Decodes output, without the [note](UNOPTIMIZED_NOTE) that depends on the build profile.
 pub(crate) fn text(bytes: &[u8]) -> String {
-    String::from_utf8_lossy(bytes).into_owned()
+    String::from_utf8_lossy(bytes)
+        .split_inclusive('\n')
+        .filter(|line| !line.starts_with(UNOPTIMIZED_NOTE))
+        .collect()
 }
 
 /// Replaces machine-dependent parts of `text` with placeholders, for use in snapshots.

@@ -11,7 +11,6 @@
 mod flame;
 
 use std::ffi::OsString;
-use std::fmt;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -21,25 +20,9 @@ use swelkie_protocol::NodeId;
 use swelkie_store::regular_file;
 use swelkie_store::report::MergedTrace;
 
-/// The output format of a profile.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum TraceFormat {
-    /// `flame.svg`: a flame graph of the time spent by all nodes.
-    Flame,
-}
-
-impl fmt::Display for TraceFormat {
-    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        f.write_str(match self {
-            TraceFormat::Flame => "flame",
-        })
-    }
-}
-
 /// A profile that is being recorded for one run.
 #[derive(Clone, Debug)]
 pub struct Trace {
-    format: TraceFormat,
     /// The directory in which the nodes write their recordings.
     directory: PathBuf,
 }
@@ -49,15 +32,15 @@ impl Trace {
     ///
     /// # Errors
     /// Returns an error if the directory cannot be created.
-    pub fn start(format: TraceFormat, run_dir: &Path) -> io::Result<Trace> {
+    pub fn start(run_dir: &Path) -> io::Result<Trace> {
         let directory = std::path::absolute(run_dir)?.join("trace");
         fs::create_dir_all(&directory).map_err(|error| with_path(&directory, &error))?;
-        Ok(Trace { format, directory })
+        Ok(Trace { directory })
     }
 
     /// Returns the environment variable that makes one incarnation of a node record its spans.
     pub(crate) fn variable(&self, node: &str, incarnation: u32) -> (OsString, OsString) {
-        let mut value = OsString::from(format!("{},", self.format));
+        let mut value = OsString::from("flame,");
         // File names count incarnations from 1.
         value.push(
             self.directory

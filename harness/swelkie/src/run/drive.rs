@@ -140,10 +140,7 @@ fn program_settings(
 ) -> io::Result<ProgramSettings> {
     let spec = &resolved.spec;
     let trace = match spec.trace {
-        Some(_) => Some(Trace::start(
-            swelkie_drivers::trace::TraceFormat::Flame,
-            &directory,
-        )?),
+        Some(_) => Some(Trace::start(&directory)?),
         None => None,
     };
     Ok(ProgramSettings {
