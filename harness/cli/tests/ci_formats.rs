@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use roxmltree::{Document, Node};
-use swelkie::options::{Options, Target};
+use swelkie::Program;
 use swelkie_checkers::{Anomaly, Metric, Validity};
 use swelkie_report::ci::{
     Attachments, Case, CaseOutcome, LogSection, Provider, Results, SUMMARY_LIMIT, StderrTail,
@@ -19,21 +19,27 @@ const HOSTILE: &str = "]]></failure>&amp;&#0;\u{0}\u{8}\u{b}\u{1b}[31m\u{85}\u{2
 
 /// Simulates a `flood` run, which loses values under a partition.
 fn report(nemesis: &[&str], seed: u64) -> Report {
-    let mut options = Options::new("broadcast", Target::Builtin("flood".to_owned()));
-    options.sim = true;
-    options.no_store = true;
-    options.time_limit = Duration::from_secs(20);
-    options.nemesis = nemesis.iter().map(|&kind| kind.to_owned()).collect();
-    options.nemesis_interval = Duration::from_secs(3);
-    options.seed = swelkie_protocol::Seed(seed);
-    options.run().expect("the simulation starts")
+    let spec = swelkie::RunSpec::builder("broadcast")
+        .builtin("flood")
+        .sim(true)
+        .no_store()
+        .time_limit(Duration::from_secs(20))
+        .nemesis(
+            nemesis
+                .iter()
+                .map(|kind| swelkie::FaultKind::parse(kind).unwrap()),
+        )
+        .nemesis_interval(Duration::from_secs(3))
+        .seed(seed)
+        .build();
+    swelkie::run(&spec).expect("the simulation starts")
 }
 
 fn hostile_report() -> Report {
     let mut report = report(&["partition"], 1);
     report.headline = HOSTILE.to_owned();
-    report.plan.target = format!("./{HOSTILE}");
-    report.plan.builtin = false;
+    report.spec.bin = Some(vec![Program::new(format!("./{HOSTILE}"))]);
+    report.spec.builtin = None;
     report.run.command = HOSTILE.to_owned();
     report.run.started = HOSTILE.to_owned();
     report.anomalies.insert(0, Anomaly::new(HOSTILE, HOSTILE));
@@ -423,8 +429,8 @@ fn provider_is_detected_from_environment() {
 fn annotated_file_is_inside_the_checkout() {
     let file = |target: &str| {
         let mut report = report(&[], 1);
-        report.plan.builtin = false;
-        target.clone_into(&mut report.plan.target);
+        report.spec.builtin = None;
+        report.spec.bin = Some(vec![Program::new(target)]);
         Case::from_report("a", report).file()
     };
     assert_eq!(

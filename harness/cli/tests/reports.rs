@@ -9,8 +9,7 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::time::Duration;
 
-use swelkie::options::{Binary, Target};
-use swelkie_network::Latency;
+use swelkie::FaultKind;
 use swelkie_report::html::{HtmlOptions, HtmlReport, render};
 use swelkie_store::archive::{Archive, Window};
 use swelkie_store::report::Report;
@@ -28,15 +27,15 @@ const HOSTILE: [&str; 5] = [
 
 fn flood() -> Run {
     Run::sim("broadcast", "flood").with(|options| {
-        options.report = true;
-        options.time_limit = Duration::from_secs(5);
-        options.latency = Latency::constant(Duration::from_millis(50));
-        options.nemesis_interval = Duration::from_secs(1);
+        options.no_report = Some(false);
+        options.time_limit = Some(Duration::from_secs(5));
+        options.latency = Some(Duration::from_millis(50));
+        options.nemesis_interval = Some(Duration::from_secs(1));
     })
 }
 
 fn archive(run: &Run) -> Archive {
-    Archive::open(&run.options.store.join("latest")).expect("a run")
+    Archive::open(&run.options.store().join("latest")).expect("a run")
 }
 
 fn render_report(run: &Run) -> HtmlReport {
@@ -66,14 +65,14 @@ fn report_shows_each_verdict() {
         ("Valid", flood()),
         (
             "Invalid",
-            flood().with(|options| options.nemesis = vec!["partition".to_owned()]),
+            flood().with(|options| options.nemesis = Some(vec![FaultKind::Partition])),
         ),
         (
             "Unknown",
             flood().with(|options| {
-                options.rate = swelkie_engine::Rate::PerSecond(0.001);
-                options.time_limit = Duration::from_secs(1);
-                options.seed = swelkie_protocol::Seed(1);
+                options.rate = Some(swelkie_engine::Rate::PerSecond(0.001));
+                options.time_limit = Some(Duration::from_secs(1));
+                options.seed = Some(swelkie_protocol::Seed(1));
             }),
         ),
     ];
@@ -85,7 +84,7 @@ fn report_shows_each_verdict() {
             html.matches("<li class=\"anomaly\"").count(),
             report.anomalies.len()
         );
-        assert!(html.contains(&format!("<dd id=\"seed\">{}</dd>", report.plan.seed)));
+        assert!(html.contains(&format!("<dd id=\"seed\">{}</dd>", report.spec.seed().0)));
         assert!(html.starts_with("<!DOCTYPE html>") && html.ends_with("</html>"));
         assert_eq!(report.run.render_errors, [""; 0]);
         let rendered = report.run.report.expect("the report's path");
@@ -95,7 +94,7 @@ fn report_shows_each_verdict() {
 
 #[test]
 fn anomalies_link_to_their_time() {
-    let run = flood().with(|options| options.nemesis = vec!["partition".to_owned()]);
+    let run = flood().with(|options| options.nemesis = Some(vec![FaultKind::Partition]));
     let report = run.report();
     let html = render_report(&run).html;
     let mut linked = 0;
@@ -144,7 +143,7 @@ fn inject(directory: &Path, payload: &str) {
     let text: String = serde_json::from_str(payload).expect("a JSON string");
     let mut report = Report::from_json(&fs::read(&path).unwrap()).expect("a report");
     report.headline = text.clone();
-    report.plan.target = text.clone();
+    report.spec.builtin = Some(text.clone());
     report.run.command = text.clone();
     report.warnings.push(text.clone());
     for anomaly in &mut report.anomalies {
@@ -185,7 +184,7 @@ fn inject(directory: &Path, payload: &str) {
 
 #[test]
 fn untrusted_text_is_escaped() {
-    let run = flood().with(|options| options.nemesis = vec!["partition".to_owned()]);
+    let run = flood().with(|options| options.nemesis = Some(vec![FaultKind::Partition]));
     run.report();
     let clean = without_data(&render_report(&run).html);
     let long = format!("\"{}\"", "<b>x</b>".repeat(5 << 14));
@@ -236,15 +235,10 @@ fn untrusted_text_is_escaped() {
 fn write_failure_does_not_change_verdict() {
     let node = crate::common::nodes_directory().join("gossip.py");
     let script = format!("mkdir -p ../../../report.html; exec {}", node.display());
-    let binary = Binary {
-        program: "/bin/sh".into(),
-        args: vec!["-c".into(), script.into()],
-        ..Binary::default()
-    };
-    let run = Run::new("broadcast", Target::Binary(binary))
+    let run = Run::program("broadcast", "/bin/sh", ["-c", &script])
         .nodes(2)
-        .with(|options| options.report = true);
-    let run = run.with(|options| options.time_limit = Duration::from_secs(1));
+        .with(|options| options.no_report = Some(false));
+    let run = run.with(|options| options.time_limit = Some(Duration::from_secs(1)));
     let report = run.report();
     assert_eq!(
         report.exit_status.code(),
@@ -269,11 +263,11 @@ fn write_failure_does_not_change_verdict() {
 
 #[test]
 fn failed_rewrite_leaves_no_temporary_file() {
-    let run = flood().with(|options| options.nemesis = vec!["partition".to_owned()]);
+    let run = flood().with(|options| options.nemesis = Some(vec![FaultKind::Partition]));
     let original = run.report();
     let directory = run
         .options
-        .store
+        .store()
         .join("latest")
         .canonicalize()
         .expect("the run directory should exist");
@@ -299,11 +293,11 @@ fn failed_rewrite_leaves_no_temporary_file() {
 
 #[test]
 fn report_can_be_disabled() {
-    let run = flood().with(|options| options.report = false);
+    let run = flood().with(|options| options.no_report = Some(true));
     let report = run.report();
     assert!(!run.file("report.html").exists() && report.run.report.is_none());
-    let report = flood().with(|options| options.no_store = true);
-    let report = report.options.run().expect("the run should succeed");
+    let report = flood().with(|options| options.no_store = Some(true));
+    let report = swelkie::run(&report.options).expect("the run should succeed");
     assert!(report.run.report.is_none());
 }
 
@@ -311,7 +305,7 @@ fn report_can_be_disabled() {
 fn killed_run_gets_partial_report() {
     let run = flood();
     let finished = run.report();
-    let mut in_progress = Report::in_progress(finished.plan.clone(), finished.run.clone());
+    let mut in_progress = Report::in_progress(finished.spec.clone(), finished.run.clone());
     in_progress.run.report = None;
     let directory = tempfile::tempdir().unwrap();
     let json = serde_json::to_vec(&in_progress).expect("the report should serialize");
@@ -423,7 +417,7 @@ fn size_limits_are_listed_as_omissions() {
 
 #[test]
 fn report_command_writes_file_and_validates_arguments() {
-    let run = flood().with(|options| options.report = false);
+    let run = flood().with(|options| options.no_report = Some(true));
     run.report();
     let directory = run.directory();
     let output = swelkie(directory, &["report"]);
@@ -473,7 +467,7 @@ fn report_command_writes_file_and_validates_arguments() {
 
 #[test]
 fn run_that_ends_at_time_zero_is_finished() {
-    let run = Run::sim("echo", "echo").with(|options| options.time_limit = Duration::ZERO);
+    let run = Run::sim("echo", "echo").with(|options| options.time_limit = Some(Duration::ZERO));
     let report = run.report();
     assert_eq!(report.milestones.end.nanos(), 0);
 

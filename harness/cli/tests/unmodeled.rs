@@ -3,7 +3,6 @@
 
 use std::time::{Duration, SystemTime};
 
-use swelkie::options::Target;
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
@@ -19,10 +18,10 @@ fn simulated(workload: &str, script: &str, args: &[&str]) -> Run {
     Run::script(workload, script, args)
         .nodes(1)
         .with(|options| {
-            options.sim = true;
-            options.seed = Seed(1);
-            options.rate = Rate::PerSecond(20.0);
-            options.time_limit = Duration::from_secs(2);
+            options.sim = Some(true);
+            options.seed = Some(Seed(1));
+            options.rate = Some(Rate::PerSecond(20.0));
+            options.time_limit = Some(Duration::from_secs(2));
         })
 }
 
@@ -144,11 +143,8 @@ fn crash_after_a_fallback_is_invalid() {
 fn file_size_limit_does_not_affect_the_tracer() {
     require_tracer!();
     let run = echo(&["date"]).with(|options| {
-        let Target::Binary(binary) = &mut options.target else {
-            unreachable!("a script is a binary");
-        };
         let wrapper = ["/bin/sh", "-c", r#"ulimit -f 0; exec "$@""#, "sh"];
-        binary.wrap = wrapper.map(Into::into).into();
+        options.wrap = Some(wrapper.map(Into::into).into());
     });
     assert_valid(&run.report());
 }

@@ -211,7 +211,7 @@ fn count_anomalies(report: &Report) -> BTreeMap<String, u64> {
 
 /// Returns the values in `report` of the metrics that `test` tracks.
 fn tracked_values(report: &Report, test: &TestCase) -> BTreeMap<String, Metric> {
-    tracked_metrics(&test.options)
+    tracked_metrics(&test.spec)
         .into_iter()
         .filter_map(|tracked| {
             let value = report.metrics.get(&tracked.name)?;
