@@ -69,7 +69,7 @@ impl<'a, C: Core> Driver<'a, C> {
         settings: &'a ProgramSettings,
         hooks: Hooks<'a, C>,
     ) -> Result<Driver<'a, C>, Error> {
-        // The supervisor starts first, so that it removes the temporary directory if the rest fails.
+        // The supervisor starts first, so that it removes the temporary directory on an error.
         let supervisor = Supervisor::start(settings.temp_dir(), None).map_err(start_error)?;
         let (node_files, shared_dir) = create_node_files(settings)?;
         let nodes: Vec<LiveNode> = node_files.into_iter().map(LiveNode::new).collect();
@@ -181,7 +181,7 @@ impl<'a, C: Core> Driver<'a, C> {
         Ok(now)
     }
 
-    /// Lets the tasks run, and sleeps if nothing is imminent. Returns the event that ended the sleep.
+    /// Lets the tasks run, and sleeps if nothing is imminent. Returns any event that woke it.
     async fn wait(&mut self, deadline: Time, timeout: Time) -> Option<Event> {
         let now = self.clock.now();
         let spin_until = *self.spin_until.get_or_insert(now + SPIN_DURATION);

@@ -94,8 +94,8 @@ pub fn resolve_program(
 }
 
 /// Resolves `name` like [`resolve_program`], but does not require the file to be executable. Use
-/// this for a program that is passed to a [wrapper](super::NodeCommand::wrap) such as `java -jar` or
-/// `python3`.
+/// this for a program that is passed to a [wrapper](super::NodeCommand::wrap) such as `java -jar`
+/// or `python3`.
 ///
 /// # Errors
 /// Returns an error if the program does not exist or is not a regular file.

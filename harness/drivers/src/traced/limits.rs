@@ -128,8 +128,8 @@ impl Driver<'_> {
         self.report(Input::SimulatorLimit { node, reason });
     }
 
-    /// Inspects the nodes' sockets before the time advances to `next`. Returns `true` if it must not
-    /// advance, because a node has become runnable or the run has ended.
+    /// Inspects the nodes' sockets before the time advances to `next`. Returns `true` if it must
+    /// not advance, because a node has become runnable or the run has ended.
     pub(super) fn attend_to_sockets(&mut self, next: Time) -> bool {
         if !self.tracer.uses_sockets() {
             return false;

@@ -62,7 +62,7 @@ pub(super) struct TracedProcess {
     pub(super) reported_closed: ClosedStreams,
     /// `true` if the process has received input or a signal since it last ran.
     pub(super) woken: bool,
-    /// `true` if the harness has sent SIGTERM or SIGKILL. An incomplete line is then not an anomaly.
+    /// `true` if the harness has sent SIGTERM or SIGKILL. An incomplete line is then no anomaly.
     pub(super) signaled: bool,
     /// `true` if the harness has closed stdin, which asks the process to exit.
     pub(super) is_dismissed: bool,

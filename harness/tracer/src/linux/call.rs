@@ -1,4 +1,4 @@
-//! A system call at which a thread is stopped, with access to its arguments and the thread's memory.
+//! A system call at which a thread is stopped, with access to its arguments and their memory.
 
 use std::cell::OnceCell;
 use std::fs::{File, Metadata};

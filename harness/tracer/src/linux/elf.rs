@@ -18,7 +18,8 @@ pub(crate) struct Symbol<'a> {
     pub(crate) offset: u64,
 }
 
-/// Returns the dynamic symbols that a library defines. Assumes that file offsets equal load offsets.
+/// Returns the dynamic symbols that a library defines. Assumes that file offsets equal load
+/// offsets.
 pub(crate) fn dynamic_symbols(library: &[u8]) -> Vec<Symbol<'_>> {
     if library.is_empty() {
         return Vec::new();

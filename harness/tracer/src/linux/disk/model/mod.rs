@@ -7,9 +7,9 @@
 //! ```
 //!
 //! Directory operations, truncations and changes of attributes are atomic, and reach the disk in
-//! order through the journal. Any sync commits the journal. Writes are buffered per file, and a sync
-//! persists only those of the synced file. The guide lists the resulting persistence properties in
-//! the terms of Pillai et al., "All File Systems Are Not Created Equal" (OSDI 2014).
+//! order through the journal. Any sync commits the journal. Writes are buffered per file, and a
+//! sync persists only those of the synced file. The guide lists the resulting persistence
+//! properties in the terms of Pillai et al., "All File Systems Are Not Created Equal" (OSDI 2014).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
