@@ -5,10 +5,9 @@
 
 use std::time::Duration;
 
-use swelkie::options::{Options, Target, TopologyChoice};
+use swelkie::{RunSpec, TopologyChoice};
 use swelkie_checkers::{Anomaly, Validity};
 use swelkie_engine::Rate;
-use swelkie_network::Latency;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
@@ -22,21 +21,21 @@ fn script(workload: &str, script: &str) -> Run {
 
 /// Returns a live run of a built-in node.
 fn builtin(workload: &str, spec: &str) -> Run {
-    Run::new(workload, Target::Builtin(spec.to_owned())).with(default_options)
+    Run::builtin(workload, spec).with(default_options)
 }
 
-fn default_options(options: &mut Options) {
-    options.seed = Seed(3);
-    options.time_limit = Duration::from_secs(2);
-    options.rate = Rate::PerSecond(20.0);
-    options.latency = Latency::constant(Duration::from_millis(5));
+fn default_options(options: &mut RunSpec) {
+    options.seed = Some(Seed(3));
+    options.time_limit = Some(Duration::from_secs(2));
+    options.rate = Some(Rate::PerSecond(20.0));
+    options.latency = Some(Duration::from_millis(5));
 }
 
 fn with_nemesis(run: Run, kinds: &[&str]) -> Run {
     run.with(|options| {
-        options.time_limit = Duration::from_secs(3);
-        options.nemesis = kinds.iter().map(|&kind| kind.to_owned()).collect();
-        options.nemesis_interval = Duration::from_millis(400);
+        options.time_limit = Some(Duration::from_secs(3));
+        options.nemesis = Some(crate::common::fault_kinds(kinds));
+        options.nemesis_interval = Some(Duration::from_millis(400));
     })
 }
 
@@ -92,10 +91,10 @@ fn javascript_seq_kv_counter_is_valid() {
 /// lasts 2 s, long enough for the retries to arrive.
 fn short_run(workload: &str, program: &str) -> Run {
     script(workload, program).nodes(3).with(|options| {
-        options.time_limit = Duration::from_millis(500);
-        options.rate = Rate::PerSecond(40.0);
+        options.time_limit = Some(Duration::from_millis(500));
+        options.rate = Some(Rate::PerSecond(40.0));
         options.agreement = None;
-        options.recovery.timeout = Duration::from_secs(2);
+        options.recovery = Some(Duration::from_secs(2));
     })
 }
 
@@ -156,7 +155,7 @@ fn lost_value_names_the_partition() {
     let schedule = "[[fault]]\nname = \"isolate-n0\"\nkind = \"partition\"\nat = \"300ms\"\nfor = \"1.2s\"\ntargets = \"n0\"\n";
     let run = script("broadcast", "flood.pl")
         .schedule(schedule)
-        .with(|options| options.recovery.timeout = Duration::from_millis(500));
+        .with(|options| options.recovery = Some(Duration::from_millis(500)));
     let (report, _) = execute(&run);
     let lost = first_lost(&report);
     assert!(lost.text.contains("isolate-n0"), "{}", lost.text);
@@ -166,7 +165,7 @@ fn lost_value_names_the_partition() {
 fn lost_value_names_the_nodes() {
     let run = script("broadcast", "local_set.py")
         .nodes(3)
-        .with(|options| options.recovery.timeout = Duration::from_millis(300));
+        .with(|options| options.recovery = Some(Duration::from_millis(300)));
     let (report, files) = execute(&run);
     let lost = first_lost(&report);
     let lost_value = lost.value.as_deref().expect("the lost value");
@@ -259,8 +258,8 @@ fn wipe_loses_acknowledged_values() {
         .nodes(1)
         .schedule(KILL_ONCE)
         .with(|options| {
-            options.engine.wipe = true;
-            options.recovery.timeout = Duration::from_millis(300);
+            options.wipe = Some(true);
+            options.recovery = Some(Duration::from_millis(300));
         });
     let (report, _) = execute(&run);
     let records = incarnations(&run);
@@ -291,12 +290,9 @@ fn node_receives_environment_and_arguments() {
         .nodes(1)
         .schedule(KILL_ONCE)
         .with(|options| {
-            let Target::Binary(binary) = &mut options.target else {
-                unreachable!("a script")
-            };
-            binary.env = vec![("COLOR".into(), "blue ü".into())];
-            binary.args = vec!["--verbose".into(), "two words".into()];
-            binary.home = true;
+            options.env = Some(vec![("COLOR".into(), "blue ü".into())]);
+            options.args = Some(vec!["--verbose".into(), "two words".into()]);
+            options.home = Some(true);
         });
     assert_valid(&run);
     let data = std::fs::canonicalize(run.file("nodes/n0/data")).expect("a directory");
@@ -328,13 +324,11 @@ fn node_receives_environment_and_arguments() {
 #[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
 fn cluster_can_mix_programs() {
     let run = script("broadcast", "flood.py").nodes(4).with(|options| {
-        let Target::Binary(binary) = &mut options.target else {
-            unreachable!("a script")
-        };
         for node in ["n1", "n3"] {
-            binary
-                .programs
-                .insert(node.to_owned(), nodes_directory().join("flood.pl"));
+            options.bin.get_or_insert_default().push(swelkie::Program {
+                node: Some(node.to_owned()),
+                path: nodes_directory().join("flood.pl"),
+            });
         }
     });
     let (_, files) = assert_valid(&run);
@@ -357,8 +351,8 @@ fn diagnoses_unflushed_stdout() {
             require_tracer!();
         }
         let run = script("echo", "buffered.py").nodes(2).with(|options| {
-            options.init_timeout = Duration::from_secs(2);
-            options.sim = sim;
+            options.init_timeout = Some(Duration::from_secs(2));
+            options.sim = Some(sim);
         });
         let (report, _) = execute(&run);
         assert_eq!(report.exit_status.code(), 1, "{}", report_json(&report));
@@ -376,10 +370,10 @@ fn diagnoses_unflushed_stdout() {
 fn hundred_processes_flood_random_regular_graph() {
     let run = builtin("broadcast", "flood").nodes(100).with(|options| {
         let shape = "random-regular(4)".parse().expect("a shape");
-        options.topology = TopologyChoice::Shape(shape);
-        options.init_timeout = Duration::from_secs(30);
+        options.topology = Some(TopologyChoice::Shape(shape));
+        options.init_timeout = Some(Duration::from_secs(30));
         // High enough that every node's client gets an operation.
-        options.rate = Rate::PerSecond(50.0);
+        options.rate = Some(Rate::PerSecond(50.0));
     });
     let (report, files) = assert_valid(&run);
     assert_eq!(files.nodes.len(), 100);
@@ -409,11 +403,11 @@ fn valid_run_ends_soon_after_time_limit() {
         assert!(report.violations.is_empty(), "{:?}", report.violations);
         let start = report.milestones.zero.expect("operations started");
         let elapsed = report.milestones.end - start;
-        let limit = run.options.time_limit;
+        let limit = run.options.time_limit();
         assert!(
             limit <= elapsed && elapsed < limit + Duration::from_millis(1500),
             "{:?} took {elapsed:?} of {limit:?}",
-            run.options.target
+            run.options.target()
         );
     }
 }

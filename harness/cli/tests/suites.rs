@@ -629,3 +629,26 @@ fn valid_live_runs_discard_logs_and_data() {
     names.sort();
     assert_eq!(names, ["faults.toml", "results.json"]);
 }
+
+#[test]
+fn planning_error_points_at_the_option_that_causes_it() {
+    let directory = tempfile::tempdir().unwrap();
+    let common = "[[test]]\nname = 'a'\nworkload = 'broadcast'\nbuiltin = 'flood'\nsim = true\n";
+    // The first two messages mention `--sim`, which is not the mistake.
+    for mistake in [
+        "nemesis = 'power'",
+        "faults = { fault = [{ kind = 'power', at = '1s', targets = 'n0' }] }",
+        "faults = { fault = [{ kind = 'kill', at = '1s', targets = 'n9' }] }",
+        "nodes = 'a,c1'",
+        "args = ['x']",
+    ] {
+        std::fs::write(
+            directory.path().join("ci.toml"),
+            format!("{common}{mistake}\n"),
+        )
+        .unwrap();
+        let output = crate::common::swelkie(directory.path(), &["suite", "ci.toml"]);
+        let stderr = crate::common::text(&output.stderr);
+        assert!(stderr.contains("ci.toml:6:"), "{stderr}");
+    }
+}

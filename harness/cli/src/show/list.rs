@@ -5,13 +5,13 @@ use std::time::SystemTime;
 
 use anyhow::{Context as _, Result};
 use clap::Args;
-use swelkie::ExitStatus;
+use swelkie::{ExitStatus, Key, names};
 use swelkie_report::listing::{RunRow, table};
 use swelkie_report::show::{self, Terminal};
 use swelkie_store::archive::{self, RunState, StoredRun};
 
 use crate::error::{bail_usage, usage_error};
-use crate::{lists, print, runs, terminal};
+use crate::{print, runs, terminal};
 
 /// `--list` and its filters.
 #[derive(Args, Clone, Debug)]
@@ -38,7 +38,8 @@ impl ListArguments {
         if let Some(workload) = &self.workload
             && !store.join(workload).is_dir()
         {
-            lists::check_workload(workload)
+            names::check(Key::Workload, workload)
+                .map_err(anyhow::Error::from_boxed)
                 .with_context(|| format!("--workload {}", terminal::display_name(workload)))
                 .map_err(usage_error)?;
         }

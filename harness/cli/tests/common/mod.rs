@@ -13,8 +13,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::time::Duration;
 
-use swelkie::options::{Binary, Options, Target};
-use swelkie_network::node_names;
+use swelkie::{Harness, Plan, RunSpec, RunSpecBuilder};
 use swelkie_store::report::Report;
 
 /// Ends the test if programs cannot be simulated, as on macOS or with `SWELKIE_PORTABLE=1`.
@@ -87,51 +86,71 @@ pub(crate) fn set_signal_action(command: &mut Command, signal: i32, action: libc
     };
 }
 
+/// Parses the names of kinds of fault.
+pub(crate) fn fault_kinds(names: &[&str]) -> Vec<swelkie::FaultKind> {
+    let kinds = names.iter().map(|name| swelkie::FaultKind::parse(name));
+    kinds.collect::<Option<_>>().expect("known kinds of fault")
+}
+
 /// A test run whose store is in a temporary directory.
 pub(crate) struct Run {
-    pub options: Options,
+    pub options: RunSpec,
+    pub harness: Harness,
     directory: tempfile::TempDir,
 }
 
 impl Run {
-    pub(crate) fn new(workload: &str, target: Target) -> Run {
+    pub(crate) fn new(node: RunSpecBuilder) -> Run {
         let directory = tempfile::tempdir().expect("failed to create a temporary directory");
-        let mut options = Options::new(workload, target);
-        options.store = directory.path().join("store");
-        options.time_limit = Duration::from_secs(20);
+        let mut options = node.build();
+        options.store = Some(directory.path().join("store"));
+        options.time_limit = Some(Duration::from_secs(20));
         // Few tests need the HTML report, and rendering it dominates a short debug run.
-        options.report = false;
+        options.no_report = Some(true);
         // Few tests depend on what nodes do after they have converged.
         options.agreement = Some(Duration::ZERO);
-        Run { options, directory }
+        Run {
+            options,
+            harness: Harness::default(),
+            directory,
+        }
+    }
+
+    /// Creates a live run of the built-in node `spec`.
+    pub(crate) fn builtin(workload: &str, spec: &str) -> Run {
+        Run::new(RunSpec::builder(workload).builtin(spec))
+    }
+
+    /// Creates a live run of a program.
+    pub(crate) fn program(
+        workload: &str,
+        program: impl Into<PathBuf>,
+        args: impl IntoIterator<Item = impl Into<OsString>>,
+    ) -> Run {
+        Run::new(RunSpec::builder(workload).bin(program).args(args))
     }
 
     /// Creates a simulation of the built-in node `spec`.
     pub(crate) fn sim(workload: &str, spec: &str) -> Run {
-        let mut run = Run::new(workload, Target::Builtin(spec.to_owned()));
-        run.options.sim = true;
+        let mut run = Run::builtin(workload, spec);
+        run.options.sim = Some(true);
         run
     }
 
     /// Creates a short live run of a program under `tests/nodes`.
     pub(crate) fn script(workload: &str, script: &str, args: &[&str]) -> Run {
-        let binary = Binary {
-            program: nodes_directory().join(script),
-            args: args.iter().map(OsString::from).collect(),
-            ..Binary::default()
-        };
-        let mut run = Run::new(workload, Target::Binary(binary));
-        run.options.time_limit = Duration::from_secs(1);
-        run.options.recovery.timeout = Duration::from_secs(3);
+        let mut run = Run::program(workload, nodes_directory().join(script), args);
+        run.options.time_limit = Some(Duration::from_secs(1));
+        run.options.recovery = Some(Duration::from_secs(3));
         run
     }
 
     pub(crate) fn nodes(mut self, count: usize) -> Run {
-        self.options.nodes = node_names(count);
+        self.options.node_count = Some(count);
         self
     }
 
-    pub(crate) fn with(mut self, change: impl FnOnce(&mut Options)) -> Run {
+    pub(crate) fn with(mut self, change: impl FnOnce(&mut RunSpec)) -> Run {
         change(&mut self.options);
         self
     }
@@ -139,7 +158,7 @@ impl Run {
     /// Executes the run and asserts that its files satisfy every invariant.
     pub(crate) fn report(&self) -> Report {
         let report = self.report_unchecked();
-        if self.options.journal_messages
+        if !self.options.no_messages()
             && let Err(violation) = invariants::check(&self.files())
         {
             let schedule = String::from_utf8_lossy(&self.bytes("faults.toml")).into_owned();
@@ -150,7 +169,9 @@ impl Run {
 
     /// Executes the run without checking the invariants of its files.
     pub(crate) fn report_unchecked(&self) -> Report {
-        let report = self.options.run().unwrap_or_else(|err| panic!("{err}"));
+        let plan =
+            Plan::with_harness(&self.options, &self.harness).unwrap_or_else(|err| panic!("{err}"));
+        let report = plan.run(&mut ()).unwrap_or_else(|err| panic!("{err}"));
         assert!(
             self.file("results.json").exists(),
             "results.json is missing"
@@ -160,7 +181,7 @@ impl Run {
 
     /// Returns the path of a file of the latest run.
     pub(crate) fn file(&self, name: &str) -> PathBuf {
-        self.options.store.join("latest").join(name)
+        self.options.store().join("latest").join(name)
     }
 
     pub(crate) fn bytes(&self, name: &str) -> Vec<u8> {
@@ -173,14 +194,14 @@ impl Run {
 
     /// Parses the files of the latest run.
     pub(crate) fn files(&self) -> files::RunFiles {
-        files::RunFiles::read(&self.options.store.join("latest"))
+        files::RunFiles::read(&self.options.store().join("latest"))
     }
 
     /// Writes a fault schedule to a file and configures the run to use it.
     pub(crate) fn schedule(mut self, toml: &str) -> Run {
         let file = self.directory.path().join("faults.toml");
         std::fs::write(&file, toml).expect("failed to write the schedule");
-        self.options.faults = Some(swelkie::InputFile::new(file));
+        self.options.faults = Some(swelkie::InputFile::new(file).into());
         self
     }
 }
@@ -217,9 +238,15 @@ pub(crate) fn swelkie(directory: &Path, arguments: &[&str]) -> Output {
     output.expect("failed to start swelkie")
 }
 
-/// Decodes process output, replacing invalid UTF-8.
+/// The start of the note that only an unoptimized binary prints.
+pub(crate) const UNOPTIMIZED_NOTE: &str = "note: this build is unoptimized";
+
+/// Decodes output, without the [note](UNOPTIMIZED_NOTE) that depends on the build profile.
 pub(crate) fn text(bytes: &[u8]) -> String {
-    String::from_utf8_lossy(bytes).into_owned()
+    String::from_utf8_lossy(bytes)
+        .split_inclusive('\n')
+        .filter(|line| !line.starts_with(UNOPTIMIZED_NOTE))
+        .collect()
 }
 
 /// Replaces machine-dependent parts of `text` with placeholders, for use in snapshots.

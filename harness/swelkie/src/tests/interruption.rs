@@ -6,29 +6,32 @@ use swelkie_analysis::check::{CheckResult, JournalAnalysis, check_run};
 use swelkie_checkers::Validity;
 use swelkie_drivers::sim::{Limits, Simulation};
 use swelkie_engine::{Engine, Input};
-use swelkie_network::Latency;
 use swelkie_nodes::registry;
 use swelkie_protocol::{NodeId, Time};
 
-use crate::options::{Options, Target};
+use crate::RunSpec;
 
 /// Simulates five nodes for 10 s, and interrupts the run after `after_ms` milliseconds. With 0, the
 /// run is interrupted before the nodes start.
 fn run_interrupted(workload: &str, node: &str, after_ms: u64, assertions: &[&str]) -> CheckResult {
-    let mut options = Options::new(workload, Target::Builtin(node.to_owned()));
-    options.sim = true;
-    options.time_limit = Duration::from_secs(10);
-    options.latency = Latency::constant(Duration::from_millis(100));
-    options.assertions = assertions.iter().map(|&text| text.to_owned()).collect();
-    let plan = options.plan().unwrap();
+    let mut options = RunSpec::builder(workload).builtin(node).build();
+    options.sim = Some(true);
+    options.time_limit = Some(Duration::from_secs(10));
+    options.latency = Some(Duration::from_millis(100));
+    options.assert = Some(assertions.iter().map(|&text| text.to_owned()).collect());
+    let plan = crate::Plan::new(&options).unwrap();
     let mut engine = Engine::new(plan.config);
     if after_ms == 0 {
         engine.handle(Time::ZERO, Input::Interrupt { signal: 15 });
     }
-    let names: Vec<NodeId> = options.nodes.iter().map(|name| (&**name).into()).collect();
+    let names: Vec<NodeId> = options
+        .nodes()
+        .iter()
+        .map(|name| (&**name).into())
+        .collect();
     let mut make_node = |_: usize| registry::build(node).unwrap();
     let limits = Limits::default();
-    let simulation = Simulation::new(&mut engine, &mut make_node, options.seed, &names, limits);
+    let simulation = Simulation::new(&mut engine, &mut make_node, options.seed(), &names, limits);
     simulation.run(&mut |engine, now| {
         // Between two rounds of final reads, the next deadline is near. During a round, it is not.
         let soon = now + Duration::from_secs(1);
@@ -37,9 +40,12 @@ fn run_interrupted(workload: &str, node: &str, after_ms: u64, assertions: &[&str
             engine.handle(now, Input::Interrupt { signal: 15 });
         }
     });
-    let checked = check_run(&engine.into_outcome(), &plan.requirements, None, |_| {
-        JournalAnalysis::default()
-    });
+    let checked = check_run(
+        &engine.into_outcome(),
+        &plan.resolved.requirements,
+        None,
+        |_| JournalAnalysis::default(),
+    );
     assert_eq!(checked.exit_status.code(), 143);
     checked
 }
