@@ -6,16 +6,15 @@ use std::time::Duration;
 use insta::assert_snapshot;
 use regex_lite::Regex;
 use swelkie_checkers::Validity;
-use swelkie_drivers::traced;
 use swelkie_store::report::Report;
 
-use crate::common::{Run, redact, report_json, require_tracer};
+use crate::common::{Run, redact, report_json};
 
 /// Compares the results of [`diagnose`] with a snapshot, if they come from simulations.
 macro_rules! assert_simulated {
     ($text:expr) => {{
         let text = $text;
-        if traced::is_available() {
+        if cfg!(has_tracer) {
             assert_snapshot!(text);
         }
     }};
@@ -88,11 +87,7 @@ fn diagnose(mode: &str, validity: Validity, kind: &str, excerpts: &[&str]) -> St
         text
     };
     let live = run(false);
-    let text = if traced::is_available() {
-        run(true)
-    } else {
-        live
-    };
+    let text = if cfg!(has_tracer) { run(true) } else { live };
     format!("{mode}: {}\n", redact_timing(&text))
 }
 
@@ -327,8 +322,8 @@ fn hang_or_closed_stdout_is_unresponsive() {
 
 /// A partition cannot affect nodes that talk only to a service, as most counters do.
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn ineffective_partition_excuses_no_failure() {
-    require_tracer!();
     let partition = "[[fault]]\nkind = \"partition\"\ntargets = [\"n0\"]\nat = \"0s\"\n";
     let run = echo("wrong-type").nodes(2).schedule(partition);
     let report = run.with(|options| options.sim = Some(true)).report();
@@ -373,8 +368,8 @@ fn paused_node_is_probed_after_the_run() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn late_reply_does_not_mask_a_hang() {
-    require_tracer!();
     // The pause ends at the fifth timeout, so the late reply coincides with the next request.
     let pause = "[[fault]]\nkind = \"pause\"\ntargets = \"all\"\nat = \"0s\"\n";
     let run = short_timeout("hang").schedule(pause).with(|options| {

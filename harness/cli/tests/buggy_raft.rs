@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use crate::common::buggy_raft::{BUGS, CORRECT, PROGRAM, SAFETY_VIOLATIONS};
-use crate::common::{program, require_tracer, text};
+use crate::common::{program, text};
 
 /// Simulates `variant` under a schedule, and returns the results.
 ///
@@ -38,8 +38,8 @@ fn violates_safety(results: &Value) -> bool {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn schedules_expose_bugs() {
-    require_tracer!();
     for (bug, schedule) in BUGS {
         let Some(schedule) = schedule else { continue };
         // Every schedule works for at least a quarter of the seeds.
@@ -49,8 +49,8 @@ fn schedules_expose_bugs() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn correct_variants_are_valid() {
-    require_tracer!();
     let schedules: BTreeSet<&str> = BUGS.iter().filter_map(|(_, schedule)| *schedule).collect();
     for schedule in schedules {
         for variant in CORRECT {

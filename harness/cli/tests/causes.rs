@@ -8,7 +8,7 @@ use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
-use crate::common::{Run, report_json, require_tracer};
+use crate::common::{Run, report_json};
 
 /// Built-in nodes with one seeded bug each, as (workload, node, nemesis, expected cause key).
 const BUGGY_NODES: [(&str, &str, &str, &str); 5] = [
@@ -106,8 +106,8 @@ fn cause_keys_are_stable_across_seeds() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn beginner_bugs_are_explained() {
-    require_tracer!();
     let mut output = String::new();
     for (workload, bug, nemesis, key) in BEGINNER_BUGS {
         let node = match workload {
@@ -131,8 +131,8 @@ fn beginner_bugs_are_explained() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn drift_is_not_a_clock_rollback() {
-    require_tracer!();
     let schedule = r#"fault = [
         { name = "drift", kind = "clock", targets = "n0", drift = "1%", for = "4900ms" },
         { name = "step", kind = "clock", targets = "n0", behind = "3s", at = "5s" },
@@ -145,9 +145,11 @@ fn drift_is_not_a_clock_rollback() {
 }
 
 #[test]
-#[cfg_attr(not(feature = "external-tools"), ignore = "needs Node.js")]
+#[cfg_attr(
+    not(all(has_tracer, feature = "external-tools")),
+    ignore = "needs Node.js, and the tracer"
+)]
 fn wrong_sum_cites_stale_seq_kv_read() {
-    require_tracer!();
     // Each node's last read randomly returns the latest value or a stale one.
     let mut reports = (1..10).map(|seed| {
         let run = Run::script("g-counter", "counter.js", &[]).nodes(3);
@@ -163,8 +165,8 @@ fn wrong_sum_cites_stale_seq_kv_read() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn wrong_merge_is_distinguished_from_restart_loss() {
-    require_tracer!();
     for (nemesis, key) in [("", "wrong-sum/converged-wrong"), ("kill", "wrong-sum")] {
         let run = Run::script("g-counter", "buggy/counter.py", &["wrong-merge"]).nodes(2);
         let run = run.with(|options| options.time_limit = Some(Duration::from_secs(9)));
@@ -187,8 +189,8 @@ fn assert_valid_panics_with_the_cause() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn headline_counts_unlisted_anomalies() {
-    require_tracer!();
     let restart = "[[fault]]\nkind = 'restart'\ntargets = 'all'\nat = '10s'";
     let mut run = Run::script("unique-ids", "buggy/ids.py", &["duplicate-id"])
         .nodes(1)
@@ -235,8 +237,8 @@ fn explanations(report: &Report) -> String {
 
 #[test]
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn outbox_bugs_are_explained() {
-    require_tracer!();
     let partition = "{ kind = 'partition', targets = ['n0'], at = '500ms', for = '2s' }";
     let restart = |node, at| format!("{{ kind = 'restart', targets = ['{node}'], at = '{at}' }}");
     let between_writes = "{ kind = 'kill', targets = 'sender', at = '1s', for = '100ms', \
@@ -286,8 +288,8 @@ fn permanent_kill_is_not_a_missing_retry() {
 
 #[test]
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn restart_that_kept_the_value_is_not_blamed() {
-    require_tracer!();
     let faults = "{ name = 'harmless', kind = 'restart', targets = ['n0'], at = '1s' }, \
                   { name = 'culprit', kind = 'kill', targets = 'sender', at = '2s', \
                     on = { disk = 'write' }, for = '100ms' }";
@@ -303,8 +305,8 @@ fn restart_that_kept_the_value_is_not_blamed() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn transactions_get_no_counter_advice() {
-    require_tracer!();
     let run = Run::script("txn-list-append", "transactions.py", &["blind-write"]).nodes(3);
     let report = simulate(
         run.with(|it| it.time_limit = Some(Duration::from_secs(3))),
@@ -335,8 +337,8 @@ fn restart_at_the_instant_of_a_reply_is_blamed() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn stall_cites_the_last_reply_and_the_faults_around_it() {
-    require_tracer!();
     // Each node waits for its peers before it answers, and never retries.
     let partition = "{ kind = 'partition', targets = ['n1'], at = '1s', for = '1s' }";
     let run = Run::script("broadcast", "beginner.py", &["waits"]).nodes(2);

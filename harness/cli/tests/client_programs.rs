@@ -10,7 +10,7 @@ use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 use swelkie_store::report::Report;
 
-use crate::common::{Run, nodes_directory, report_json, require_tracer, swelkie, text};
+use crate::common::{Run, nodes_directory, report_json, swelkie, text};
 
 /// Creates a simulation in which one client runs the Python statements in `script` against a node
 /// that replies as each request tells it to. The checker accepts every history.
@@ -72,8 +72,8 @@ fn client_failure(report: &Report) -> &str {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn replies_decide_completions() {
-    require_tracer!();
     let run = scripted(
         r#"
 start()
@@ -112,8 +112,8 @@ rpc("get")
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn killed_node_yields_errors() {
-    require_tracer!();
     let run = scripted("start(); rpc('a'); rpc('b', delay=9); rpc('c')")
         .with(|options| options.rpc_timeout = None)
         .schedule("[[fault]]\nkind = 'kill'\nat = '500ms'\nfor = '400ms'\ntargets = 'n0'");
@@ -125,8 +125,8 @@ fn killed_node_yields_errors() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn final_replaces_the_reply_to_an_unsent_request() {
-    require_tracer!();
     // The first client's request is held when `final` is sent. The second client is asleep.
     for before in [
         "while rpc('early')['type'] != 'final': pass",
@@ -150,8 +150,8 @@ fn final_replaces_the_reply_to_an_unsent_request() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn fixed_recovery_delays_final() {
-    require_tracer!();
     let run = scripted("start(); rpc('a'); receive(); start_final_phase(); rpc('b')")
         .with(|options| options.recovery_fixed = Some(true));
     let report = run.report_unchecked();
@@ -161,8 +161,8 @@ fn fixed_recovery_delays_final() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn rate_paces_clients() {
-    require_tracer!();
     let run = registers().with(|options| {
         options.concurrency = Some(Concurrency::Clients(4));
         options.spawn_limit = Some(1);
@@ -175,8 +175,8 @@ fn rate_paces_clients() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn simulation_is_deterministic() {
-    require_tracer!();
     let history = |seed| {
         let run = registers().with(|options| {
             options.seed = Some(Seed(seed));
@@ -209,8 +209,8 @@ fn live_run_completes() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn run_that_tests_nothing_is_unknown() {
-    require_tracer!();
     for run in [
         scripted("start()"),
         scripted("start(); rpc('a', reply={'type': 'error', 'code': 10})"),
@@ -222,8 +222,8 @@ fn run_that_tests_nothing_is_unknown() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn client_assertions_decide_the_verdict() {
-    require_tracer!();
     for (ok, validity) in [("True", Validity::Valid), ("False", Validity::Invalid)] {
         let assertion = format!("{{'assert': 'always', 'name': 'fresh', 'ok': {ok}}}");
         let script = format!("start(); rpc('a'); print(json.dumps({assertion}), file=sys.stderr)");
@@ -234,8 +234,8 @@ fn client_assertions_decide_the_verdict() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn crash_is_unknown_with_stderr() {
-    require_tracer!();
     for sim in [true, false] {
         let run = scripted("start(); rpc('a'); raise KeyError('lease')").with(|options| {
             options.sim = Some(sim);
@@ -252,8 +252,8 @@ fn crash_is_unknown_with_stderr() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn protocol_errors_are_explained() {
-    require_tracer!();
     let scripts = [
         "pass",
         "time.sleep(99)",

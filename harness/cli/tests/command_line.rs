@@ -5,7 +5,7 @@ use std::process::{Command, Output, Stdio};
 
 use insta::assert_snapshot;
 
-use crate::common::{program, redact, require_tracer, swelkie, text, with_timeout};
+use crate::common::{program, redact, swelkie, text, with_timeout};
 
 fn status(output: &Output) -> i32 {
     output.status.code().expect("killed by a signal")
@@ -435,8 +435,8 @@ fn aborted_series_prints_no_stale_verdict() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn relative_script_argument_is_resolved() {
-    require_tracer!();
     let directory = tempfile::tempdir().unwrap();
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/kafka.py");
     std::fs::copy(script, directory.path().join("my_node.py")).unwrap();

@@ -8,11 +8,11 @@ use swelkie::Seed;
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 
-use crate::common::{Run, command, report_json, require_tracer, swelkie, text};
+use crate::common::{Run, command, report_json, swelkie, text};
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn rejected_operations() {
-    require_tracer!();
     for (request, code, expected) in [
         ("none", "0", Validity::Valid),
         ("cas", "11", Validity::Unknown),

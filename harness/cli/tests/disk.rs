@@ -9,7 +9,7 @@ use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
 use crate::common::fault_notes;
-use crate::common::{Run, report_json, require_tracer, text};
+use crate::common::{Run, report_json, text};
 
 fn simulated(workload: &str, script: &str, args: &[&str]) -> Run {
     Run::script(workload, script, args)
@@ -58,8 +58,8 @@ fn assert_survives(mode: &str, seeds: Range<u64>) {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn only_data_directory_calls_take_time() {
-    require_tracer!();
     let run = simulated("echo", "disk_calls.py", &[])
         .with(|options| options.disk_latency = Some(Duration::from_millis(100)));
     assert_eq!(run.report().validity, Validity::Valid);
@@ -84,8 +84,8 @@ fn only_data_directory_calls_take_time() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn correct_storage_survives() {
-    require_tracer!();
     for mode in ["sqlite", "replace", "mmap"] {
         assert_survives(mode, 0..2);
     }
@@ -94,20 +94,18 @@ fn correct_storage_survives() {
 #[test]
 #[ignore = "takes several minutes"]
 fn sqlite_survives_1000_seeds() {
-    require_tracer!();
     assert_survives("sqlite", 0..1000);
 }
 
 #[test]
 #[ignore = "takes several minutes"]
 fn atomic_replace_survives_1000_seeds() {
-    require_tracer!();
     assert_survives("replace", 0..1000);
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn kill_lands_before_the_named_call() {
-    require_tracer!();
     for (mode, point, validity, note) in [
         ("in-place", "truncate", Validity::Valid, "truncate state"),
         ("in-place", "write", Validity::Invalid, "write state"),
@@ -123,8 +121,8 @@ fn kill_lands_before_the_named_call() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn power_failure_names_the_undone_rename() {
-    require_tracer!();
     let schedule = crash_at("power", "unsynced-send");
     let report = first_invalid(|seed| {
         let run = durable("no-dir-sync").schedule(&schedule);
@@ -145,8 +143,8 @@ fn power_failure_names_the_undone_rename() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn changes_stay_unsynced_after_a_kill() {
-    require_tracer!();
     // The power fails while the node is down, or after it has restarted.
     for downtime in ["500ms", "100ms"] {
         let schedule = format!(
@@ -167,8 +165,8 @@ fn changes_stay_unsynced_after_a_kill() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn only_a_wipe_makes_an_empty_directory_durable() {
-    require_tracer!();
     // The first incarnation syncs a file, and then removes it.
     let script =
         r#"[ $SWELKIE_INCARNATION != 0 ] || { touch x; sync; rm x; }; exec "$0" node echo"#;
@@ -195,8 +193,8 @@ fn only_a_wipe_makes_an_empty_directory_durable() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn random_kills_prefer_crash_points() {
-    require_tracer!();
     // At this latency, a kill at a random time would practically never land inside an update.
     let latency = Some(Duration::from_nanos(10));
     for mode in ["in-place", "ack-first"] {
@@ -206,8 +204,8 @@ fn random_kills_prefer_crash_points() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn crash_points_replay_exactly() {
-    require_tracer!();
     let first = with_nemesis(durable("no-dir-sync"), &["power", "kill"], 1);
     let report = first.report();
     let mut notes = report.faults.iter().flat_map(|fault| &fault.notes);
@@ -220,8 +218,8 @@ fn crash_points_replay_exactly() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn diskless_nodes_are_killed_on_time() {
-    require_tracer!();
     let node = || simulated("lin-kv", "store.py", &[]);
     let first = with_nemesis(node(), &["kill"], 1);
     first.report();
@@ -236,8 +234,8 @@ fn diskless_nodes_are_killed_on_time() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn wait_for_a_crash_point_is_bounded() {
-    require_tracer!();
     let schedule = "[[fault]]\nkind = 'kill'\ntargets = 'n0'\nat = '1s'\nfor = '100ms'\n\
                     on = { disk = 'remove', within = '300ms' }\n";
     let report = durable("replace").schedule(schedule).report();
@@ -247,8 +245,8 @@ fn wait_for_a_crash_point_is_bounded() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn misuse_is_rejected() {
-    require_tracer!();
     let error = |run: Run| {
         swelkie::Plan::new(&run.options)
             .err()

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::common::{nodes_directory, require_tracer, swelkie, text};
+use crate::common::{nodes_directory, swelkie, text};
 
 /// The challenges, as (test name prefix, suitable built-in node, official command line without the
 /// node program).
@@ -134,8 +134,8 @@ fn efficient_broadcast_must_survive_partitions() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn intended_solutions_need_no_messages_between_nodes() {
-    require_tracer!();
     let directory = tempfile::tempdir().unwrap();
     let counter = nodes_directory().join("service_counter.py");
     for (challenge, flag, node) in [
@@ -160,8 +160,8 @@ fn unknown_suite_lists_alternatives() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn passing_runs_report_maelstrom_incompatibilities() {
-    require_tracer!();
     let directory = tempfile::tempdir().unwrap();
     let node = nodes_directory().join("bad.py");
     let node = node.to_str().unwrap();
@@ -175,8 +175,8 @@ fn passing_runs_report_maelstrom_incompatibilities() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn simulation_explores_thread_races() {
-    require_tracer!();
     let directory = tempfile::tempdir().unwrap();
     // The node fails immediately, and its reproduce command shows the flags that were used.
     for (mode, explored) in [("--sim", true), ("--quiet", false)] {

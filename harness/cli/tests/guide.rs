@@ -162,9 +162,6 @@ fn output_matches(expected: &str, printed: &str, live: bool) -> bool {
 
 /// Runs an example and describes the first mismatch.
 fn run(example: &Example) -> Result<(), String> {
-    if example.needs_tracer() && !swelkie_drivers::traced::is_available() {
-        return Ok(());
-    }
     static CPU_BOUND: Mutex<()> = Mutex::new(());
     let is_cpu_bound = example.text.contains("--bin ") && example.text.contains("--sim");
     let _guard = is_cpu_bound.then(|| CPU_BOUND.lock().unwrap());
@@ -219,12 +216,21 @@ fn run(example: &Example) -> Result<(), String> {
 
 #[test]
 fn examples_match_their_output() {
-    let count = check_examples(|example| !example.needs_jq());
+    let count = check_examples(|example| !example.needs_jq() && !example.needs_tracer());
     assert!(count > 5, "{count} examples");
 }
 
 #[test]
-#[cfg_attr(not(feature = "external-tools"), ignore = "needs jq")]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn simulated_examples_match_their_output() {
+    assert!(check_examples(|example| !example.needs_jq() && example.needs_tracer()) > 0);
+}
+
+#[test]
+#[cfg_attr(
+    not(all(has_tracer, feature = "external-tools")),
+    ignore = "needs jq, and the tracer"
+)]
 fn jq_examples_match_their_output() {
     assert!(check_examples(Example::needs_jq) > 0);
 }

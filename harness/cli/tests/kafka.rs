@@ -5,11 +5,11 @@ use std::time::Duration;
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 
-use crate::common::{Run, report_json, require_tracer};
+use crate::common::{Run, report_json};
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn each_bug_yields_its_anomaly() {
-    require_tracer!();
     let cases = [
         ("none", None),
         // Slow polls and failing commits violate no property.
@@ -71,8 +71,8 @@ fn run(behavior: &str, strict: bool) -> Run {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn clients_continue_after_failed_assign() {
-    require_tracer!();
     for behavior in ["never-lists", "rarely-lists"] {
         let run = run(behavior, false);
         let report = run.report();
@@ -92,8 +92,8 @@ fn clients_continue_after_failed_assign() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn allowed_replies_pass_strict() {
-    require_tracer!();
     for behavior in ["reports-zero", "null-lists", "commits-unacknowledged"] {
         let report = run(behavior, true).report();
         assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
@@ -101,8 +101,8 @@ fn allowed_replies_pass_strict() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn uncommitted_offset_is_a_protocol_violation() {
-    require_tracer!();
     for behavior in ["reports-seven", "reports-next"] {
         let report = run(behavior, false).report();
         assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
@@ -114,8 +114,8 @@ fn uncommitted_offset_is_a_protocol_violation() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn warns_if_no_commit_succeeds() {
-    require_tracer!();
     for (behavior, warnings) in [("none", 0), ("never-commits", 1), ("misnames-commit", 1)] {
         let report = run(behavior, false).report();
         assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
@@ -126,8 +126,8 @@ fn warns_if_no_commit_succeeds() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn malformed_commit_reply_fails_strict() {
-    require_tracer!();
     let report = run("misnames-commit", true).report();
     assert_eq!(report.validity, Validity::Invalid);
     assert_eq!(report.anomalies[0].kind, "malformed-reply");

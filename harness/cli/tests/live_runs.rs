@@ -12,7 +12,7 @@ use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
 use crate::common::files::{CONTROL, RunFiles};
-use crate::common::{Run, command, nodes_directory, redact, report_json, require_tracer, text};
+use crate::common::{Run, command, nodes_directory, redact, report_json, text};
 
 /// Returns a live run of a program in `tests/nodes`: 2 s at 20 operations per second.
 fn script(workload: &str, script: &str) -> Run {
@@ -344,26 +344,31 @@ fn cluster_can_mix_programs() {
     }
 }
 
+fn assert_diagnoses_unflushed_stdout(sim: bool) {
+    let run = script("echo", "buffered.py").nodes(2).with(|options| {
+        options.init_timeout = Some(Duration::from_secs(2));
+        options.sim = Some(sim);
+    });
+    let (report, _) = execute(&run);
+    assert_eq!(report.exit_status.code(), 1, "{}", report_json(&report));
+    let anomaly = &report.anomalies[0];
+    assert_eq!(anomaly.kind, "init-timeout");
+    // Only the simulated run has a deterministic explanation.
+    assert!(anomaly.text.contains("flush"), "{}", anomaly.text);
+    if sim {
+        insta::assert_snapshot!("diagnoses_unflushed_stdout", anomaly.text);
+    }
+}
+
 #[test]
 fn diagnoses_unflushed_stdout() {
-    for sim in [false, true] {
-        if sim {
-            require_tracer!();
-        }
-        let run = script("echo", "buffered.py").nodes(2).with(|options| {
-            options.init_timeout = Some(Duration::from_secs(2));
-            options.sim = Some(sim);
-        });
-        let (report, _) = execute(&run);
-        assert_eq!(report.exit_status.code(), 1, "{}", report_json(&report));
-        let anomaly = &report.anomalies[0];
-        assert_eq!(anomaly.kind, "init-timeout");
-        // Only the simulated run has a deterministic explanation.
-        assert!(anomaly.text.contains("flush"), "{}", anomaly.text);
-        if sim {
-            insta::assert_snapshot!(anomaly.text);
-        }
-    }
+    assert_diagnoses_unflushed_stdout(false);
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn diagnoses_unflushed_stdout_in_simulation() {
+    assert_diagnoses_unflushed_stdout(true);
 }
 
 #[test]

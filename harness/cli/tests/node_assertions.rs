@@ -8,7 +8,7 @@ use serde_json::Value;
 use swelkie_checkers::Validity;
 use swelkie_store::report::Report;
 
-use crate::common::{Run, nodes_directory, report_json, require_tracer, swelkie, text};
+use crate::common::{Run, nodes_directory, report_json, swelkie, text};
 
 /// The arguments that make `asserting.py` report on stderr, and in the Antithesis file.
 const CHANNELS: [&str; 2] = ["stderr", "sdk"];
@@ -16,9 +16,10 @@ const KILL: &str = "[[fault]]\nkind = 'kill'\ntargets = 'n0'\nat = '50ms'\nfor =
 
 /// Returns the values of `RunSpec::sim` that this platform supports.
 fn modes() -> &'static [bool] {
-    match swelkie_drivers::traced::is_available() {
-        true => &[false, true],
-        false => &[false],
+    if cfg!(has_tracer) {
+        &[false, true]
+    } else {
+        &[false]
     }
 }
 
@@ -105,8 +106,8 @@ fn failure_precedes_crash() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn failure_during_shutdown_counts() {
-    require_tracer!();
     for channel in CHANNELS {
         let report = asserting(&["shutdown", channel], true).report();
         assert_fails(&report, "clean-shutdown");
@@ -193,8 +194,8 @@ fn suite_lists_what_no_test_covered() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn hunt_finds_each_name() {
-    require_tracer!();
     let directory = tempfile::tempdir().unwrap();
     let arguments = "hunt --json --node-count 1 --budget 1ms";
     let (status, stdout) = run_command(directory.path(), arguments, "two");

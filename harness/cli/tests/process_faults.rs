@@ -3,7 +3,7 @@
 use serde_json::Value;
 use swelkie_checkers::Validity::{Invalid, Valid};
 
-use crate::common::{Run, require_tracer};
+use crate::common::Run;
 
 const KILL_ON_SEND: &str = "[[fault]]\nkind = 'kill'\ntargets = 'sender'\nfor = '1s'\n";
 
@@ -69,8 +69,8 @@ mod traced {
     }
 
     #[test]
+    #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
     fn kill_precedes_next_system_call() {
-        require_tracer!();
         let schedule = format!("{KILL_ON_SEND}on = {{ sent = {{ type = 'add_ok' }} }}");
         for argument in ["stdout", "dup"] {
             let report = simulated("g-set", "late_store.py", &[argument])
@@ -98,15 +98,15 @@ mod traced {
     }
 
     #[test]
+    #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
     fn behind_steps_only_the_wall_clock() {
-        require_tracer!();
         let expected = [1.0, -4.0, 1.0, 1.0, 1.0, 6.0, 1.0].map(|wall| [wall, 1.0]);
         assert_eq!(sleeps("behind = '5s'"), expected);
     }
 
     #[test]
+    #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
     fn slow_clock_delays_timers() {
-        require_tracer!();
         assert_eq!(sleeps("drift = '-50%'"), [[1.0, 1.0]; 5]);
     }
 }

@@ -9,7 +9,7 @@ use swelkie_network::{Latency, LatencyShape};
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
-use crate::common::{Run, report_json, require_tracer, swelkie, text};
+use crate::common::{Run, report_json, swelkie, text};
 
 const WORKLOADS: [&str; 7] = [
     "echo",
@@ -74,8 +74,8 @@ fn assert_excused(run: &Run, reason: &str) {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn cluster_that_rejects_every_request_is_invalid() {
-    require_tracer!();
     for workload in WORKLOADS {
         let run = stalling(workload, "--restart").schedule(RESTART);
         assert_anomaly(&run, Validity::Invalid, "no-progress");
@@ -83,8 +83,8 @@ fn cluster_that_rejects_every_request_is_invalid() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn evidence_has_the_last_success_the_faults_and_the_errors() {
-    require_tracer!();
     let run = stalling("lin-kv", "--restart").nodes(3).schedule(RESTART);
     let anomaly = assert_anomaly(&run, Validity::Invalid, "no-progress");
 
@@ -93,8 +93,8 @@ fn evidence_has_the_last_success_the_faults_and_the_errors() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn reads_and_writes_must_each_work() {
-    require_tracer!();
     for (workload, only) in [
         ("g-set", "writes"),
         ("g-counter", "writes"),
@@ -109,8 +109,8 @@ fn reads_and_writes_must_each_work() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn every_key_must_be_readable() {
-    require_tracer!();
     for (workload, key) in [("lin-kv", 0), ("txn-list-append", 12)] {
         let run = stalling(workload, &format!("--out 2 inf --key {key}"));
         let anomaly = assert_anomaly(&run, Validity::Invalid, "no-progress");
@@ -120,8 +120,8 @@ fn every_key_must_be_readable() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn requests_that_wait_for_a_stuck_key_are_no_excuse() {
-    require_tracer!();
     let run = stalling("txn-list-append", "--out 1 inf --key 1 --silent").with(|options| {
         options.time_limit = Some(Duration::from_secs(40));
     });
@@ -129,8 +129,8 @@ fn requests_that_wait_for_a_stuck_key_are_no_excuse() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn followers_may_reject_requests_and_cost_no_time() {
-    require_tracer!();
     for workload in ["echo", "unique-ids", "lin-kv"] {
         let report = assert_valid(&stalling(workload, "").nodes(3));
         let milestones = report.milestones;
@@ -140,8 +140,8 @@ fn followers_may_reject_requests_and_cost_no_time() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn operation_that_never_worked_is_not_required() {
-    require_tracer!();
     let run = stalling("lin-kv", "--out 0 inf --only writes");
     let report = run.report();
     assert_eq!(report.validity, Validity::Unknown);
@@ -150,8 +150,8 @@ fn operation_that_never_worked_is_not_required() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn slow_recovery_is_valid_and_measured() {
-    require_tracer!();
     for arguments in ["--out 2 60", "--out 2 60 --silent"] {
         let report = assert_valid(&stalling("lin-kv", arguments));
         let Some(Metric::Duration(nanos)) = report.metrics.get("time.first-success") else {
@@ -168,8 +168,8 @@ fn slow_recovery_is_valid_and_measured() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn wait_is_at_least_twice_the_time_limit() {
-    require_tracer!();
     assert_valid(&stalling("echo", "--out 290 890").with(|options| {
         options.time_limit = Some(Duration::from_secs(300));
         options.rate = Some(Rate::PerSecond(0.2));
@@ -177,8 +177,8 @@ fn wait_is_at_least_twice_the_time_limit() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn id_generator_may_wait_for_its_clock() {
-    require_tracer!();
     let schedule = r#"fault = [{ kind = "clock", targets = TARGETS, ahead = "10m", at = "1s" }]"#;
     for targets in [r#""all""#, r#"["n0"]"#] {
         for arguments in ["", "reject"] {
@@ -189,8 +189,8 @@ fn id_generator_may_wait_for_its_clock() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn node_that_stays_down_or_loses_its_data_is_an_excuse() {
-    require_tracer!();
     let kill = |keys: &str| format!(r#"fault = [{{ kind = "kill", at = "2s", {keys} }}]"#);
 
     let leader_down = kill(r#"targets = ["n2"], forever = true"#);
@@ -207,15 +207,15 @@ fn node_that_stays_down_or_loses_its_data_is_an_excuse() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn baseline_loss_is_an_excuse() {
-    require_tracer!();
     let run = stalling("lin-kv", "--out 2 inf").nodes(2);
     assert_excused(&run.schedule(r#"network.loss = "10%""#), "loses messages");
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn earlier_outage_is_an_excuse_unless_a_fault_explains_it() {
-    require_tracer!();
     let run = stalling("lin-kv", "--out 2 12 --out 15 inf")
         .nodes(2)
         .with(|options| options.time_limit = Some(Duration::from_secs(20)));
@@ -241,8 +241,8 @@ fn live_run_is_unknown() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn probes_reveal_lost_data() {
-    require_tracer!();
     for (workload, kind) in [
         ("lin-kv", "not-linearizable"),
         ("unique-ids", "duplicate-id"),
@@ -260,8 +260,8 @@ fn probes_reveal_lost_data() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn probes_do_not_repair_lost_gossip() {
-    require_tracer!();
     let run = simulated("g-set", "gossip_on_add.py", "")
         .nodes(2)
         .schedule(ISOLATE_FOREVER);
@@ -278,8 +278,8 @@ fn probes_do_not_repair_lost_gossip() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn probes_are_not_counted() {
-    require_tracer!();
     for workload in WORKLOADS {
         // The invariants compare the metrics with the files, without the progress phase.
         let run = stalling(workload, "");
@@ -328,8 +328,8 @@ fn correct_raft_is_never_blamed() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn hunt_finds_a_stuck_cluster() {
-    require_tracer!();
     let directory = tempfile::tempdir().unwrap();
     let node = crate::common::nodes_directory().join("stalling.py");
     let arguments = format!(
@@ -348,8 +348,8 @@ fn hunt_finds_a_stuck_cluster() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn warns_if_only_reading_makes_the_nodes_converge() {
-    require_tracer!();
     let warns = |report: &Report| {
         let mut warnings = report.warnings.iter();
         warnings.any(|warning| warning.contains("--recovery-fixed"))
@@ -373,8 +373,8 @@ fn warns_if_only_reading_makes_the_nodes_converge() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn cas_can_be_left_out() {
-    require_tracer!();
     let run = stalling("lin-kv", "--out 0 inf --only cas");
     let anomaly = assert_anomaly(&run, Validity::Unknown, "never-succeeded");
     assert!(anomaly.text.contains("--no-cas"), "{}", anomaly.text);

@@ -6,7 +6,7 @@ use std::fs;
 use serde_json::Value;
 
 use crate::common::buggy_raft::PROGRAM;
-use crate::common::{command, require_tracer, text};
+use crate::common::{command, text};
 
 /// Returns the first code block of the recipe in `language`.
 fn code_block(language: &str) -> &'static str {
@@ -35,8 +35,8 @@ fn simulate(variant: &str, seed: u64) -> Value {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn figure_8_exposes_the_bug() {
-    require_tracer!();
     let is_exposed = |seed: &u64| {
         let results = simulate("figure-8", *seed);
         let anomalies = results["anomalies"].as_array().expect("missing anomalies");
@@ -47,8 +47,8 @@ fn figure_8_exposes_the_bug() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn figure_8_passes_without_the_bug() {
-    require_tracer!();
     for seed in 1..=10 {
         let results = simulate("log-reads", seed);
         assert_eq!(results["validity"], "valid", "seed {seed}");

@@ -10,7 +10,7 @@ use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
-use crate::common::{Run, report_json, require_tracer, swelkie, text};
+use crate::common::{Run, report_json, swelkie, text};
 
 fn kinds(report: &Report) -> Vec<&str> {
     report
@@ -50,8 +50,8 @@ fn unreplicated_store_is_valid_only_alone() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn explains_stale_read() {
-    require_tracer!();
     let run = Run::script("lin-kv", "store.py", &["stale"]).nodes(1);
     let run = run.with(|options| {
         options.sim = Some(true);
@@ -153,8 +153,8 @@ fn raft_is_linearizable_under_faults() {
 
 /// Runs Raft as traced processes, because `power` faults apply only to those.
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn raft_survives_cluster_wide_power_loss() {
-    require_tracer!();
     let schedule = "[[fault]]\nkind = \"power\"\ntargets = \"nodes\"\nat = \"2s\"\nfor = \"200ms\"\nevery = \"2s\"\n";
     let run = Run::program("lin-kv", env!("CARGO_BIN_EXE_swelkie"), ["node", "raft"])
         .nodes(3)

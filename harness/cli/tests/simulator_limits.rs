@@ -6,7 +6,7 @@ use swelkie_store::archive::Archive;
 use swelkie_store::report::Report;
 
 use crate::common::runtimes::prepare;
-use crate::common::{Run, report_json, require_tracer, swelkie};
+use crate::common::{Run, report_json, swelkie};
 
 /// Simulates `waiting.c` with the given flags and mode, and checks the verdict.
 fn assert_verdict(arguments: &str, validity: Validity, kinds: &[&str]) -> Report {
@@ -36,8 +36,8 @@ fn assert_verdict(arguments: &str, validity: Validity, kinds: &[&str]) -> Report
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn output_is_charged_per_line() {
-    require_tracer!();
     let [bytewise, buffered] = ["1", "4096"].map(|size| {
         let run = Run::script("echo", "chunked.py", &[size])
             .nodes(1)
@@ -52,36 +52,36 @@ fn output_is_charged_per_line() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn endless_line_advances_time() {
-    require_tracer!();
     assert_verdict("no-newline", Validity::Invalid, &["unresponsive"]);
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn nodes_see_several_cpus() {
-    require_tracer!();
     assert_verdict("second-cpu", Validity::Valid, &[]);
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn spin_loops_are_released() {
-    require_tracer!();
     for mode in ["rdtsc", "syscall", "alarm"] {
         assert_verdict(mode, Validity::Valid, &[]);
     }
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn opaque_busy_wait_is_unknown() {
-    require_tracer!();
     for mode in ["counting", "ioctl", "backoff"] {
         assert_verdict(mode, Validity::Unknown, &["simulator-limit"]);
     }
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn unmodeled_call_is_unknown() {
-    require_tracer!();
     let report = assert_verdict(
         "--nemesis clock fifo",
         Validity::Unknown,
@@ -96,14 +96,14 @@ fn unmodeled_call_is_unknown() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn wakeup_reduces_the_timeout() {
-    require_tracer!();
     assert_verdict("remaining", Validity::Valid, &[]);
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn sigstop_lasts_until_sigcont() {
-    require_tracer!();
     assert_verdict("stop", Validity::Invalid, &["unresponsive"]);
     assert_verdict("--faults pause.toml stop", Validity::Valid, &[]);
     assert_verdict("stop-child", Validity::Valid, &[]);
@@ -111,8 +111,8 @@ fn sigstop_lasts_until_sigcont() {
 
 #[test]
 #[cfg(target_os = "linux")]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn node_may_damage_its_data_directory() {
-    require_tracer!();
     use std::os::unix::process::CommandExt as _;
 
     const CAP_DAC_OVERRIDE: libc::c_ulong = 1;

@@ -7,7 +7,7 @@ use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::Path;
 use std::process::Command;
 
-use crate::common::{command, require_tracer, text, with_timeout};
+use crate::common::{command, text, with_timeout};
 
 /// Shell commands that create something other than a regular file at the path that follows.
 const CREATE_SPECIAL: [&str; 3] = ["mkfifo", "ln -s /dev/zero", "mkdir"];
@@ -97,8 +97,8 @@ fn stored_run_cannot_block_a_command() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn node_cannot_block_a_run() {
-    require_tracer!();
     // The working directory of the node is `nodes/n0/data`.
     let files = "n0.stderr.log n0/antithesis.jsonl n0/data/file";
     for create in CREATE_SPECIAL {

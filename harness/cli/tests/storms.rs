@@ -9,7 +9,7 @@ use swelkie_engine::storm::DEFAULT_LIMIT;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
-use crate::common::{Run, report_json, require_tracer};
+use crate::common::{Run, report_json};
 
 /// Returns a run of three nodes that take `delay_ms` milliseconds to handle each message.
 ///
@@ -58,9 +58,11 @@ fn steady_traffic_is_not_a_storm() {
 }
 
 #[test]
-#[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
+#[cfg_attr(
+    not(all(has_tracer, feature = "external-tools")),
+    ignore = "needs Perl, and the tracer"
+)]
 fn simulation_handles_endless_traffic_deterministically() {
-    require_tracer!();
     let simulated = |script: &str| {
         cluster(script, "0").with(|options| {
             options.sim = Some(true);

@@ -7,7 +7,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use crate::common::{command, require_tracer, swelkie, text};
+use crate::common::{command, swelkie, text};
 
 /// Runs a hunt and returns its JSON.
 fn hunt(directory: &Path, flags: &str) -> Value {
@@ -152,8 +152,8 @@ fn inconclusive_anomaly_is_no_finding() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn diskless_node_is_crashed_only_once() {
-    require_tracer!();
     let directory = tempfile::tempdir().unwrap();
     let node = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/local_set.py");
     let flags = format!("-w g-set --node-count 1 --rate 5 --jobs 1 --stress-count 12 --bin {node}");

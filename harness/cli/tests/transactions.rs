@@ -2,7 +2,7 @@
 
 use std::process::Output;
 
-use crate::common::{nodes_directory, program, require_tracer};
+use crate::common::{nodes_directory, program};
 
 const WORKLOADS: [&str; 2] = ["txn-list-append", "txn-rw-register"];
 
@@ -33,8 +33,8 @@ fn verdict(workload: &str, node: &str, flags: &str) -> (Option<i32>, String) {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn external_stores_fail_on_lost_updates() {
-    require_tracer!();
     for workload in WORKLOADS {
         for (node, valid) in [
             ("--node-count 1 --bin SCRIPT memory", true),
@@ -122,8 +122,8 @@ fn check_uses_requested_models() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn reply_that_alters_transaction_is_malformed() {
-    require_tracer!();
     let node = "--node-count 1 --bin python3 -- -c";
     let script = r#"
 import json, sys

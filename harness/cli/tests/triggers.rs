@@ -8,7 +8,7 @@ use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
 use crate::common::files::{Message, RunFiles};
-use crate::common::{Run, report_json, require_tracer, swelkie, text};
+use crate::common::{Run, report_json, swelkie, text};
 
 const MILLISECOND: u64 = 1_000_000;
 
@@ -299,8 +299,8 @@ fn kill_on(event: &str, argument: &str, sim: bool) -> Report {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn kill_lands_before_the_next_system_call() {
-    require_tracer!();
     let acknowledged = "{ sent = { type = 'add_ok' } }";
     assert_validity(&kill_on(acknowledged, "early", true), Validity::Invalid);
     assert_validity(&kill_on(acknowledged, "late", true), Validity::Valid);

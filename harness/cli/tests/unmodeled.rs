@@ -8,7 +8,7 @@ use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
-use crate::common::{Run, report_json, require_tracer, swelkie, text};
+use crate::common::{Run, report_json, swelkie, text};
 
 const POWER_FAILURES: &str =
     "[[fault]]\nkind = 'power'\ntargets = 'all'\nat = '500ms'\nfor = '100ms'\nevery = '500ms'\n";
@@ -74,8 +74,8 @@ fn file_system_supports(statement: &str) -> bool {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn metadata_survives_only_if_synced() {
-    require_tracer!();
     assert_survives_only_if_synced("Mtime");
     assert_survives_only_if_synced("Fifo");
     if file_system_supports("os.setxattr(file, 'user.a', b'')") {
@@ -85,16 +85,16 @@ fn metadata_survives_only_if_synced() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn indirectly_opened_files_survive_only_if_synced() {
-    require_tracer!();
     for mechanism in ["Tmpfile", "Reopened", "LinkedIn"] {
         assert_survives_only_if_synced(mechanism);
     }
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn unmodeled_storage_is_unknown() {
-    require_tracer!();
     assert_limit(&with_power_failures(&["UncheckedAio"]), "`io_submit`");
     assert_limit(&with_power_failures(&["LinkedOut"]), "hard link outside");
     let set_sync_flag = "flags = fcntl.ioctl(file, 0x80086601, bytes(8)); \
@@ -105,8 +105,8 @@ fn unmodeled_storage_is_unknown() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn power_failure_warns_about_files_outside_the_data_directory() {
-    require_tracer!();
     let report = with_power_failures(&["Outside", "nosync"]);
     assert_valid(&report);
     let warnings = report.warnings.concat();
@@ -114,8 +114,8 @@ fn power_failure_warns_about_files_outside_the_data_directory() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn exit_after_a_refused_call_is_unknown() {
-    require_tracer!();
     for (number, name) in [
         ("206", "`io_setup`"),
         ("334", "`rseq`"),
@@ -127,8 +127,8 @@ fn exit_after_a_refused_call_is_unknown() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn crash_after_a_fallback_is_invalid() {
-    require_tracer!();
     for run in [
         echo(&["crash"]),
         echo(&["probe", "init"]),
@@ -140,8 +140,8 @@ fn crash_after_a_fallback_is_invalid() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn file_size_limit_does_not_affect_the_tracer() {
-    require_tracer!();
     let run = echo(&["date"]).with(|options| {
         let wrapper = ["/bin/sh", "-c", r#"ulimit -f 0; exec "$@""#, "sh"];
         options.wrap = Some(wrapper.map(Into::into).into());
@@ -150,8 +150,8 @@ fn file_size_limit_does_not_affect_the_tracer() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn stalled_tcp_connection_is_unknown() {
-    require_tracer!();
     assert_limit(&echo(&["tcp", "TCP_CORK"]).report(), "loopback TCP");
 
     // On a slow machine, the acknowledgment for which Nagle's algorithm waits may arrive in time.
@@ -160,15 +160,15 @@ fn stalled_tcp_connection_is_unknown() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn tcp_without_a_stall_works() {
-    require_tracer!();
     assert_valid(&echo(&["tcp", "TCP_NODELAY"]).report());
     assert_valid(&echo(&["peers"]).nodes(2).report());
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn clock_starts_in_2035_or_at_the_given_date() {
-    require_tracer!();
     const JANUARY_2035: std::ops::Range<u64> = 2_051_222_400..2_053_900_800;
     let logged_date = |start_date| -> u64 {
         let run = echo(&["date"]).with(|options| options.start_date = start_date);
@@ -185,8 +185,8 @@ fn clock_starts_in_2035_or_at_the_given_date() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn start_date_is_a_suite_key_and_is_reproduced() {
-    require_tracer!();
     let directory = tempfile::tempdir().unwrap();
     let suite = "[[test]]\nname = 'a'\nworkload = 'echo'\nsim = true\nbin = 'false'\n\
                  start-date = 2040-02-29\n";
@@ -197,8 +197,8 @@ fn start_date_is_a_suite_key_and_is_reproduced() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn bad_start_date_is_rejected() {
-    require_tracer!();
     let directory = tempfile::tempdir().unwrap();
     for (flags, expected) in [
         (

@@ -7,7 +7,7 @@ use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
-use crate::common::{Run, report_json, require_tracer, text};
+use crate::common::{Run, report_json, text};
 
 fn simulated(workload: &str, script: &str, arguments: &[&str]) -> Run {
     Run::script(workload, script, arguments).with(|options| {
@@ -36,20 +36,20 @@ fn assert_verdict(run: &Run, validity: Validity, causes: &[&str]) -> Report {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn node_is_probed_until_recovery_ends() {
-    require_tracer!();
     assert_verdict(&unresponsive(&["recovers"]), Validity::Valid, &[]);
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn reply_from_another_node_counts() {
-    require_tracer!();
     assert_verdict(&unresponsive(&["forwards"]), Validity::Valid, &[]);
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn node_that_responds_to_peers_is_unavailable() {
-    require_tracer!();
     for pongs in ["tagged", "untagged", "sparse", "wrapped"] {
         assert_verdict(
             &unresponsive(&["responds", pongs]),
@@ -60,8 +60,8 @@ fn node_that_responds_to_peers_is_unavailable() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn timer_only_node_is_unresponsive() {
-    require_tracer!();
     for mode in ["ignores", "stops"] {
         for pongs in ["tagged", "untagged", "wrapped"] {
             assert_verdict(
@@ -74,8 +74,8 @@ fn timer_only_node_is_unresponsive() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn traceback_of_unresponsive_node_is_quoted() {
-    require_tracer!();
     for sim in [true, false] {
         let run = unresponsive(&["panics"]).with(|options| {
             options.sim = Some(sim);
@@ -92,8 +92,8 @@ fn traceback_of_unresponsive_node_is_quoted() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn failed_final_reads_are_retried() {
-    require_tracer!();
     for workload in [
         "broadcast",
         "g-set",

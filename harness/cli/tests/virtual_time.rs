@@ -9,9 +9,7 @@ use swelkie_store::archive::Archive;
 use swelkie_store::report::Determinism;
 
 use crate::common::runtimes::{TICKING, prepare};
-use crate::common::{
-    Run, eventually, nodes_directory, program, report_json, require_tracer, swelkie, text,
-};
+use crate::common::{Run, eventually, nodes_directory, program, report_json, swelkie, text};
 
 /// Simulates `node` for 3 s under faults, and returns the history, message journal and schedule.
 fn simulate(node: &[String], store: &Path) -> Vec<Vec<u8>> {
@@ -69,28 +67,29 @@ fn assert_all_deterministic(sources: &[&str], runs: usize, required: bool) {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn runtimes_are_deterministic_under_faults() {
-    require_tracer!();
     assert_all_deterministic(&["node.c", "node.rs", "threads.py", "tasks.py"], 2, true);
 }
 
 #[test]
-#[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl and Node.js")]
+#[cfg_attr(
+    not(all(has_tracer, feature = "external-tools")),
+    ignore = "needs Perl and Node.js, and the tracer"
+)]
 fn perl_and_javascript_nodes_are_deterministic_under_faults() {
-    require_tracer!();
     assert_all_deterministic(&["node.pl", "node.js"], 2, true);
 }
 
 #[test]
 #[ignore = "slow; needs additional compilers"]
 fn all_runtimes_are_deterministic_over_ten_runs() {
-    require_tracer!();
     assert_all_deterministic(&TICKING, 10, false);
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn run_directory_may_be_in_shared_memory() {
-    require_tracer!();
     let directory = tempfile::tempdir().unwrap();
     let shared = tempfile::tempdir_in("/dev/shm").unwrap();
     let line = "test -w echo --sim --node-count 1 --time-limit 1 --no-store --bin";
@@ -104,8 +103,8 @@ fn run_directory_may_be_in_shared_memory() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn programs_see_a_fixed_machine() {
-    require_tracer!();
     let directory = tempfile::tempdir().unwrap();
     prepare("host_info.c", directory.path()).expect("a C compiler");
     let run = |seed| {
@@ -133,8 +132,8 @@ fn programs_see_a_fixed_machine() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn traced_node_matches_builtin_at_any_job_count() {
-    require_tracer!();
     let [built_in, serial, parallel] = ["--builtin flood", "--jobs 1 --bin ./s node flood", "--jobs 3 --bin ./s node flood"].map(|flags| {
         let directory = tempfile::tempdir().unwrap();
         std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_swelkie"), directory.path().join("s")).unwrap();
@@ -186,9 +185,11 @@ fn assert_endless_activity_fails(activity: &str, kind: &str) -> Vec<u8> {
 }
 
 #[test]
-#[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
+#[cfg_attr(
+    not(all(has_tracer, feature = "external-tools")),
+    ignore = "needs Perl, and the tracer"
+)]
 fn endless_activity_fails_the_run() {
-    require_tracer!();
     assert_endless_activity_fails("computes", "overload");
     assert_endless_activity_fails("reads", "unresponsive");
     let [first, second] = [0, 1].map(|_| assert_endless_activity_fails("writes", "unresponsive"));
@@ -198,7 +199,6 @@ fn endless_activity_fails_the_run() {
 #[test]
 #[ignore = "takes half a minute"]
 fn slow_endless_activity_fails_the_run() {
-    require_tracer!();
     for activity in ["polls", "logs", "forks"] {
         assert_endless_activity_fails(activity, "unresponsive");
     }
@@ -208,8 +208,8 @@ fn slow_endless_activity_fails_the_run() {
 /// Java seeds every program's generator from the clock, as does `srand(time())`. If all nodes saw
 /// the same start time, they would generate the same IDs and election timeouts on every seed.
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn time_seeded_rngs_differ_between_nodes() {
-    require_tracer!();
     let histories = [1, 2].map(|seed| {
         let run = simulated("unique-ids", "random_ids.py", &[])
             .nodes(5)
@@ -230,8 +230,8 @@ fn time_seeded_rngs_differ_between_nodes() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn only_power_failure_loses_unsynced_writes() {
-    require_tracer!();
     for (fault, arguments, valid) in [
         ("kind = \"kill\"", &[][..], true),
         ("kind = \"power\"", &[][..], false),
@@ -265,8 +265,8 @@ fn only_power_failure_loses_unsynced_writes() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn clock_fault_expires_lease_temporarily() {
-    require_tracer!();
     let ok_count = |schedule: &str| {
         let run = simulated("echo", "lease.py", &[]).schedule(schedule);
         run.report()
@@ -288,15 +288,14 @@ fn clock_fault_expires_lease_temporarily() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn explore_finds_reproducible_race() {
-    require_tracer!();
     find_race("racing/race.c").expect("a C compiler");
 }
 
 #[test]
 #[ignore = "slow; needs additional compilers"]
 fn races_are_found_in_cpp_go_and_java_too() {
-    require_tracer!();
     for source in ["racing/race.cpp", "racing/race.go", "racing/Node.java"] {
         println!("{source}: seed {:?}", find_race(source));
     }
@@ -328,8 +327,8 @@ fn find_race(source: &str) -> Option<u64> {
 
 /// A thread that spins on memory occupies a CPU in a live run, but is still correct.
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn spinning_thread_does_not_block_simulation() {
-    require_tracer!();
     let directory = tempfile::tempdir().unwrap();
     let node = prepare("racing/polling.c", directory.path());
     let node = node.expect("a C compiler");
@@ -369,9 +368,11 @@ fn with_denied_syscalls(calls: &str, directory: &Path) -> Command {
 }
 
 #[test]
-#[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
+#[cfg_attr(
+    not(all(has_tracer, feature = "external-tools")),
+    ignore = "needs Perl, and the tracer"
+)]
 fn restricted_container_is_deterministic_with_warning() {
-    require_tracer!();
     // unshare, mount, pidfd_getfd, process_vm_readv and process_vm_writev, as denied by Docker.
     const DOCKER: &str = "272 165 438 310 311";
     let directory = tempfile::tempdir().unwrap();
@@ -398,8 +399,8 @@ fn restricted_container_is_deterministic_with_warning() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn doctor_reports_restrictions_and_fixes() {
-    require_tracer!();
     let directory = tempfile::tempdir().unwrap();
     // Deny nothing, unshare (namespaces), personality (fixed addresses), and ptrace.
     for (calls, status, expected) in [
@@ -422,9 +423,11 @@ fn doctor_reports_restrictions_and_fixes() {
 
 /// Some runtimes connect to a server on their own, for example to check for updates.
 #[test]
-#[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
+#[cfg_attr(
+    not(all(has_tracer, feature = "external-tools")),
+    ignore = "needs Perl, and the tracer"
+)]
 fn external_connection_warns_of_nondeterminism() {
-    require_tracer!();
     let script = "IO::Socket::INET->new('127.0.0.1:9')";
     let run = [
         "test",
@@ -447,8 +450,8 @@ fn external_connection_warns_of_nondeterminism() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn audit_finds_state_shared_between_runs() {
-    require_tracer!();
     let directory = tempfile::tempdir().unwrap();
     let cache = directory.path().join("cache");
     let script = format!(
@@ -497,8 +500,8 @@ fn audit_finds_state_shared_between_runs() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn killed_harness_leaves_no_tracees() {
-    require_tracer!();
     let directory = tempfile::tempdir().unwrap();
     let marker = directory.path().to_str().expect("UTF-8");
     let process_count = || {

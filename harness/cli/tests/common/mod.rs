@@ -16,16 +16,6 @@ use std::time::Duration;
 use swelkie::{Harness, Plan, RunSpec, RunSpecBuilder};
 use swelkie_store::report::Report;
 
-/// Ends the test if programs cannot be simulated, as on macOS or with `SWELKIE_PORTABLE=1`.
-macro_rules! require_tracer {
-    () => {
-        if !swelkie_drivers::traced::is_available() {
-            return println!("skipped: programs cannot be simulated");
-        }
-    };
-}
-pub(crate) use require_tracer;
-
 /// The program that opens a browser.
 pub(crate) const OPENER: &str = if cfg!(target_os = "macos") {
     "open"

@@ -5,15 +5,6 @@ use swelkie_faults::{Action, ProcessFault};
 use super::*;
 use crate::plan::Plan;
 
-/// Ends the test on platforms that cannot plan the simulation of a program.
-macro_rules! require_tracer {
-    () => {
-        if !swelkie_drivers::traced::is_available() {
-            return;
-        }
-    };
-}
-
 fn program(workload: &str) -> swelkie_spec::RunSpecBuilder {
     RunSpec::builder(workload).bin("/bin/cat").sim(true)
 }
@@ -52,8 +43,8 @@ fn count(plans: &[Plan], predicate: fn(&Plan) -> bool) -> usize {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn seed_determines_the_run() {
-    require_tracer!();
     for (first, second) in plans(200, 20).iter().zip(plans(200, 20)) {
         assert_eq!(first.spec(), second.spec());
         assert_eq!(first.schedule_toml(), second.schedule_toml());
@@ -61,8 +52,8 @@ fn seed_determines_the_run() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn runs_vary_and_cover_every_kind() {
-    require_tracer!();
     let plans = plans(200, 150);
     let subsets: BTreeSet<_> = plans.iter().map(kinds).collect();
     assert!(subsets.len() > 50, "{subsets:?}");
@@ -83,8 +74,8 @@ fn runs_vary_and_cover_every_kind() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn runs_stay_within_what_nodes_may_assume() {
-    require_tracer!();
     for plan in plans(200, 150) {
         let spec = plan.spec();
         assert!(spec.latency().mean <= Duration::from_millis(25));
@@ -106,8 +97,8 @@ fn runs_stay_within_what_nodes_may_assume() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn times_follow_the_time_scale() {
-    require_tracer!();
     for (fast, slow) in plans(200, 20).iter().zip(plans(2000, 20)) {
         let ratio = slow
             .spec()
@@ -120,8 +111,8 @@ fn times_follow_the_time_scale() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn given_options_are_kept() {
-    require_tracer!();
     let allowed = [FaultKind::Pause, FaultKind::Hold];
     let time_limit = Duration::from_secs(7);
     let mut given = program("lin-kv")
@@ -142,8 +133,8 @@ fn given_options_are_kept() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn every_draw_can_be_planned() {
-    require_tracer!();
     for given in [
         RunSpec::builder("broadcast").builtin("flood").sim(true),
         program("broadcast").node_count(1),
