@@ -41,7 +41,7 @@ fn description(report: &Report, kind: &str) -> String {
     let violations = report
         .violations
         .iter()
-        .map(|violation| (&*violation.kind, &violation.description));
+        .map(|violation| (violation.kind.as_str(), &violation.description));
     match anomalies
         .chain(violations)
         .find(|(found, _)| *found == kind)

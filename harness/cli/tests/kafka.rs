@@ -106,7 +106,7 @@ fn uncommitted_offset_is_a_protocol_violation() {
     for behavior in ["reports-seven", "reports-next"] {
         let report = run(behavior, false).report();
         assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
-        assert_eq!(report.violations[0].kind, "inconsistent-reply");
+        assert_eq!(report.violations[0].kind.as_str(), "inconsistent-reply");
         let report = run(behavior, true).report();
         assert_eq!(report.validity, Validity::Invalid);
         assert_eq!(report.anomalies[0].kind, "inconsistent-reply");

@@ -159,7 +159,7 @@ fn inject(directory: &Path, payload: &str) {
         }];
     }
     report.violations = vec![swelkie_store::report::ViolationReport {
-        kind: "not-json".into(),
+        kind: swelkie_engine::ViolationKind::NotJson,
         node: text.clone(),
         count: 2,
         first_ns: 7,

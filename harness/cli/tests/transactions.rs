@@ -145,6 +145,6 @@ for line in sys.stdin:
     let report = swelkie_store::report::Report::from_json(&stdout).expect("a report");
     assert_eq!(report.validity, swelkie_checkers::Validity::Invalid);
     let violation = &report.violations[0];
-    assert_eq!(violation.kind, "malformed-reply");
+    assert_eq!(violation.kind.as_str(), "malformed-reply");
     insta::assert_snapshot!(violation.description);
 }

@@ -5,13 +5,13 @@
 
 use std::collections::BTreeMap;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use swelkie_protocol::Time;
 
 /// A kind of protocol violation, ordered from most to least severe.
 ///
 /// The names returned by [`ViolationKind::as_str`] appear in `results.json` and must be stable.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ViolationKind {
     /// The process could not be started.
@@ -33,6 +33,7 @@ pub enum ViolationKind {
     /// A line that is not JSON.
     NotJson,
     /// Several JSON objects on one line.
+    #[serde(rename = "several-objects-on-a-line")]
     SeveralObjects,
     /// JSON that is not a message.
     NotAMessage,
@@ -45,8 +46,10 @@ pub enum ViolationKind {
     /// A message whose `dest` does not exist.
     UnknownDestination,
     /// A message whose `src` is another endpoint, as when a node relays a message unchanged.
+    #[serde(rename = "forged-src")]
     ForgedSource,
     /// A message whose `src` does not exist.
+    #[serde(rename = "unknown-src")]
     UnknownSource,
     /// A message or a successful reply with a field that the protocol does not define.
     ExtraField,

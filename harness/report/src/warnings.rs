@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use swelkie_checkers::node_assertions::Kind;
-use swelkie_engine::ViolationKind;
 use swelkie_protocol::text::{counted, grouped, list};
 use swelkie_store::report::Report;
 
@@ -139,13 +138,12 @@ impl Warnings {
         }
 
         for violation in &report.violations {
-            let kind = &violation.kind;
+            let kind = violation.kind.as_str();
             let is_anomaly = report
                 .anomalies
                 .iter()
-                .any(|anomaly| anomaly.kind.as_str() == *kind);
-            // A late reply may be the network's fault.
-            if !is_anomaly && kind != ViolationKind::LateReply.as_str() {
+                .any(|anomaly| anomaly.kind.as_str() == kind);
+            if !is_anomaly && violation.kind.blames_node() {
                 groups
                     .entry(GroupKey::first(kind.to_string()))
                     .or_insert_with(|| {

@@ -163,8 +163,8 @@ pub struct ValueSource {
 /// The protocol violations of one kind by one node.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ViolationReport {
-    /// The kind of violation, such as `not-json`.
-    pub kind: Cow<'static, str>,
+    /// The kind of violation.
+    pub kind: ViolationKind,
     /// The name of the node.
     pub node: String,
     /// The number of occurrences.
@@ -182,11 +182,11 @@ impl ViolationReport {
     /// Returns the kinds of those `violations` that Maelstrom would reject.
     #[must_use]
     pub fn rejected_by_maelstrom(violations: &[ViolationReport]) -> Vec<&str> {
-        let rejected = ViolationKind::REJECTED_BY_MAELSTROM.map(ViolationKind::as_str);
         let mut kinds: Vec<&str> = violations
             .iter()
-            .map(|violation| &*violation.kind)
-            .filter(|kind| rejected.contains(kind))
+            .map(|violation| violation.kind)
+            .filter(|kind| ViolationKind::REJECTED_BY_MAELSTROM.contains(kind))
+            .map(ViolationKind::as_str)
             .collect();
         kinds.dedup();
         kinds

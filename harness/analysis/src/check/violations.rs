@@ -38,7 +38,7 @@ pub(super) fn non_fatal(run: &FinishedRun) -> Vec<ViolationReport> {
         .iter()
         .filter(|violation| !violation.kind.is_fatal())
         .map(|violation| ViolationReport {
-            kind: violation.kind.as_str().into(),
+            kind: violation.kind,
             node: run.nodes[violation.node].to_string(),
             count: violation.count,
             first_ns: violation.first_time.nanos(),

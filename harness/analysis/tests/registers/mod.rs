@@ -16,10 +16,13 @@ fn register_verdicts_match_maelstrom() {
     for line in std::fs::read_to_string(verdicts).unwrap().lines() {
         let recorded: Recorded = serde_json::from_str(line).unwrap();
         let verdict = keys::check(&super::history("lin-kv", &recorded.file));
-        let found = verdict.anomalies.iter();
-        let found: Vec<String> = found.filter_map(|anomaly| anomaly.value.clone()).collect();
-        let expected = recorded.failing_keys.iter().map(u64::to_string);
-        let expected: Vec<String> = expected.collect();
+
+        let found: Vec<String> = verdict
+            .anomalies
+            .iter()
+            .filter_map(|anomaly| anomaly.value.clone())
+            .collect();
+        let expected: Vec<String> = recorded.failing_keys.iter().map(u64::to_string).collect();
         assert_eq!(found, expected, "{}: {verdict:#?}", recorded.file);
     }
 }

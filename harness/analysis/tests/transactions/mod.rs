@@ -1,7 +1,5 @@
 //! Compares the transaction checker with Elle's verdicts and the models that Elle ruled out.
 
-use std::collections::BTreeSet;
-
 use serde::Deserialize;
 use swelkie_checkers::Validity;
 use swelkie_checkers::transactions::{self, DataType, Model};
@@ -28,46 +26,64 @@ const STRICTER: [(&str, &str); 2] = [
     ("txn-stale.jsonl", "causal"),
 ];
 
-fn compare(workload: &str, data: DataType) {
-    let verdicts = super::fixture_dir(workload).join("verdicts.jsonl");
-    for line in std::fs::read_to_string(verdicts).unwrap().lines() {
-        let recorded: Recorded = serde_json::from_str(line).unwrap();
-        let file = &*recorded.file;
-        let history = super::history(workload, file);
-        let named = |name: &str| Model::from_name(name).unwrap();
-        let requested = recorded.models.as_deref().unwrap_or("strict-serializable");
-        let verdict = transactions::check(&history, data, &[named(requested)]);
-        let valid = verdict.validity == Validity::Valid;
-        assert_eq!(valid, recorded.valid, "{file}: {:#?}", verdict.anomalies);
-        if valid {
-            continue;
-        }
-        let ruled_out = Model::all().filter(|&model| {
-            transactions::check(&history, data, &[model]).validity == Validity::Invalid
-        });
-        let stricter = STRICTER.iter().filter(|(name, _)| *name == file);
-        let known: Vec<Model> = (recorded.not.iter().chain(&recorded.also_not))
-            .map(|name| named(name))
-            .chain(stricter.map(|(_, model)| named(model)))
+impl Recorded {
+    /// Returns the models that the history is known to violate.
+    fn violated_models(&self) -> Vec<Model> {
+        let stricter = STRICTER
+            .iter()
+            .filter(|(file, _)| *file == self.file)
+            .map(|(_, name)| *name);
+        let known: Vec<Model> = self
+            .not
+            .iter()
+            .chain(&self.also_not)
+            .map(String::as_str)
+            .chain(stricter)
+            .map(|name| Model::from_name(name).unwrap())
             .collect();
-        let expected = Model::all().filter(|model| known.iter().any(|&other| model.implies(other)));
-        let names = |models: BTreeSet<Model>| -> Vec<&str> {
-            models.into_iter().map(Model::name).collect()
-        };
-        assert_eq!(
-            names(ruled_out.collect()),
-            names(expected.collect()),
-            "{file}"
-        );
+
+        Model::all()
+            .filter(|model| known.iter().any(|&other| model.implies(other)))
+            .collect()
+    }
+}
+
+fn assert_verdicts_match(workload: &str, data: DataType) {
+    // Checking every model on every history is slow, so by default only the first is used for that.
+    let is_full = std::env::var_os("SWELKIE_FULL_TESTS").is_some();
+    let verdicts = super::fixture_dir(workload).join("verdicts.jsonl");
+
+    for (index, line) in std::fs::read_to_string(verdicts)
+        .unwrap()
+        .lines()
+        .enumerate()
+    {
+        let recorded: Recorded = serde_json::from_str(line).unwrap();
+        let file = &recorded.file;
+        let history = super::history(workload, file);
+
+        let requested = recorded.models.as_deref().unwrap_or("strict-serializable");
+        let verdict = transactions::check(&history, data, &[Model::from_name(requested).unwrap()]);
+        let is_valid = verdict.validity == Validity::Valid;
+        assert_eq!(is_valid, recorded.valid, "{file}: {:#?}", verdict.anomalies);
+
+        if !is_valid && (is_full || index == 0) {
+            let violated: Vec<Model> = Model::all()
+                .filter(|&model| {
+                    transactions::check(&history, data, &[model]).validity == Validity::Invalid
+                })
+                .collect();
+            assert_eq!(violated, recorded.violated_models(), "{file}");
+        }
     }
 }
 
 #[test]
 fn list_append_verdicts_match_maelstrom() {
-    compare("txn-list-append", DataType::Lists);
+    assert_verdicts_match("txn-list-append", DataType::Lists);
 }
 
 #[test]
 fn rw_register_verdicts_match_maelstrom() {
-    compare("txn-rw-register", DataType::Registers);
+    assert_verdicts_match("txn-rw-register", DataType::Registers);
 }

@@ -466,7 +466,7 @@ fn violation_item(violation: &ViolationReport) -> Markup {
     html! {
         li.violation {
             p {
-                strong.kind { (safe_line(&violation.kind)) } " " (safe_line(&violation.node)) ": "
+                strong.kind { (violation.kind.as_str()) } " " (safe_line(&violation.node)) ": "
                 (first_line(&violation.description)) (occurrences)
             }
             (further_lines(&violation.description))

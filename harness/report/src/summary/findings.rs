@@ -150,7 +150,7 @@ pub(crate) fn write_violations(
     let (late, others): (Vec<_>, Vec<_>) = violations
         .iter()
         .filter(|violation| !anomalies.iter().any(|anomaly| reports(anomaly, violation)))
-        .partition(|violation| violation.kind == ViolationKind::LateReply.as_str());
+        .partition(|violation| violation.kind == ViolationKind::LateReply);
 
     write_violation_kinds(out, &others, detail);
     write_late_replies(out, &late);
@@ -159,8 +159,9 @@ pub(crate) fn write_violations(
 
 /// Returns `true` if `anomaly` is about the same event as `violation`.
 fn reports(anomaly: &Anomaly, violation: &ViolationReport) -> bool {
-    let is_same =
-        anomaly.kind.as_str() == violation.kind || anomaly.text.starts_with(&violation.description);
+    // A startup timeout quotes the violation that lost the reply.
+    let is_same = anomaly.kind.as_str() == violation.kind.as_str()
+        || anomaly.text.starts_with(&violation.description);
     is_same && anomaly.node_name.as_ref() == Some(&violation.node)
 }
 
@@ -175,10 +176,7 @@ fn write_violation_kinds(out: &mut SummaryWriter, violations: &[&ViolationReport
         TITLE,
     ));
 
-    let mut kinds: Vec<&str> = violations
-        .iter()
-        .map(|violation| &*violation.kind)
-        .collect();
+    let mut kinds: Vec<ViolationKind> = violations.iter().map(|violation| violation.kind).collect();
     kinds.dedup();
     let (shown, rest) = detail.split(&kinds, MAX_VIOLATION_KINDS);
 
@@ -188,14 +186,15 @@ fn write_violation_kinds(out: &mut SummaryWriter, violations: &[&ViolationReport
             .copied()
             .filter(|violation| violation.kind == *kind)
             .collect();
-        let label = out.paint(kind, HINT);
+        let label = out.paint(kind.as_str(), HINT);
         let text = safe(&same_kind[0].description) + &format_occurrences(&same_kind);
         write_item(out, &label, &text);
     }
     if !rest.is_empty() {
+        let names: Vec<&str> = rest.iter().map(|kind| kind.as_str()).collect();
         out.line(&format!(
             "  … and more in results.json: {}",
-            rest.join(", ")
+            names.join(", ")
         ));
     }
 }

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use swelkie_analysis::causes::group_by_kind;
 use swelkie_checkers::{Anomaly, Metric, Metrics, Validity};
+use swelkie_engine::ViolationKind;
 use swelkie_engine::{FaultNote, FaultRecord, Milestones};
 use swelkie_faults::{FaultKind, Scope};
 use swelkie_protocol::Time;
@@ -109,7 +110,7 @@ fn invalid() -> Report {
         "n3 exited with status 101; end of its stderr:\n  panicked\n  at \u{1b}[31mmain.rs",
     ));
     report.violations = vec![ViolationReport {
-        kind: "not-json".into(),
+        kind: ViolationKind::NotJson,
         node: "n1".into(),
         count: 1204,
         first_ns: 1_500 * MS,
@@ -251,22 +252,22 @@ fn color_does_not_change_the_text() {
 
 #[test]
 fn violations_are_grouped_by_kind() {
-    let violation = |kind: &'static str, node: &str, count| ViolationReport {
-        kind: kind.into(),
+    let violation = |kind: ViolationKind, node: &str, count| ViolationReport {
+        kind,
         node: node.to_owned(),
         count,
         first_ns: 227 * MS,
-        description: format!("{node} did {kind}"),
+        description: format!("{node} did {}", kind.as_str()),
         stderr_tail: String::new(),
     };
     let mut report = valid();
     report.violations = vec![
-        violation("not-json", "n0", 36),
-        violation("not-json", "n1", 35),
-        violation("not-json", "n2", 1),
-        violation("forged-src", "n2", 1),
-        violation("late-reply", "n0", 2),
-        violation("late-reply", "n1", 1),
+        violation(ViolationKind::NotJson, "n0", 36),
+        violation(ViolationKind::NotJson, "n1", 35),
+        violation(ViolationKind::NotJson, "n2", 1),
+        violation(ViolationKind::ForgedSource, "n2", 1),
+        violation(ViolationKind::LateReply, "n0", 2),
+        violation(ViolationKind::LateReply, "n1", 1),
     ];
     let mut strict = Anomaly::new("forged-src", "n2 did forged-src");
     strict.node_name = Some("n2".to_owned());
