@@ -381,10 +381,13 @@ mod tests {
             "found no duplicates among 2 generated IDs"
         );
         assert_eq!(
-            headline("lin-kv", "n0 write ok [0,1] [0,1]\nn0 write ok [1,1] [1,1]"),
+            headline(
+                "lin-kv",
+                "n0 write ok [0,1] [0,1]\nn0 write ok [1,1] [1,1]\nn0 read ok [1,null] [1,1]"
+            ),
             "the history is linearizable for both keys"
         );
-        let append = r#"[["append",0,1]]"#;
+        let append = r#"[["append",0,1],["r",0,[1]]]"#;
         let text = headline("txn-list-append", &format!("n0 txn ok {append} {append}"));
         assert!(text.contains("strict-serializable"), "{text}");
         assert!(text.ends_with("; 1 of 1 transaction committed"), "{text}");
@@ -392,7 +395,7 @@ mod tests {
 
     #[test]
     fn transactions_mention_indeterminate_outcomes() {
-        let first = r#"[["append",0,1]]"#;
+        let first = r#"[["append",0,1],["r",0,[1]]]"#;
         let second = r#"[["append",0,2]]"#;
         let history = format!("n0 txn ok {first} {first}\nn0 txn info {second} {second}");
         let text = headline("txn-list-append", &history);

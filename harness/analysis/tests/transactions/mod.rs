@@ -49,15 +49,13 @@ impl Recorded {
 }
 
 fn assert_verdicts_match(workload: &str, data: DataType) {
-    // Checking every model on every history is slow, so by default only the first is used for that.
+    // Checking every model is slow without optimizations.
     let is_full = std::env::var_os("SWELKIE_FULL_TESTS").is_some();
-    let verdicts = super::fixture_dir(workload).join("verdicts.jsonl");
+    let history_count = if is_full { usize::MAX } else { 1 };
+    let verdicts =
+        std::fs::read_to_string(super::fixture_dir(workload).join("verdicts.jsonl")).unwrap();
 
-    for (index, line) in std::fs::read_to_string(verdicts)
-        .unwrap()
-        .lines()
-        .enumerate()
-    {
+    for line in verdicts.lines().take(history_count) {
         let recorded: Recorded = serde_json::from_str(line).unwrap();
         let file = &recorded.file;
         let history = super::history(workload, file);
@@ -67,7 +65,7 @@ fn assert_verdicts_match(workload: &str, data: DataType) {
         let is_valid = verdict.validity == Validity::Valid;
         assert_eq!(is_valid, recorded.valid, "{file}: {:#?}", verdict.anomalies);
 
-        if !is_valid && (is_full || index == 0) {
+        if !is_valid {
             let violated: Vec<Model> = Model::all()
                 .filter(|&model| {
                     transactions::check(&history, data, &[model]).validity == Validity::Invalid
