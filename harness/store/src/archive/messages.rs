@@ -195,13 +195,4 @@ impl Messages {
         file.read_exact_at(&mut body, offset)?;
         Ok(Some(String::from_utf8_lossy(&body).into_owned()))
     }
-
-    /// Returns the name of an endpoint.
-    ///
-    /// # Panics
-    /// Panics if the index is out of bounds.
-    #[must_use]
-    pub fn endpoint_name(&self, endpoint: u32) -> &str {
-        &self.endpoints[endpoint as usize]
-    }
 }
