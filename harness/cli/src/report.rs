@@ -9,11 +9,12 @@ use swelkie::ExitStatus;
 use swelkie_protocol::units::{short_duration, short_size};
 use swelkie_report::html::{self, HtmlOptions};
 use swelkie_report::render::REPORT;
+use swelkie_spec::parse;
 use swelkie_store::archive::Window;
 
 use super::error::{bail_usage, usage_error};
 use super::runs::{self, RunSelector};
-use super::{print, terminal, values};
+use super::{print, terminal};
 
 /// The text at the end of `swelkie report --help`.
 pub(crate) const EXAMPLES: &str = "\
@@ -38,13 +39,13 @@ pub(crate) struct ReportArguments {
     #[arg(short, long, value_name = "FILE")]
     out: Option<PathBuf>,
     /// Omit messages sent before this time
-    #[arg(long, value_name = "TIME", default_value = "0s", allow_negative_numbers = true, value_parser = values::seconds)]
+    #[arg(long, value_name = "TIME", default_value = "0s", allow_negative_numbers = true, value_parser = parse::seconds)]
     from: Duration,
     /// Omit messages sent at this time or later
-    #[arg(long, value_name = "TIME", allow_negative_numbers = true, value_parser = values::seconds)]
+    #[arg(long, value_name = "TIME", allow_negative_numbers = true, value_parser = parse::seconds)]
     to: Option<Duration>,
     /// Include only the first N messages
-    #[arg(long, value_name = "N", default_value = "1500000", allow_negative_numbers = true, value_parser = values::count)]
+    #[arg(long, value_name = "N", default_value = "1500000", allow_negative_numbers = true, value_parser = parse::count)]
     limit: usize,
     /// Open the report in a browser
     #[arg(long)]

@@ -5,7 +5,6 @@ use std::process::Command;
 use std::time::Duration;
 
 use serde_json::Value;
-use swelkie::options::{Binary, Target};
 use swelkie_checkers::Validity;
 use swelkie_store::report::Report;
 
@@ -15,7 +14,7 @@ use crate::common::{Run, nodes_directory, report_json, require_tracer, swelkie, 
 const CHANNELS: [&str; 2] = ["stderr", "sdk"];
 const KILL: &str = "[[fault]]\nkind = 'kill'\ntargets = 'n0'\nat = '50ms'\nfor = '50ms'";
 
-/// Returns the values of `Options::sim` that this platform supports.
+/// Returns the values of `RunSpec::sim` that this platform supports.
 fn modes() -> &'static [bool] {
     match swelkie_drivers::traced::is_available() {
         true => &[false, true],
@@ -25,9 +24,9 @@ fn modes() -> &'static [bool] {
 
 fn configure(run: Run, sim: bool) -> Run {
     run.nodes(1).with(|options| {
-        options.sim = sim;
-        options.strict = true;
-        options.time_limit = Duration::from_millis(300);
+        options.sim = Some(sim);
+        options.strict = Some(true);
+        options.time_limit = Some(Duration::from_millis(300));
     })
 }
 
@@ -87,7 +86,7 @@ fn unterminated_lines_survive_kill_and_wipe() {
     for &sim in modes() {
         for channel in CHANNELS {
             let run = asserting(&["killed", channel], sim).schedule(KILL);
-            let report = run.with(|options| options.engine.wipe = true).report();
+            let report = run.with(|options| options.wipe = Some(true)).report();
             assert_fails(&report, "restarted");
             let assertion = &report.assertions[0];
             assert_eq!((assertion.failed, assertion.passed), (1, 1), "{channel}");
@@ -135,8 +134,8 @@ fn silent_node_reports_on_time() {
     for &sim in modes() {
         for channel in CHANNELS {
             let run = asserting(&["timer", channel], sim).with(|options| {
-                options.rate = swelkie_engine::Rate::PerSecond(0.0);
-                options.time_limit = Duration::from_millis(1500);
+                options.rate = Some(swelkie_engine::Rate::PerSecond(0.0));
+                options.time_limit = Some(Duration::from_millis(1500));
             });
             let report = run.report();
             assert_fails(&report, "on-time");
@@ -163,10 +162,10 @@ fn own_antithesis_file_is_kept_and_reported() {
     let run = asserting(&["two", "sdk"], false);
     let file = run.directory().join("own.jsonl");
     let run = run.with(|options| {
-        if let Target::Binary(binary) = &mut options.target {
-            let variable = "ANTITHESIS_SDK_LOCAL_OUTPUT";
-            binary.env.push((variable.into(), file.clone().into()));
-        }
+        options.env = Some(vec![(
+            "ANTITHESIS_SDK_LOCAL_OUTPUT".into(),
+            file.clone().into(),
+        )]);
     });
     let warnings = run.report().warnings.concat();
     assert!(warnings.contains("were not checked"), "{warnings}");
@@ -224,16 +223,12 @@ fn real_python_sdk() {
     let scanned = scanned.expect("failed to start Python; run .ci/install");
     assert!(scanned.status.success(), "{}", text(&scanned.stderr));
     let run = |argument: &str, sim| {
-        let binary = Binary {
-            program: python.clone(),
-            args: vec![node.clone().into(), argument.into()],
-            env: vec![(
-                "ANTITHESIS_ASSERTION_CATALOG".into(),
-                catalog.clone().into(),
-            )],
-            ..Binary::default()
-        };
-        configure(Run::new("echo", Target::Binary(binary)), sim).report()
+        let spec = swelkie::RunSpec::builder("echo")
+            .bin(&python)
+            .args([&node])
+            .args([argument])
+            .env("ANTITHESIS_ASSERTION_CATALOG", &catalog);
+        configure(Run::new(spec), sim).report()
     };
     for &sim in modes() {
         let report = run("correct", sim);

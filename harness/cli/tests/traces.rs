@@ -1,25 +1,25 @@
 //! Tests of `--trace`, and of the `shared-file` node, whose file I/O makes a useful trace.
 
-use std::path::Path;
 use std::time::Duration;
 
-use swelkie::options::{Binary, Target, TraceFormat};
+use swelkie::FaultKind;
+use swelkie::TraceFormat;
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 
 use crate::common::{Run, report_json};
 
 fn live(workload: &str, spec: &str) -> Run {
-    Run::new(workload, Target::Builtin(spec.to_owned())).with(|options| {
-        options.time_limit = Duration::from_secs(2);
-        options.rate = Rate::PerSecond(40.0);
+    Run::builtin(workload, spec).with(|options| {
+        options.time_limit = Some(Duration::from_secs(2));
+        options.rate = Some(Rate::PerSecond(40.0));
     })
 }
 
 fn with_faults(run: Run) -> Run {
     run.with(|options| {
-        options.nemesis = vec!["kill".to_owned(), "partition".to_owned()];
-        options.nemesis_interval = Duration::from_millis(500);
+        options.nemesis = Some(vec![FaultKind::Kill, FaultKind::Partition]);
+        options.nemesis_interval = Some(Duration::from_millis(500));
     })
 }
 
@@ -132,20 +132,15 @@ fn flame_graph_covers_all_nodes() {
 #[test]
 fn rejects_incompatible_options() {
     let error_message = |run: Run| {
-        run.options
-            .run()
+        swelkie::run(&run.options)
             .expect_err("the options should be rejected")
             .to_string()
     };
     let flame = |run: Run| run.with(|options| options.trace = Some(TraceFormat::Flame));
-    let binary = Target::Binary(Binary {
-        program: Path::new("/bin/cat").into(),
-        ..Binary::default()
-    });
     let errors = [
-        flame(Run::new("echo", binary)),
+        flame(Run::program("echo", "/bin/cat", ["-"])),
         flame(Run::sim("broadcast", "flood")),
-        flame(live("echo", "echo")).with(|options| options.no_store = true),
+        flame(live("echo", "echo")).with(|options| options.no_store = Some(true)),
         Run::sim("broadcast", "shared-file:sync=yes"),
     ]
     .map(error_message);

@@ -21,7 +21,7 @@ use super::progress::ExperimentProgress;
 use super::results::{ExperimentResults, report_results};
 use super::{ExperimentFlags, RunFlags};
 use crate::error::{bail_usage, usage_error};
-use crate::{Signals, cores, print};
+use crate::{Signals, cores, print, terminal};
 
 /// The status of an interrupted experiment, whichever signal arrived.
 const INTERRUPTED: ExitStatus = ExitStatus::Interrupted {
@@ -35,6 +35,9 @@ pub(crate) fn run_all(experiments: Vec<Experiment>, flags: &RunFlags) -> Result<
         bail_usage!("--jobs 0: expected at least 1 thread");
     }
     let signals = Signals::install()?;
+    if !flags.common.quiet {
+        terminal::note_if_unoptimized();
+    }
 
     let has_several = experiments.len() > 1;
     let headers = ["experiment", "agree", "disagree", "inconclusive", "time"];

@@ -15,7 +15,6 @@ use swelkie_store::ExitStatus;
 
 use super::table::write_failures;
 use super::{Column, Counts, Results, TestCase, TestResults, write_table};
-use crate::options::Target;
 
 /// A metric by which nodes are compared. Lower is better.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -256,7 +255,7 @@ enum Tolerance {
 
 impl Tolerance {
     fn from_test(test: &TestCase) -> Tolerance {
-        let Target::Builtin(spec) = &test.options.target else {
+        let Some(spec) = &test.spec.builtin else {
             return Tolerance::Unknown;
         };
         let Ok(entry) = registry::resolve(spec) else {
@@ -301,7 +300,7 @@ fn validity(node: &TestResults) -> Validity {
 }
 
 fn mode(test: &TestCase) -> &'static str {
-    if test.options.sim { "sim" } else { "live" }
+    test.spec.mode()
 }
 
 /// The distribution of a metric over the runs of a node.
@@ -331,7 +330,7 @@ impl Spread {
 
 /// Returns the spread of `metric`, or `None` if no run of the node has a usable value.
 fn measure(node: &TestResults, metric: RankingMetric) -> Option<Spread> {
-    let workload = &node.test.options.workload;
+    let workload = node.test.spec.workload();
     let name = metric.name_in_report(workload);
     let lost_name = RankingMetric::Lost.name_in_report(workload);
 

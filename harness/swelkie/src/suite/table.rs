@@ -209,7 +209,7 @@ fn write_first_failure_in_full(out: &mut SummaryWriter, test: &TestResults, colo
     };
 
     out.blank_line();
-    out.line(&format!("First failure, seed {}:", report.plan.seed));
+    out.line(&format!("First failure, seed {}:", report.spec.seed().0));
     for line in summary::summary(report, color).lines() {
         out.line(&format!("  {line}"));
     }
@@ -219,7 +219,7 @@ fn write_table_with_worst_metrics(out: &mut SummaryWriter, results: &Results, la
     let mut metrics: Vec<Column> = results
         .tests
         .iter()
-        .flat_map(|test| worst(&test.test.options, test.runs).into_keys())
+        .flat_map(|test| worst(&test.test.spec, test.runs).into_keys())
         .unique()
         .take(MAX_METRICS)
         .map(|name| worst_metric_column(&name, results))
@@ -236,7 +236,7 @@ fn write_table_with_worst_metrics(out: &mut SummaryWriter, results: &Results, la
 fn worst_metric_column(name: &str, results: &Results) -> Column {
     let title = metric_title(name, results.suite);
     Column::new(&title, results, |test| {
-        match worst(&test.test.options, test.runs).get(name) {
+        match worst(&test.test.spec, test.runs).get(name) {
             Some(worst) => format_metric(worst.value),
             None => String::new(),
         }
@@ -246,7 +246,7 @@ fn worst_metric_column(name: &str, results: &Results) -> Column {
 /// Shortens the name of a metric by removing a `net.` or workload prefix.
 fn metric_title(name: &str, tests: &[TestCase]) -> String {
     if let Some((prefix, rest)) = name.split_once('.')
-        && (prefix == "net" || tests.iter().any(|test| test.options.workload == prefix))
+        && (prefix == "net" || tests.iter().any(|test| test.spec.workload() == prefix))
     {
         return excerpt(rest, MAX_METRIC_NAME);
     }

@@ -8,23 +8,23 @@ use std::time::Duration;
 
 use swelkie_checkers::Validity;
 use swelkie_engine::Progress;
+use swelkie_protocol::Time;
 use swelkie_protocol::text::panic_message;
 use swelkie_protocol::units::short_duration;
-use swelkie_protocol::{Seed, Time};
 use swelkie_store::ExitStatus;
 use swelkie_store::report::Report;
 
 use super::cancellation::{Cancellation, SIGTERM, budget_exhausted};
 use super::queue::{Deadline, Job, RunQueue};
 use super::{Executor, RunOutcome, RunResult, RunSummary, TestCase};
-use crate::options::Options;
-use crate::run::{self, RunError};
+use crate::error::RunError;
+use crate::run;
 
 /// The maximum number of full reports of failed runs to keep, unless all reports are requested.
 const MAX_KEPT_REPORTS: u64 = 200;
 
 /// Locks `mutex`, even if a thread panicked while holding it.
-pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -70,7 +70,7 @@ impl Worker<'_, '_> {
                 test: job.test,
                 seed: job.seed,
                 repetition: job.repetition,
-                command: (self.tests[job.test].reproduce)(job.seed),
+                command: self.tests[job.test].command(job.seed),
                 outcome: self.execute(&job, sender),
             };
             // A run that was canceled because its result is not needed does not count as skipped.
@@ -94,21 +94,17 @@ impl Worker<'_, '_> {
     /// Executes one run, converting errors and panics into an outcome.
     fn execute(&self, job: &Job, sender: &Sender<WorkerEvent>) -> RunOutcome {
         let test = &self.tests[job.test];
-        let options = Options {
-            seed: Seed(job.seed),
-            command: (test.reproduce)(job.seed),
-            ..test.options.clone()
-        };
         let mut watcher = RunWatcher {
             cancellation: self.cancellation,
             executor: self.executor,
             job,
-            live: !options.sim,
+            live: !test.spec.sim(),
             sender,
         };
 
         let result = catch_unwind(AssertUnwindSafe(|| {
-            self.executor.execute(job.test, options, &mut watcher)
+            self.executor
+                .execute(job.test, test, job.seed, &mut watcher)
         }));
         match result {
             Ok(Ok(report)) if self.is_canceled(&report) => self.canceled(report, job),
@@ -154,15 +150,9 @@ impl Worker<'_, '_> {
 }
 
 fn error_outcome(error: &RunError) -> RunOutcome {
-    match error {
-        RunError::Usage(usage) => RunOutcome::Error {
-            reason: usage.to_string(),
-            exit_status: ExitStatus::Usage,
-        },
-        RunError::Failed(_) => RunOutcome::Error {
-            reason: error.to_string(),
-            exit_status: ExitStatus::Internal,
-        },
+    RunOutcome::Error {
+        reason: error.to_string(),
+        exit_status: error.exit_status(),
     }
 }
 

@@ -200,7 +200,7 @@ fn workload(report: &Report) -> Map {
     let outcome = verdict.map_or(Validity::Unknown, |verdict| verdict.validity);
     let mut map = Map::default().with(":valid?", validity(outcome));
 
-    map = match report.plan.workload.as_str() {
+    map = match report.spec.workload() {
         "broadcast" | "g-set" => with_set_results(map, report),
         "unique-ids" => with_counts(map, report, &["attempted", "acknowledged", "duplicated"]),
         _ => map,
@@ -221,7 +221,7 @@ fn workload(report: &Report) -> Map {
 
 /// Returns a metric of the workload's checker, rounded down to an integer.
 fn workload_metric(report: &Report, name: &str) -> Option<u64> {
-    integer(report, &format!("{}.{name}", report.plan.workload))
+    integer(report, &format!("{}.{name}", report.spec.workload()))
 }
 
 /// Adds `:NAME-count` for each of `names` that the workload's checker measured.
