@@ -376,7 +376,7 @@ mod tests {
         builder.read_counter(1, Phase::Final, fail(10, 11), 1);
         let verdict = check(&builder.build(), "g-counter");
         assert_eq!(
-            (verdict.validity, &*verdict.anomalies[0].kind),
+            (verdict.validity, verdict.anomalies[0].kind.as_str()),
             (Validity::Unknown, "no-final-read")
         );
         assert!(!has_converged(&builder.build()));

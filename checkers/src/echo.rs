@@ -138,7 +138,7 @@ mod tests {
         assert_eq!(verdict.validity, Validity::Invalid);
         let anomaly = &verdict.anomalies[0];
         assert_eq!(
-            (&*anomaly.kind, anomaly.node, &anomaly.operations[..]),
+            (anomaly.kind.as_str(), anomaly.node, &anomaly.operations[..]),
             ("mismatch", Some(0), &[2][..])
         );
         assert!(

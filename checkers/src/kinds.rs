@@ -71,14 +71,6 @@ macro_rules! named_kinds {
             }
         }
 
-        impl std::ops::Deref for $kinds {
-            type Target = str;
-
-            fn deref(&self) -> &str {
-                self.as_str()
-            }
-        }
-
         /// Kinds are ordered by name.
         impl Ord for $kinds {
             fn cmp(&self, other: &Self) -> Ordering {

@@ -174,7 +174,7 @@ mod tests {
         let verdict = verdict(&builder, &audiences);
         let leaked = only_anomaly(&verdict);
         assert_eq!(
-            (&*leaked.kind, leaked.node, leaked.time),
+            (leaked.kind.as_str(), leaked.node, leaked.time),
             ("leaked", Some(3), Some(ms(11)))
         );
         assert_eq!(

@@ -16,7 +16,7 @@ fn kinds(verdict: &Verdict) -> Vec<&str> {
     verdict
         .anomalies
         .iter()
-        .map(|anomaly| &*anomaly.kind)
+        .map(|anomaly| anomaly.kind.as_str())
         .collect()
 }
 

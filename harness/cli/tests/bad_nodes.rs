@@ -37,7 +37,7 @@ fn description(report: &Report, kind: &str) -> String {
     let anomalies = report
         .anomalies
         .iter()
-        .map(|anomaly| (&*anomaly.kind, &anomaly.text));
+        .map(|anomaly| (anomaly.kind.as_str(), &anomaly.text));
     let violations = report
         .violations
         .iter()
@@ -445,7 +445,12 @@ fn maelstrom_incompatibilities_fail_strict_runs() {
     let mut found: Vec<(&str, &str)> = report
         .anomalies
         .iter()
-        .map(|anomaly| (anomaly.node_name.as_deref().unwrap_or("?"), &*anomaly.kind))
+        .map(|anomaly| {
+            (
+                anomaly.node_name.as_deref().unwrap_or("?"),
+                anomaly.kind.as_str(),
+            )
+        })
         .collect();
     found.sort_unstable();
     let expected = [

@@ -64,7 +64,7 @@ fn column(lines: &[Value], pointer: &str) -> Value {
 /// Asserts that the run only reports a failed client, and returns the description.
 #[track_caller]
 fn client_failure(report: &Report) -> &str {
-    let kinds: Vec<&str> = report.anomalies.iter().map(|a| &*a.kind).collect();
+    let kinds: Vec<&str> = report.anomalies.iter().map(|a| a.kind.as_str()).collect();
     assert_eq!(kinds, ["client-failed"], "{}", report_json(report));
     assert_eq!(report.exit_status.code(), 2);
     assert!(report.anomalies[0].node.is_none() && report.violations.is_empty());

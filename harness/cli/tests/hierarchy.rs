@@ -32,7 +32,7 @@ fn kinds(report: &Report) -> Vec<&str> {
     let mut kinds: Vec<_> = report
         .anomalies
         .iter()
-        .map(|anomaly| &*anomaly.kind)
+        .map(|anomaly| anomaly.kind.as_str())
         .collect();
     kinds.sort_unstable();
     kinds.dedup();

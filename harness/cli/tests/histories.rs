@@ -364,7 +364,7 @@ fn sets_use_nodes_and_markers_where_present() {
         let found: Vec<_> = verdict
             .anomalies
             .iter()
-            .map(|anomaly| &*anomaly.kind)
+            .map(|anomaly| anomaly.kind.as_str())
             .collect();
         let warned: Vec<_> = verdict
             .warnings

@@ -40,7 +40,7 @@ fn each_bug_yields_its_anomaly() {
             "{behavior}: {}",
             report_json(&report)
         );
-        let kinds = report.anomalies.iter().map(|anomaly| &*anomaly.kind);
+        let kinds = report.anomalies.iter().map(|anomaly| anomaly.kind.as_str());
         assert!(
             expected.is_none_or(|kind| kinds.clone().any(|found| found == kind)),
             "{behavior}: {}",

@@ -58,7 +58,7 @@ fn assert_anomaly(run: &Run, validity: Validity, kind: &str) -> Anomaly {
     let report = run.report_unchecked();
     let first = report.anomalies.first();
     assert_eq!(
-        (report.validity, first.map(|anomaly| &*anomaly.kind)),
+        (report.validity, first.map(|anomaly| anomaly.kind.as_str())),
         (validity, Some(kind)),
         "{}",
         report_json(&report)
@@ -145,7 +145,7 @@ fn operation_that_never_worked_is_not_required() {
     let run = stalling("lin-kv", "--out 0 inf --only writes");
     let report = run.report();
     assert_eq!(report.validity, Validity::Unknown);
-    let mut kinds = report.anomalies.iter().map(|anomaly| &*anomaly.kind);
+    let mut kinds = report.anomalies.iter().map(|anomaly| anomaly.kind.as_str());
     assert!(kinds.all(|kind| kind == "never-succeeded"));
 }
 

@@ -16,7 +16,7 @@ fn kinds(report: &Report) -> Vec<&str> {
     report
         .anomalies
         .iter()
-        .map(|anomaly| &*anomaly.kind)
+        .map(|anomaly| anomaly.kind.as_str())
         .collect()
 }
 

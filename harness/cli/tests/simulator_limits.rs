@@ -24,7 +24,7 @@ fn assert_verdict(arguments: &str, validity: Validity, kinds: &[&str]) -> Report
     let found: Vec<&str> = report
         .anomalies
         .iter()
-        .map(|anomaly| &*anomaly.kind)
+        .map(|anomaly| anomaly.kind.as_str())
         .collect();
     assert_eq!(
         (report.validity, &*found),

@@ -128,7 +128,10 @@ fn run_terminates_without_storm_limit() {
     assert!(count("ops.count") >= 10.0, "{}", report_json(&report));
     assert_eq!(count("ops.pending"), 0.0, "{}", report_json(&report));
     assert_ne!(
-        report.anomalies.first().map(|anomaly| &*anomaly.kind),
+        report
+            .anomalies
+            .first()
+            .map(|anomaly| anomaly.kind.as_str()),
         Some("message-storm")
     );
     assert!(

@@ -215,7 +215,10 @@ fn check_live(entry: &NodeEntry) -> Result<(), String> {
     let report = run.report();
     // A probabilistic strategy may lose values, but must have no other anomaly.
     let lost = |kind: &str| matches!(kind, "lost" | "never-read");
-    let only_lost = report.anomalies.iter().all(|anomaly| lost(&anomaly.kind));
+    let only_lost = report
+        .anomalies
+        .iter()
+        .all(|anomaly| lost(anomaly.kind.as_str()));
     match report.validity {
         Validity::Valid => Ok(()),
         Validity::Invalid if !entry.guarantees.reaches_all && only_lost => Ok(()),

@@ -49,7 +49,7 @@ proptest! {
         }
         let history = history(&accesses, |index| keys[index]);
         let verdict = keys::check(&history);
-        let found = verdict.anomalies.iter().map(|anomaly| &*anomaly.kind);
+        let found = verdict.anomalies.iter().map(|anomaly| anomaly.kind.as_str());
         let mut found: Vec<&str> = found.filter(|kind| !["never-succeeded", "no-operations"].contains(kind)).collect();
         found.sort_unstable();
         expected.sort_unstable();
@@ -358,7 +358,7 @@ fn event_order_breaks_timestamp_ties() {
         let found: Vec<&str> = verdict
             .anomalies
             .iter()
-            .map(|anomaly| &*anomaly.kind)
+            .map(|anomaly| anomaly.kind.as_str())
             .collect();
         assert_eq!(found, kinds, "{verdict:#?}");
     }

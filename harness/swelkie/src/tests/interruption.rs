@@ -76,7 +76,7 @@ fn only_safety_violations_invalidate_interrupted_runs() {
         let kinds: Vec<&str> = verdict
             .anomalies
             .iter()
-            .map(|anomaly| &*anomaly.kind)
+            .map(|anomaly| anomaly.kind.as_str())
             .collect();
         let (last, before) = kinds.split_last().expect("no anomalies");
         let expected = expected_kind.map_or(Validity::Unknown, |_| Validity::Invalid);

@@ -125,7 +125,7 @@ fn storm_is_described_without_a_journal() {
         .verdict
         .anomalies
         .iter()
-        .map(|anomaly| &*anomaly.kind);
+        .map(|anomaly| anomaly.kind.as_str());
     assert_eq!(kinds.collect::<Vec<_>>(), ["message-storm"]);
     insta::assert_snapshot!(checked.verdict.anomalies[0].text, @r#"645 copies of `{"message":0,"type":"broadcast"}` were in flight from n3 to n0 at 0.060 s. A node that forwards values must remember which it has forwarded, or gossip never stops"#);
 }
@@ -297,7 +297,7 @@ fn queued_storm_loses_the_last_values() {
             .verdict
             .anomalies
             .iter()
-            .map(|anomaly| &*anomaly.kind);
+            .map(|anomaly| anomaly.kind.as_str());
         let kinds: BTreeSet<&str> = kinds.collect();
         assert_eq!(kinds, ["lost"].into(), "{delay} ms");
         let [warning] = &checked.warnings[..] else {
