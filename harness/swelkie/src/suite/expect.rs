@@ -58,7 +58,7 @@ impl Expectation {
         report
             .anomalies
             .iter()
-            .any(|anomaly| self.kinds.iter().any(|kind| *kind == *anomaly.kind))
+            .any(|anomaly| self.kinds.iter().any(|kind| kind == anomaly.kind.as_str()))
     }
 }
 
