@@ -1,6 +1,5 @@
 //! The report of a run: the contents of `results.json` and the source of the terminal summary.
 
-use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::path::PathBuf;
