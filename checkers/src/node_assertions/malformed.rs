@@ -2,8 +2,10 @@
 //!
 //! The text may be truncated JSON, the debug format of some language (`{'ok': False}`,
 //! `{ ok: false }`, `{:ok false}`) or a logger's `key=value` pairs. This module finds fields in all
-//! of these without understanding their structure. Its guesses can make a run unknown, but never
-//! invalid.
+//! of these, in any letter case, without parsing the text. Its guesses can make a run unknown, but
+//! never invalid.
+
+use std::collections::BTreeSet;
 
 use super::parse::{ANTITHESIS_KEY, OWN_KEY};
 
@@ -50,6 +52,44 @@ impl Field<'_> {
         let is_placeholder = self.word.is_empty() && self.after.starts_with(['%', '$', '(', '!']);
         !self.has_quoted_value && (is_name || is_placeholder)
     }
+}
+
+/// The position of a field in the structure of a text. The fields of one record share it.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Scope<'a> {
+    /// The offset after the innermost open bracket, or 0 outside all brackets.
+    start: usize,
+    /// The path before a flattened key, such as `details.`.
+    path: &'a str,
+    /// Tells a key from text in a string next to it.
+    has_quoted_key: bool,
+}
+
+/// Returns the scope of each of `fields`, which must be in the order of their text.
+fn scopes<'a>(fields: impl IntoIterator<Item = Field<'a>>) -> Vec<Scope<'a>> {
+    let mut scopes = Vec::new();
+    let mut open_brackets = Vec::new();
+    let mut scanned = 0;
+    for field in fields {
+        for (offset, byte) in (scanned..).zip(field.before[scanned..].bytes()) {
+            if matches!(byte, b'{' | b'[' | b'(') {
+                open_brackets.push(offset + 1);
+            } else if matches!(byte, b'}' | b']' | b')') {
+                open_brackets.pop();
+            }
+        }
+        scanned = field.before.len();
+
+        let before_path = field
+            .before
+            .trim_end_matches(|character| character == '.' || is_word_character(character));
+        scopes.push(Scope {
+            start: open_brackets.last().copied().unwrap_or(0),
+            path: &field.before[before_path.len()..],
+            has_quoted_key: field.has_quoted_key,
+        });
+    }
+    scopes
 }
 
 /// Returns the occurrences of `key` that a separator such as `:` or `=` follows.
@@ -106,12 +146,14 @@ fn kinds(text: &str) -> impl Iterator<Item = Field<'_>> {
 
 /// Returns `true` if `text` was probably meant to be an assertion.
 pub(super) fn resembles_assertion(text: &str) -> bool {
+    let text = &text.to_ascii_lowercase();
     let mut records = fields(text, ANTITHESIS_KEY);
     kinds(text).next().is_some() || records.any(|record| record.has_quoted_key)
 }
 
 /// Returns `true` if `text` may report the failure of an invariant.
 pub(super) fn may_have_failed(text: &str) -> bool {
+    let text = &text.to_ascii_lowercase();
     own_may_have_failed(text) || antithesis_may_have_failed(text)
 }
 
@@ -131,11 +173,21 @@ fn own_may_have_failed(text: &str) -> bool {
         .filter(|kind| kind.is("always") || kind.is_cut_off())
         .count();
     let sometimes = kinds.iter().filter(|kind| kind.is("sometimes")).count();
-    let held = fields(text, "ok").filter(|ok| ok.is_true()).count();
-    let not_held = fields(text, "ok").count() - held;
+    let held = count_held(text, &kinds);
+    let not_held = fields(text, "ok").filter(|ok| !ok.is_true()).count();
     let lacks_condition = always > 0 && held < always + sometimes;
     // A false condition counts even if the kind is misspelled.
     lacks_condition || not_held > sometimes
+}
+
+/// Counts the true conditions next to one of `kinds`. An `ok` within `details` proves nothing.
+fn count_held(text: &str, kinds: &[Field]) -> usize {
+    let assertions = BTreeSet::from_iter(scopes(kinds.iter().copied()));
+    let conditions = scopes(fields(text, "ok").filter(|ok| ok.is_true()));
+    conditions
+        .iter()
+        .filter(|scope| assertions.contains(scope))
+        .count()
 }
 
 /// Returns `true` if `text` is the code that writes an assertion, as quoted by a stack trace.

@@ -32,8 +32,11 @@ use scan::Found;
 
 pub use outcome::{Evidence, Kind, NodeAssertion, Origin};
 
-/// A substring of every line that reports an assertion. Other lines need not be recorded.
-pub const MARKER: &str = "assert";
+/// Every line that reports or resembles an assertion contains one of these substrings. Other lines
+/// need not be recorded.
+///
+/// They match `assert`, `Assert` and `ASSERT` with two exact searches, which can be vectorized.
+pub const MARKERS: [&str; 2] = ["ssert", "SSERT"];
 /// The metric that counts the reports that could have failed a run.
 pub const EVALUATED: &str = "assertions.evaluated";
 

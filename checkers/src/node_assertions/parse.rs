@@ -71,6 +71,31 @@ impl<'a> Fields<'a> {
         }
     }
 
+    /// Returns the assertions whose keys an encoder has capitalized (`Assert`) or prefixed
+    /// (`fields.assert`), each as lowercase JSON with the expected keys.
+    pub(super) fn renamed_assertions(&self) -> Vec<String> {
+        let mut by_prefix: BTreeMap<String, BTreeMap<&str, &RawValue>> = BTreeMap::new();
+        for (key, &value) in &self.0 {
+            let key = key.0.to_ascii_lowercase();
+            for expected in [OWN_KEY, "name", "ok", "key"] {
+                if let Some(prefix) = key.strip_suffix(expected) {
+                    let group = by_prefix.entry(prefix.to_owned()).or_default();
+                    group.insert(expected, value);
+                }
+            }
+        }
+
+        by_prefix
+            .values()
+            .filter(|group| group.contains_key(OWN_KEY))
+            .filter_map(|group| serde_json::to_string(group).ok())
+            .map(|json| json.to_ascii_lowercase())
+            .filter(|json| {
+                serde_json::from_str::<Fields>(json).is_ok_and(|group| group.has_assertion_fields())
+            })
+            .collect()
+    }
+
     fn has(&self, name: &str) -> bool {
         self.0.contains_key(name)
     }

@@ -8,7 +8,7 @@ use serde_json::value::RawValue;
 use swelkie_protocol::text::strip_colors;
 
 use super::parse::{self, Fields, Report};
-use super::{MARKER, malformed};
+use super::{MARKERS, malformed};
 
 /// The maximum depth of nested objects, arrays and strings that are parsed.
 const MAX_DEPTH: usize = 16;
@@ -62,7 +62,7 @@ impl Scanner<'_> {
 
     /// Scans a line, or the contents of a string in it.
     fn scan_text(&mut self, text: &str, depth: usize) {
-        if !text.contains(MARKER) {
+        if !has_marker(text) {
             return;
         }
         // Nearly all assertions are a plain object on a line of its own.
@@ -131,13 +131,18 @@ impl Scanner<'_> {
             && self.found == found_before
             && (depth == 0 || fields.has_assertion_fields())
         {
-            self.emit_malformed(text, problem);
+            return self.emit_malformed(text, problem);
+        }
+
+        for assertion in fields.renamed_assertions() {
+            let problem = "expected keys such as `assert`, in lowercase and without a prefix";
+            self.emit_malformed(&assertion, problem.to_owned());
         }
     }
 
     /// Scans a field or an element of a log record.
     fn scan_value(&mut self, json: &str, depth: usize) {
-        if !json.contains(MARKER) {
+        if !has_marker(json) {
             return;
         }
         if depth > MAX_DEPTH {
@@ -156,6 +161,10 @@ impl Scanner<'_> {
             self.scan_text(json, depth);
         }
     }
+}
+
+fn has_marker(text: &str) -> bool {
+    MARKERS.iter().any(|marker| text.contains(marker))
 }
 
 /// Returns the offset of the JSON value that the `{` at offset `brace` may belong to: an object

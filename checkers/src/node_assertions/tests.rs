@@ -192,6 +192,16 @@ fn unreadable_failures_are_unknown() {
         r#"log('{"assert": "always", "name": "a", "ok": false}')"#,
         r#"puts("{\"assert\": \"always\", \"name\": \"a\", \"ok\": false}");"#,
         r#"{"antithesis_assert": {"assert_type": "always", "condition": false}}"#,
+        r#"{"Assert":"always","Name":"x","Ok":false}"#,
+        r#"{"ASSERT":"AGREE","NAME":"x","KEY":1,"VALUE":2}"#,
+        r#"{"fields":{"assert":"always","Name":"x","Ok":false}}"#,
+        "{Assert:always Name:x Ok:false}",
+        r#"{"ok":true,"fields.assert":"always","fields.name":"x","fields.ok":false}"#,
+        r#"{"log":{"fields_assert":"always","fields_name":"x","fields_ok":false}}"#,
+        r#"{"assert":"always","name":"x","details":{"ok":true,"v":1"#,
+        r#"{"assert":"always","name":"x","details":"got ok=true"#,
+        r#"{"ok":true,"fields":{"assert":"always","name":"x""#,
+        "assert=always name=x details.ok=true",
         &deep,
     ] {
         let verdict = recorded([line]).check();
@@ -211,7 +221,7 @@ fn truncated_failures_are_never_valid() {
         agree("1", "1"),
         antithesis("always", true, true, false),
     ] {
-        let after_key = json.find(MARKER).unwrap() + MARKER.len();
+        let after_key = json.find("assert").unwrap() + "assert".len();
         for end in after_key..json.len() {
             let line = &json[..end];
             let validity = recorded([line]).check().validity;
@@ -238,6 +248,15 @@ fn malformed_assertions_that_did_not_fail_warn() {
             "invalid JSON",
         ),
         ("{'assert': 'always', 'ok': True}", "invalid JSON"),
+        (
+            "{'assert': 'always', 'details': {'a': [1]}, 'ok': True}",
+            "invalid JSON",
+        ),
+        (r#"{"Assert":"always","Name":"x","Ok":true}"#, "lowercase"),
+        (
+            r#"{"f.assert":"always","f.name":"x","f.ok":true}"#,
+            "prefix",
+        ),
         (
             r#"    log({"assert": "always", "name": name, "ok": a < b})"#,
             "end of the line",
@@ -269,6 +288,9 @@ fn log_lines_are_ignored() {
         "debug_assert=always name=a ok=false",
         "started with assert=off ok=false",
         "node:assert:399",
+        "AssertionError: ok=false",
+        "Assert: always check the term",
+        r#"{"debug_assert": "always", "name": "a", "ok": false}"#,
         r#"{"level": "info", "message": "assert", "body": {"assert": "always"}}"#,
         r#"{"level": "info", "message": "assert failed", "name": "a", "ok": false}"#,
         r#"{"antithesis_sdk": {"language": {"name": "assert"}}}"#,

@@ -84,13 +84,8 @@ fn stored_run_cannot_block_a_command() {
         let replaced = shell.args(["-c", &script]).current_dir(directory).status();
         assert!(replaced.unwrap().success());
 
-        for line in [
-            "show",
-            "show --value 0",
-            "report",
-            "shrink",
-            "replay --node n0",
-        ] {
+        assert_status(directory, "show --follow-value 0", &[254]);
+        for line in ["show", "report", "shrink", "replay --node n0"] {
             assert_status(directory, line, &[0, 1, 254, 255]);
         }
     }

@@ -128,6 +128,22 @@ fn exit_after_a_refused_call_is_unknown() {
 
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn reporting_a_refused_call_is_no_fallback() {
+    let wrapped = echo(&["require", "425"]).with(|options| {
+        let wrapper = ["/bin/sh", "-c", r#""$@"; /bin/true; exit 1"#, "sh"];
+        options.wrap = Some(wrapper.map(Into::into).into());
+    });
+    for run in [
+        echo(&["fatal", "stdout"]),
+        echo(&["fatal", "helper"]),
+        wrapped,
+    ] {
+        assert_limit(&run.report(), "`io_uring_setup`");
+    }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn crash_after_a_fallback_is_invalid() {
     for run in [
         echo(&["crash"]),

@@ -104,5 +104,5 @@ pub use messaging::{Directory, DropReason, Traffic, Volume};
 pub use nemesis::{FaultNote, FaultRecord, MessageTypes, NoEffectReason, UnfiredFault};
 pub use outcome::{FinishedRun, Progress, Suspension};
 pub use stage::{EndReason, Milestones, Stage};
-pub use swelkie_checkers::node_assertions::MARKER as ASSERTION_MARKER;
+pub use swelkie_checkers::node_assertions::MARKERS as ASSERTION_MARKERS;
 pub use violations::{Violation, ViolationKind, ViolationLog};

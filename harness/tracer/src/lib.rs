@@ -94,8 +94,8 @@ pub struct Tracee {
 /// Output after which [`Tracer::run`] returns before it advances the time.
 #[derive(Clone, Copy, Debug)]
 pub struct Watch {
-    /// Text that the node may write to stderr.
-    pub stderr_text: &'static str,
+    /// Texts that the node may write to stderr.
+    pub stderr_texts: &'static [&'static str],
     /// The name of a file in any directory. Small writes to files are not intercepted, so the node
     /// is assumed to write to the file at any time once it has opened it.
     pub file_name: &'static str,
@@ -164,7 +164,7 @@ pub struct Refusals {
     /// The number of refused calls after which the node has shown that it can continue, for example
     /// by sending a message.
     pub tolerated: u64,
-    /// The name of the last refused call, unless the node has shown that since.
+    /// The name of the last refused call after which the node has not shown that.
     pub unresolved: Option<&'static str>,
 }
 

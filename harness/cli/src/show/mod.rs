@@ -143,7 +143,7 @@ fn format_value_path(
     });
     let path = read.map_err(|error| match error {
         follow::Error::Io(error) => {
-            anyhow::Error::new(error).context(archive.directory.display().to_string())
+            usage_error(error).context(archive.directory.display().to_string())
         }
         error => usage_error(error),
     })?;

@@ -2,6 +2,7 @@
 """An echo node that uses a kernel feature that the simulator does not model.
 
   require NUMBER   exits at startup if that system call is not implemented
+  fatal HOW        exits without io_uring, after it has written to `stdout` or run a `helper`
   probe WHEN       tries io_uring, falls back, and crashes for another reason on `init`, on `echo`,
                    or on a `restart` before it reads anything
   crash            crashes at startup
@@ -53,6 +54,13 @@ connection = None
 port_file = os.path.join(os.environ["SWELKIE_SHARED"], "port")
 if mode == "require":
     assert is_implemented(int(argument))
+elif mode == "fatal":
+    if not is_implemented(IO_URING_SETUP):
+        if argument == "stdout":
+            print("fatal: no io_uring", flush=True)
+        else:
+            os.system("echo fatal | cat >&2")
+        sys.exit(1)
 elif mode == "probe":
     is_implemented(IO_URING_SETUP)
     assert argument != "restart" or not os.path.exists("started")

@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use bytes::Bytes;
 use memchr::memmem::Finder;
-use swelkie_engine::{ASSERTION_MARKER, Input};
+use swelkie_engine::{ASSERTION_MARKERS, Input};
 
 use super::lines::{Fragment, LineReader, Lines};
 use crate::supervisor::IncarnationId;
@@ -12,7 +12,7 @@ use crate::supervisor::IncarnationId;
 /// The maximum length of a line in bytes. Only the start of a longer line is kept.
 const MAX_LINE_LEN: usize = 8 << 20;
 
-static MARKER: LazyLock<Finder> = LazyLock::new(|| Finder::new(ASSERTION_MARKER));
+static MARKERS: LazyLock<[Finder; 2]> = LazyLock::new(|| ASSERTION_MARKERS.map(Finder::new));
 
 /// A stream in which a node can report assertions.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -105,7 +105,7 @@ impl Stream {
 }
 
 fn has_marker(text: &[u8]) -> bool {
-    MARKER.find(text).is_some()
+    MARKERS.iter().any(|marker| marker.find(text).is_some())
 }
 
 /// Returns the input that reports a JSON line which is too long to be checked.

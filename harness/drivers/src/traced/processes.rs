@@ -5,7 +5,7 @@ use std::os::fd::OwnedFd;
 use std::time::{Duration, SystemTime};
 
 use rand::Rng as _;
-use swelkie_engine::{ASSERTION_MARKER, Exit, Input, Output};
+use swelkie_engine::{ASSERTION_MARKERS, Exit, Input, Output};
 use swelkie_protocol::{Body, NodeId, Seed, Time};
 use swelkie_tracer::{DiskSettings, RandomSource, Tracee, Watch};
 
@@ -198,7 +198,7 @@ impl Driver<'_> {
             }),
             halt_after_output: self.engine.reacts_to_output(),
             watch: Some(Watch {
-                stderr_text: ASSERTION_MARKER,
+                stderr_texts: &ASSERTION_MARKERS,
                 file_name: antithesis::FILE_NAME,
             }),
         })
@@ -276,8 +276,8 @@ impl Driver<'_> {
         }
         if let Some(file) = self.tracer.file_outside(data_dir) {
             self.outside_file_warning.get_or_insert(format!(
-                "power failures did not test {file}, which {} opened for writing: they undo only \
-                 changes in a node's data directory, ${DATA}",
+                "power failures did not test {file}, which {} opened for writing or created: they \
+                 undo only changes in a node's data directory, ${DATA}",
                 state.files.name
             ));
         }

@@ -418,8 +418,8 @@ impl Engine {
     }
 
     /// Returns `true` if the driver must report every line of stderr as an [`Input::Log`].
-    /// Otherwise it may skip the lines that do not contain
-    /// [`ASSERTION_MARKER`](crate::ASSERTION_MARKER).
+    /// Otherwise it may skip the lines that contain none of the
+    /// [`ASSERTION_MARKERS`](crate::ASSERTION_MARKERS).
     #[must_use]
     pub fn needs_all_logs(&self) -> bool {
         self.cluster.nemesis.interests().logs

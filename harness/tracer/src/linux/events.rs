@@ -66,7 +66,7 @@ impl Tracer {
             log.push(call.describe());
         }
         node.try_libstdcxx_patch(call.process, call.tid);
-        node.refusals.observe(&call);
+        node.refusals.observe_call(&call, &node.pipes);
 
         let action = self.run_handler(handler, &call);
         self.threads[id].enter_call(call);
@@ -230,6 +230,7 @@ impl Tracer {
             process
         } else {
             self.add_process(child).ok()?;
+            self.nodes[node].refusals.observe_start(child);
             child
         };
         let child_space = if arguments.has_flag(libc::CLONE_VM) {
@@ -288,8 +289,7 @@ impl Tracer {
         let space = self.new_id();
         let host = &mut self.nodes[node];
         host.timers.disarm_process(process);
-        // The new program is not affected by what its predecessor was refused.
-        host.refusals.resolve();
+        host.refusals.observe_start(process);
 
         let page = match space::prepare(tid, &mut host.random) {
             Ok(page) => page,
@@ -430,6 +430,7 @@ impl Tracer {
         let host = &mut self.nodes[node];
         host.timers.disarm_process(process);
         host.stopped.remove(&process);
+        host.refusals.observe_exit(process, exit);
         if host.main_pid == process {
             host.exit = Some(exit);
         }

@@ -337,7 +337,7 @@ impl Tracer {
     }
 
     /// Returns a file that the owner of a [tracked](DiskSettings::tracks_unsynced) data directory
-    /// has opened for writing elsewhere, escaped for display. Power failures do not affect it.
+    /// has written or created elsewhere, escaped for display. Power failures do not affect it.
     #[must_use]
     pub fn file_outside(&self, directory: &Path) -> Option<String> {
         self.disks.get(directory)?.outside_file()

@@ -83,7 +83,7 @@ impl VirtualHost {
             .disk
             .as_ref()
             .is_some_and(|disk| disk.tracks_unsynced);
-        let watched_text = tracee.watch.map(|watch| watch.stderr_text);
+        let watched_texts = tracee.watch.map_or(&[][..], |watch| watch.stderr_texts);
         VirtualHost {
             main_pid,
             exit: None,
@@ -106,7 +106,7 @@ impl VirtualHost {
             disk_call: None,
             data_dir: tracee.disk.map(DataDir::new),
 
-            pipes: Pipes::new(tracee.stdin, tracee.stdout, tracee.stderr, watched_text),
+            pipes: Pipes::new(tracee.stdin, tracee.stdout, tracee.stderr, watched_texts),
             stdout_meter: OutputMeter::default(),
             stderr_meter: OutputMeter::default(),
 

@@ -1,9 +1,10 @@
 //! The tracer's ends of a node's stdin, stdout and stderr.
 
 use std::collections::VecDeque;
-use std::fs::File;
+use std::fs::{File, Metadata};
 use std::io::{self, Read as _, Write as _};
 use std::os::fd::{AsRawFd as _, OwnedFd};
+use std::os::unix::fs::MetadataExt as _;
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
@@ -25,9 +26,9 @@ pub(crate) struct Pipes {
     /// The number of bytes that the node has written since its pipes were last drained.
     undrained_bytes: u64,
     closed: ClosedStreams,
-    /// The text to look for in stderr.
-    watched_text: Option<&'static str>,
-    /// `true` if `stderr_data` contains `watched_text`.
+    /// The texts to look for in stderr.
+    watched_texts: &'static [&'static str],
+    /// `true` if `stderr_data` contains one of `watched_texts`.
     has_watched_text: bool,
     read_buffer: Vec<u8>,
 }
@@ -37,7 +38,7 @@ impl Pipes {
         stdin: OwnedFd,
         stdout: OwnedFd,
         stderr: OwnedFd,
-        watched_text: Option<&'static str>,
+        watched_texts: &'static [&'static str],
     ) -> Pipes {
         Pipes {
             stdin: Some(stdin.into()),
@@ -48,7 +49,7 @@ impl Pipes {
             stderr_data: Vec::new(),
             undrained_bytes: 0,
             closed: ClosedStreams::default(),
-            watched_text,
+            watched_texts,
             has_watched_text: false,
             read_buffer: vec![0; PIPE_CAPACITY],
         }
@@ -56,6 +57,12 @@ impl Pipes {
 
     pub(crate) fn closed(&self) -> ClosedStreams {
         self.closed
+    }
+
+    /// Returns `true` if `file` is the pipe through which the node receives its messages.
+    pub(crate) fn is_stdin(&self, file: &Metadata) -> bool {
+        let stdin = self.stdin.as_ref().and_then(|stdin| stdin.metadata().ok());
+        stdin.is_some_and(|stdin| stdin.dev() == file.dev() && stdin.ino() == file.ino())
     }
 
     /// Lets the child proceed to `execve`, by sending the byte for which it waits.
@@ -179,7 +186,7 @@ impl Pipes {
         let searched = self.stderr_data.len();
         read_available(&self.stderr, &mut self.stderr_data, &mut self.read_buffer);
 
-        if let Some(text) = self.watched_text {
+        for text in self.watched_texts {
             // The text may straddle two reads.
             let unsearched = &self.stderr_data[searched.saturating_sub(text.len())..];
             self.has_watched_text |= String::from_utf8_lossy(unsearched).contains(text);

@@ -1,58 +1,203 @@
 //! System calls that the tracer refuses with `ENOSYS`, and whether the node copes with that.
 //!
 //! Many runtimes probe for such a call at startup and fall back on another one. A refusal explains
-//! a later exit only until the node shows that it has moved on.
+//! a later exit only until the node shows that it has moved on. Logging an error or running a
+//! helper program does not show that, because a failing program does so too.
 
-use crate::Refusals;
+use std::collections::BTreeSet;
+
+use swelkie_protocol::envelope::Envelope;
+
 use crate::system::call::{Call, ThreadId};
+use crate::system::calls::CloneArguments;
+use crate::system::pipes::Pipes;
+use crate::system::sys::Tid;
+use crate::{Exit, Refusals};
+
+/// The maximum length in bytes of a line that is recognized as a message.
+const MAX_LINE_LEN: usize = 1 << 20;
 
 /// The refusals of one incarnation of a node.
 #[derive(Default)]
 pub(crate) struct RefusalLog {
-    refusals: Refusals,
-    /// The thread that made the [unresolved](Refusals::unresolved) call.
-    thread: Option<ThreadId>,
+    count: u64,
+    tolerated: u64,
+    /// The last refusal of each process that has not moved on, oldest first.
+    unresolved: Vec<Refusal>,
+    /// The incomplete line on stdout, while a refusal is unresolved.
+    line: Vec<u8>,
+}
+
+struct Refusal {
+    name: &'static str,
+    process: Tid,
+    thread: ThreadId,
+    /// The processes that have been created, or have called `execve`, since the refusal.
+    successors: BTreeSet<Tid>,
+    /// `true` if `process` has exited with status 0.
+    has_succeeded: bool,
 }
 
 impl RefusalLog {
     pub(crate) fn refusals(&self) -> Refusals {
-        self.refusals
-    }
-
-    pub(crate) fn record(&mut self, thread: ThreadId, name: &'static str) {
-        self.refusals.count += 1;
-        self.refusals.unresolved = Some(name);
-        self.thread = Some(thread);
-    }
-
-    /// Resolves the last refusal if `call` is one that a failing program would not make.
-    pub(crate) fn observe(&mut self, call: &Call) {
-        let Some(refused_thread) = self.thread else {
-            return;
-        };
-
-        let fd = call.int_argument(0);
-        let sends_message = call.is_write() && fd == libc::STDOUT_FILENO;
-        // Other threads do these things regardless of whether the refused thread is failing.
-        let resumes_work = call.thread == refused_thread
-            && match call.number() {
-                libc::SYS_read | libc::SYS_readv => fd == libc::STDIN_FILENO,
-                libc::SYS_clone
-                | libc::SYS_clone3
-                | libc::SYS_epoll_wait
-                | libc::SYS_epoll_pwait
-                | libc::SYS_epoll_pwait2 => true,
-                _ => false,
-            };
-        if sends_message || resumes_work {
-            self.resolve();
+        Refusals {
+            count: self.count,
+            tolerated: self.tolerated,
+            unresolved: self.unresolved.last().map(|refusal| refusal.name),
         }
     }
 
-    /// Records that the node has coped with all refusals so far.
-    pub(crate) fn resolve(&mut self) {
-        self.refusals.tolerated = self.refusals.count;
-        self.refusals.unresolved = None;
-        self.thread = None;
+    pub(crate) fn has_unresolved(&self) -> bool {
+        !self.unresolved.is_empty()
+    }
+
+    pub(crate) fn record(&mut self, process: Tid, thread: ThreadId, name: &'static str) {
+        self.count += 1;
+        self.unresolved.retain(|earlier| earlier.process != process);
+        self.unresolved.push(Refusal {
+            name,
+            process,
+            thread,
+            successors: BTreeSet::new(),
+            has_succeeded: false,
+        });
+    }
+
+    /// Resolves the refusals after which a failing program would not make `call`.
+    pub(crate) fn observe_call(&mut self, call: &Call, pipes: &Pipes) {
+        if !self.has_unresolved() {
+            return;
+        }
+
+        // Other threads work regardless of whether the refused thread is failing.
+        if resumes_work(call) {
+            self.resolve(|refusal| refusal.thread == call.thread);
+        }
+
+        // Another program may take over. A helper that reads a pipe of its own does not.
+        if is_stdin_read(call)
+            && let Some(file) = call.fd_metadata(libc::STDIN_FILENO)
+            && pipes.is_stdin(&file)
+        {
+            self.resolve(|refusal| refusal.successors.contains(&call.process));
+        }
+    }
+
+    /// Resolves all refusals if `bytes` complete a message other than an error.
+    pub(crate) fn observe_stdout(&mut self, bytes: &[u8]) {
+        for piece in bytes.split_inclusive(|&byte| byte == b'\n') {
+            if self.line.len() < MAX_LINE_LEN {
+                self.line.extend_from_slice(piece);
+            }
+            if piece.ends_with(b"\n") && is_regular_message(&std::mem::take(&mut self.line)) {
+                return self.resolve(|_| true);
+            }
+        }
+    }
+
+    /// Records that `process` has been created or has called `execve`.
+    pub(crate) fn observe_start(&mut self, process: Tid) {
+        // A new program is not affected by what its predecessor was refused.
+        self.resolve(|refusal| refusal.process == process);
+        for refusal in &mut self.unresolved {
+            refusal.successors.insert(process);
+        }
+    }
+
+    /// Records the exit of a process.
+    pub(crate) fn observe_exit(&mut self, process: Tid, exit: Exit) {
+        if exit != Exit::Code(0) {
+            // A program that succeeded earlier does not explain this failure.
+            return self.resolve(|refusal| refusal.has_succeeded);
+        }
+        for refusal in &mut self.unresolved {
+            refusal.has_succeeded |= refusal.process == process;
+        }
+    }
+
+    fn resolve(&mut self, is_resolved: impl Fn(&Refusal) -> bool) {
+        self.unresolved.retain(|refusal| !is_resolved(refusal));
+        if self.unresolved.is_empty() {
+            self.tolerated = self.count;
+            self.line.clear();
+        }
+    }
+}
+
+/// Returns `true` if `call` waits for input or starts a thread.
+fn resumes_work(call: &Call) -> bool {
+    match call.number() {
+        libc::SYS_clone | libc::SYS_clone3 => {
+            CloneArguments::read(call.tid, &call.registers).has_flag(libc::CLONE_THREAD)
+        }
+        libc::SYS_epoll_wait | libc::SYS_epoll_pwait | libc::SYS_epoll_pwait2 => true,
+        _ => is_stdin_read(call),
+    }
+}
+
+fn is_stdin_read(call: &Call) -> bool {
+    matches!(call.number(), libc::SYS_read | libc::SYS_readv)
+        && call.int_argument(0) == libc::STDIN_FILENO
+}
+
+/// Returns `true` if `line` is a message, unless it is an error, which may report the refusal.
+fn is_regular_message(line: &[u8]) -> bool {
+    let Ok(envelope) = serde_json::from_slice::<Envelope>(line) else {
+        return false;
+    };
+    let body = serde_json::from_str::<serde_json::Value>(envelope.body.get());
+    body.is_ok_and(|body| body["type"] != "error")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const WRAPPER: Tid = 10;
+    const NODE: Tid = 11;
+    const HELPER: Tid = 12;
+
+    fn refused() -> RefusalLog {
+        let mut log = RefusalLog::default();
+        log.record(NODE, 1, "io_setup");
+        log
+    }
+
+    #[test]
+    fn only_a_regular_message_on_stdout_resolves() {
+        let mut log = refused();
+        for line in [
+            "fatal: io_setup failed",
+            r#"{"level": "fatal", "msg": "io_setup failed"}"#,
+            r#"{"src": "n0", "dest": "c0", "body": {"type": "error", "code": 13}}"#,
+        ] {
+            log.observe_stdout(format!("{line}\n").as_bytes());
+            assert_eq!(log.refusals().unresolved, Some("io_setup"), "{line}");
+        }
+
+        log.observe_stdout(br#"{"src": "n0", "dest": "c0", "#);
+        log.observe_stdout(b"\"body\": {\"type\": \"init_ok\"}}\n");
+        assert_eq!(log.refusals().unresolved, None);
+        assert_eq!(log.refusals().tolerated, 1);
+    }
+
+    #[test]
+    fn other_programs_do_not_resolve() {
+        let mut log = refused();
+        log.observe_exit(NODE, Exit::Code(1));
+        log.observe_start(HELPER);
+        log.record(HELPER, 2, "io_uring_setup");
+        log.observe_exit(HELPER, Exit::Code(0));
+        log.observe_exit(WRAPPER, Exit::Code(1));
+
+        assert_eq!(log.refusals().unresolved, Some("io_setup"));
+        assert_eq!(log.refusals().tolerated, 0);
+    }
+
+    #[test]
+    fn replacing_the_refused_program_resolves() {
+        let mut log = refused();
+        log.observe_start(NODE);
+        assert_eq!(log.refusals().unresolved, None);
     }
 }

@@ -80,12 +80,18 @@ impl Buffer {
         }
     }
 
-    /// Counts the newlines in the first MiB.
-    fn count_newlines(self, call: &Call) -> u64 {
+    /// Reads the first MiB.
+    fn read_start(self, call: &Call) -> Vec<u8> {
         const MAX_SCAN_LEN: u64 = 1 << 20;
 
         let mut text = vec![0; self.length.min(MAX_SCAN_LEN) as usize];
         sys::read(call.tid, self.address, &mut text);
+        text
+    }
+
+    /// Counts the newlines in the first MiB.
+    fn count_newlines(self, call: &Call) -> u64 {
+        let text = self.read_start(call);
         text.iter().filter(|&&byte| byte == b'\n').count() as u64
     }
 }
@@ -156,6 +162,11 @@ fn write_output(tracer: &mut Tracer, call: &Call, buffers: &[Buffer]) -> CallAct
     };
 
     let node = &mut tracer.nodes[call.node];
+    if matches!(stream, Stream::Stdout) && node.refusals.has_unresolved() {
+        for buffer in buffers {
+            node.refusals.observe_stdout(&buffer.read_start(call));
+        }
+    }
     node.charge_output(stream, bytes, newlines);
     node.pipes.prepare_for_write(bytes);
 

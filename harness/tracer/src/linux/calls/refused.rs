@@ -8,7 +8,7 @@ use crate::system::thread::CallAction;
 /// Fails with `ENOSYS`. Most programs have a fallback.
 pub(super) fn refuse(tracer: &mut Tracer, call: &Call) -> CallAction {
     let refusals = &mut tracer.nodes[call.node].refusals;
-    refusals.record(call.thread, call.name());
+    refusals.record(call.process, call.thread, call.name());
     CallAction::fail(libc::ENOSYS)
 }
 

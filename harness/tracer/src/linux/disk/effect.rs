@@ -29,6 +29,8 @@ pub(crate) struct DelayedCall {
 pub(crate) enum DiskEffect {
     /// Creates, renames or removes a directory entry, or changes the attributes of one.
     Entries,
+    /// Like `Entries`, but creates the entry at this path outside the data directory.
+    OutsideEntry(PathBuf),
     /// Opens a file for writing, which may create it.
     Open(OpenKind),
     /// Sets the length of a file.

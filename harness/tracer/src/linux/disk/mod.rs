@@ -116,13 +116,11 @@ impl Disk {
         Some(UnmodeledStorage::OutsideLink(display(path)))
     }
 
-    /// Returns a file that the node has written outside the directory, escaped for display.
+    /// Returns a file that the node has written or created outside the directory, escaped for display.
     pub(crate) fn outside_file(&self) -> Option<String> {
         const MAX_LENGTH: usize = 200;
 
-        // A file may have been moved into the directory since it was opened.
-        let mut files = self.outside.existing();
-        let (_, path) = files.find(|(inode, _)| !self.named.contains_key(inode))?;
+        let path = self.outside.example(&self.directory)?;
         Some(excerpt(path.as_os_str().as_bytes(), MAX_LENGTH))
     }
 

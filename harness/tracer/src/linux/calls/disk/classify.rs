@@ -156,12 +156,20 @@ impl Classifier<'_> {
         }
     }
 
-    /// Classifies a directory operation on `files`.
+    /// Classifies a directory operation on `files`. An entry that it creates is the last of them.
     fn entries(&mut self, kind: CrashPoint, files: &[PathBuf]) -> Option<Handling> {
+        let target = files.last()?;
+        let creates = kind != CrashPoint::Remove;
+        let effect = if creates && self.disk.is_some() && self.locate(target).is_none() {
+            DiskEffect::OutsideEntry(target.clone())
+        } else {
+            DiskEffect::Entries
+        };
+
         match files.iter().find_map(|file| self.locate(file)) {
-            Some(path) => Some(delay(kind, path, DiskEffect::Entries)),
+            Some(path) => Some(delay(kind, path, effect)),
             // The tracer cannot resolve every path, for example one through `/proc/self`.
-            None => self.observe(DiskEffect::Entries),
+            None => self.observe(effect),
         }
     }
 

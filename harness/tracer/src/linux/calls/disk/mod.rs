@@ -138,7 +138,10 @@ impl Tracer {
             }
             change => {
                 let host = &mut self.nodes[node];
-                if matches!(change, DiskEffect::Entries | DiskEffect::Open(_)) {
+                if matches!(
+                    change,
+                    DiskEffect::Entries | DiskEffect::OutsideEntry(_) | DiskEffect::Open(_)
+                ) {
                     host.forget_paths();
                 }
                 let syncs = matches!(change, DiskEffect::Write { syncs: true, .. });
@@ -165,6 +168,13 @@ impl Tracer {
             DiskEffect::Entries => {
                 self.nodes[call.node].forget_paths();
                 self.with_disk(call.node, Disk::record_entries);
+            }
+            DiskEffect::OutsideEntry(path) => {
+                self.nodes[call.node].forget_paths();
+                self.with_disk(call.node, |disk| {
+                    disk.outside.record_entry(&path);
+                    disk.record_entries()
+                });
             }
             DiskEffect::Open(kind) => self.record_open(call, result as i32, kind),
             DiskEffect::Resize(path) => self.with_disk(call.node, |disk| {
@@ -216,7 +226,7 @@ impl Tracer {
         self.with_disk(call.node, |disk| {
             if !is_inside {
                 if !is_watched {
-                    disk.outside.record(&path);
+                    disk.outside.record_open(&path);
                 }
             } else if kind == OpenKind::Unnamed {
                 disk.record_unnamed(disk::open(&path)?)?;
