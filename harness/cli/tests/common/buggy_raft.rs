@@ -1,10 +1,7 @@
 //! The variants of the `buggy_raft` example. Shared by tests and benchmarks.
 
-use std::path::PathBuf;
-use std::process::{Command, Stdio};
+use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
-
-use serde_json::Value;
 
 /// The variants without a bug.
 pub(crate) const CORRECT: [&str; 2] = ["log-reads", "read-index"];
@@ -41,19 +38,14 @@ pub(crate) const BUGS: [(&str, Option<&str>); 24] = [
 /// The anomalies that show that a history is not linearizable, as opposed to a lack of progress.
 pub(crate) const SAFETY_VIOLATIONS: [&str; 2] = ["not-linearizable", "wrongly-rejected"];
 
-/// The path of the executable. Cargo does not build examples for a single test or benchmark, so
-/// the first use builds it.
+/// The path of the executable, which `cargo test --workspace` builds with the other examples.
 pub(crate) static PROGRAM: LazyLock<PathBuf> = LazyLock::new(|| {
-    let output = Command::new(env!("CARGO"))
-        .args(["build", "--quiet", "--workspace", "--example=buggy_raft"])
-        .arg("--message-format=json-render-diagnostics")
-        .args((!cfg!(debug_assertions)).then_some("--release"))
-        .current_dir(env!("CARGO_MANIFEST_DIR"))
-        .stderr(Stdio::inherit())
-        .output()
-        .expect("failed to start cargo");
-    serde_json::Deserializer::from_slice(&output.stdout)
-        .into_iter::<Value>()
-        .find_map(|message| message.ok()?["executable"].as_str().map(PathBuf::from))
-        .expect("failed to build buggy_raft")
+    let swelkie = Path::new(env!("CARGO_BIN_EXE_swelkie"));
+    let program = swelkie.with_file_name("examples").join("buggy_raft");
+    assert!(
+        program.is_file(),
+        "{} is missing\nhelp: run `cargo build --example buggy_raft` with the same profile",
+        program.display()
+    );
+    program
 });
