@@ -3,12 +3,12 @@
 use anyhow::Result;
 use clap::{CommandFactory as _, Subcommand, ValueEnum};
 use clap_complete::Shell;
-use swelkie::ExitStatus;
+use swelkie::{ExitStatus, suite};
 use swelkie_faults as faults;
 use swelkie_protocol::text::excerpt;
 
 use super::error::bail_usage;
-use super::{Cli, print_bytes, suite};
+use super::{Cli, print_bytes};
 
 /// The subcommands of `swelkie generate`.
 #[derive(Subcommand, Debug)]

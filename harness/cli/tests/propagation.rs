@@ -15,14 +15,14 @@ use crate::common::Run;
 
 fn run(workload: &str, spec: &str, seed: u64, nemesis: &[&str]) -> Run {
     Run::sim(workload, spec).with(|options| {
-        options.seed = Seed(seed);
-        options.rate = Rate::PerSecond(20.0);
-        options.latency = Latency {
+        options.seed = Some(Seed(seed));
+        options.rate = Some(Rate::PerSecond(20.0));
+        options.set_latency(Latency {
             mean: Duration::from_millis(50),
             shape: LatencyShape::Exponential,
-        };
-        options.nemesis = nemesis.iter().map(|&kind| kind.to_owned()).collect();
-        options.nemesis_interval = Duration::from_secs(2);
+        });
+        options.nemesis = Some(crate::common::fault_kinds(nemesis));
+        options.nemesis_interval = Some(Duration::from_secs(2));
     })
 }
 
@@ -34,7 +34,7 @@ fn history(run: &Run) -> History {
         last_served: 0,
     };
     let mut history = History {
-        nodes: run.options.nodes.iter().map(record).collect(),
+        nodes: run.options.nodes().iter().map(record).collect(),
         ..History::default()
     };
     let lines = String::from_utf8(run.bytes("history.jsonl")).expect("UTF-8");

@@ -30,7 +30,7 @@ fn shrinks_to_one_fault_on_two_nodes() {
     let run = swelkie(temp.path(), &reproduce);
     let report = Report::from_json(&run.stdout).expect("a report");
     assert_eq!(report.anomalies[0].kind, "lost");
-    assert_eq!(report.plan.nodes.len(), 2);
+    assert_eq!(report.nodes().len(), 2);
     let [fault] = &report.faults[..] else {
         panic!("expected one fault: {:?}", report.faults);
     };
@@ -165,4 +165,43 @@ fn exhausted_budget_does_not_blame_the_node() {
     let stderr = text(&run.stderr);
     assert_eq!(run.status.code(), Some(254), "{stderr}");
     assert!(stderr.contains("larger --budget"), "{stderr}");
+}
+
+#[test]
+fn run_is_shrunk_and_replayed_from_another_directory() {
+    let project = tempfile::tempdir().unwrap();
+    let elsewhere = tempfile::tempdir().unwrap();
+    // The program, its argument, the topology and the store are all relative paths.
+    let script = format!(
+        "exec {} node broken-never-gossip",
+        env!("CARGO_BIN_EXE_swelkie")
+    );
+    std::fs::write(project.path().join("node.sh"), script).unwrap();
+    std::os::unix::fs::symlink("/bin/sh", project.path().join("shell")).unwrap();
+    std::fs::write(
+        project.path().join("pair.json"),
+        r#"{"n0":["n1"],"n1":["n0"]}"#,
+    )
+    .unwrap();
+    let flags = "test -w broadcast --bin shell --node-count 2 --topology pair.json --seed 1 \
+                 --time-limit 100ms --rate 100 --recovery 100ms -- node.sh";
+    let run = swelkie(
+        project.path(),
+        &flags.split_whitespace().collect::<Vec<_>>(),
+    );
+    assert_eq!(run.status.code(), Some(1), "{}", text(&run.stderr));
+
+    let latest = project.path().join("store/latest");
+    let latest = latest.to_str().unwrap();
+    let replay = swelkie(elsewhere.path(), &["replay", latest, "--node", "n0"]);
+    assert!(
+        text(&replay.stdout).contains("init_ok"),
+        "{}",
+        text(&replay.stderr)
+    );
+
+    let shrink = swelkie(elsewhere.path(), &["shrink", latest]);
+    assert_eq!(shrink.status.code(), Some(1), "{}", text(&shrink.stderr));
+    assert!(text(&shrink.stdout).contains("INVALID: lost"));
+    assert!(!elsewhere.path().join("store").exists());
 }

@@ -1,26 +1,25 @@
 //! Tests of `--trace`, and of the `shared-file` node, whose file I/O makes a useful trace.
 
-use std::collections::BTreeSet;
-use std::path::Path;
 use std::time::Duration;
 
-use swelkie::options::{Binary, Target, TraceFormat};
+use swelkie::FaultKind;
+use swelkie::TraceFormat;
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 
 use crate::common::{Run, report_json};
 
 fn live(workload: &str, spec: &str) -> Run {
-    Run::new(workload, Target::Builtin(spec.to_owned())).with(|options| {
-        options.time_limit = Duration::from_secs(2);
-        options.rate = Rate::PerSecond(40.0);
+    Run::builtin(workload, spec).with(|options| {
+        options.time_limit = Some(Duration::from_secs(2));
+        options.rate = Some(Rate::PerSecond(40.0));
     })
 }
 
 fn with_faults(run: Run) -> Run {
     run.with(|options| {
-        options.nemesis = vec!["kill".to_owned(), "partition".to_owned()];
-        options.nemesis_interval = Duration::from_millis(500);
+        options.nemesis = Some(vec![FaultKind::Kill, FaultKind::Partition]);
+        options.nemesis_interval = Some(Duration::from_millis(500));
     })
 }
 
@@ -131,58 +130,17 @@ fn flame_graph_covers_all_nodes() {
 }
 
 #[test]
-fn chrome_trace_covers_all_nodes() {
-    let run = with_faults(live("broadcast", "flood-retry"))
-        .with(|options| options.trace = Some(TraceFormat::Chrome));
-    let report = run.report();
-    let json: serde_json::Value = serde_json::from_slice(&run.bytes("trace.json")).expect("JSON");
-    let events = json["traceEvents"].as_array().expect("a list");
-    let is_span_start = |event: &&serde_json::Value| event["ph"] == "B";
-    let nodes: BTreeSet<u64> = (events.iter().filter(is_span_start))
-        .filter_map(|event| event["pid"].as_u64())
-        .collect();
-    assert_eq!(nodes, (1..=5).collect(), "{}", report_json(&report));
-    let names = events
-        .iter()
-        .filter(|event| event["name"] == "process_name");
-    let names: Vec<&str> = names
-        .filter_map(|event| event["args"]["name"].as_str())
-        .collect();
-    assert_eq!(names, ["n0", "n1", "n2", "n3", "n4"]);
-    let incarnations: BTreeSet<u64> = events
-        .iter()
-        .filter_map(|event| event["tid"].as_u64())
-        .collect();
-    assert!(
-        incarnations.contains(&2),
-        "a restarted node should be traced: {incarnations:?}"
-    );
-    let end = report.milestones.end.nanos() as f64 / 1e3;
-    let times: Vec<f64> = events
-        .iter()
-        .filter_map(|event| event["ts"].as_f64())
-        .collect();
-    assert!(times.iter().all(|&time| (0.0..end + 1e6).contains(&time)));
-    assert!(times.iter().any(|&time| time > end / 2.0));
-}
-
-#[test]
 fn rejects_incompatible_options() {
     let error_message = |run: Run| {
-        run.options
-            .run()
+        swelkie::run(&run.options)
             .expect_err("the options should be rejected")
             .to_string()
     };
     let flame = |run: Run| run.with(|options| options.trace = Some(TraceFormat::Flame));
-    let binary = Target::Binary(Binary {
-        program: Path::new("/bin/cat").into(),
-        ..Binary::default()
-    });
     let errors = [
-        flame(Run::new("echo", binary)),
+        flame(Run::program("echo", "/bin/cat", ["-"])),
         flame(Run::sim("broadcast", "flood")),
-        flame(live("echo", "echo")).with(|options| options.no_store = true),
+        flame(live("echo", "echo")).with(|options| options.no_store = Some(true)),
         Run::sim("broadcast", "shared-file:sync=yes"),
     ]
     .map(error_message);

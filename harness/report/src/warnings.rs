@@ -127,7 +127,7 @@ impl Warnings {
     /// Collects a run's warnings, including protocol violations that left the verdict unchanged.
     #[must_use]
     pub fn from_report(report: &Report) -> Warnings {
-        let seed = report.plan.seed;
+        let seed = report.spec.seed().0;
         let mut groups = BTreeMap::new();
 
         for text in report.warnings.iter().chain(&report.run.render_errors) {

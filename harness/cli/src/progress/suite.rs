@@ -3,10 +3,10 @@
 
 use std::time::Duration;
 
+use swelkie::RunSpec;
 use swelkie::suite::{RunResult, SuiteState, TestCase, Watcher, format_run_line};
 use swelkie_protocol::text::excerpt;
 use swelkie_protocol::units::{exact_duration, short_duration};
-use swelkie_store::report::PlanSummary;
 
 use super::{MAX_NAME_LENGTH, ProgressLine, opening_line, status_line};
 
@@ -49,7 +49,7 @@ impl SuiteProgress {
     }
 
     /// Creates the display of a sweep, and prints its opening line.
-    pub(crate) fn sweep(plan: &PlanSummary, test: &TestCase, quiet: bool) -> SuiteProgress {
+    pub(crate) fn sweep(spec: &RunSpec, test: &TestCase, quiet: bool) -> SuiteProgress {
         let runs = match (test.len(), test.seeds.duration()) {
             (Some(1), _) => "1 run".to_owned(),
             (Some(count), _) => format!("{count} runs with consecutive seeds"),
@@ -57,7 +57,7 @@ impl SuiteProgress {
             (None, None) => "consecutive seeds until interrupted".to_owned(),
         };
         let line = ProgressLine::new(quiet);
-        line.info(&format!("{}, {runs}", opening_line(plan)));
+        line.info(&format!("{}, {runs}", opening_line(spec)));
 
         SuiteProgress {
             line,
@@ -82,8 +82,8 @@ impl SuiteProgress {
         }
 
         if let Some(live) = state.live {
-            let options = &live.test.options;
-            let status = status_line(live.progress, options.nodes.len(), options.time_limit);
+            let spec = &live.test.spec;
+            let status = status_line(live.progress, spec.nodes().len(), spec.time_limit());
             parts.push(format!("{}, seed {}: {status}", live.test.name, live.seed));
         } else {
             parts.push(short_duration(self.line.elapsed()));
@@ -130,7 +130,7 @@ fn suite_opening_line(name: &str, tests: &[TestCase], total: Option<u64>) -> Str
 /// Formats the numbers of simulated and live runs, such as `60 simulated; 3 live, at least 30s`.
 fn format_runs_by_mode(tests: &[TestCase]) -> String {
     let (simulated, live): (Vec<&TestCase>, Vec<&TestCase>) =
-        tests.iter().partition(|test| test.options.sim);
+        tests.iter().partition(|test| test.spec.sim());
 
     let mut parts = Vec::new();
     if !simulated.is_empty() {
@@ -157,7 +157,7 @@ fn run_count(tests: &[&TestCase]) -> Option<u64> {
 /// Returns a lower bound on the wall time of a live test.
 fn min_wall_time(test: &TestCase) -> Duration {
     match test.len().and_then(|runs| u32::try_from(runs).ok()) {
-        Some(runs) => test.options.time_limit.saturating_mul(runs),
+        Some(runs) => test.spec.time_limit().saturating_mul(runs),
         None => test.seeds.duration().unwrap_or(Duration::MAX),
     }
 }

@@ -57,7 +57,9 @@ const SIMULATION_INVARIANTS: [(&str, Invariant); 1] = [(
 
 /// Checks every invariant and describes the first violation.
 pub(crate) fn check(files: &RunFiles) -> Result<(), String> {
-    let simulated = files.results["plan"]["mode"] == "sim";
+    let simulated = files.results["spec"]["sim"]
+        .as_bool()
+        .expect("missing spec.sim");
     let mut invariants = INVARIANTS.to_vec();
     if simulated {
         invariants.extend(SIMULATION_INVARIANTS);

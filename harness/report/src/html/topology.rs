@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use rustc_hash::FxHashMap;
 use serde::Serialize;
+use swelkie_spec::TopologyChoice;
 use swelkie_store::archive::{Archive, Messages, Window};
 
 use super::columns::Columns;
@@ -25,7 +26,7 @@ pub(super) fn add(
     archive: &Archive,
     messages: &Messages,
 ) -> Option<GraphLayout> {
-    let nodes = &archive.report.plan.nodes;
+    let nodes = archive.report.nodes();
     let assigned = assigned_edges(archive, messages);
     let is_assigned = assigned.is_some();
     let edges = Vec::from_iter(assigned.unwrap_or_else(|| observed_edges(archive, nodes)));
@@ -37,10 +38,9 @@ pub(super) fn add(
     columns.add_plain("edge.to", edges.iter().map(|&(_, to)| to as u64));
 
     // Observed edges need not have the shape of the topology.
-    let shape = if is_assigned {
-        archive.report.plan.topology.as_deref()
-    } else {
-        None
+    let shape = match archive.report.spec.topology() {
+        Some(TopologyChoice::Shape(shape)) if is_assigned => Some(shape),
+        _ => None,
     };
     let position = positions(nodes.len(), &edges, shape)
         .into_iter()
@@ -63,7 +63,7 @@ fn assigned_edges(archive: &Archive, messages: &Messages) -> Option<BTreeSet<(us
     /// start.
     const SEARCH_LIMIT: usize = 100_000;
 
-    archive.report.plan.topology.as_ref()?;
+    archive.report.spec.topology()?;
     let links = match messages.topology() {
         Some(links) => links,
         // The report's window may start after the `topology` message.

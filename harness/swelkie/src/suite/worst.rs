@@ -10,7 +10,8 @@ use swelkie_checkers::assertion::Assertion;
 use swelkie_workloads::registry::propagates;
 
 use super::RunResult;
-use crate::options::Options;
+use crate::RunSpec;
+use crate::plan::effective_assertions;
 
 /// The worst value of a metric, and the run in which it occurred.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -61,27 +62,27 @@ impl TrackedMetric {
     }
 }
 
-/// Returns the metrics that are tracked for runs with these options.
-pub(crate) fn tracked_metrics(options: &Options) -> Vec<TrackedMetric> {
+/// Returns the metrics that are tracked for runs of `spec`.
+pub(crate) fn tracked_metrics(spec: &RunSpec) -> Vec<TrackedMetric> {
     let mut tracked = Vec::new();
-    if options.availability.is_some() {
+    if spec.availability.is_some() {
         tracked.push(TrackedMetric::new("availability", Worse::Lower));
     }
 
-    for text in options.effective_assertions() {
+    for text in effective_assertions(spec) {
         // A run with a malformed assertion does not start, so it has no metrics to track.
         if let Ok(assertion) = text.parse::<Assertion>() {
             tracked.push(TrackedMetric::from_assertion(&assertion));
         }
     }
 
-    if options.assertions.is_empty() {
+    if spec.assertions().is_empty() {
         tracked.push(TrackedMetric::new(
             "net.until-recovery.msgs-per-op",
             Worse::Higher,
         ));
-        if propagates(&options.workload) {
-            let latency = format!("{}.stable-latency.max", options.workload);
+        if propagates(spec.workload()) {
+            let latency = format!("{}.stable-latency.max", spec.workload());
             tracked.push(TrackedMetric::new(latency, Worse::Higher));
         }
     }
@@ -98,10 +99,10 @@ pub(crate) fn tracked_metrics(options: &Options) -> Vec<TrackedMetric> {
 /// A run that lacks a metric, for example because no value became stable, is ignored for that
 /// metric.
 pub fn worst<'c>(
-    options: &Options,
+    spec: &RunSpec,
     runs: impl IntoIterator<Item = &'c RunResult>,
 ) -> BTreeMap<String, Worst> {
-    let tracked = tracked_metrics(options);
+    let tracked = tracked_metrics(spec);
     let mut found: BTreeMap<String, Worst> = BTreeMap::new();
     for run in runs {
         let Some(summary) = run.summary() else {
