@@ -3,7 +3,7 @@
 //! The engine retries each [`Probe`] of a workload until it succeeds through some node.
 
 use swelkie_checkers::coverage::Role;
-use swelkie_checkers::{Anomaly, CauseKind, History, Operation, Outcome, Phase, Validity};
+use swelkie_checkers::{Anomaly, CauseKind, History, Operation, Outcome, Phase, Validity, Verdict};
 
 use crate::workload::Workload;
 
@@ -125,7 +125,9 @@ pub fn is_success(operation: &Operation) -> bool {
 pub fn split_off_probes(workload: &dyn Workload, history: &mut History) -> Vec<Anomaly> {
     let first_probe = history
         .operations
-        .partition_point(|operation| operation.phase != Phase::Progress);
+        .iter()
+        .rposition(|operation| operation.phase != Phase::Progress)
+        .map_or(0, |last| last + 1);
     if !workload.has_final_state() || first_probe == history.operations.len() {
         return Vec::new();
     }
@@ -141,4 +143,19 @@ pub fn split_off_probes(workload: &dyn Workload, history: &mut History) -> Vec<A
     } else {
         Vec::new()
     }
+}
+
+/// Adds the violations from [`split_off_probes`] to the `verdict` on the rest of the history, unless
+/// that is invalid already. They would then mostly repeat its anomalies.
+#[must_use]
+pub fn with_revealed(verdict: Verdict, revealed: &[Anomaly]) -> Verdict {
+    if verdict.validity == Validity::Invalid {
+        return verdict;
+    }
+
+    let mut violations = Verdict::valid();
+    for anomaly in revealed {
+        violations.add_anomaly(Validity::Invalid, anomaly.clone());
+    }
+    violations.merge(verdict)
 }

@@ -52,17 +52,19 @@ impl Analysis<'_> {
         models::ruled_out(self.anomalies.by_kind.keys()).contains(&model)
     }
 
-    /// Returns `true` if any read returned something other than null or an empty list.
-    pub(super) fn has_read_value(&self) -> bool {
-        let log = self.log;
-        (0..log.steps.len()).any(|step| !log.steps[step].is_write && !log.values(step).is_empty())
+    /// Returns `true` if one of `readers` read something other than null or an empty list.
+    pub(super) fn has_read_value(&self, readers: &[TransactionId]) -> bool {
+        readers
+            .iter()
+            .flat_map(|&reader| self.log.reads_of(reader))
+            .any(|read| !self.log.values(read).is_empty())
     }
 
-    /// Returns `true` if any transaction read a value that another transaction wrote.
-    pub(super) fn has_foreign_read(&self) -> bool {
-        let log = self.log;
-        log.ids().any(|reader| {
-            log.reads_of(reader)
+    /// Returns `true` if one of `readers` read a value that another transaction wrote.
+    pub(super) fn has_foreign_read(&self, readers: &[TransactionId]) -> bool {
+        readers.iter().any(|&reader| {
+            self.log
+                .reads_of(reader)
                 .any(|read| self.is_foreign_read(reader, read))
         })
     }

@@ -44,11 +44,12 @@ mod visibility;
 use itertools::Itertools as _;
 
 use crate::catalog::{MetricCatalog, MetricKind};
-use crate::history::{History, Outcome};
+use crate::history::{History, Outcome, Phase};
 use crate::liveness;
 use crate::verdict::{Validity, Verdict};
 use analysis::Analysis;
 use decide::{Decider, Status};
+use log::TransactionId;
 use models::{Method, is_forbidden};
 use report::Reporter;
 
@@ -105,18 +106,22 @@ fn check_with_budget(
         Validity::Unknown => false,
         Validity::Valid => open_models.incomplete.is_empty(),
     };
-    let committed = log
-        .transactions
-        .iter()
-        .filter(|transaction| transaction.outcome == Outcome::Ok)
-        .count();
-    verdict.metrics.count("txn.committed", committed);
+
+    // The progress phase reads its own write, which says nothing about what the run tested.
+    let committed: Vec<TransactionId> = log
+        .ids()
+        .filter(|&id| {
+            let operation = &history.operations[log.transaction(id).operation];
+            operation.outcome == Outcome::Ok && operation.phase != Phase::Progress
+        })
+        .collect();
+    verdict.metrics.count("txn.committed", committed.len());
     verdict.metrics.count("txn.complete", is_complete.into());
 
     if verdict.validity != Validity::Invalid {
         warn_if_incomplete(&open_models.incomplete, &mut verdict);
-        if committed > 0 {
-            warn_if_untested(&analysis, &mut verdict);
+        if !committed.is_empty() {
+            warn_if_untested(&analysis, &committed, &mut verdict);
         }
     }
     if committed > 0 {
@@ -174,12 +179,12 @@ fn warn_if_incomplete(incomplete: &[Model], verdict: &mut Verdict) {
     verdict.warn("incomplete-check", text);
 }
 
-fn warn_if_untested(analysis: &Analysis, verdict: &mut Verdict) {
-    if analysis.has_foreign_read() {
+fn warn_if_untested(analysis: &Analysis, committed: &[TransactionId], verdict: &mut Verdict) {
+    if analysis.has_foreign_read(committed) {
         return;
     }
 
-    let observation = if analysis.has_read_value() {
+    let observation = if analysis.has_read_value(committed) {
         "no transaction read another transaction's write"
     } else {
         "no read ever returned a value"

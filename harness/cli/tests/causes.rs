@@ -117,7 +117,9 @@ fn beginner_bugs_are_explained() {
         let run = Run::script(workload, node, &[bug]);
         let run = run.with(|options| options.time_limit = Some(Duration::from_secs(9)));
         let report = simulate(run, 1, nemesis);
-        let cause = &report.causes[0];
+        // A deadlock is also a lack of progress, which has no explanation of its own.
+        let explained = report.causes.iter().find(|cause| !cause.text.is_empty());
+        let cause = explained.unwrap_or(&report.causes[0]);
         assert_eq!(cause.key, key, "{bug}: {}", report_json(&report));
         output += &format!("{bug}: {}\n\n", cause.text);
         assert_causes_cover_anomalies(&report);

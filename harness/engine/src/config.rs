@@ -137,6 +137,23 @@ pub struct NetworkConfig {
     pub permanent_faults: Vec<(Links, LinkFault)>,
 }
 
+impl NetworkConfig {
+    /// Returns an upper bound on the mean latency of any link between nodes.
+    pub(crate) fn mean_latency(&self) -> Duration {
+        let extra = self.permanent_faults.iter().map(|(_, fault)| match fault {
+            LinkFault::Latency(latency) | LinkFault::Delay(latency) => latency.mean,
+            LinkFault::Reorder { delay, .. } => delay.mean,
+            LinkFault::Partition
+            | LinkFault::Hold
+            | LinkFault::Loss(_)
+            | LinkFault::Duplicate(_)
+            | LinkFault::Bandwidth(_) => Duration::ZERO,
+        });
+        let largest_extra = extra.max().unwrap_or_default();
+        self.latency.mean.saturating_add(largest_extra)
+    }
+}
+
 /// Settings for the [`Journal`](crate::Journal).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct JournalConfig {

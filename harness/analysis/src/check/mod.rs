@@ -7,6 +7,7 @@
 mod external;
 pub(crate) mod headline;
 mod metrics;
+mod outages;
 mod progress;
 mod stalls;
 mod stderr;

@@ -5,35 +5,18 @@
 //! too: one that has been out for long without a fault may just be out again.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use swelkie_checkers::coverage::Role;
 use swelkie_checkers::{Anomaly, AnomalyKind, CauseKind, MAX_EXAMPLES, Nanos, Operation, Validity};
 use swelkie_engine::{Excuse, FaultRecord, FinishedRun, ProgressRecord};
-use swelkie_protocol::Time;
 use swelkie_protocol::text::{counted, excerpt, list, short};
 use swelkie_protocol::units::{short_duration, timestamp};
 use swelkie_workloads::progress::{Probe, ProbeKind, is_success};
 
-/// An earlier outage is long if it lasted for the timeout of the phase divided by this number.
-const LONG_OUTAGE_DIVISOR: u32 = 20;
-/// The number of consecutive failures that make an outage. Followers alone cause shorter series.
-const MIN_OUTAGE_FAILURES: usize = 3;
+use super::outages;
+
 /// The maximum number of faults, nodes or errors that the evidence lists.
 const MAX_LISTED: usize = 5;
-
-/// A period in which requests were made and none succeeded.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Outage {
-    start: Nanos,
-    end: Nanos,
-}
-
-impl Outage {
-    fn duration(self) -> Duration {
-        Duration::from_nanos(self.end.saturating_sub(self.start))
-    }
-}
 
 /// Returns the `no-progress` anomaly and its validity, if the progress phase of `run` failed.
 pub(super) fn check(run: &FinishedRun) -> Option<(Validity, Anomaly)> {
@@ -70,14 +53,24 @@ pub(super) fn was_silent(record: &ProgressRecord) -> bool {
     })
 }
 
-/// Returns the time from the final heal until the first success of an operation invoked since.
+/// Returns the time from the final heal until the first success of an operation invoked since. The
+/// time for which a fixed recovery sends no requests does not count.
 pub(super) fn time_to_first_success(run: &FinishedRun) -> Option<Nanos> {
     let healed = run.milestones.healed?.nanos();
-    let first_success = requests(run)
-        .filter(|(_, operation)| operation.invoked >= healed && is_success(operation))
-        .filter_map(|(_, operation)| operation.completed)
+    let settled = run.milestones.settled?.nanos();
+
+    let since_heal: Vec<&Operation> = requests(run)
+        .map(|(_, operation)| operation)
+        .filter(|operation| operation.invoked >= healed)
+        .collect();
+    let first_success = since_heal
+        .iter()
+        .filter(|operation| is_success(operation))
+        .filter_map(|operation| operation.completed)
         .min()?;
-    Some(first_success - healed)
+
+    let idle = since_heal.first()?.invoked.saturating_sub(settled);
+    Some(first_success - healed - idle)
 }
 
 /// Returns the operations of all phases that sent a request, with their indices.
@@ -271,7 +264,8 @@ impl<'a> Stall<'a> {
                     "{} was killed, and stores nothing in its data directory or in a service",
                     nodes[node]
                 ),
-                "store the node's state in its working directory, or test it without kills",
+                "store the node's state in its data directory, which is its working directory unless \
+                 you pass --cwd, or test it without kills",
             ),
             Some(Excuse::MessageLoss) => (
                 "the network loses messages even without faults".to_owned(),
@@ -280,17 +274,20 @@ impl<'a> Stall<'a> {
             Some(Excuse::Live) => (
                 format!(
                     "a live run waits only for {}",
-                    short_duration(self.record.timeout)
+                    short_duration(self.record.base_timeout)
                 ),
                 "pass --sim to wait much longer in virtual time, or raise --recovery",
             ),
             None => {
-                let outage = self.long_earlier_outage()?;
+                let requests: Vec<&Operation> =
+                    self.requests.iter().map(|&(_, request)| request).collect();
+                let outage = outages::long_earlier_outage(self.run, self.record, &requests)?;
                 let reason = format!(
-                    "the cluster had recovered from an earlier outage of {}, from {}, during \
-                     which no fault was active",
-                    short_duration(outage.duration()),
-                    timestamp(outage.start)
+                    "the cluster had recovered from an earlier outage, from {} to {}, and no fault \
+                     was active for {} of it",
+                    timestamp(outage.start),
+                    timestamp(outage.end),
+                    short_duration(outage.fault_free),
                 );
                 (
                     reason,
@@ -302,87 +299,6 @@ impl<'a> Stall<'a> {
             "this does not prove a bug, because {reason}\nhelp: {help}"
         ))
     }
-
-    /// Returns the longest fault-free part of an outage that ended, if it is long.
-    fn long_earlier_outage(&self) -> Option<Outage> {
-        let all = self.requests_outside_stall();
-        // A node may serve reads from its own state while the cluster is out.
-        let mut writes = all.clone();
-        writes.retain(|operation| !self.run.workload.role(operation).reads());
-
-        let longest = [all, writes]
-            .iter()
-            .flat_map(|requests| ended_outages(requests))
-            .map(|outage| longest_fault_free_part(outage, &self.run.faults))
-            .max_by_key(|outage| outage.duration())?;
-        (longest.duration() >= self.record.timeout / LONG_OUTAGE_DIVISOR).then_some(longest)
-    }
-
-    /// Returns the requests in completion order, without the failures that are part of the stall
-    /// itself. Requests that wait for a stuck key would otherwise look like an outage that ended.
-    fn requests_outside_stall(&self) -> Vec<&'a Operation> {
-        let mut stuck = self.record.stalled.clone();
-        let mut requests = Vec::new();
-        for &(_, operation) in self.requests.iter().rev() {
-            if is_success(operation) {
-                stuck.retain(|probe| !self.is_instance(probe, operation));
-            } else if stuck.iter().any(|probe| self.is_instance(probe, operation)) {
-                continue;
-            }
-            requests.push(operation);
-        }
-        requests.reverse();
-        requests
-    }
-}
-
-/// Returns the outages that a success ended. `requests` must be in completion order.
-fn ended_outages(requests: &[&Operation]) -> Vec<Outage> {
-    let mut outages = Vec::new();
-    let mut previous_success = 0;
-    for series in requests.split_inclusive(|operation| is_success(operation)) {
-        let Some((last, failures)) = series.split_last() else {
-            continue;
-        };
-        if !is_success(last) {
-            continue;
-        }
-
-        let completed = last.completed.unwrap_or(last.invoked);
-        let first_invoked = failures.iter().map(|operation| operation.invoked).min();
-        let last_completed = failures.last().and_then(|operation| operation.completed);
-        if failures.len() >= MIN_OUTAGE_FAILURES
-            && let (Some(first_invoked), Some(end)) = (first_invoked, last_completed)
-        {
-            let start = first_invoked.max(previous_success);
-            outages.push(Outage { start, end });
-        }
-        previous_success = completed;
-    }
-    outages
-}
-
-/// Returns the longest part of `outage` in which no fault was active. `faults` must be ordered by
-/// their starts.
-fn longest_fault_free_part(outage: Outage, faults: &[FaultRecord]) -> Outage {
-    let mut parts = Vec::new();
-    let mut start = outage.start;
-    for fault in faults {
-        let Some(fault_start) = fault.start else {
-            continue;
-        };
-        let end = fault_start.nanos().min(outage.end);
-        parts.push(Outage { start, end });
-        start = start.max(fault.end.unwrap_or(Time::MAX).nanos());
-    }
-
-    let last = Outage {
-        start,
-        end: outage.end,
-    };
-    parts.into_iter().fold(last, |longest, part| {
-        std::cmp::max_by_key(longest, part, |outage| outage.duration())
-    })
 }
 
 /// Describes a fault that started, such as `kill-1 (kill n0) at 2.000 s`.

@@ -6,6 +6,7 @@ use swelkie_checkers::availability::{self, Availability};
 use swelkie_checkers::{Anomaly, AnomalyKind, Validity, Verdict, coverage, stats};
 use swelkie_engine::{EndReason, FinishedRun};
 use swelkie_store::report::WorkloadVerdict;
+use swelkie_workloads::progress::with_revealed;
 use swelkie_workloads::recorded::Schema;
 
 use super::{progress, stalls};
@@ -22,7 +23,10 @@ pub(super) struct WorkloadCheck {
 
 /// Checks the history of a run whose workload has started.
 pub(super) fn check(run: &FinishedRun, availability: Option<Availability>) -> WorkloadCheck {
-    let checked = run.workload.check(&run.history);
+    let mut checked = run.workload.check(&run.history);
+    if let Some(record) = &run.progress {
+        checked = with_revealed(checked, &record.revealed);
+    }
     let summary = summarize(run, &checked);
 
     let mut verdict = checked
@@ -55,20 +59,12 @@ fn check_coverage(run: &FinishedRun) -> Verdict {
     }
 }
 
-/// Adds the findings of the progress phase to the verdict of the workload, unless they would only
+/// Adds a failure of the progress phase to the verdict of the workload, unless it would only
 /// repeat or dilute a violation that the workload has found.
-fn with_progress(run: &FinishedRun, mut workload_verdict: Verdict) -> Verdict {
+fn with_progress(run: &FinishedRun, workload_verdict: Verdict) -> Verdict {
     let Some(record) = &run.progress else {
         return workload_verdict;
     };
-    if workload_verdict.validity != Validity::Invalid {
-        let mut revealed = Verdict::valid();
-        for anomaly in &record.revealed {
-            revealed.add_anomaly(Validity::Invalid, anomaly.clone());
-        }
-        workload_verdict = revealed.merge(workload_verdict);
-    }
-
     let Some((validity, anomaly)) = progress::check(run) else {
         return workload_verdict;
     };
@@ -105,7 +101,7 @@ fn suggest_no_cas(run: &FinishedRun, verdict: &mut Verdict) {
 
 /// Summarizes `checked`, which is the result of the workload's checker for `run`.
 fn summarize(run: &FinishedRun, checked: &Verdict) -> WorkloadVerdict {
-    let ended_early = run.end_reason.is_early();
+    let ended_early = run.end_reason.is_early() && run.progress.is_none();
     let needs_final_reads = matches!(run.workload.schema(), Schema::Set(_) | Schema::Counter);
 
     let mut validity = if ended_early {

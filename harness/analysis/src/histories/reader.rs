@@ -6,8 +6,8 @@ use std::io::Read;
 use rustc_hash::FxHashMap;
 use swelkie_checkers::{History, Nanos, NodeRecord, Operation, Outcome, Phase, Value};
 use swelkie_protocol::text::{alternatives, short};
-use swelkie_workloads::Workload;
 use swelkie_workloads::recorded::{Decoder, Schema};
+use swelkie_workloads::{Workload, progress};
 
 use super::error::{Error, EventError, unexpected};
 use super::event::{Event, flag, name};
@@ -17,12 +17,14 @@ use super::source::Source;
 /// The time between two events that have no timestamps.
 const TICK: Nanos = 1_000_000;
 
-/// Reads a history of `workload`.
+/// Reads the part of a history that `workload` checks.
 ///
 /// # Errors
 /// Returns an error for the first event that is malformed or does not fit the earlier ones.
 pub fn read(input: &mut dyn Read, workload: &dyn Workload) -> Result<History, Error> {
-    Ok(Recording::read(input, workload, None)?.history)
+    let mut history = Recording::read(input, workload, None)?.history;
+    progress::split_off_probes(workload, &mut history);
+    Ok(history)
 }
 
 /// A history, and what its events stated or left out.
@@ -181,11 +183,6 @@ impl<'a> Reader<'a> {
     }
 
     fn on_event(&mut self, event: &Event) -> Result<(), EventError> {
-        // Later operations could repair or disturb the final state.
-        if self.workload.has_final_state() && flag("progress", event.progress)? {
-            return Ok(());
-        }
-
         let Ok(process) = event.process.map(str::parse).transpose() else {
             return self.on_nemesis_event(event);
         };

@@ -15,7 +15,7 @@ use swelkie_checkers::{
 };
 use swelkie_protocol::text::list;
 use swelkie_workloads::recorded::Schema;
-use swelkie_workloads::{Workload, labels};
+use swelkie_workloads::{Workload, labels, progress};
 
 use super::error::Error;
 use super::initial::InitialValue;
@@ -56,6 +56,7 @@ pub fn check_from(
         recording,
         is_pooled: false,
     };
+    let revealed = check.split_off_probes();
 
     let mut verdict = match (workload.schema(), initial) {
         (Schema::Set(rules), _) => check.check_set(&rules),
@@ -65,6 +66,7 @@ pub fn check_from(
         }
         _ => workload.check(&check.recording.history),
     };
+    verdict = progress::with_revealed(verdict, &revealed);
     if verdict.validity != Validity::Invalid {
         verdict = verdict.merge(check.check_coverage());
     }
@@ -128,6 +130,21 @@ struct Check<'a> {
 }
 
 impl Check<'_> {
+    /// Removes the progress phase if the final state must be checked without it, and returns the
+    /// violations that the phase revealed.
+    fn split_off_probes(&mut self) -> Vec<Anomaly> {
+        if !self.workload.has_final_state() {
+            return Vec::new();
+        }
+        self.assign_incarnations();
+
+        let recording = &mut self.recording;
+        let revealed = progress::split_off_probes(self.workload, &mut recording.history);
+        let remaining = recording.history.operations.len();
+        recording.recovery.retain(|&index| index < remaining);
+        revealed
+    }
+
     /// Returns the reads on which the final state was checked.
     fn final_reads(&self) -> FinalReads {
         if self.is_pooled {
@@ -184,7 +201,6 @@ impl Check<'_> {
     }
 
     fn check_set(&mut self, rules: &Rules) -> Verdict {
-        self.assign_incarnations();
         let audiences = self.audiences();
         if audiences.any_restricted() && self.recording.nodes.is_empty() {
             return unknown(
@@ -210,7 +226,6 @@ impl Check<'_> {
     }
 
     fn check_counter(&mut self) -> Verdict {
-        self.assign_incarnations();
         let mut verdict = Verdict::valid();
         if self.select_final_reads(&mut verdict) {
             return verdict.merge(self.workload.check(&self.recording.history));

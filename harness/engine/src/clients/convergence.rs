@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use swelkie_network::Role;
 use swelkie_protocol::Time;
 
 /// The time after the final heal at which Maelstrom makes its final reads.
@@ -16,7 +17,7 @@ const REACTION_TIME: Duration = Duration::from_millis(4);
 /// A reason why a single final read after Maelstrom's wait might have been wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LateConvergence {
-    /// The first final reads were wrong, and the nodes communicated only when they were read.
+    /// The first final reads were wrong, and the nodes fetched data only when they were read.
     NeededReads,
     /// The final reads were still wrong this long after the final heal.
     NeededTime(Duration),
@@ -26,47 +27,82 @@ pub enum LateConvergence {
 #[derive(Debug, Default)]
 pub(crate) struct ConvergenceMonitor {
     last_delivery: Time,
-    /// `true` if there was traffic between servers that no final read caused.
-    has_background_traffic: bool,
-    /// `true` if there was traffic between servers since the start of the latest round.
-    round_has_traffic: bool,
+    /// `true` while final reads are in flight.
+    is_reading: bool,
+    /// The messages between nodes and services, or among nodes.
+    all_traffic: Activity,
+    /// The messages between nodes and services.
+    service_traffic: Activity,
     /// The start of the latest round whose reads were wrong.
     last_wrong_round: Option<Time>,
+}
+
+/// The times at which some kind of message was sent.
+#[derive(Debug, Default)]
+struct Activity {
+    /// `true` if such a message was sent that no final read caused.
+    in_background: bool,
+    /// `true` if such a message was sent since the start of the latest round.
+    in_last_round: bool,
+}
+
+impl Activity {
+    fn record(&mut self, is_background: bool) {
+        self.in_last_round = true;
+        self.in_background |= is_background;
+    }
+
+    fn is_caused_by_reads(&self) -> bool {
+        self.in_last_round && !self.in_background
+    }
 }
 
 impl ConvergenceMonitor {
     /// Creates a monitor at the start of recovery, when `in_flight` messages are under way.
     pub(super) fn new(in_flight: u64) -> ConvergenceMonitor {
-        ConvergenceMonitor {
-            has_background_traffic: in_flight > 0,
-            ..ConvergenceMonitor::default()
-        }
+        let mut monitor = ConvergenceMonitor::default();
+        monitor.all_traffic.in_background = in_flight > 0;
+        monitor
     }
 
-    /// Records the delivery of any message.
+    /// Records a delivery to a node or a service.
     pub(crate) fn on_delivery(&mut self, now: Time) {
         self.last_delivery = now;
     }
 
-    /// Records that a message was sent between nodes or services.
-    pub(crate) fn on_server_send(&mut self, now: Time) {
-        self.round_has_traffic = true;
-        self.has_background_traffic |= now.since(self.last_delivery) > REACTION_TIME;
+    /// Records a message between endpoints with these roles.
+    pub(crate) fn on_send(&mut self, now: Time, roles: [Role; 2]) {
+        if roles.contains(&Role::Client) {
+            return;
+        }
+
+        let is_background = !self.is_reading && now.since(self.last_delivery) > REACTION_TIME;
+        self.all_traffic.record(is_background);
+        if roles.contains(&Role::Service) {
+            self.service_traffic.record(is_background);
+        }
     }
 
     pub(super) fn on_round_start(&mut self) {
-        self.round_has_traffic = false;
+        self.is_reading = true;
+        self.all_traffic.in_last_round = false;
+        self.service_traffic.in_last_round = false;
     }
 
-    /// Records that the round that began at `start` showed no convergence.
-    pub(super) fn on_wrong_round(&mut self, start: Time) {
-        self.last_wrong_round = Some(start);
+    /// Records the end of the round that began at `start`.
+    pub(super) fn on_round_end(&mut self, start: Time, has_converged: bool) {
+        self.is_reading = false;
+        if !has_converged {
+            self.last_wrong_round = Some(start);
+        }
     }
 
     /// Returns the reason why Maelstrom might not have seen the convergence, if there is one.
     pub(crate) fn conclusion(&self, healed: Time) -> Option<LateConvergence> {
         let wrong_for = self.last_wrong_round?.since(healed);
-        if self.round_has_traffic && !self.has_background_traffic {
+
+        // Heartbeats between nodes do not refresh what a node reads from a service.
+        if self.all_traffic.is_caused_by_reads() || self.service_traffic.is_caused_by_reads() {
             Some(LateConvergence::NeededReads)
         } else if wrong_for >= MAELSTROM_WAIT {
             Some(LateConvergence::NeededTime(wrong_for))

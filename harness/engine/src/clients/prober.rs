@@ -92,6 +92,11 @@ impl Prober {
         self.pending[0]
     }
 
+    /// Returns the probes that have not succeeded.
+    pub(super) fn pending(&self) -> Vec<Probe> {
+        self.pending.iter().copied().collect()
+    }
+
     /// Returns the node of the current attempt.
     pub(super) fn node(&self) -> usize {
         self.nodes[0]
@@ -120,12 +125,15 @@ impl Prober {
             return Step::GiveUp(vec![self.probe()]);
         }
 
+        // Continue the sweep with the next node.
         self.nodes.rotate_left(1);
         self.failed_attempts += 1;
         if self.failed_attempts < self.nodes.len() {
             return Step::AttemptAt(now);
         }
 
+        // The sweep has failed. Giving up needs one such sweep after the deadline for each probe
+        // that is reported.
         self.failed_attempts = 0;
         self.failed_sweeps += 1;
         if self.sweep_start >= deadline && self.failed_sweeps >= MIN_FAILED_SWEEPS {
@@ -135,6 +143,7 @@ impl Prober {
             }
         }
 
+        // Back off, but not beyond the deadline.
         self.requeue_current_probe();
         let backoff = (now.since(self.last_success) / BACKOFF_DIVISOR).max(MIN_BACKOFF);
         self.sweep_start = (now + backoff).min(deadline).max(now);

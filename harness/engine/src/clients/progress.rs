@@ -23,20 +23,26 @@ use crate::context::Context;
 
 /// A simulation waits for at least this many recovery timeouts.
 const RECOVERY_TIMEOUTS: u32 = 10;
+/// A simulation also waits for at least this many mean link latencies. On a network that is slow
+/// for its timers, a consensus protocol elects a leader only by luck, but does so eventually.
+const LINK_LATENCIES: u32 = 1000;
 
 /// The record of a run's progress phase.
 #[derive(Clone, Debug)]
 pub struct ProgressRecord {
     /// The start of the phase.
     pub start: Time,
-    /// The time without any success after which the phase fails.
-    pub timeout: Duration,
+    /// The time without any success after which the phase fails, unless a slow network or a clock
+    /// step extends it.
+    pub base_timeout: Duration,
     /// The index in the history of the first of `operations`.
     pub first_operation: usize,
     /// The operations of the phase, in order.
     pub operations: Vec<Operation>,
-    /// Probes that never succeeded. Empty if the phase succeeded or was cut short.
+    /// Some probes that failed to the end. Empty if the phase succeeded or was cut short.
     pub stalled: Vec<Probe>,
+    /// All probes that did not succeed, including those that were not tried to the end.
+    pub unfinished: Vec<Probe>,
     /// A reason why a correct cluster might not have made progress, if there is one.
     pub excuse: Option<Excuse>,
     /// The violations that the operations revealed, if they are not part of the run's history. See
@@ -63,8 +69,10 @@ pub enum Excuse {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ProgressConfig {
     is_simulated: bool,
-    /// The time without any success after which the phase fails, if no clock has stepped.
-    timeout: Duration,
+    /// See [`ProgressRecord::base_timeout`].
+    base_timeout: Duration,
+    /// The mean latency between nodes.
+    latency: Duration,
     /// `true` if the network loses messages even without faults.
     is_lossy: bool,
 }
@@ -72,7 +80,7 @@ pub(crate) struct ProgressConfig {
 impl ProgressConfig {
     pub(crate) fn new(config: &Config) -> ProgressConfig {
         let recovery = config.recovery.timeout;
-        let timeout = if config.simulated {
+        let base_timeout = if config.simulated {
             // Exponential backoff can pause for about as long as the faults have lasted.
             let longest_backoff = config.time_limit.saturating_mul(2);
             longest_backoff.max(recovery.saturating_mul(RECOVERY_TIMEOUTS))
@@ -83,7 +91,8 @@ impl ProgressConfig {
         let mut permanent_faults = config.network.permanent_faults.iter();
         ProgressConfig {
             is_simulated: config.simulated,
-            timeout,
+            base_timeout,
+            latency: config.network.mean_latency(),
             is_lossy: permanent_faults.any(|(_, fault)| loses_messages(fault)),
         }
     }
@@ -132,27 +141,30 @@ impl ProgressPhase {
         }
         nodes.sort_by_key(|&node| suspects[node]);
 
-        // A node whose clock has stepped back may wait until the clock has caught up.
-        let catch_up = cluster.nemesis.largest_clock_step().saturating_mul(2);
-        let timeout = config.timeout.max(catch_up);
-        let persistence = if config.is_simulated {
-            Persistence::Thorough
+        let prober = if config.is_simulated {
+            // A node whose clock has stepped back may wait until the clock has caught up.
+            let catch_up = cluster.nemesis.largest_clock_step().saturating_mul(2);
+            let slow_network = config.latency.saturating_mul(LINK_LATENCIES);
+            let timeout = config.base_timeout.max(catch_up).max(slow_network);
+            Prober::new(now, probes, nodes, timeout, Persistence::Thorough)
         } else {
-            Persistence::UntilTimeout
+            let timeout = config.base_timeout;
+            Prober::new(now, probes, nodes, timeout, Persistence::UntilTimeout)
         };
 
         Some(ProgressPhase {
             config,
             record: ProgressRecord {
                 start: now,
-                timeout,
+                base_timeout: config.base_timeout,
                 first_operation: operations.history().operations.len(),
                 operations: Vec::new(),
                 stalled: Vec::new(),
+                unfinished: Vec::new(),
                 excuse: None,
                 revealed: Vec::new(),
             },
-            prober: Prober::new(now, probes, nodes, timeout, persistence),
+            prober,
             slots: operations.add_clients(cx),
             status: Status::Waiting(now),
         })
@@ -260,6 +272,7 @@ impl ProgressPhase {
     ) -> ProgressRecord {
         ProgressRecord {
             excuse: self.excuse(cluster, cx),
+            unfinished: self.prober.pending(),
             operations: history.operations[self.record.first_operation..].to_vec(),
             revealed: progress::split_off_probes(workload, history),
             ..self.record

@@ -315,11 +315,12 @@ impl RecoveryPhase {
 
     /// Evaluates a round of final reads. Returns the start of the next round, if any.
     fn after_final_reads(&mut self, now: Time, has_converged: bool) -> Option<Time> {
+        self.convergence
+            .on_round_end(self.round.start, has_converged);
         if has_converged {
             self.recovered.get_or_insert(now);
         } else {
             self.recovered = None;
-            self.convergence.on_wrong_round(self.round.start);
             self.backoff = self.backoff.min(MAX_BACKOFF);
         }
 

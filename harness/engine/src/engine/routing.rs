@@ -196,11 +196,8 @@ impl Engine {
                 _ => {}
             }
         }
-        if let Some(recovery) = self.stages.active_recovery()
-            && src_role != Role::Client
-            && dest_role != Role::Client
-        {
-            recovery.convergence().on_server_send(now);
+        if let Some(recovery) = self.stages.active_recovery() {
+            recovery.convergence().on_send(now, [src_role, dest_role]);
         }
 
         self.operations.peers().on_send(now, packet, directory);
