@@ -121,6 +121,45 @@ fn every_key_must_be_readable() {
 
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn many_stuck_keys_are_no_excuse() {
+    let keys: Vec<String> = (0..30).map(|key| format!("--key {key}")).collect();
+    let run = stalling(
+        "txn-list-append",
+        &format!("--out 19 inf {}", keys.join(" ")),
+    )
+    .with(|options| options.time_limit = Some(Duration::from_secs(20)));
+    assert_anomaly(&run, Validity::Invalid, "no-progress");
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn rejecting_followers_are_no_excuse() {
+    let run = stalling("lin-kv", "--out 50 inf").nodes(5).with(|options| {
+        options.time_limit = Some(Duration::from_secs(60));
+        options.rate = Some(Rate::PerSecond(5.0));
+    });
+    assert_anomaly(&run, Validity::Invalid, "no-progress");
+}
+
+#[test]
+fn fixed_recovery_does_not_delay_the_first_success() {
+    let run = Run::sim("broadcast", "flood").with(|options| options.recovery_fixed = Some(true));
+    let first_success = assert_valid(&run).metrics.get("time.first-success");
+    assert_eq!(first_success, Some(Metric::Duration(0)));
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn probes_do_not_count_as_committed_transactions() {
+    let report = assert_valid(&stalling("txn-list-append", ""));
+    assert_eq!(
+        report.metrics.get("txn.committed"),
+        report.metrics.get("ops.ok")
+    );
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn requests_that_wait_for_a_stuck_key_are_no_excuse() {
     let run = stalling("txn-list-append", "--out 1 inf --key 1 --silent").with(|options| {
         options.time_limit = Some(Duration::from_secs(40));
@@ -257,6 +296,10 @@ fn probes_reveal_lost_data() {
     // The set is intact during the final reads, which end at 13 s.
     let run = stalling("g-set", "--out 4 20 --only writes --forget 15");
     assert_anomaly(&run, Validity::Invalid, "vanished");
+
+    let arguments = ["check", "-w", "g-set", "store/latest/history.jsonl"];
+    let check = text(&swelkie(run.directory(), &arguments).stdout);
+    assert!(check.starts_with("INVALID: vanished"), "{check}");
 }
 
 #[test]
@@ -310,7 +353,7 @@ fn correct_raft_is_never_blamed() {
             let run = Run::sim("lin-kv", spec).with(|options| {
                 options.seed = Some(Seed(seed));
                 options.nemesis = Some(vec![FaultKind::Partition, FaultKind::Kill]);
-                options.time_limit = Some(Duration::from_secs(40));
+                options.time_limit = Some(Duration::from_secs(60));
                 options.set_latency(Latency {
                     mean: Duration::from_millis(latency_ms),
                     shape: LatencyShape::Exponential,

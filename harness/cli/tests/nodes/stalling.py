@@ -6,7 +6,7 @@ While it is stalled, it answers with error 11. The other nodes always do. Option
   --out FROM TO    stall between these times, in seconds since the start; may be repeated
   --restart        stall forever after a restart, which a file in the data directory reveals
   --only WORD      stall only the requests of this type, or those that write (`writes`)
-  --key KEY        stall only the requests for this key
+  --key KEY        stall only the requests for this key; may be repeated
   --silent         ignore requests instead of rejecting them
   --forget TIME    lose all data at this time
   --counter        serve a counter instead of a set
@@ -23,7 +23,7 @@ parser = argparse.ArgumentParser()
 parser.add_argument("--out", nargs=2, type=float, action="append", default=[])
 parser.add_argument("--restart", action="store_true")
 parser.add_argument("--only")
-parser.add_argument("--key", type=int)
+parser.add_argument("--key", type=int, action="append", default=[])
 parser.add_argument("--silent", action="store_true")
 parser.add_argument("--counter", action="store_true")
 parser.add_argument("--forget", type=float, default=float("inf"))
@@ -88,7 +88,7 @@ def is_stalled(body, now):
     steps = body.get("txn", [])
     keys = [body.get("key")] + [key for _, key, _ in steps]
     writes = body["type"] in ("add", "write", "cas", "send") or any(step[0] != "r" for step in steps)
-    if options.key is not None and options.key not in keys:
+    if options.key and set(options.key).isdisjoint(keys):
         return False
     if options.only and options.only != body["type"] and not (options.only == "writes" and writes):
         return False
