@@ -124,7 +124,7 @@ fn check_with_budget(
             warn_if_untested(&analysis, &committed, &mut verdict);
         }
     }
-    if committed > 0 {
+    if !committed.is_empty() {
         verdict.remark = summary(&analysis, models, &open_models, verdict.validity);
     }
 
