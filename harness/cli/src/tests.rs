@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use clap::{Args as _, CommandFactory as _, Parser as _};
-use swelkie::suite::{SuiteFile, schema};
+use swelkie::suite::SuiteFile;
 use swelkie::{
     Availability, Concurrency, Duplicates, FaultKind, Harness, InputFile, Key, Latency,
     LatencyShape, Plan, Priority, Rate, RunSpec, Seed, Sensitivity, Shape, TopologyChoice,
@@ -576,17 +576,32 @@ fn suite_keys_match_flags() {
     assert_eq!(spec, expected);
 }
 
+/// Records whether the schema must accept `document`, if `SWELKIE_SCHEMA_CASES` names a directory.
+/// `harness/cli/tests/exports/check.py` checks the cases with a JSON Schema validator.
+fn record_schema_case(document: &serde_json::Value, is_valid: bool) {
+    use std::io::Write as _;
+
+    let Some(directory) = std::env::var_os("SWELKIE_SCHEMA_CASES") else {
+        return;
+    };
+    let path = std::path::Path::new(&directory).join("suite.jsonl");
+    let mut file = std::fs::File::options()
+        .create(true)
+        .append(true)
+        .open(path)
+        .unwrap();
+
+    // Write each line at once, because tests append concurrently.
+    let case = serde_json::json!({ "document": document, "valid": is_valid });
+    file.write_all(format!("{case}\n").as_bytes()).unwrap();
+}
+
 #[test]
 fn schema_agrees_with_the_parser() {
-    let validator = jsonschema::validator_for(&schema()).expect("the schema is valid");
     let check = |text: &str, is_valid: bool| {
         let source = Source::new("ci.toml", text);
         assert_eq!(SuiteFile::parse(&source).is_ok(), is_valid, "{text}");
-        let errors: Vec<String> = validator
-            .iter_errors(&source.parse_toml().unwrap())
-            .map(|error| error.to_string())
-            .collect();
-        assert_eq!(errors.is_empty(), is_valid, "{text}\n{errors:?}");
+        record_schema_case(&source.parse_toml().unwrap(), is_valid);
     };
     check(EVERY_FORM[0], true);
     check(include_str!("../tests/suites/builtin.toml"), true);

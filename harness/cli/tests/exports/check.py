@@ -3,15 +3,19 @@
 
     python3 -m venv target/exports-venv
     target/exports-venv/bin/pip install -r harness/cli/tests/exports/requirements.txt
-    cargo build -p swelkie-cli
+    export SWELKIE_SCHEMA_CASES=$(mktemp -d)
+    cargo test --workspace schema
     target/exports-venv/bin/python harness/cli/tests/exports/check.py --swelkie target/debug/swelkie
 
 DuckDB reads the run's JSONL files and runs the queries in the guide.
 edn_format reads the files that are written for Maelstrom's scripts.
+jsonschema checks the schemas of schedules and suites against the files that the Rust tests gave to
+the parsers, which those tests record in $SWELKIE_SCHEMA_CASES.
 """
 import argparse
 import contextlib
 import json
+import os
 import pathlib
 import re
 import shutil
@@ -21,6 +25,7 @@ import tempfile
 
 import duckdb
 import edn_format
+import jsonschema
 
 HERE = pathlib.Path(__file__).resolve().parent
 NODES = HERE.parent / "nodes"
@@ -125,10 +130,28 @@ def guide_queries(check, run):
             check.expect(duckdb.sql(query).fetchall(), f"the guide's query returns rows: {query}")
 
 
+def schema(check, swelkie, name):
+    """Checks that a JSON Schema is well formed, and accepts the same files as the parser."""
+    generated = json.loads(subprocess.check_output([swelkie, "generate", "schema", name]))
+    jsonschema.Draft202012Validator.check_schema(generated)
+    validator = jsonschema.Draft202012Validator(generated)
+
+    path = pathlib.Path(os.environ["SWELKIE_SCHEMA_CASES"]) / f"{name}.jsonl"
+    cases = [json.loads(line) for line in path.read_bytes().splitlines()]
+    check.equal({case["valid"] for case in cases}, {False, True}, f"{name} schema: verdicts of the recorded cases")
+    for case in cases:
+        errors = [error.message for error in validator.iter_errors(case["document"])]
+        if case["valid"]:
+            check.expect(not errors, f"the {name} schema rejects {case['document']}: {errors}")
+        else:
+            check.expect(errors, f"the {name} schema accepts {case['document']}")
+    print(f"{name} schema: {len(cases)} cases")
+
+
 def main():
     arguments = argparse.ArgumentParser()
     arguments.add_argument("--swelkie", default="target/debug/swelkie")
-    arguments.add_argument("--only", help="check only the run with this name")
+    arguments.add_argument("--only", help="check only the run with this name, or `schemas`")
     arguments.add_argument("--keep", help="keep the runs in this directory", type=pathlib.Path)
     arguments = arguments.parse_args()
     swelkie = str(pathlib.Path(arguments.swelkie).resolve())
@@ -138,6 +161,11 @@ def main():
     maelstrom.unlink(missing_ok=True)
     maelstrom.symlink_to(swelkie)
     check = Checks()
+    if arguments.only in (None, "schemas"):
+        if "SWELKIE_SCHEMA_CASES" not in os.environ:
+            sys.exit("SWELKIE_SCHEMA_CASES is not set; see the header of this script")
+        schema(check, swelkie, "faults")
+        schema(check, swelkie, "suite")
     for name, flags in RUNS.items():
         if arguments.only not in (None, name):
             continue

@@ -1,9 +1,13 @@
 //! The JSON Schema and the parser agree on which files are valid.
+//!
+//! These tests check the parser. They record each file for the Python step of `.ci/run`, which
+//! checks the schema.
 
 use std::collections::BTreeMap;
-use std::sync::LazyLock;
+use std::fs::File;
+use std::io::Write as _;
+use std::path::Path;
 
-use jsonschema::Validator;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
@@ -11,19 +15,28 @@ use super::roundtrip::{any_fault, any_network};
 use super::*;
 use crate::keyword::Keyword;
 
-/// Returns the schema violations of a TOML file.
-fn violations(text: &str) -> Vec<String> {
-    static VALIDATOR: LazyLock<Validator> =
-        LazyLock::new(|| jsonschema::validator_for(&schema()).expect("the schema is valid"));
-    let document: Value = toml::from_str(text).unwrap_or_else(|error| panic!("{error}\n{text}"));
-    let errors = VALIDATOR.iter_errors(&document);
-    errors.map(|error| error.to_string()).collect()
+/// Records whether the schema must accept `document`, if `SWELKIE_SCHEMA_CASES` names a directory.
+/// `harness/cli/tests/exports/check.py` checks the cases with a JSON Schema validator.
+fn record_schema_case(document: &Value, is_valid: bool) {
+    let Some(directory) = std::env::var_os("SWELKIE_SCHEMA_CASES") else {
+        return;
+    };
+    let path = Path::new(&directory).join("faults.jsonl");
+    let mut file = File::options()
+        .create(true)
+        .append(true)
+        .open(path)
+        .unwrap();
+
+    // Write each line at once, because tests append concurrently.
+    let case = json!({ "document": document, "valid": is_valid });
+    file.write_all(format!("{case}\n").as_bytes()).unwrap();
 }
 
-/// Asserts that both the parser and the schema accept a file.
+/// Asserts that the parser accepts a file, and records that the schema must accept it too.
 fn assert_accepted(text: &str) {
     plan(text);
-    assert_eq!(violations(text), [""; 0], "{text}");
+    record_schema_case(&toml::from_str(text).unwrap(), true);
 }
 
 /// Returns the keys that the schema defines for a table.
@@ -135,13 +148,13 @@ fn parser_and_schema_require_same_keys() {
     }
 }
 
-/// Asserts that both the parser and the schema reject a file.
+/// Asserts that the parser rejects a file, and records that the schema must reject it too.
 fn assert_rejected(text: &str) {
     assert!(
         parse("faults.toml", text).is_err(),
         "the parser accepts\n{text}"
     );
-    assert!(!violations(text).is_empty(), "the schema accepts\n{text}");
+    record_schema_case(&toml::from_str(text).unwrap(), false);
 }
 
 #[test]

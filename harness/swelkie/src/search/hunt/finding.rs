@@ -78,7 +78,7 @@ impl Investigator<'_> {
         // Shrinking has disproved a hazard if it removed all of the hazard's faults.
         let hazard = lead.failure.hazard;
         let needs_hazard =
-            hazard.is_some_and(|hazard| shrunk.minimized.without(hazard.kinds()).is_some());
+            hazard.is_some_and(|hazard| shrunk.minimized.without(&hazard.kinds()).is_some());
         if hazard.is_some() && !needs_hazard && self.occurred_without_hazard(cause) {
             return Ok(None);
         }

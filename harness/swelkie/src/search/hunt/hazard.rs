@@ -16,11 +16,13 @@ pub enum Hazard {
 impl Hazard {
     /// Returns the kinds of fault that expose a node to the hazard.
     #[must_use]
-    pub fn kinds(self) -> &'static [FaultKind] {
-        use FaultKind::{Duplicate, Kill, Power, Restart, Stop};
+    pub fn kinds(self) -> Vec<FaultKind> {
         match self {
-            Hazard::DisklessCrash => &[Kill, Stop, Restart, Power],
-            Hazard::Duplication => &[Duplicate],
+            Hazard::DisklessCrash => FaultKind::ALL
+                .into_iter()
+                .filter(|kind| kind.terminates())
+                .collect(),
+            Hazard::Duplication => vec![FaultKind::Duplicate],
         }
     }
 }

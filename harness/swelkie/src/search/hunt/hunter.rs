@@ -102,7 +102,7 @@ impl<'a> Hunter<'a> {
             if failures.iter().all(|failure| failure.hazard.is_some()) {
                 break;
             }
-            let Some(harmless) = failing.without(hazard.kinds()) else {
+            let Some(harmless) = failing.without(&hazard.kinds()) else {
                 continue;
             };
             let control = run_trial(harmless.trial_spec(), watcher)?;
@@ -182,7 +182,7 @@ impl Executor for Hunter<'_> {
             .iter()
             .filter_map(|lead| lead.failure.hazard)
             .flat_map(Hazard::kinds)
-            .any(|kind| kinds.contains(kind))
+            .any(|kind| kinds.contains(&kind))
     }
 
     fn overlaps_live_runs(&self) -> bool {

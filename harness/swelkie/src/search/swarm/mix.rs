@@ -141,3 +141,17 @@ impl Chooser<'_> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// `Mix::draw` would never return if the only available kind were in none of these tables.
+    #[test]
+    fn every_kind_has_a_weight() {
+        let weighted = [&OUTAGES[..], &CRASHES, &CONDITIONS].concat();
+        for kind in FaultKind::ALL {
+            assert!(weighted.iter().any(|(other, _)| *other == kind), "{kind}");
+        }
+    }
+}

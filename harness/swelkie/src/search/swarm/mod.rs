@@ -49,8 +49,26 @@ pub const DRAWN_OPTIONS: [Key; 11] = [
     Key::Agreement,
 ];
 
-/// The kinds of fault that a hunt injects only if `--nemesis` names them.
-const OPT_IN_KINDS: [FaultKind; 3] = [FaultKind::Stop, FaultKind::Latency, FaultKind::Bandwidth];
+/// Returns `true` if a hunt injects this kind of fault only when `--nemesis` names it.
+///
+/// A new kind also needs a weight in one of the tables in `mix.rs`.
+fn is_opt_in(kind: FaultKind) -> bool {
+    match kind {
+        FaultKind::Stop | FaultKind::Latency | FaultKind::Bandwidth => true,
+        FaultKind::Partition
+        | FaultKind::OneWay
+        | FaultKind::Hold
+        | FaultKind::Loss
+        | FaultKind::Duplicate
+        | FaultKind::Reorder
+        | FaultKind::Slow
+        | FaultKind::Kill
+        | FaultKind::Pause
+        | FaultKind::Restart
+        | FaultKind::Power
+        | FaultKind::Clock => false,
+    }
+}
 
 /// The usual number of nodes, which is the smallest that tolerates a failure.
 const SMALL_CLUSTER: usize = 3;
@@ -189,7 +207,7 @@ impl Swarm<'_> {
             .into_iter()
             .filter(|kind| match &self.given.nemesis {
                 Some(named) => named.contains(kind),
-                None => !OPT_IN_KINDS.contains(kind),
+                None => !is_opt_in(*kind),
             })
             .filter(|kind| self.given.simulates_programs() || !kind.requires_simulation())
             .filter(|kind| node_count > 1 || kind.targets_processes())

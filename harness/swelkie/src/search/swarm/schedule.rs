@@ -174,7 +174,7 @@ impl<'a> ScheduleBuilder<'a> {
         // Cutting a single link lets two leaders share a follower.
         let single_link_probability = pick(self.rng, &[0.0, 0.0, 0.4, 0.4, 1.0]);
 
-        let typical_duration = if is_crash(kind) && self.rng.random_bool(0.6) {
+        let typical_duration = if kind.terminates() && self.rng.random_bool(0.6) {
             self.time(0.01, 0.3)
         } else {
             self.time(1.5, 8.0)
@@ -212,7 +212,7 @@ impl<'a> ScheduleBuilder<'a> {
 
     /// Draws the event that starts each fault of a series.
     fn series_start(&mut self, kind: FaultKind) -> Start {
-        if is_crash(kind) && self.run.has_disk && self.rng.random_bool(0.45) {
+        if kind.terminates() && self.run.has_disk && self.rng.random_bool(0.45) {
             // Unsynced changes survive a kill, so only a power failure gains from an unsynced send.
             let points = [
                 (CrashPoint::Call, 3.0),
@@ -253,12 +253,12 @@ impl<'a> ScheduleBuilder<'a> {
     /// so it can cut off a new leader at any step of its first exchange.
     fn add_reaction(&mut self, kind: FaultKind) {
         let message = pick(self.rng, &self.run.profile.rare_messages()).clone();
-        let start = if is_crash(kind) || self.rng.random_bool(0.25) {
+        let start = if kind.terminates() || self.rng.random_bool(0.25) {
             Start::Sent(message)
         } else {
             Start::Delivered(message)
         };
-        let typical_duration = if is_crash(kind) {
+        let typical_duration = if kind.terminates() {
             self.time(0.005, 0.05)
         } else {
             self.time(1.0, 5.0)
@@ -278,7 +278,7 @@ impl<'a> ScheduleBuilder<'a> {
 
             let fault = self.add(kind, 0.0, duration, selection);
             fault.on = start.trigger(occurrence);
-            if passing_messages > 0 && !is_crash(kind) {
+            if passing_messages > 0 && !kind.terminates() {
                 fault.skip = Some(passing_messages);
             }
         }
@@ -441,11 +441,4 @@ impl<'a> ScheduleBuilder<'a> {
     fn percentage(&mut self, min: f64, max: f64) -> Percentage {
         Percentage(log_uniform(self.rng, min, max).round_ties_even() / 100.0)
     }
-}
-
-fn is_crash(kind: FaultKind) -> bool {
-    matches!(
-        kind,
-        FaultKind::Kill | FaultKind::Stop | FaultKind::Restart | FaultKind::Power
-    )
 }

@@ -69,7 +69,10 @@ fn runs_vary_and_cover_every_kind() {
     let covered: BTreeSet<_> = subsets.iter().flatten().collect();
     assert_eq!(
         covered.len(),
-        FaultKind::ALL.len() - OPT_IN_KINDS.len(),
+        FaultKind::ALL
+            .into_iter()
+            .filter(|kind| !is_opt_in(*kind))
+            .count(),
         "{covered:?}"
     );
 
