@@ -167,7 +167,7 @@ fn wait_for_output(nodes: &[RelayNode]) -> io::Result<Vec<usize>> {
 /// Performs a live run, and measures the rate of the given counter metric.
 fn measure_harness(options: &RunSpec, metric: &str) -> Sample {
     let before = cpu_seconds();
-    let report = swelkie::run(&options).expect("the run completes");
+    let report = swelkie::run(options).expect("the run completes");
     assert_eq!(report.exit_status.code(), 0, "{:?}", report.anomalies);
     let cpu = cpu_seconds() - before;
     let milestones = report.milestones;

@@ -147,9 +147,10 @@ fn output_matches(expected: &str, printed: &str, live: bool) -> bool {
     let numbers = Regex::new(r"\d[\d.]*( (µs|ms|s)\b)?").unwrap();
     let normalize = |text: &str| {
         let text = spaces.replace_all(text.trim(), " ").replace(" \n", "\n");
-        match live {
-            true => numbers.replace_all(&text, "0").into_owned(),
-            false => text,
+        if live {
+            numbers.replace_all(&text, "0").into_owned()
+        } else {
+            text
         }
     };
     let mut pattern = regex_lite::escape(&normalize(expected));

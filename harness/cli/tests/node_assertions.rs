@@ -142,9 +142,10 @@ fn silent_node_reports_on_time() {
             assert_fails(&report, "on-time");
             let zero = report.milestones.zero.unwrap().nanos();
             let time = report.anomalies[0].time.unwrap();
-            match sim {
-                true => assert_eq!((time - zero) / 10_000_000, 30, "{channel}"),
-                false => assert!(time < report.milestones.end.nanos(), "{channel}"),
+            if sim {
+                assert_eq!((time - zero) / 10_000_000, 30, "{channel}");
+            } else {
+                assert!(time < report.milestones.end.nanos(), "{channel}");
             }
         }
     }

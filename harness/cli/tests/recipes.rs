@@ -25,9 +25,12 @@ fn simulate(variant: &str, seed: u64) -> Value {
     let options = format!("{options} --seed {seed} --no-store --json -- {variant}");
     let arguments: Vec<&str> = (options.split_whitespace())
         .filter(|word| *word != "\\")
-        .map(|word| match word.ends_with("/buggy_raft") {
-            true => PROGRAM.to_str().unwrap(),
-            false => word,
+        .map(|word| {
+            if word.ends_with("/buggy_raft") {
+                PROGRAM.to_str().unwrap()
+            } else {
+                word
+            }
         })
         .collect();
     let output = command(directory.path(), &arguments).output().unwrap();

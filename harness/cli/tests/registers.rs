@@ -137,7 +137,7 @@ fn raft_is_linearizable_under_faults() {
         for nemesis in [&["partition", "kill", "pause"][..], &["partition"]] {
             for unique in [false, true] {
                 let report = simulated("raft", seed, nemesis, |options| {
-                    options.unique_values = Some(unique)
+                    options.unique_values = Some(unique);
                 });
                 let case = format!("seed {seed}, {nemesis:?}, {unique}");
                 assert_eq!(

@@ -336,7 +336,7 @@ fn damaged_files_are_listed_as_omissions() {
     type Damage = (&'static str, fn(&Path));
     let cases: [Damage; 5] = [
         ("no messages", |dir| {
-            fs::remove_file(dir.join("messages.jsonl")).unwrap()
+            fs::remove_file(dir.join("messages.jsonl")).unwrap();
         }),
         ("messages is a directory", |dir| {
             fs::remove_file(dir.join("messages.jsonl")).unwrap();

@@ -168,13 +168,13 @@ fn check_guarantee(entry: &NodeEntry, scenario: Scenario) -> Result<(), String> 
             }
         }
     }
-    match guaranteed {
-        true => Ok(()),
-        false => Err(format!(
-            "{} tolerated {} on every seed, but does not declare that guarantee",
-            entry.name, scenario.name
-        )),
+    if guaranteed {
+        return Ok(());
     }
+    Err(format!(
+        "{} tolerated {} on every seed, but does not declare that guarantee",
+        entry.name, scenario.name
+    ))
 }
 
 fn check_all_strategies(scenario: Scenario) {

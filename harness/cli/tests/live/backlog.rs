@@ -73,7 +73,7 @@ fn slow_reader_receives_every_message() {
     };
     let nodes = vec![sh(&writer), sh(&reader)];
     let outcome = run_core(scripted(rule), nodes, |settings| {
-        settings.backlog_limit = MIB
+        settings.backlog_limit = MIB;
     });
     let counted = outcome.events().pop().unwrap();
     assert_eq!(counted.trim(), (lines - 1).to_string());
@@ -129,7 +129,7 @@ fn throttled_node_may_pause_within_a_line() {
         until_exit(engine, now, input);
     };
     let outcome = run_core(scripted(rule), vec![sh(script)], |settings| {
-        settings.backlog_limit = MIB
+        settings.backlog_limit = MIB;
     });
     assert_eq!(outcome.events()[1..], ["a", "half", "n0/0 exited 0"]);
 }

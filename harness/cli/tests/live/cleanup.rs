@@ -56,10 +56,10 @@ fn harness_process() {
             live::Core::handle(core, now, Input::Interrupt { signal });
         }
         assert!(!dir.join("panic").exists(), "asked to panic");
-        match dir.join("fail").exists() {
-            true => Err(io::Error::other("asked to fail")),
-            false => Ok(()),
+        if dir.join("fail").exists() {
+            return Err(io::Error::other("asked to fail"));
         }
+        Ok(())
     };
     let hooks = Hooks {
         tick: &mut tick,

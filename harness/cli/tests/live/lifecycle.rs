@@ -188,7 +188,7 @@ fn pause_and_resume_affect_descendants() {
                     engine.push_output(Output::Resume { node: 0 });
                 }
                 _ if paused && tree.iter().all(|pid| process_state(*pid) == Some('S')) => {
-                    engine.finish()
+                    engine.finish();
                 }
                 _ => {}
             }

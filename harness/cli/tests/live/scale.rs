@@ -21,12 +21,12 @@ fn run_cluster(count: usize) {
             assert!(line.ends_with(b"{\"type\":\"init\"}}"));
             replies += 1;
             if replies == count {
-                (0..count).step_by(10).for_each(|node| {
+                for node in (0..count).step_by(10) {
                     engine.push_output(Output::Kill {
                         node,
                         power_loss: false,
-                    })
-                });
+                    });
+                }
             }
         }
         Input::Exited { .. } => {

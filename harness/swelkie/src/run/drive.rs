@@ -72,7 +72,7 @@ pub(super) fn execute(
         match trace.finish(&execution.outcome.nodes, directory) {
             Ok(merged) => execution.trace = Some(merged),
             Err(error) => {
-                execution.trace_warning = Some(format!("cannot produce the trace: {error}"))
+                execution.trace_warning = Some(format!("cannot produce the trace: {error}"));
             }
         }
     }

@@ -176,5 +176,5 @@ fn report_round_trips() {
         assert_eq!(read, written);
     }
     assert_eq!(read.len(), report.len());
-    std::fs::remove_dir_all(&options.store()).unwrap();
+    std::fs::remove_dir_all(options.store()).unwrap();
 }
