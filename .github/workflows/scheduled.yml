@@ -19,6 +19,8 @@ jobs:
     name: Ignored tests and all runtimes
     runs-on: ubuntu-latest
     timeout-minutes: 120
+    env:
+      SWELKIE_FULL_TESTS: 1
     steps:
       - uses: actions/checkout@v5
       - uses: ./.github/actions/setup
@@ -42,12 +44,13 @@ jobs:
     timeout-minutes: 60
     env:
       PROPTEST_RNG_SEED: ${{ github.run_id }}
+      SWELKIE_FULL_TESTS: 1
     steps:
       - uses: actions/checkout@v5
       - uses: ./.github/actions/setup
       - run: |
-          echo "::notice::To reproduce: PROPTEST_RNG_SEED=$PROPTEST_RNG_SEED cargo test --workspace"
-          cargo test --workspace --locked --no-fail-fast
+          echo "::notice::To reproduce: SWELKIE_FULL_TESTS=1 PROPTEST_RNG_SEED=$PROPTEST_RNG_SEED cargo test --workspace --profile full-tests"
+          cargo test --workspace --profile full-tests --locked --no-fail-fast
 
   fuzz:
     name: Fuzz ${{ matrix.target }}

@@ -1,14 +1,16 @@
-//! Sets two `cfg` options that Cargo does not provide:
+//! Sets three `cfg` options that Cargo does not provide:
 //!
 //! - `unoptimized`, if the crate is built without optimization.
 //! - `has_tracer`, without which the tests that simulate programs are reported as ignored.
+//! - `full_tests`, with which slow tests run, and others run at full size.
 
 use std::env;
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");
     println!("cargo::rerun-if-env-changed=SWELKIE_PORTABLE");
-    println!("cargo::rustc-check-cfg=cfg(unoptimized, has_tracer)");
+    println!("cargo::rerun-if-env-changed=SWELKIE_FULL_TESTS");
+    println!("cargo::rustc-check-cfg=cfg(unoptimized, has_tracer, full_tests)");
 
     if is_set_to("OPT_LEVEL", "0") {
         println!("cargo::rustc-cfg=unoptimized");
@@ -18,6 +20,10 @@ fn main() {
         is_set_to("CARGO_CFG_TARGET_OS", "linux") && is_set_to("CARGO_CFG_TARGET_ARCH", "x86_64");
     if is_supported && !is_set_to("SWELKIE_PORTABLE", "1") {
         println!("cargo::rustc-cfg=has_tracer");
+    }
+
+    if env::var_os("SWELKIE_FULL_TESTS").is_some() {
+        println!("cargo::rustc-cfg=full_tests");
     }
 }
 

@@ -216,13 +216,17 @@ fn run(example: &Example) -> Result<(), String> {
 }
 
 #[test]
+#[cfg_attr(not(full_tests), ignore = "slow")]
 fn examples_match_their_output() {
     let count = check_examples(|example| !example.needs_jq() && !example.needs_tracer());
     assert!(count > 5, "{count} examples");
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[cfg_attr(
+    not(all(has_tracer, full_tests)),
+    ignore = "slow, and needs the tracer"
+)]
 fn simulated_examples_match_their_output() {
     assert!(check_examples(|example| !example.needs_jq() && example.needs_tracer()) > 0);
 }

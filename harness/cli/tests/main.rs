@@ -1,57 +1,10 @@
 //! All integration tests, in one binary so that they link once and run in parallel.
 //!
-//! To run one module, pass its name: `cargo test -p swelkie-cli --test main storms`.
+//! To run one group or module, pass its name: `cargo test --workspace --test main fast::`.
 
-mod bad_nodes;
-mod buggy_raft;
-mod causes;
-mod ci;
-mod ci_formats;
-mod client_programs;
-mod command_line;
 mod common;
-mod compare;
-mod corners;
-mod counterexamples;
-mod coverage;
-mod custom_checkers;
-mod disk;
-mod glomers;
+mod fast;
 mod guide;
-mod hierarchy;
-mod histories;
-mod inputs;
-mod invariants;
-mod kafka;
-mod lab;
-mod limits;
 mod live;
-mod live_runs;
-mod logging;
-mod maelstrom;
-mod node_assertions;
-mod process_faults;
-mod progress;
-mod propagation;
-mod recipes;
-mod registers;
-mod reports;
-mod schedules;
-mod serve;
-mod show;
-mod shrink;
-mod simulation;
-mod simulator_limits;
-mod special_files;
-mod spelling;
-mod storms;
-mod strategies;
-mod suites;
-mod swarm;
-mod thresholds;
-mod traces;
-mod transactions;
-mod triggers;
-mod unmodeled;
-mod unresponsive;
-mod virtual_time;
+mod programs;
+mod search;

@@ -55,7 +55,7 @@ fn assert_verdicts_match(workload: &str, data: DataType) {
     let verdicts =
         std::fs::read_to_string(super::fixture_dir(workload).join("verdicts.jsonl")).unwrap();
 
-    for line in verdicts.lines().take(history_count) {
+    for line in verdicts.lines().rev().take(history_count) {
         let recorded: Recorded = serde_json::from_str(line).unwrap();
         let file = &recorded.file;
         let history = super::history(workload, file);

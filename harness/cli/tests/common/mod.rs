@@ -23,6 +23,19 @@ pub(crate) const OPENER: &str = if cfg!(target_os = "macos") {
     "xdg-open"
 };
 
+/// Returns the size of a slow test: `full` if `SWELKIE_FULL_TESTS` is set, and otherwise `quick`.
+pub(crate) fn test_size<T>(quick: T, full: T) -> T {
+    if cfg!(full_tests) { full } else { quick }
+}
+
+/// Returns the number of seeds with which to test each built-in node. `SWELKIE_SEEDS` overrides it.
+pub(crate) fn seed_count() -> u64 {
+    match std::env::var("SWELKIE_SEEDS") {
+        Ok(count) => count.parse().expect("SWELKIE_SEEDS should be an integer"),
+        Err(_) => test_size(1, 2),
+    }
+}
+
 /// Returns `true` if the supervisor finds descendants that have left their process group.
 pub(crate) fn is_hardened() -> bool {
     cfg!(target_os = "linux")

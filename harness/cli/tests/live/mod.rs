@@ -1,12 +1,8 @@
-//! Tests of the live driver, with real processes and a scripted engine.
-//!
-//! The tests wait for events instead of sleeping, with timeouts far above the expected durations.
+//! Tests that run processes in real time.
 
-mod ancestors;
-mod backlog;
-mod cleanup;
-mod lifecycle;
-mod output;
-mod runtime;
-mod scale;
-mod script;
+mod bad_nodes;
+mod ci;
+mod custom_checkers;
+mod driver;
+mod runs;
+mod special_files;

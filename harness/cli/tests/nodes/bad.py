@@ -39,7 +39,7 @@ def misbehave(msg):
     body = msg["body"]
     first = echoes == 1
     if mode == "crash" and echoes == 2:
-        print("Traceback: \x1b[31mboom\x1b[0m\x1b[2J\n", file=sys.stderr)
+        print("Traceback: \x1b[31mboom\x1b[0m\x1b]0;title\n", file=sys.stderr)
         # Imitates Go, which dumps every goroutine after some fatal errors.
         for number in range(20_000):
             print(f"goroutine {number} [running]:\nmain.f()\n\t/srv/a.go:1\n", file=sys.stderr)

@@ -56,8 +56,11 @@ fn rows_match_network_metrics() {
     );
     let is_node = |endpoint: u32| messages.roles[endpoint as usize] == Role::Node;
     let is_between_nodes = |row: &&Row| is_node(row.src) && is_node(row.dest) && !row.is_duplicate;
+    // The metrics exclude the progress phase.
+    let end = archive.report.milestones.end_of_recovery().nanos();
+    let measured = messages.rows.iter().filter(|row| row.sent < end);
     assert_eq!(
-        messages.rows.iter().filter(is_between_nodes).count(),
+        measured.filter(is_between_nodes).count(),
         count("net.servers.msgs")
     );
 }
@@ -123,7 +126,7 @@ fn operations_and_propagation_are_read_back() {
     let main = operations
         .all
         .iter()
-        .filter(|operation| !operation.recovery);
+        .filter(|operation| !operation.recovery && !operation.progress);
     // Only the last round of final reads, one per node, is counted.
     assert_eq!(main.count() + 5, count("ops.count"));
     let read = operations

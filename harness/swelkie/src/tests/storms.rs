@@ -12,6 +12,7 @@ use swelkie_network::{Latency, LatencyShape};
 use swelkie_nodes::{Context, Node, Timer};
 use swelkie_protocol::{Body, Message, NodeId, Seed};
 
+use super::test_size;
 use crate::Plan;
 use crate::RunSpec;
 
@@ -92,7 +93,7 @@ fn endless_forwarding_is_a_storm() {
         },
     ];
     for latency in latencies {
-        for nodes in [3, 5, 25] {
+        for nodes in test_size(vec![3, 5], vec![3, 5, 25]) {
             let outcome = run_storm(nodes, latency);
             let EndReason::Storm(storm) = &outcome.end_reason else {
                 panic!("{nodes} nodes, {latency}: {:?}", outcome.end_reason);
@@ -210,7 +211,7 @@ fn gossip_during_quorum_reads_is_no_storm() {
         (Latency::constant(Duration::from_millis(1500)), true),
         (exponential, false),
     ] {
-        for seed in 1..5 {
+        for seed in 1..=test_size(1, 4) {
             let make_node = || -> Box<dyn Node> { Box::new(QuorumReader::default()) };
             let outcome = run(make_node, latency, |options| {
                 options.time_limit = Some(Duration::from_secs(8));
@@ -280,7 +281,7 @@ impl Node for SlowForwarder {
 
 #[test]
 fn queued_storm_loses_the_last_values() {
-    for delay in [2, 20, 200] {
+    for delay in test_size(vec![200], vec![2, 20, 200]) {
         let make_node = || -> Box<dyn Node> {
             Box::new(SlowForwarder {
                 delay: Duration::from_millis(delay),

@@ -1,0 +1,22 @@
+//! Tests that finish quickly, because they mostly simulate built-in nodes or read stored runs.
+
+mod ci_formats;
+mod command_line;
+mod corners;
+mod counterexamples;
+mod coverage;
+mod histories;
+mod inputs;
+mod limits;
+mod logging;
+mod maelstrom;
+mod propagation;
+mod reports;
+mod schedules;
+mod serve;
+mod show;
+mod simulation;
+mod spelling;
+mod suites;
+mod traces;
+mod triggers;

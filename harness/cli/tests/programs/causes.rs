@@ -1,0 +1,360 @@
+//! Root-cause analysis: each defect maps to a cause key that is stable across seeds.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use swelkie::FaultKind;
+use swelkie_engine::Rate;
+use swelkie_protocol::Seed;
+use swelkie_store::report::Report;
+
+use crate::common::{Run, report_json, test_size};
+
+/// Built-in nodes with one seeded bug each, as (workload, node, nemesis, expected cause key).
+const BUGGY_NODES: [(&str, &str, &str, &str); 5] = [
+    ("broadcast", "flood", "partition", "lost/not-retried"),
+    ("broadcast", "broken-never-gossip", "", "lost/never-sent"),
+    ("broadcast", "broken-drops-every-7th", "", "lost/not-stored"),
+    (
+        "broadcast",
+        "broken-forgets-on-kill",
+        "kill",
+        "lost/lost-on-restart",
+    ),
+    ("kafka", "broken-kafka-reuses-offsets", "", "overwritten"),
+];
+
+/// Python nodes with typical beginner bugs, as (workload, bug, nemesis, expected cause key).
+const BEGINNER_BUGS: [(&str, &str, &str, &str); 6] = [
+    (
+        "unique-ids",
+        "duplicate-id",
+        "kill",
+        "duplicate-id/state-reset",
+    ),
+    (
+        "unique-ids",
+        "trusted-clock",
+        "clock",
+        "duplicate-id/clock-rollback",
+    ),
+    ("broadcast", "keys", "", "lost/type-mismatch"),
+    (
+        "broadcast",
+        "waits",
+        "partition",
+        "no-final-read/blocked-on-reply",
+    ),
+    // This node always has a request in flight, but each is answered, so it is not blocked.
+    ("broadcast", "polls", "", "unresponsive"),
+    ("broadcast", "crash", "", "crashed/KeyError"),
+];
+
+fn simulate(run: Run, seed: u64, nemesis: &str) -> Report {
+    let run = run.with(|options| {
+        options.sim = Some(true);
+        options.seed = Some(Seed(seed));
+        options.rate = Some(Rate::PerSecond(20.0));
+        options.latency = Some(Duration::from_millis(20));
+        options.nemesis = Some(
+            nemesis
+                .split_terminator(',')
+                .map(|kind| swelkie::FaultKind::parse(kind).unwrap())
+                .collect(),
+        );
+        options.nemesis_interval = Some(Duration::from_secs(2));
+    });
+    run.report()
+}
+
+/// Asserts that each anomaly has exactly one cause, and that the causes' counts match the headline.
+fn assert_causes_cover_anomalies(report: &Report) {
+    let json = report_json(report);
+    let mut cause_counts = vec![0; report.anomalies.len()];
+    let mut cases: BTreeMap<&str, u64> = BTreeMap::new();
+    for cause in &report.causes {
+        (cause.anomalies.iter()).for_each(|&index| cause_counts[index] += 1);
+        for (kind, count) in &cause.cases {
+            *cases.entry(kind.as_str()).or_default() += count;
+        }
+    }
+    assert!(cause_counts.iter().all(|&causes| causes == 1), "{json}");
+    for (kind, count) in cases {
+        let counted = match count {
+            1 => kind.to_owned(),
+            _ => format!("{kind} ×{count}"),
+        };
+        assert!(report.headline.contains(&counted), "{counted} in {json}");
+    }
+}
+
+#[test]
+fn cause_keys_are_stable_across_seeds() {
+    for (workload, node, nemesis, key) in BUGGY_NODES {
+        for seed in 1..=test_size(1, 3) {
+            let report = simulate(Run::sim(workload, node), seed, nemesis);
+            let keys: Vec<&str> = report.causes.iter().map(|cause| &*cause.key).collect();
+            assert_eq!(keys, [key], "{node}, seed {seed}: {}", report_json(&report));
+            let cause = &report.causes[0];
+            assert!(cause.advice().is_some(), "{key} has no advice");
+            assert_eq!(cause.faults.is_empty(), nemesis.is_empty(), "{cause:?}");
+            let matches_nemesis = |name: &String| name.contains(nemesis);
+            assert!(cause.faults.iter().all(matches_nemesis), "{cause:?}");
+            assert_causes_cover_anomalies(&report);
+        }
+    }
+}
+
+#[test]
+#[cfg_attr(
+    not(all(has_tracer, full_tests)),
+    ignore = "slow, and needs the tracer"
+)]
+fn beginner_bugs_are_explained() {
+    let mut output = String::new();
+    for (workload, bug, nemesis, key) in BEGINNER_BUGS {
+        let node = match workload {
+            "unique-ids" => "buggy/ids.py",
+            _ => "beginner.py",
+        };
+        let run = Run::script(workload, node, &[bug]);
+        let run = run.with(|options| options.time_limit = Some(Duration::from_secs(9)));
+        let report = simulate(run, 1, nemesis);
+        // A deadlock is also a lack of progress, which has no explanation of its own.
+        let explained = report.causes.iter().find(|cause| !cause.text.is_empty());
+        let cause = explained.unwrap_or(&report.causes[0]);
+        assert_eq!(cause.key, key, "{bug}: {}", report_json(&report));
+        output += &format!("{bug}: {}\n\n", cause.text);
+        assert_causes_cover_anomalies(&report);
+    }
+    // Tracebacks vary with the Python version; keep only their last line.
+    let frames = regex_lite::Regex::new(r"(?m)^(    .*|  Traceback.*)\n").unwrap();
+    let output = frames.replace_all(&output, "");
+    // Virtual timestamps may vary with the interpreter too.
+    let times = regex_lite::Regex::new(r"\d+\.\d+ s|\d{10}").unwrap();
+    insta::assert_snapshot!(times.replace_all(&output, "[time]"));
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn drift_is_not_a_clock_rollback() {
+    let schedule = r#"fault = [
+        { name = "drift", kind = "clock", targets = "n0", drift = "1%", for = "4900ms" },
+        { name = "step", kind = "clock", targets = "n0", behind = "3s", at = "5s" },
+    ]"#;
+    let run = Run::script("unique-ids", "buggy/ids.py", &["trusted-clock"]).nodes(1);
+    let run = run.with(|options| options.time_limit = Some(Duration::from_secs(9)));
+    let report = simulate(run.schedule(schedule), 1, "");
+    assert_eq!(report.causes[0].key, "duplicate-id/clock-rollback");
+    assert_eq!(report.causes[0].faults, ["step"]);
+}
+
+#[test]
+#[cfg_attr(
+    not(all(has_tracer, feature = "external-tools")),
+    ignore = "needs Node.js, and the tracer"
+)]
+fn wrong_sum_cites_stale_seq_kv_read() {
+    // Each node's last read randomly returns the latest value or a stale one.
+    let mut reports = (1..10).map(|seed| {
+        let run = Run::script("g-counter", "counter.js", &[]).nodes(3);
+        let run = run.with(|options| options.recovery_fixed = Some(true));
+        simulate(run, seed, "")
+    });
+    let report = reports.find(|report| report.exit_status.code() != 0);
+    let report = report.expect("about half of the seeds should fail");
+    assert_eq!(report.causes[0].key, "wrong-sum/stale-read");
+    let text = &report.causes[0].text;
+    assert!(text.contains("seq-kv"), "{text}");
+    assert_causes_cover_anomalies(&report);
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn wrong_merge_is_distinguished_from_restart_loss() {
+    for (nemesis, key) in [("", "wrong-sum/converged-wrong"), ("kill", "wrong-sum")] {
+        let run = Run::script("g-counter", "buggy/counter.py", &["wrong-merge"]).nodes(2);
+        let run = run.with(|options| options.time_limit = Some(Duration::from_secs(9)));
+        let report = simulate(run, 1, nemesis);
+        assert_eq!(report.causes[0].key, key, "{}", report_json(&report));
+        assert_causes_cover_anomalies(&report);
+    }
+}
+
+#[test]
+fn assert_valid_panics_with_the_cause() {
+    let run = Run::sim("broadcast", "flood");
+    let run = run.with(|options| options.nemesis = Some(vec![FaultKind::Partition]));
+    let report = run.report();
+    assert_eq!(report.causes[0].key, "lost/not-retried");
+    let panic = std::panic::catch_unwind(|| report.assert_valid()).unwrap_err();
+    insta::assert_snapshot!(crate::common::redact(
+        panic.downcast_ref::<String>().unwrap()
+    ));
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn headline_counts_unlisted_anomalies() {
+    let restart = "[[fault]]\nkind = 'restart'\ntargets = 'all'\nat = '10s'";
+    let mut run = Run::script("unique-ids", "buggy/ids.py", &["duplicate-id"])
+        .nodes(1)
+        .schedule(restart);
+    run.options.sim = Some(true);
+    run.options.time_limit = Some(Duration::from_secs(20));
+    let report = run.report();
+    let count = report
+        .metrics
+        .get("unique-ids.duplicated-count")
+        .unwrap()
+        .as_f64();
+    assert!(count > 9.0, "{count}");
+    assert_eq!(report.headline, format!("duplicate-id ×{count}"));
+}
+
+/// Simulates three nodes for three seconds under the schedule `fault = [faults]`.
+fn simulate_faults(run: Run, faults: &str) -> Report {
+    let run = run.nodes(3).schedule(&format!("fault = [{faults}]"));
+    let report = simulate(
+        run.with(|options| {
+            options.time_limit = Some(Duration::from_secs(3));
+            options.recovery = Some(Duration::from_secs(2));
+        }),
+        1,
+        "",
+    );
+    assert_causes_cover_anomalies(&report);
+    report
+}
+
+/// Returns the key and the text of each cause, without times, values and totals.
+fn explanations(report: &Report) -> String {
+    let causes = report.causes.iter();
+    let text: Vec<String> = causes
+        .map(|it| format!("{}: {}\n", it.key, it.text))
+        .collect();
+    let varying = regex_lite::Regex::new(r"\d+\.\d+ s|\d+( values| never| messages)|(value )\d+");
+    let varying = varying.unwrap();
+    varying
+        .replace_all(&text.concat(), "${2}#${1}")
+        .into_owned()
+}
+
+#[test]
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn outbox_bugs_are_explained() {
+    let partition = "{ kind = 'partition', targets = ['n0'], at = '500ms', for = '2s' }";
+    let restart = |node, at| format!("{{ kind = 'restart', targets = ['{node}'], at = '{at}' }}");
+    let between_writes = "{ kind = 'kill', targets = 'sender', at = '1s', for = '100ms', \
+                          on = { log = 'stored the number', from = ['n1'] } }";
+    let on_delivery = "{ kind = 'kill', targets = ['n0'], at = '500ms', for = '2s', \
+                       on = { delivered = { type = 'gossip' }, to = ['n0'] } }";
+    let both = on_delivery
+        .replace("targets = ['n0']", "targets = 'all'")
+        .replace("2s", "1s");
+    let cases = [
+        ("give-up", partition.to_owned()),
+        // n0 is killed before it can acknowledge a value, so its restart has lost nothing.
+        ("give-up", on_delivery.to_owned()),
+        (
+            "volatile-outbox",
+            format!("{partition}, {}", restart("n0", "2s")),
+        ),
+        ("volatile-outbox", both),
+        // The second restart comes after n1 has ignored the values, and is not to blame.
+        (
+            "reused-numbers",
+            format!("{}, {}", restart("n0", "1s"), restart("n1", "2900ms")),
+        ),
+        ("number-first", between_writes.to_owned()),
+    ];
+    let mut output = String::new();
+    for (bug, faults) in cases {
+        let report = simulate_faults(Run::script("broadcast", "outbox.py", &[bug]), &faults);
+        output += &format!("{bug}\n{}\n", explanations(&report));
+    }
+    insta::assert_snapshot!(output);
+}
+
+#[test]
+fn permanent_kill_is_not_a_missing_retry() {
+    let kill =
+        |node| format!("{{ kind = 'kill', targets = ['{node}'], at = '1s', forever = true }}");
+    let isolate = "{ kind = 'partition', targets = ['n2'], at = '500ms', for = '1s' }";
+    let mut output = String::new();
+    // The topology is n1, n0, n2.
+    for faults in [kill("n0"), format!("{isolate}, {}", kill("n2"))] {
+        let report = simulate_faults(Run::sim("broadcast", "flood-retry"), &faults);
+        output += &format!("{}\n", explanations(&report));
+    }
+    insta::assert_snapshot!(output);
+}
+
+#[test]
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn restart_that_kept_the_value_is_not_blamed() {
+    let faults = "{ name = 'harmless', kind = 'restart', targets = ['n0'], at = '1s' }, \
+                  { name = 'culprit', kind = 'kill', targets = 'sender', at = '2s', \
+                    on = { disk = 'write' }, for = '100ms' }";
+    let run = Run::script("g-set", "durable.py", &["in-place"]).nodes(1);
+    let run = run.schedule(&format!("fault = [{faults}]"));
+    let report = simulate(
+        run.with(|it| it.time_limit = Some(Duration::from_secs(3))),
+        1,
+        "",
+    );
+    assert_eq!(report.causes[0].key, "lost/lost-on-restart");
+    assert_eq!(report.causes[0].faults, ["culprit"]);
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn transactions_get_no_counter_advice() {
+    let run = Run::script("txn-list-append", "transactions.py", &["blind-write"]).nodes(3);
+    let report = simulate(
+        run.with(|it| it.time_limit = Some(Duration::from_secs(3))),
+        1,
+        "",
+    );
+    let cause = report.causes.iter().find(|it| it.key == "overwritten");
+    let advice = cause.and_then(|cause| cause.advice()).unwrap();
+    assert!(!advice.contains("per node"), "{advice}");
+}
+
+#[test]
+fn restart_at_the_instant_of_a_reply_is_blamed() {
+    for reply in ["broadcast_ok", "read_ok"] {
+        let faults = format!(
+            "{{ kind = 'restart', targets = 'sender', on = {{ sent.type = '{reply}', times = 5 }} }}"
+        );
+        let run = Run::sim("broadcast", "broken-forgets-on-kill").nodes(1);
+        let run = run.schedule(&format!("fault = [{faults}]"));
+        let report = simulate(
+            run.with(|it| it.time_limit = Some(Duration::from_secs(1))),
+            1,
+            "",
+        );
+        let keys = Vec::from_iter(report.causes.iter().map(|cause| &*cause.key));
+        assert_eq!(keys, ["lost/lost-on-restart"], "{reply}");
+    }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn stall_cites_the_last_reply_and_the_faults_around_it() {
+    // Each node waits for its peers before it answers, and never retries.
+    let partition = "{ kind = 'partition', targets = ['n1'], at = '1s', for = '1s' }";
+    let run = Run::script("broadcast", "beginner.py", &["waits"]).nodes(2);
+    let run = run.schedule(&format!("fault = [{partition}]"));
+    let report = simulate(
+        run.with(|it| it.time_limit = Some(Duration::from_secs(30))),
+        1,
+        "",
+    );
+    let stall = report.anomalies.iter().find(|it| it.kind == "unresponsive");
+    let text = &stall.expect("a node should stall").text;
+    assert!(text.contains("its last reply was at "), "{text}");
+    assert!(text.contains("around that time: partition-1"), "{text}");
+}

@@ -1,0 +1,20 @@
+//! Tests with the node programs under `tests/nodes`. Most of them need the tracer.
+
+mod buggy_raft;
+mod causes;
+mod client_programs;
+mod disk;
+mod glomers;
+mod hierarchy;
+mod kafka;
+mod node_assertions;
+mod process_faults;
+mod progress;
+mod recipes;
+mod registers;
+mod simulator_limits;
+mod storms;
+mod transactions;
+mod unmodeled;
+mod unresponsive;
+mod virtual_time;

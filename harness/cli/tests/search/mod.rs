@@ -1,0 +1,9 @@
+//! Tests that simulate many runs: hunts, shrinking, comparisons and the lab.
+
+mod compare;
+mod invariants;
+mod lab;
+mod shrink;
+mod strategies;
+mod swarm;
+mod thresholds;
