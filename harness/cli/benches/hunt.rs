@@ -1,6 +1,7 @@
 //! Measures the time needed to find seeded bugs, and how far the failing runs shrink.
 //!
 //!     cargo bench -p swelkie-cli --bench hunt -- --skip durable_raft
+//!     cargo build --release --example buggy_raft
 //!     cargo bench -p swelkie-cli --bench hunt -- durable_raft
 //!     cargo bench -p swelkie-cli --bench hunt -- 'durable_raft::(figure-8|stale-vote)/x1$'
 //!
