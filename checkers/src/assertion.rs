@@ -404,7 +404,8 @@ mod tests {
             let assertion: Assertion = text.parse().unwrap();
             assertion.verify(&catalog()).unwrap_err().reason
         };
-        let (latency, count) = ("broadcast.stable-latency.p99", "broadcast.lost-count");
+        let latency = "broadcast.stable-latency.p99";
+        let count = "broadcast.lost-count";
         assert_eq!(
             reason("broadcast.stabel-latency.p99 < 1s"),
             Reason::MisspelledMetric(latency.into())

@@ -304,7 +304,9 @@ mod tests {
 
     #[test]
     fn needs_a_write_and_a_read() {
-        let (get, put, cas) = (("get", "ok"), ("put", "ok"), ("cas", "precondition-failed"));
+        let get = ("get", "ok");
+        let put = ("put", "ok");
+        let cas = ("cas", "precondition-failed");
         for operations in [
             &[][..],
             &[get],

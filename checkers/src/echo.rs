@@ -110,7 +110,8 @@ mod tests {
     fn history(pairs: &[(&str, &str)]) -> History {
         let mut builder = HistoryBuilder::new(1);
         for (index, (request, reply)) in (0..).zip(pairs) {
-            let (request, reply) = (Value::Json((*request).into()), Value::Json((*reply).into()));
+            let request = Value::Json((*request).into());
+            let reply = Value::Json((*reply).into());
             builder.operation(0, "echo", request, ok(index * 10, index * 10 + 5), reply);
         }
         builder.operation(

@@ -21,6 +21,9 @@ use crate::metrics::{Metric, Metrics};
 
 const COUNTS: [&str; 5] = ["count", "ok", "fail", "info", "pending"];
 
+/// The causes of failures that are correct answers.
+const REJECTIONS: [CauseKind; 2] = [CauseKind::KeyDoesNotExist, CauseKind::PreconditionFailed];
+
 /// The operations that completed as `fail`, or those that completed as `info`.
 #[derive(Default)]
 struct Errors<'a> {
@@ -117,6 +120,45 @@ fn rate(history: &History) -> Option<f64> {
     Some(main.count() as f64 / (span as f64 / 1e9))
 }
 
+/// The numbers of operations of one function, as read from the metrics of a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FunctionCounts<'a> {
+    /// The name of the function, such as `read`.
+    pub function: &'a str,
+    /// The number of invocations.
+    pub invoked: u64,
+    /// The number of operations that completed as `ok`.
+    pub ok: u64,
+    /// The number of operations that failed because of a missing key or an unmet precondition,
+    /// which are correct answers.
+    pub rejected: u64,
+}
+
+/// Returns the counts of each function in the result of [`metrics`], in the order of the metrics.
+#[must_use]
+pub fn function_counts(metrics: &Metrics) -> Vec<FunctionCounts<'_>> {
+    let count = |function: &str, suffix: &str| {
+        let metric = metrics.get(&format!("ops.{function}.{suffix}"));
+        metric.map_or(0, |metric| metric.as_f64() as u64)
+    };
+
+    metrics
+        .0
+        .keys()
+        .filter_map(|name| name.strip_prefix("ops.")?.strip_suffix(".count"))
+        .filter(|function| !function.contains('.'))
+        .map(|function| FunctionCounts {
+            function,
+            invoked: count(function, "count"),
+            ok: count(function, "ok"),
+            rejected: REJECTIONS
+                .iter()
+                .map(|cause| count(function, &format!("fail.{cause}")))
+                .sum(),
+        })
+        .collect()
+}
+
 /// Registers the metrics that [`metrics`] sets. `kinds` lists the workload's function names.
 pub fn register_metrics(catalog: &mut MetricCatalog, kinds: &[&str]) {
     let prefixes = kinds.iter().map(|f| format!("ops.{f}"));
@@ -168,6 +210,25 @@ mod tests {
             panic!("no rate")
         };
         assert!((rate - 3.0 / 0.007).abs() < 1e-6, "{rate}");
+    }
+
+    #[test]
+    fn function_counts_are_read_back() {
+        let mut builder = HistoryBuilder::new(1);
+        builder.add(0, 0, ok(1, 3));
+        builder.add(0, 1, fail(5, 6));
+        builder.add(0, 2, fail(7, 8));
+        let mut history = builder.build();
+        let cause = history.operations[1].cause.as_mut().unwrap();
+        cause.kind = CauseKind::PreconditionFailed;
+
+        let expected = FunctionCounts {
+            function: "add",
+            invoked: 3,
+            ok: 1,
+            rejected: 1,
+        };
+        assert_eq!(function_counts(&metrics(&history)), [expected]);
     }
 
     #[test]

@@ -180,7 +180,11 @@ impl HistoryBuilder {
                 })
             }),
         };
-        let list = list.filter(|_| span.outcome == Outcome::Ok);
+        let list = if span.outcome == Outcome::Ok {
+            list
+        } else {
+            None
+        };
         self.operations.push((operation, list));
     }
 

@@ -61,7 +61,8 @@
 //! // A test needs no process. It delivers messages and inspects the effects.
 //! let mut host = Host::new(Box::new(Greeter::default()), Seed(1), b"\"Ada\"\n".to_vec());
 //! let mut deliver = |body: serde_json::Value| {
-//!     let (src, dest) = ("c1".into(), "n0".into());
+//!     let src = "c1".into();
+//!     let dest = "n0".into();
 //!     host.deliver(Time::ZERO, &Message { src, dest, body: Body::encode(&body) });
 //!     host.drain().map(|effect| format!("{effect:?}")).collect::<Vec<_>>()
 //! };

@@ -74,7 +74,8 @@ mod tests {
     #[test]
     fn identical_lists_share_a_roster() {
         let parse = |json| Roster::parse(json).expect("a list");
-        let (first, second) = (parse(r#"["n0","n1"]"#), parse(r#"["n0","n1"]"#));
+        let first = parse(r#"["n0","n1"]"#);
+        let second = parse(r#"["n0","n1"]"#);
         assert!(Arc::ptr_eq(&first, &second));
         assert_eq!(parse(r#"["n1"]"#).names(), ["n1".into()]);
         assert!(Roster::parse("7").is_err());

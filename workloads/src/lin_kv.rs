@@ -394,7 +394,8 @@ mod tests {
         let count = |row, key: &str, f| counts.get(&(row, key.to_owned(), f)).copied().unwrap_or(0);
         assert_eq!((count(0, "0", READ), count(2, "1", READ)), (750, 750));
         for (row, key) in [(1, "0"), (3, "1")] {
-            let (writes, cas) = (count(row, key, WRITE), count(row, key, CAS));
+            let writes = count(row, key, WRITE);
+            let cas = count(row, key, CAS);
             assert!(
                 writes + cas == 750 && (200..300).contains(&writes),
                 "{counts:?}"

@@ -226,9 +226,11 @@ type Observation = (String, i64, u64);
 /// Returns the process and the observed entries of each operation named `f`.
 fn observations(log: &Log, f: &str) -> Vec<(u64, Vec<Observation>)> {
     let entries = |output: &Json| -> Vec<Observation> {
-        let (step, mut seen) = (&output[0], Vec::new());
+        let step = &output[0];
+        let mut seen = Vec::new();
         let mut add = |key: &str, pair: &Json| {
-            let (offset, value) = (pair[0].as_i64().unwrap(), pair[1].as_u64().unwrap());
+            let offset = pair[0].as_i64().unwrap();
+            let value = pair[1].as_u64().unwrap();
             seen.push((key.to_owned(), offset, value));
         };
         match step[1].as_object() {
@@ -250,7 +252,8 @@ fn observations(log: &Log, f: &str) -> Vec<(u64, Vec<Observation>)> {
 
 /// Finds anomalies by applying their definitions to every pair of entries.
 fn naive_anomalies(log: &Log) -> BTreeSet<String> {
-    let (sends, polls) = (observations(log, "send"), observations(log, "poll"));
+    let sends = observations(log, "send");
+    let polls = observations(log, "poll");
     let polled: BTreeSet<&Observation> = polls.iter().flat_map(|poll| &poll.1).collect();
     let sent = || sends.iter().flat_map(|send| &send.1);
     let all: BTreeSet<&Observation> = sent().chain(polled.iter().copied()).collect();

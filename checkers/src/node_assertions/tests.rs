@@ -39,7 +39,8 @@ fn antithesis(kind: &str, must_hit: bool, hit: bool, condition: bool) -> String 
 #[test]
 fn false_always_is_invalid() {
     let detailed = r#"{"details": {"was": 7}, "ok": false, "name": "b", "assert": "always"}"#;
-    let (passing, failing) = (always("a", true), always("a", false));
+    let passing = always("a", true);
+    let failing = always("a", false);
     let verdict = recorded([&passing, detailed, &failing, &failing, &failing]).check();
     assert_eq!(verdict.validity, Validity::Invalid);
     assert_eq!(verdict.metrics.get(EVALUATED), Some(Metric::Count(5)));
@@ -56,7 +57,8 @@ fn false_always_is_invalid() {
 #[test]
 fn agree_compares_canonical_json() {
     let validity = |first, second| recorded([first, second]).check().validity;
-    let (object, reordered) = (r#"{"a":[1,2],"b":"é"}"#, r#"{"b": "\u00e9", "a": [1, 2]}"#);
+    let object = r#"{"a":[1,2],"b":"é"}"#;
+    let reordered = r#"{"b": "\u00e9", "a": [1, 2]}"#;
     let same = validity(agree("1", object), agree("1", reordered));
     assert_eq!(same, Validity::Valid);
     assert_eq!(validity(agree("1", "1"), agree("2", "2")), Validity::Valid);

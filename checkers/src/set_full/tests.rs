@@ -160,12 +160,13 @@ fn naive(builder: &HistoryBuilder) -> (usize, usize, usize, Vec<Nanos>) {
             }
         }
     }
-    let (mut stable, mut lost, mut never, mut latencies) = (0, 0, 0, Vec::new());
+    let mut stable = 0;
+    let mut lost = 0;
+    let mut never = 0;
+    let mut latencies = Vec::new();
     for state in states.values() {
-        let (present, absent) = (
-            state.present.map(|index| invoked[index]),
-            state.absent.map(|index| invoked[index]),
-        );
+        let present = state.present.map(|index| invoked[index]);
+        let absent = state.absent.map(|index| invoked[index]);
         let known = state.known;
         if present.is_some() && absent < present {
             stable += 1;
@@ -200,7 +201,8 @@ proptest! {
     ) {
         let mut builder = HistoryBuilder::new(3);
         for (value, &(time, duration, outcome)) in (0..).zip(&adds) {
-            let (time, end) = (2 * time + 1, 2 * (time + duration));
+            let end = 2 * (time + duration);
+            let time = 2 * time + 1;
             builder.add(0, value, match outcome { 0 => info(time, end), 1 => fail(time, end), _ => ok(time, end) });
         }
         for (node, time, duration, phase, list) in &reads {

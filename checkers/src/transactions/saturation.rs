@@ -352,17 +352,25 @@ impl<'a> Saturation<'a> {
     }
 
     /// Applies the axiom to every transaction that happens before a reader.
+    ///
+    /// Comparing every write with every read is quadratic, and most violations involve transactions
+    /// that are close in time. Each pass therefore compares a write only with the reads in a window
+    /// of the topological order, and the window grows until it covers them all.
     fn add_transitive(
         &mut self,
         causality: &Dag,
         budget: &mut Budget,
     ) -> Result<(), Failure<Conflict>> {
+        // A transaction is a single node of `causality`.
         let mut writes: Vec<Site<1>> = self.accesses.writes.iter().map(site).collect();
         let mut reads: Vec<Site<1>> = self.accesses.reads.iter().map(site).collect();
 
         let mut window = WINDOW;
         loop {
-            budget.spend(2 * EDGE * (causality.node_count() + causality.edge_count()))?;
+            // Besides the sweep, a pass makes about two traversals of the graph.
+            let graph_size = causality.node_count() + causality.edge_count();
+            budget.spend(2 * EDGE * graph_size)?;
+
             let swept = sweep(
                 causality,
                 &mut writes,

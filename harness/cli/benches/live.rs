@@ -196,7 +196,8 @@ fn options(spec: &str, nodes: usize, store: &std::path::Path) -> RunSpec {
 fn throughput(store: &std::path::Path) {
     let mut options = options("circulate:window=64", NODES, store);
     options.rate = Some(Rate::PerSecond(5.0));
-    let (mut relays, mut harnesses) = (Vec::new(), Vec::new());
+    let mut relays = Vec::new();
+    let mut harnesses = Vec::new();
     for _ in 0..SAMPLES {
         relays.push(measure_relay().expect("the relay runs"));
         harnesses.push(measure_harness(&options, "net.all.msgs"));

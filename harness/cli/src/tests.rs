@@ -1,5 +1,5 @@
 //! Tests of argument parsing, error messages and help. Most errors from planning are tested with
-//! the real binary in `tests/command_line.rs`.
+//! the real binary in `tests/fast/command_line.rs`.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};

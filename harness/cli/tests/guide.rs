@@ -80,7 +80,8 @@ impl Example {
 
 fn examples(page: &str) -> Vec<Example> {
     let file_name = Regex::new(r"`([\w.]+)`:\s*$").unwrap();
-    let (mut examples, mut files) = (Vec::new(), BTreeMap::new());
+    let mut examples = Vec::new();
+    let mut files = BTreeMap::new();
     let parts: Vec<&str> = page.split("\n```").collect();
     for pair in parts.chunks_exact(2) {
         let (language, text) = pair[1].split_once('\n').expect("empty code block");
@@ -194,10 +195,8 @@ fn run(example: &Example) -> Result<(), String> {
         .stdin(Stdio::null())
         .output()
         .expect("failed to start bash");
-    let (out, err) = (
-        String::from_utf8_lossy(&output.stdout),
-        String::from_utf8_lossy(&output.stderr),
-    );
+    let out = String::from_utf8_lossy(&output.stdout);
+    let err = String::from_utf8_lossy(&output.stderr);
     let mut parts = out.split(SEPARATOR);
     for (command, expected) in &commands {
         let printed = parts.next().unwrap_or_default();
@@ -310,7 +309,8 @@ fn fault_page_lists_every_kind() {
 
 /// Extracts the example messages from `swelkie list` pages: requests as JSON lines, and replies.
 fn messages(pages: &[String]) -> (String, Vec<Value>) {
-    let (mut requests, mut replies) = (String::new(), Vec::new());
+    let mut requests = String::new();
+    let mut replies = Vec::new();
     for page in pages {
         let output = program()
             .arg("list")
@@ -342,7 +342,8 @@ fn collect_replies(node: &str, requests: &str) -> Vec<Value> {
         .unwrap();
     let mut stdin = process.stdin.take().unwrap();
     let mut lines = BufReader::new(process.stdout.take().unwrap()).lines();
-    let (mut services, mut rng) = (services::all(), Seed(1).rng());
+    let mut services = services::all();
+    let mut rng = Seed(1).rng();
     let mut replies = Vec::new();
     for request in requests.lines() {
         writeln!(stdin, "{request}").unwrap();

@@ -51,7 +51,7 @@
 //! # Architecture
 //!
 //! ```text
-//!   RunSpec ─► Plan ─► engine ◄─► driver: live | sim     engine: clients, network, faults,
+//!   RunSpec ─► Plan ─► engine ◄─► driver                 engine: clients, network, faults,
 //!                        │                               services; no clock, no I/O
 //!                        ├─► journal ─► history.jsonl, messages.jsonl
 //!                        └─► outcome ─► check ─► Report ─► results.json, summary

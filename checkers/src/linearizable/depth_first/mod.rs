@@ -129,7 +129,9 @@ struct DepthFirst<const W: usize> {
 
 impl<const W: usize> Search for DepthFirst<W> {
     fn advance(&mut self, steps: &mut u64) -> Option<SearchResult> {
+        // Each call accesses the memo, and copies a configuration whose sets have `W` words.
         *steps += LOOKUP + W as u64;
+
         if let Some(initial) = self.initial.take() {
             return self.enter(initial, Scope::Full, steps);
         }
@@ -143,14 +145,19 @@ impl<const W: usize> Search for DepthFirst<W> {
         }
 
         let Some(frame) = self.stack.last() else {
+            // Every move of the initial configuration has failed. The prefix that proves this must
+            // include each completion that was reached, and each that a failure relied on.
             let prefix_end = self.horizon.max(self.reached);
             return Some(SearchResult::NotLinearizable { prefix_end });
         };
-        if self.moves.len() == frame.first_move {
+
+        let has_untried_moves = self.moves.len() > frame.first_move;
+        if has_untried_moves {
+            self.try_next_move(frame.configuration, steps)
+        } else {
             self.backtrack(steps);
-            return None;
+            None
         }
-        self.try_next_move(frame.configuration, steps)
     }
 
     fn progress(&self) -> Position {
@@ -286,6 +293,8 @@ impl<const W: usize> DepthFirst<W> {
     }
 
     /// Advances `next` to its target and pushes its frame, unless it is certain to fail.
+    ///
+    /// Returns a result only if this ends the search.
     fn enter(
         &mut self,
         mut next: Configuration<W>,
@@ -293,15 +302,17 @@ impl<const W: usize> DepthFirst<W> {
         steps: &mut u64,
     ) -> Option<SearchResult> {
         let Some(position) = self.advance_to_target(&mut next, steps) else {
+            // No call is left that has to take effect.
             return Some(SearchResult::Linearizable);
         };
         self.reached = self.reached.max(position);
 
-        let failure = self
+        // The configuration fails if it lacks the indeterminate calls that it is known to need.
+        let shortage = self
             .memo
             .find(&next, &self.pools, steps)
             .or_else(|| self.look_ahead(&next, steps));
-        if let Some(shortage) = failure {
+        if let Some(shortage) = shortage {
             self.fail_move(shortage, steps);
             return None;
         }

@@ -86,9 +86,11 @@ proptest! {
 fn assert_counterexample(calls: &[Call], anomaly: &Anomaly, restore: impl Fn(usize) -> bool) {
     let any_initial_value = anomaly.text.contains("any initial value");
     assert!(any_initial_value || anomaly.text.contains("the initial value null"));
-    let values = calls.iter().filter_map(|call| call.operation.result());
-    let initial = values.chain([u32::MAX]).filter(|_| any_initial_value);
-    let initial: BTreeSet<u32> = initial.chain([0]).collect();
+    let mut initial = BTreeSet::from([0]);
+    if any_initial_value {
+        initial.extend(calls.iter().filter_map(|call| call.operation.result()));
+        initial.insert(u32::MAX);
+    }
     for restoring in [false, true] {
         let selected = (0..calls.len())
             .filter(|&index| anomaly.operations.contains(&index) || (restoring && restore(index)));
@@ -115,11 +117,10 @@ fn assert_timeline(calls: &[Call], anomaly: &Anomaly) {
             "{context}"
         );
     }
-    let values = calls.iter().filter_map(|call| call.operation.expected());
-    let initial: Vec<u32> = values
-        .filter(|_| timeline.initial.is_none())
-        .chain([0])
-        .collect();
+    let mut initial = vec![0];
+    if timeline.initial.is_none() {
+        initial.extend(calls.iter().filter_map(|call| call.operation.expected()));
+    }
     let replay = |&initial: &u32| {
         timeline
             .order
@@ -172,7 +173,8 @@ fn history(calls: &[Call], key: impl Fn(usize) -> u32) -> History {
     let mut history = empty_history();
     for event in events(calls).0 {
         let index = event.call as usize;
-        let (access, time) = (calls[index].operation, event.position.into());
+        let access = calls[index].operation;
+        let time = event.position.into();
         let keyed = |value: String| Value::Json(format!("[{},{value}]", key(index)).into());
         if event.is_invocation {
             let (f, input) = match access {
@@ -251,7 +253,8 @@ fn hard_valid_histories_need_few_steps() {
 
 #[test]
 fn hard_invalid_histories_have_short_evidence() {
-    let (first, second) = (5_000, 5_001);
+    let first = 5_000;
+    let second = 5_001;
     let unwritten = [(Access::Read(first), true)];
     let stale = [
         (Access::Write(first), true),
@@ -338,7 +341,8 @@ fn event_order_breaks_timestamp_ties() {
             let bare = text
                 .strip_prefix("[0,")
                 .and_then(|text| text.strip_suffix(']'));
-            Value::Json(bare.filter(|_| !keyed).unwrap_or(text).into())
+            let text = if keyed { text } else { bare.unwrap_or(text) };
+            Value::Json(text.into())
         };
         let mut history = empty_history();
         for (f, input, output, time, after) in [

@@ -208,7 +208,8 @@ fn assert_chains_match(
 /// cas.
 fn simulate_register(steps: &[(usize, u32)]) -> (Vec<Call>, usize) {
     let mut calls: Vec<Call> = Vec::new();
-    let (mut current, mut last) = (0, 0);
+    let mut current = 0;
+    let mut last = 0;
     // For each client, its open call and `true` if that call has been applied.
     let mut open = [None; 4];
     for (position, &(client, roll)) in (1..).zip(steps) {

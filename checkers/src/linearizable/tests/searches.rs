@@ -46,7 +46,8 @@ impl Workload {
         let mut calls: Vec<Call> = Vec::new();
         // For each client, its open call and `true` if that call has been applied.
         let mut open = vec![None; self.clients as usize];
-        let (mut value, mut position) = (0, 0);
+        let mut value = 0;
+        let mut position = 0;
         while calls.len() < self.operations || open.iter().any(Option::is_some) {
             let client = &mut open[below(self.clients) as usize];
             match client.take() {

@@ -89,7 +89,8 @@ fn is_acyclic(polygraph: &Polygraph, choice: &[WriteOrder]) -> bool {
 
 #[test]
 fn search_agrees_with_brute_force() {
-    let (mut solved, mut refuted) = (0, 0);
+    let mut solved = 0;
+    let mut refuted = 0;
     let seeds = scaled(24, 400);
     for seed in 0..seeds {
         let mut polygraph = random_polygraph(seed);
@@ -135,7 +136,8 @@ fn pruning_preserves_the_result() {
     let seeds = scaled(100, 2_000);
     for seed in 0..seeds {
         let decide = |window: Option<usize>| {
-            let (mut polygraph, mut budget) = (random_polygraph(seed), Budget(usize::MAX));
+            let mut polygraph = random_polygraph(seed);
+            let mut budget = Budget(usize::MAX);
             // Force one choice, so that there is something to infer.
             let [a, b] = [1, 1 + KEYS as usize].map(|version| polygraph.lifetimes[version]);
             polygraph

@@ -93,7 +93,8 @@ fn random_history(data: DataType, seed: u64) -> TransactionLog {
                 continue;
             }
             // A list shows every append up to the last visible one.
-            let (mut values, mut length) = (Vec::new(), 0);
+            let mut values = Vec::new();
+            let mut length = 0;
             let committed = (transactions.iter().map(|(_, steps)| steps).enumerate())
                 .filter(|&(other, _)| transactions[other].0 != Outcome::Fail);
             for (other, steps) in committed.chain([(index, &steps)]) {
@@ -142,7 +143,8 @@ fn schedule(
     let mut log = TransactionLog::new(data);
     let mut idle_from = [0; 6];
     for (operation, (time, index)) in invocations.into_iter().enumerate() {
-        let (invoked, completed) = (2 * time + 2, 2 * (time + rng.random_range(0..40)) + 3);
+        let invoked = 2 * time + 2;
+        let completed = 2 * (time + rng.random_range(0..40)) + 3;
         let process = idle_from.iter().position(|&idle| idle < invoked).unwrap();
         idle_from[process] = completed;
         let (outcome, steps) = &transactions[index];
@@ -181,7 +183,8 @@ fn compare_with_oracle(data: DataType) {
             {
                 continue;
             }
-            let (holds, status) = (satisfies(&log, axioms), status_of(model(name)));
+            let holds = satisfies(&log, axioms);
+            let status = status_of(model(name));
             let expected = if holds {
                 Status::Holds
             } else {
@@ -241,7 +244,8 @@ fn excerpt(log: &TransactionLog, cited: &[u32]) -> TransactionLog {
     excerpt.interned.clone_from(&log.interned);
     for (index, transaction) in log.transactions.iter().enumerate() {
         let kept = |&step: &usize| is_cited(step) || (log.steps[step].is_write && is_read(step));
-        let (process, outcome) = (transaction.process, transaction.outcome);
+        let process = transaction.process;
+        let outcome = transaction.outcome;
         excerpt.begin(
             index,
             process,

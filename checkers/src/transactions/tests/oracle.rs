@@ -48,7 +48,8 @@ pub(super) fn satisfies(log: &TransactionLog, axioms: &[Axiom]) -> bool {
         steps.filter(|step| step.is_write).map(|step| step.key)
     };
     let precedes = |earlier: usize, later: usize| {
-        let (earlier, later) = (&log.transactions[earlier], &log.transactions[later]);
+        let earlier = &log.transactions[earlier];
+        let later = &log.transactions[later];
         (has(Axiom::RealTime) || (has(Axiom::Session) && earlier.process == later.process))
             && earlier.outcome == Outcome::Ok
             && earlier.completed < later.invoked
@@ -121,7 +122,8 @@ impl Execution<'_> {
                 (_, true) => visible,
                 _ => 0,
             };
-            let (log, length) = (self.log, self.writes.len());
+            let log = self.log;
+            let length = self.writes.len();
             let writes = log
                 .steps_of(next as u32)
                 .filter(|&step| log.steps[step].is_write);
@@ -164,7 +166,8 @@ impl Execution<'_> {
 
     /// Returns `true` if a read of transaction `index` has its result if it sees `seen`.
     fn returns(&self, index: usize, read: usize, seen: Set) -> bool {
-        let (log, key) = (self.log, self.log.steps[read].key);
+        let log = self.log;
+        let key = self.log.steps[read].key;
         let values = |seen: Set| {
             let others = self
                 .writes

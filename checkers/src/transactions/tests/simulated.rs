@@ -169,7 +169,8 @@ pub(super) fn history(
     let mut clients: Vec<Option<Running>> = (0..size.clients).map(|_| None).collect();
     let mut processes: Vec<u64> = (0..size.clients as u64).collect();
     let mut finished = Vec::new();
-    let (mut started, mut clock) = (0, 0);
+    let mut started = 0;
+    let mut clock = 0;
     while finished.len() < size.transactions {
         let client = rng.below(size.clients);
         let Some(running) = &mut clients[client] else {

@@ -231,7 +231,7 @@ fn round_trips_cover_every_option() {
     let specs: Vec<RunSpec> = (0..50)
         .map(|_| spec().new_tree(&mut runner).unwrap().current())
         .collect();
-    // `--nodes-file` needs a file, so `tests/inputs.rs` covers it.
+    // `--nodes-file` needs a file, so `tests/fast/inputs.rs` covers it.
     for &key in Key::ALL
         .iter()
         .filter(|key| key.is_reproduced() && **key != Key::NodesFile)

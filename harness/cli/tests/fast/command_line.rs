@@ -31,7 +31,8 @@ fn simulated(directory: &Path, flags: &[&str]) -> Output {
 fn valid_run_exits_with_0() {
     let directory = tempfile::tempdir().unwrap();
     let output = simulated(directory.path(), &["--seed", "7"]);
-    let (out, err) = (text(&output.stdout), text(&output.stderr));
+    let out = text(&output.stdout);
+    let err = text(&output.stderr);
     assert_eq!(status(&output), 0, "{out}{err}");
     assert_snapshot!(redact(&format!("stderr:\n{err}\nstdout:\n{out}")));
     assert!(directory.path().join("store/latest/results.json").exists());
@@ -319,7 +320,8 @@ fn add_and_read(directory: &Path, id: &str, data: Option<&str>) -> String {
 #[test]
 fn standalone_nodes_do_not_share_state() {
     let directory = tempfile::tempdir().unwrap();
-    let (path, three) = (directory.path(), r#""value":3,"#);
+    let path = directory.path();
+    let three = r#""value":3,"#;
     for id in ["n0", "n1", "n0"] {
         let read = add_and_read(path, id, None);
         assert!(read.contains(three), "{id}: {read}");
@@ -379,7 +381,8 @@ fn maelstrom_alias_prints_maelstrom_verdict_line() {
             .current_dir(directory.path())
             .output()
             .unwrap();
-        let (out, err) = (text(&output.stdout), text(&output.stderr));
+        let out = text(&output.stdout);
+        let err = text(&output.stderr);
         assert_eq!(status(&output), code, "{out}{err}");
         assert_eq!(out.lines().last(), Some(last));
         let has_warning = err.contains("--no-ssh is ignored");
@@ -424,7 +427,8 @@ fn aborted_series_prints_no_stale_verdict() {
         .current_dir(directory.path())
         .output()
         .unwrap();
-    let (out, err) = (text(&output.stdout), text(&output.stderr));
+    let out = text(&output.stdout);
+    let err = text(&output.stderr);
     assert_eq!(status(&output), 254, "{out}{err}");
     assert!(
         out.starts_with("FAILED: echo: 1 of 3 runs")

@@ -18,7 +18,8 @@ fn sequence(operations: &[(&str, Value, &str)]) -> String {
         .zip(operations)
         .flat_map(|(i, (f, value, outcome))| {
             [("invoke", 2 * i + 1), (*outcome, 2 * i + 2)].map(|(kind, second)| {
-            let (node, time) = (format!("n{i}"), second * 1_000_000_000);
+            let node = format!("n{i}");
+            let time = second * 1_000_000_000;
             json!({"process": i, "type": kind, "f": f, "value": value, "node": node, "time": time})
         })
         });
@@ -157,7 +158,8 @@ fn heading_states_only_proved_faults() {
         (vec![(&minority, 2.5, 5.5)], ""),
         (vec![(&minority, 5.5, 7.0)], ""),
     ];
-    let (own, other) = (kill("n2"), kill("n1"));
+    let own = kill("n2");
+    let other = kill("n1");
     let restarts = [
         (vec![(&own, 4.2, 4.8)], " after it restarted"),
         (vec![(&own, 0.2, 0.8)], ""),

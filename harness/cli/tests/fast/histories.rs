@@ -251,7 +251,8 @@ fn transactions_need_no_f() {
 
 #[test]
 fn checks_external_history_formats() {
-    let (big, next) = (u128::MAX - 1, u128::MAX);
+    let big = u128::MAX - 1;
+    let next = u128::MAX;
     let sent = "send [[:send 9 1]] -> ok [[:send 9 [0 1]]]";
     let poll = "poll [[:poll]] -> ok [[:poll {8 nil 9 [[0 1]]}]]";
     let powers: Vec<_> = (1..40)
@@ -455,7 +456,8 @@ proptest! {
 
 #[test]
 fn warns_without_read_dependencies() {
-    let (registers, lists) = ("txn-rw-register", "txn-list-append");
+    let registers = "txn-rw-register";
+    let lists = "txn-list-append";
     #[rustfmt::skip]
     let cases = [
         (true, registers, "[[:w 1 1] [:r 1 1]] | [[:r 1 nil]]"),
@@ -511,11 +513,10 @@ fn linearizable_is_accepted_only_with_lin_kv() {
 
 #[test]
 fn registers_start_with_the_initial_value() {
-    let (kv, txn) = ("lin-kv", "txn-rw-register");
-    let (write, read) = (
-        "txn [[:w 1 1]] -> ok [[:w 1 1]]",
-        "txn [[:r 1 nil]] -> ok [[:r 1 -1]]",
-    );
+    let kv = "lin-kv";
+    let txn = "txn-rw-register";
+    let write = "txn [[:w 1 1]] -> ok [[:w 1 1]]";
+    let read = "txn [[:r 1 nil]] -> ok [[:r 1 -1]]";
     #[rustfmt::skip]
     let cases = [
         (0, kv, "0", "read nil -> ok 0; write 1 -> ok 1; write 0 -> ok 0; read nil -> ok 0"),

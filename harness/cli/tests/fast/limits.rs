@@ -146,7 +146,8 @@ fn full_journal_keeps_first_arrivals_and_drops() {
     assert_eq!(drops(&truncated_journal), drops(&full_journal));
     assert!(truncated_journal.contains("\"what\":\"messages\""));
     // Every metric that can still be computed is unchanged.
-    let (mut missing, mut different) = (Vec::new(), Vec::new());
+    let mut missing = Vec::new();
+    let mut different = Vec::new();
     for (name, metric) in &full_report.metrics.0 {
         match report.metrics.0.get(name) {
             None => missing.push(name.to_string()),

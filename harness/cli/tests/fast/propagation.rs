@@ -93,7 +93,8 @@ fn heuristic_matches_exact_propagation() {
             };
             Propagation::read(&query, &journal).expect("the journal can be read")
         };
-        let (exact, heuristic) = (read(true), read(false));
+        let exact = read(true);
+        let heuristic = read(false);
         assert!(
             exact.warnings().is_empty(),
             "{spec}, seed {seed}: {:?}",

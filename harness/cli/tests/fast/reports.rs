@@ -211,7 +211,8 @@ fn untrusted_text_is_escaped() {
             "<!--",
         ] {
             let extra = if tag == "</section>" { 3 } else { 0 };
-            let (found, expected) = (html.matches(tag).count(), clean.matches(tag).count());
+            let found = html.matches(tag).count();
+            let expected = clean.matches(tag).count();
             assert!(
                 found <= expected + extra,
                 "{excerpt}: {found} × {tag}, expected {expected}"

@@ -9,7 +9,8 @@ use crate::common::{command, redact, swelkie, text};
 /// Runs a command that must succeed, and returns its stdout.
 fn stdout(directory: &Path, arguments: &[&str]) -> String {
     let output = swelkie(directory, arguments);
-    let (out, err) = (text(&output.stdout), text(&output.stderr));
+    let out = text(&output.stdout);
+    let err = text(&output.stderr);
     assert_eq!(output.status.code(), Some(0), "{arguments:?}\n{out}{err}");
     out
 }

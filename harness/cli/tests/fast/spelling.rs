@@ -113,7 +113,8 @@ fn interpret(
     mut serialize: impl FnMut(&Value) -> String,
 ) -> (Vec<swelkie_checkers::Value>, ValueTable) {
     let mut workload = registry::build(name, &Options::default()).unwrap();
-    let (mut values, mut rng) = (ValueTable::default(), Seed(1).rng());
+    let mut values = ValueTable::default();
+    let mut rng = Seed(1).rng();
     let mut context = GeneratorContext {
         process: 0,
         slot: 0,

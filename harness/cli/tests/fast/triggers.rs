@@ -66,7 +66,8 @@ fn match_skip_and_count_select_messages() {
         let run = raft(&format!(
             "[[fault]]\nkind = '{kind}'\nmatch = {{ type = 'append' }}\nskip = 2\ncount = 3"
         ));
-        let (report, files) = (run.report(), run.files());
+        let report = run.report();
+        let files = run.files();
         assert_validity(&report, Validity::Valid);
         let dropped = files.messages.values().filter(|message| {
             let mut outcomes = message.outcomes.iter();
@@ -85,7 +86,8 @@ fn counted_hold_releases_its_messages_when_it_ends() {
     let hold = "[[fault]]\nkind = 'hold'\nfrom = 'nodes'\nto = 'clients'\ncount = 2\n";
     let deliveries = |schedule: &str| {
         let run = simulate("echo", "echo", schedule);
-        let (report, files) = (run.report(), run.files());
+        let report = run.report();
+        let files = run.files();
         let replies = messages(&files, "echo_ok");
         let sent = [0, 1, 2].map(|index| replies[index].sent_at);
         let delivered = [0, 1, 2].map(|index| replies[index].outcomes[0].time);
@@ -116,7 +118,8 @@ fn each_activation_has_its_own_record() {
         for = "100ms"
         "#,
     );
-    let (report, files) = (run.report(), run.files());
+    let report = run.report();
+    let files = run.files();
     let mut replies = messages(&files, "echo_ok");
     replies.retain(|reply| reply.sent_at >= 1000 * MILLISECOND && reply.src != "n0");
     assert_eq!(report.faults.len(), 3);
@@ -167,9 +170,11 @@ const CHAIN: &str = r#"
 #[test]
 fn faults_chain_and_share_targets() {
     let run = raft(CHAIN);
-    let (report, files) = (run.report(), run.files());
+    let report = run.report();
+    let files = run.files();
     assert_validity(&report, Validity::Valid);
-    let (pair, crash) = (fault(&report, "pair"), fault(&report, "crash"));
+    let pair = fault(&report, "pair");
+    let crash = fault(&report, "crash");
     let mut appends = messages(&files, "append");
     appends.retain(|message| message.sent_at >= 4000 * MILLISECOND);
     let first = appends[0];
@@ -220,7 +225,8 @@ fn busiest_and_last_sent_find_the_leader() {
             "groups.leader.last-sent.type = 'append'\n\
              [[fault]]\nkind = 'pause'\nat = '5s'\nfor = '3s'\nevery = '6s'\ntargets = '{targets}'"
         ));
-        let (report, files) = (run.report(), run.files());
+        let report = run.report();
+        let files = run.files();
         let leaders = report.faults.iter().map(|record| {
             let mut appends = messages(&files, "append").into_iter();
             let last = appends.rfind(|message| message.sent_at < span(record).0);

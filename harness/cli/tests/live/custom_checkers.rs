@@ -204,7 +204,8 @@ fn unusable_checker_is_usage_error() {
 #[test]
 fn suite_path_is_relative_and_shrinks() {
     let directory = tempfile::tempdir().unwrap();
-    let (root, suite) = (directory.path(), directory.path().join("suite"));
+    let root = directory.path();
+    let suite = directory.path().join("suite");
     fs::create_dir(&suite).unwrap();
     let body = r#"grep -q kill "$1/history.jsonl" || exit 0; echo "killed $$"; exit 1"#;
     write_checker(&suite, body);

@@ -27,7 +27,8 @@ fn builtins_and_programs_are_ranked_together() {
         program.display()
     );
     let output = compare(directory.path(), &line);
-    let (out, err) = (text(&output.stdout), text(&output.stderr));
+    let out = text(&output.stdout);
+    let err = text(&output.stderr);
     assert_eq!(output.status.code(), Some(0), "{out}{err}");
     let json: Value = serde_json::from_str(&out).unwrap();
     assert_eq!(json["seed"], 7);

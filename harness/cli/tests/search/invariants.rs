@@ -51,7 +51,9 @@ impl Entry {
             "[[fault]]\nkind = \"{}\"\nat = \"{}ms\"\n",
             self.kind, self.at_ms
         );
-        if let Some(duration) = self.for_ms.filter(|_| self.kind != FaultKind::Restart) {
+        if let Some(duration) = self.for_ms
+            && self.kind != FaultKind::Restart
+        {
             text += &format!("for = \"{duration}ms\"\n");
         }
         text += match self.kind {

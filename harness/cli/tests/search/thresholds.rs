@@ -24,7 +24,8 @@ const SAMPLE: [&str; 8] = [
 fn prints_and_caches_minimum_fanout() {
     let directory = tempfile::tempdir().unwrap();
     let first = threshold(directory.path(), &SAMPLE);
-    let (out, err) = (text(&first.stdout), text(&first.stderr));
+    let out = text(&first.stdout);
+    let err = text(&first.stderr);
     assert_eq!(first.status.code(), Some(0), "{out}{err}");
     insta::assert_snapshot!(out);
     let results_dir = directory.path().join("store/lab/threshold-sample-fanout");

@@ -37,12 +37,27 @@ impl Fleet {
         self.nodes[node].is_paused
     }
 
-    /// Adds `change` to the number of process faults that are active on each of `nodes`.
-    pub(crate) fn count_faults(&mut self, now: Time, nodes: &[usize], change: i32) {
+    /// Records that a process fault has affected `nodes` at `now`.
+    pub(crate) fn touch(&mut self, now: Time, nodes: &[usize]) {
+        for &node in nodes {
+            self.nodes[node].last_affected = Some(now);
+        }
+    }
+
+    /// Records that a process fault has become active on `nodes`.
+    pub(crate) fn add_fault(&mut self, now: Time, nodes: &[usize]) {
+        self.touch(now, nodes);
+        for &node in nodes {
+            self.nodes[node].active_faults += 1;
+        }
+    }
+
+    /// Records that a process fault is no longer active on `nodes`.
+    pub(crate) fn remove_fault(&mut self, now: Time, nodes: &[usize]) {
+        self.touch(now, nodes);
         for &node in nodes {
             let state = &mut self.nodes[node];
-            state.active_faults = state.active_faults.saturating_add_signed(change);
-            state.last_affected = Some(now);
+            state.active_faults = state.active_faults.saturating_sub(1);
         }
     }
 

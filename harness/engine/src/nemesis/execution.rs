@@ -165,7 +165,7 @@ impl Nemesis {
                 forever: true,
                 ..
             } => {
-                target.fleet.count_faults(now, &nodes, -1);
+                target.fleet.remove_fault(now, &nodes);
                 for node in nodes {
                     target.fleet.kill_if_stopping(node, cx);
                 }

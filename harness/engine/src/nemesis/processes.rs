@@ -16,6 +16,7 @@ use crate::lifecycle::{Fleet, Takedown, TakedownResult};
 const MAX_LISTED_CHANGES: usize = 4;
 
 impl Nemesis {
+    /// Applies `fault` to each of `nodes`, and notes the effects in the activation at `index`.
     pub(super) fn start_process_fault(
         &mut self,
         now: Time,
@@ -25,8 +26,11 @@ impl Nemesis {
         fleet: &mut Fleet,
         cx: &mut Context,
     ) {
-        // An instantaneous fault never counts as active.
-        fleet.count_faults(now, nodes, i32::from(!fault.is_instantaneous()));
+        if fault.is_instantaneous() {
+            fleet.touch(now, nodes);
+        } else {
+            fleet.add_fault(now, nodes);
+        }
 
         for &node in nodes {
             match fault {
@@ -60,7 +64,7 @@ impl Nemesis {
         fleet: &mut Fleet,
         cx: &mut Context,
     ) {
-        fleet.count_faults(now, nodes, -1);
+        fleet.remove_fault(now, nodes);
 
         for &node in nodes {
             match fault {

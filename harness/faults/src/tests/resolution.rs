@@ -336,10 +336,8 @@ fn network_table_resolves_to_permanent_faults() {
         "#,
     );
     let ms = Duration::from_millis;
-    let (latency, client) = (
-        plan.network.latency.unwrap(),
-        plan.network.client_latency.unwrap(),
-    );
+    let latency = plan.network.latency.unwrap();
+    let client = plan.network.client_latency.unwrap();
     assert_eq!(latency, Latency::exponential(ms(100)));
     assert_eq!(client, Latency::constant(ms(1)));
     let permanent: Vec<&str> = plan

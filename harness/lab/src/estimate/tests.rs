@@ -117,7 +117,8 @@ fn zero_variance_never_disagrees() {
 
 #[test]
 fn large_sample_distinguishes_close_values() {
-    let (successes, trials) = (993_902, 1_000_000);
+    let successes = 993_902;
+    let trials = 1_000_000;
     let observed = Proportion { successes, trials };
     let measured = Estimate::proportion(observed, Confidence::P999);
     assert!(matches!(

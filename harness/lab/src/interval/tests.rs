@@ -134,7 +134,8 @@ proptest! {
         trials in 1_u64..100_000_000, fraction in 0.0..=1.0_f64,
     ) {
         let observed = proportion(((fraction * trials as f64) as u64).min(trials), trials);
-        let (narrow, wide) = (observed.interval(Confidence::P95), observed.interval(Confidence::P999));
+        let narrow = observed.interval(Confidence::P95);
+        let wide = observed.interval(Confidence::P999);
         prop_assert!(narrow.contains(observed.estimate().unwrap()), "{:?} does not contain {:?}", narrow, observed);
         prop_assert!(wide.low <= narrow.low && narrow.high <= wide.high);
         prop_assert!(wide.low >= 0.0 && wide.high <= 1.0);

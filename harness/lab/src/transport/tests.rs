@@ -196,10 +196,8 @@ fn transports_agree_on_early_termination() {
 /// Returns a line topology.
 fn line(nodes: u32) -> Arc<Adjacency> {
     let neighbors = |node: u32| {
-        let (left, right) = (
-            node.checked_sub(1),
-            Some(node + 1).filter(|&next| next < nodes),
-        );
+        let left = node.checked_sub(1);
+        let right = Some(node + 1).filter(|&next| next < nodes);
         left.into_iter().chain(right).map(Peer)
     };
     Arc::new(Adjacency::new((0..nodes).map(neighbors)))
@@ -219,7 +217,8 @@ fn line_conditions(schedule: &str) -> Conditions {
     let plan =
         faults::resolve(&file, &participants, Seed(1)).unwrap_or_else(|error| panic!("{error}"));
     let mut conditions = Conditions::new(5, Latency::constant(10 * MS));
-    let (at, origin) = (100 * MS, Origin::default());
+    let at = 100 * MS;
+    let origin = Origin::default();
     conditions.broadcasts.push(Broadcast { at, origin });
     conditions.neighbors = Some(line(5));
     conditions.faults = Some(Arc::new(plan));
@@ -444,7 +443,8 @@ fn loss_rate_matches_probability() {
         ..
     } = cluster.run(Seed(5)).traffic;
     assert_eq!(sent, received + dropped);
-    let (mean, sd) = (sent as f64 * 0.1, (sent as f64 * 0.09).sqrt());
+    let mean = sent as f64 * 0.1;
+    let sd = (sent as f64 * 0.09).sqrt();
     assert!(
         (dropped as f64 - mean).abs() < 5.0 * sd,
         "{dropped} of {sent}"

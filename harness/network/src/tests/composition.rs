@@ -116,7 +116,9 @@ fn new_hold_catches_released_message() {
 #[test]
 fn partition_applies_when_hold_ends() {
     let mut network = network();
-    let (hold, partition, brief) = (FaultId(0), FaultId(1), FaultId(2));
+    let hold = FaultId(0);
+    let partition = FaultId(1);
+    let brief = FaultId(2);
     network.start_fault(at(0), hold, between_nodes(), LinkFault::Hold);
     network.start_fault(at(0), partition, one_way(&[0], &[1]), LinkFault::Partition);
     network.start_fault(at(0), brief, one_way(&[0], &[2]), LinkFault::Partition);

@@ -239,7 +239,8 @@ fn partition_drops_only_crossing_messages() {
     {
         network.send(at(0), packet(id as u64, src, dest));
     }
-    let (mut passed, mut dropped) = (Vec::new(), Vec::new());
+    let mut passed = Vec::new();
+    let mut dropped = Vec::new();
     while let Some(arrival) = network.poll(at(10)) {
         match arrival {
             Arrival::Delivered { packet, .. } => passed.push(packet.id),

@@ -96,7 +96,8 @@ fn reorder_delays_expected_fraction() {
     send_many(&mut network, at(0), 40_000);
     let arrivals = delivered(&mut network, Time::MAX);
     assert_eq!(arrivals.len(), 40_000);
-    let (mut late, mut overtaken) = (0, 0);
+    let mut late = 0;
+    let mut overtaken = 0;
     let mut highest = 0;
     for (id, due) in arrivals {
         let latency = due.0 - id * 1000;

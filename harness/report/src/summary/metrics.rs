@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 
 use swelkie_checkers::node_assertions::EVALUATED;
+use swelkie_checkers::stats;
 use swelkie_checkers::{Metric, Metrics};
 use swelkie_protocol::Priority;
 use swelkie_protocol::text::{counted, grouped};
@@ -17,11 +18,9 @@ pub(crate) type Fact = (&'static str, String);
 /// Returns the table of operation outcomes and latencies: a header row, then one row per function.
 /// The table is empty if there were no operations.
 pub(crate) fn operations(metrics: &Metrics) -> Vec<Vec<String>> {
-    let kinds: Vec<&str> = metrics
-        .0
-        .keys()
-        .filter_map(|name| name.strip_prefix("ops.")?.strip_suffix(".count"))
-        .filter(|kind| !kind.contains('.'))
+    let kinds: Vec<&str> = stats::function_counts(metrics)
+        .iter()
+        .map(|counts| counts.function)
         .collect();
     if kinds.is_empty() {
         return Vec::new();

@@ -19,7 +19,7 @@ const LIVE_RUNS_PER_CORE: usize = 3;
 pub struct SearchOptions {
     /// The wall-time limit. `None` means 1 minute, or 5 minutes for live runs.
     pub budget: Option<Duration>,
-    /// The number of parallel runs. `None` means one per core, or three if they are live.
+    /// The number of parallel runs. `None` means one per core, or three per core if they are live.
     pub jobs: Option<usize>,
 }
 

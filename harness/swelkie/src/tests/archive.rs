@@ -174,7 +174,8 @@ fn report_round_trips() {
         report.milestones.limit = Time::ZERO;
         format!("{report:#?}")
     };
-    let (read, report) = (strip(&read), strip(&report));
+    let read = strip(&read);
+    let report = strip(&report);
     for (read, written) in read.lines().zip(report.lines()) {
         assert_eq!(read, written);
     }

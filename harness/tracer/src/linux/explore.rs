@@ -22,11 +22,11 @@ pub(crate) struct Explorer {
     /// The node time after which the next stall occurs.
     next_stall: u64,
     /// The number of resumptions that precede the stall, once its time has come.
-    calls: u64,
+    resumptions_left: u64,
     /// The recorded instruction addresses.
     addresses: BTreeSet<u64>,
     /// The remaining budget of single steps.
-    steps: u64,
+    steps_left: u64,
     breakpoint: Option<Breakpoint>,
 }
 
@@ -47,7 +47,7 @@ pub(crate) struct Stall {
 impl Explorer {
     /// The maximum time between two stalls, in nanoseconds.
     const MAX_INTERVAL: u64 = 50_000_000;
-    const MAX_CALLS: u64 = 20;
+    const MAX_RESUMPTIONS: u64 = 20;
     /// The maximum number of single steps per stall, and per node.
     const MAX_STEPS_PER_STALL: u64 = 4_000;
     const STEP_BUDGET: u64 = 8_000;
@@ -58,12 +58,12 @@ impl Explorer {
         let mut explorer = Explorer {
             random,
             next_stall: Clock::START,
-            calls: 0,
+            resumptions_left: 0,
             addresses: BTreeSet::new(),
-            steps: Explorer::STEP_BUDGET,
+            steps_left: Explorer::STEP_BUDGET,
             breakpoint: None,
         };
-        explorer.schedule_next_stall();
+        explorer.schedule_next_stall(Clock::START);
         explorer
     }
 
@@ -73,32 +73,34 @@ impl Explorer {
         u64::from_le_bytes(bytes) % bound
     }
 
-    fn schedule_next_stall(&mut self) {
-        self.next_stall += self.random_below(Explorer::MAX_INTERVAL);
-        self.calls = self.random_below(Explorer::MAX_CALLS);
+    fn schedule_next_stall(&mut self, now: u64) {
+        self.next_stall = now + self.random_below(Explorer::MAX_INTERVAL);
+        self.resumptions_left = self.random_below(Explorer::MAX_RESUMPTIONS);
     }
 
     /// Called before a thread resumes. Returns a stall if the thread should be single-stepped.
+    ///
+    /// Single steps are slow. Once their budget is spent, a breakpoint at one of the addresses that
+    /// they reached takes the place of the stall.
     pub(crate) fn poll_stall(&mut self, now: u64) -> Option<Stall> {
         if now < self.next_stall {
             return None;
         }
-        if self.calls > 0 {
-            self.calls -= 1;
+        if self.resumptions_left > 0 {
+            self.resumptions_left -= 1;
             return None;
         }
 
-        self.next_stall = now;
-        self.schedule_next_stall();
+        self.schedule_next_stall(now);
         let delay = 1 + self.random_below(Explorer::MAX_DELAY);
-        if self.steps == 0 {
+        if self.steps_left == 0 {
             self.choose_breakpoint(delay);
             return None;
         }
 
         let wanted = self.random_below(Explorer::MAX_STEPS_PER_STALL);
         Some(Stall {
-            instructions: wanted.min(self.steps),
+            instructions: wanted.min(self.steps_left),
             delay,
         })
     }
@@ -117,7 +119,7 @@ impl Explorer {
 
     /// Records an address that a single step has reached.
     pub(crate) fn record_address(&mut self, address: u64) {
-        self.steps = self.steps.saturating_sub(1);
+        self.steps_left = self.steps_left.saturating_sub(1);
         self.addresses.insert(address);
     }
 

@@ -266,7 +266,8 @@ mod tests {
             let others = keyed(1_000..2_000).into_iter().map(|entry| entry.key);
             others.filter(|&key| filter.may_contain(key)).collect()
         };
-        let (first, second) = (hidden(mix(1)), hidden(mix(2)));
+        let first = hidden(mix(1));
+        let second = hidden(mix(2));
         let common = first.iter().filter(|key| second.contains(key)).count();
         // Each salt gives about 92 false positives, and independent salts share about 8.5.
         assert!(

@@ -419,7 +419,8 @@ mod tests {
 
     #[test]
     fn bucket_hashes_are_independent_of_depth() {
-        let (flat, deep) = (tree(0..3_000, 10_000), tree(0..3_000, 8));
+        let flat = tree(0..3_000, 10_000);
+        let deep = tree(0..3_000, 8);
         assert_eq!((flat.depth(), deep.depth()), (0, 3));
         for level in 0..test_size(4, 5) {
             let mut count = 0;

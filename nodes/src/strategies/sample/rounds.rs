@@ -242,7 +242,8 @@ mod tests {
             .iter()
             .map(|(_, batch)| batch.matches('R').count())
             .sum();
-        let (expected, deviation) = (24.0 * 200.0 * 0.3, f64::sqrt(24.0 * 200.0 * 0.21));
+        let expected = 24.0 * 200.0 * 0.3;
+        let deviation = f64::sqrt(24.0 * 200.0 * 0.21);
         assert!(
             (rumors_sent as f64 - expected).abs() < 4.0 * deviation,
             "{rumors_sent}"

@@ -16,7 +16,8 @@ fn forwarding(body: impl Fn(u64) -> String) -> Run {
     let mut events = String::new();
     for value in 0..10 {
         let time = 10 * (value + 1);
-        let (request, message) = (2 * value, 2 * value + 1);
+        let request = 2 * value;
+        let message = 2 * value + 1;
         let _ = writeln!(
             events,
             "{time} send {request} c3 n0 {{\"type\":\"broadcast\",\"message\":{value}}}"
@@ -195,11 +196,14 @@ fn deep_bodies_do_not_overflow_the_stack() {
 /// Returns a run of random gossip, in a custom format if `noise` is set or else the built-in one.
 fn gossip(seed: u64, noise: bool) -> Run {
     let mut rng = Seed(seed).fork("gossip");
-    let (nodes, values) = (4, 40);
+    let nodes = 4;
+    let values = 40;
     let mut events = String::new();
     let mut known: Vec<Vec<u64>> = vec![Vec::new(); nodes];
     let mut in_flight: Vec<(u64, u64, usize, Vec<u64>)> = Vec::new();
-    let (mut next, mut id, mut now) = (0, 0, 0);
+    let mut next = 0;
+    let mut id = 0;
+    let mut now = 0;
     let mut sent = vec![0_u64; nodes];
     while next < values || !in_flight.is_empty() {
         now += 1;
@@ -224,7 +228,8 @@ fn gossip(seed: u64, noise: bool) -> Run {
             learn(&mut known[node], &[next]);
             next += 1;
         }
-        let (src, dest) = (rng.random_range(0..nodes), rng.random_range(0..nodes));
+        let src = rng.random_range(0..nodes);
+        let dest = rng.random_range(0..nodes);
         if !known[src].is_empty() && next < values {
             let batch = random_batch(&known[src], &mut rng);
             id += 1;
@@ -277,9 +282,11 @@ fn body(batch: &[u64], noise: bool, (sent, size, src): (u64, usize, usize)) -> S
 #[test]
 fn inference_matches_exact_analysis() {
     for seed in 0..30 {
-        let (inferred, exact) = (gossip(seed, true), gossip(seed, false));
+        let inferred = gossip(seed, true);
+        let exact = gossip(seed, false);
         assert_eq!(carriers(&inferred), ["sync.state.news[]"], "seed {seed}");
-        let (inferred, exact) = (inferred.analyze(), exact.analyze());
+        let inferred = inferred.analyze();
+        let exact = exact.analyze();
         for value in 0..40 {
             for node in 0..4 {
                 assert_eq!(

@@ -223,7 +223,9 @@ fn reads_journal_written_by_engine() {
         body_limit: 1 << 20,
     };
     let mut journal = Journal::new(config);
-    let (client, node, b) = (NodeId::from("c3"), NodeId::from("n0"), NodeId::from("n1"));
+    let client = NodeId::from("c3");
+    let node = NodeId::from("n0");
+    let b = NodeId::from("n1");
     let body = |json: &'static str| Body::from_json(json.as_bytes().into());
     let request = body(r#"{"type":"broadcast","message":17,"msg_id":1}"#);
     journal.record_send(Time(ms(10)), 1, (&client, "n0"), None, &request);

@@ -151,9 +151,13 @@ pub(super) fn journal(events: &str) -> String {
 fn line(event: &str) -> String {
     let mut tokens = event.splitn(6, ' ');
     let mut token = || tokens.next().unwrap_or_default();
-    let (time, event, id) = (token().parse().map(ms).unwrap(), token(), token());
+    let time = token().parse().map(ms).unwrap();
+    let event = token();
+    let id = token();
     let head = format!(r#"{{"time":{time},"event":"{event}","id":{id}"#);
-    let (first, second, rest) = (token(), token(), token());
+    let first = token();
+    let second = token();
+    let rest = token();
     match event {
         "send" if rest.starts_with('{') => {
             format!("{head},\"src\":\"{first}\",\"dest\":\"{second}\",\"body\":{rest}}}\n")

@@ -345,7 +345,8 @@ fn long_path_is_abbreviated() {
         "1 send 1 c3 n0 {\"type\":\"broadcast\",\"message\":17}\n1 deliver 1\n".to_owned();
     for hop in 1..20 {
         let body = "{\"type\":\"broadcast\",\"message\":17}";
-        let (from, at) = (hop - 1, hop * 10);
+        let from = hop - 1;
+        let at = hop * 10;
         events += &format!("{at} send {at} n{from} n{hop} {body}\n{at} deliver {at}\n");
     }
     assert_eq!(

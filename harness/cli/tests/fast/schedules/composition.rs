@@ -32,7 +32,8 @@ fn overlapping_kills_keep_node_down() {
         (init_times(&files, "n0"), init_times(&files, "n1")),
         (vec![0, 5000], vec![0, 5000])
     );
-    let (first, second) = (fault(&report, "first"), fault(&report, "second"));
+    let first = fault(&report, "first");
+    let second = fault(&report, "second");
     assert_eq!(
         (first.affected, second.affected),
         (1, 1),
@@ -85,10 +86,8 @@ fn overlapping_pauses_keep_node_paused() {
     "#;
     let (report, files) = execute(&simulated("flood-retry").schedule(schedule));
     assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
-    let (pause_start, pause_end) = (
-        files.timestamp(Duration::from_secs(1)),
-        files.timestamp(Duration::from_secs(4)),
-    );
+    let pause_start = files.timestamp(Duration::from_secs(1));
+    let pause_end = files.timestamp(Duration::from_secs(4));
     let deliveries: Vec<u64> = files
         .delivered_to("n3")
         .iter()

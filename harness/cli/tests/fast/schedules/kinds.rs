@@ -76,7 +76,8 @@ impl FaultRun {
         let fault = report.faults[0].clone();
         assert!(fault.affected > 0, "{fault:?}");
         assert!(report.warnings.is_empty(), "{kind}: {:?}", report.warnings);
-        let (start, end) = (files.timestamp(START), files.timestamp(END));
+        let start = files.timestamp(START);
+        let end = files.timestamp(END);
         let expected_end = if kind == FaultKind::Restart {
             start
         } else {

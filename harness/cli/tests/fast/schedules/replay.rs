@@ -128,7 +128,8 @@ fn live_run_and_replay_match_simulation() {
     assert_eq!(recorded_schedule(&live), recorded_schedule(&replay));
     for files in [&observed, &replayed] {
         // In a live run, the number of operations depends on the wall clock.
-        let (generated, expected) = (files.generated(), expected.generated());
+        let generated = files.generated();
+        let expected = expected.generated();
         let shared = generated.len().min(expected.len());
         assert!(
             shared > 40 && shared * 10 > expected.len() * 7,

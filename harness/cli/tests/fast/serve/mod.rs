@@ -80,7 +80,8 @@ fn lists_runs_newest_first_with_filters() {
     fs::create_dir_all(&broken).unwrap();
     fs::write(broken.join("results.json"), "{\"version\":").unwrap();
     let server = Server::start(directory.path());
-    let (first, second) = (url_path(&first), url_path(&second));
+    let first = url_path(&first);
+    let second = url_path(&second);
 
     let page = server.page("/");
     let position = |text: &str| {
@@ -119,7 +120,8 @@ fn pagination_lists_each_run_once() {
         fs::write(run.join("results.json"), "").unwrap();
     }
     let server = Server::start(directory.path());
-    let (mut path, mut seen) = ("/?verdict=unreadable".to_owned(), Vec::new());
+    let mut path = "/?verdict=unreadable".to_owned();
+    let mut seen = Vec::new();
     loop {
         let page = server.page(&path);
         let links = page.split("href=\"/echo/").skip(1);

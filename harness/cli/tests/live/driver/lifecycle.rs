@@ -147,7 +147,8 @@ fn restart_follows_exit_and_keeps_data() {
             node: 0,
             power_loss: false,
         });
-        let (node, incarnation) = (0, incarnation + 1);
+        let node = 0;
+        let incarnation = incarnation + 1;
         engine.push_output(Output::Start {
             node,
             incarnation,

@@ -82,7 +82,8 @@ fn long_line_below_limit_is_intact() {
 
 #[test]
 fn stalled_line_is_reported_once() {
-    let (mut lengths, mut reply_at) = (Vec::new(), None);
+    let mut lengths = Vec::new();
+    let mut reply_at = None;
     let node = sh("printf hal; read line; echo f");
     let outcome = run(vec![node], |engine, now, input| {
         if let Input::PartialLine { len, .. } = input {

@@ -9,7 +9,8 @@ use super::script::*;
 
 /// Starts `count` nodes, exchanges a message with each, kills every tenth, and shuts down.
 fn run_cluster(count: usize) {
-    let (mut replies, mut exits) = (0, 0);
+    let mut replies = 0;
+    let mut exits = 0;
     let rule = |engine: &mut Engine, _: Time, input: &Input| match input {
         Input::Started { node, .. } => {
             engine.deliver(*node, "c1", r#"{"type":"init"}"#);

@@ -42,7 +42,8 @@ impl Engine {
     pub(super) fn deliver(&mut self, node: usize, src: &str, body: &str) {
         self.delivered += 1;
         let body = Body::from_json(Bytes::copy_from_slice(body.as_bytes()));
-        let (id, src) = (self.delivered, NodeId::from(src));
+        let id = self.delivered;
+        let src = NodeId::from(src);
         self.push_output(Output::Deliver {
             node,
             id,

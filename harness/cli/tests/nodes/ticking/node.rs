@@ -9,7 +9,8 @@ fn between<'a>(line: &'a str, prefix: &str, terminators: &[char]) -> Option<&'a 
 pub fn tick(init: &str) -> String {
     let node_id = between(init, "\"node_id\":", &[',', '}']).unwrap();
     let peers: Vec<_> = between(init, "\"node_ids\":[", &[']']).unwrap().split(',').collect();
-    let (random, time) = (RandomState::new().hash_one(0), UNIX_EPOCH.elapsed().unwrap().as_nanos());
+    let random = RandomState::new().hash_one(0);
+    let time = UNIX_EPOCH.elapsed().unwrap().as_nanos();
     let peer = peers[random as usize % peers.len()];
     format!(r#"{{"src":{node_id},"dest":{peer},"body":{{"type":"tick","time":{time},"random":{random}}}}}"#)
 }

@@ -8,6 +8,7 @@ mod edn;
 use std::collections::BTreeMap;
 use std::io::{self, BufRead as _, BufReader, BufWriter, Write as _};
 
+use swelkie_checkers::stats::{FunctionCounts, function_counts};
 use swelkie_checkers::{AnomalyKind, Metric, Validity};
 use swelkie_engine::journal::{EventType, FaultEvent, HistoryRecord, OperationEvent};
 use swelkie_faults::{FaultEdge, FaultKind};
@@ -106,15 +107,9 @@ fn count(report: &Report, name: &str) -> u64 {
 
 /// Returns the completed operations by outcome. They are valid if every function succeeded.
 fn stats(report: &Report) -> Map {
-    let functions = report
-        .metrics
-        .0
-        .keys()
-        .filter_map(|name| name.strip_prefix("ops.")?.strip_suffix(".count"));
-
     let mut overall = success_validity(report, "ops");
     let mut by_function = Map::default();
-    for function in functions {
+    for FunctionCounts { function, .. } in function_counts(&report.metrics) {
         let prefix = format!("ops.{function}");
         let verdict = success_validity(report, &prefix);
         if verdict != Validity::Valid {

@@ -5,6 +5,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use swelkie_checkers::stats;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
@@ -28,7 +29,7 @@ pub(in crate::search) struct Shrinker<'a> {
     start: Instant,
     runs: AtomicU64,
     /// The simulated candidates that did not fail with this cause.
-    passing: Mutex<BTreeSet<CandidateKey>>,
+    rejected: Mutex<BTreeSet<CandidateKey>>,
 }
 
 /// The parts of a setup in which candidates differ.
@@ -77,7 +78,7 @@ impl<'a> Shrinker<'a> {
             observer,
             start: Instant::now(),
             runs: AtomicU64::new(0),
-            passing: Mutex::default(),
+            rejected: Mutex::default(),
         }
     }
 
@@ -164,7 +165,7 @@ impl<'a> Shrinker<'a> {
         // A simulation repeats itself, so only another seed can give another result.
         if setup.spec.sim() {
             setup.spec.seed = Some(Seed(setup.spec.seed().0.wrapping_add(attempt)));
-            if lock(&self.passing).contains(&CandidateKey::new(&setup)) {
+            if lock(&self.rejected).contains(&CandidateKey::new(&setup)) {
                 return None;
             }
         }
@@ -176,7 +177,7 @@ impl<'a> Shrinker<'a> {
         if meets_goal {
             return Some(FailingRun { setup, report });
         }
-        lock(&self.passing).insert(CandidateKey::new(&setup));
+        lock(&self.rejected).insert(CandidateKey::new(&setup));
         None
     }
 
@@ -207,18 +208,10 @@ fn goal_for(current: &FailingRun) -> Goal {
 /// Every kind of operation must have succeeded either always or at least twice. A rejected
 /// precondition counts as a success, as it does for the verdict.
 fn exercises_workload(report: &Report) -> bool {
-    let names = report.metrics.0.keys();
-    let mut kinds = names.filter_map(|name| name.strip_prefix("ops.")?.strip_suffix(".count"));
-    metric(report, "ops.ok") > 0.0
-        && kinds.all(|kind| {
-            let answered: f64 = ["ok", "fail.precondition-failed", "fail.key-does-not-exist"]
-                .iter()
-                .map(|outcome| metric(report, &format!("ops.{kind}.{outcome}")))
-                .sum();
-            answered >= metric(report, &format!("ops.{kind}.count")).min(2.0)
-        })
-}
-
-fn metric(report: &Report, name: &str) -> f64 {
-    report.metrics.get(name).map_or(0.0, |value| value.as_f64())
+    let functions = stats::function_counts(&report.metrics);
+    let has_success = functions.iter().any(|counts| counts.ok > 0);
+    has_success
+        && functions
+            .iter()
+            .all(|counts| counts.ok + counts.rejected >= counts.invoked.min(2))
 }

@@ -313,7 +313,8 @@ mod tests {
             assert_eq!(fs::read(path(name)).unwrap(), b"one", "{name}");
         }
         assert_eq!(path("twin").metadata().unwrap().nlink(), 2);
-        let (huge, mut end) = (File::open(path("huge")).unwrap(), [1; 4]);
+        let huge = File::open(path("huge")).unwrap();
+        let mut end = [1; 4];
         huge.read_exact_at(&mut end, (1 << 40) - 1).unwrap();
         assert_eq!(&end, b"\0end");
     }

@@ -44,7 +44,8 @@ fn path_list_works_with_hop_limit() {
     let mut probe = Probe::<Visited>::new("visited:list=path,hops=3", 9);
     probe.neighbors = vec![Peer(2), Peer(3)];
     assert_eq!(probe.broadcast(5), sent(&[2, 3], listed(5, &[0], Some(2))));
-    let (incoming, forwarded) = (listed(6, &[2, 7], Some(1)), listed(6, &[0, 2, 7], Some(0)));
+    let incoming = listed(6, &[2, 7], Some(1));
+    let forwarded = listed(6, &[0, 2, 7], Some(0));
     assert_eq!(probe.receive(2, incoming), sent(&[3], forwarded));
     assert_eq!(probe.receive(2, listed(8, &[2, 7], Some(0))), []);
 }
@@ -63,7 +64,8 @@ fn forwards_duplicates_without_memory() {
 #[test]
 fn message_round_trips_through_json() {
     let text = |message: &Message| wire::encode(message, &PlainNames::default());
-    let (short, long) = (listed(7, &[], None), listed(7, &[0, 12, 3], Some(4)));
+    let short = listed(7, &[], None);
+    let long = listed(7, &[0, 12, 3], Some(4));
     assert_eq!(
         text(&short),
         r#"{"type":"broadcast","message":7,"visited":[]}"#

@@ -145,7 +145,8 @@ mod tests {
 
     #[test]
     fn full_active_view_evicts_to_passive_view() {
-        let (mut views, mut rng) = (PartialViews::default(), Seed(1).rng());
+        let mut views = PartialViews::default();
+        let mut rng = Seed(1).rng();
         assert_eq!(views.connect(Peer(1), SIZES, Time::ZERO, &mut rng), None);
         assert_eq!(views.connect(Peer(2), SIZES, Time::ZERO, &mut rng), None);
         for peer in 3..20 {

@@ -170,7 +170,8 @@ proptest! {
         let entries = &survivors.entries;
         prop_assert!(*entries == machine.entries || machine.earlier_entries.contains(entries));
         for (id, contents) in &survivors.files {
-            let (bytes, versions) = (to_bytes(contents), &machine.versions[id]);
+            let bytes = to_bytes(contents);
+            let versions = &machine.versions[id];
             prop_assert!(!bytes.contains(&0));
             let is_torn = versions.windows(2).any(|pair| is_torn(&bytes, &pair[0], &pair[1]));
             prop_assert!(versions.contains(&bytes) || is_torn);
@@ -200,7 +201,8 @@ proptest! {
         let replace = [Append(1, 700), Sync(1), Rename(1, 0), SyncDirectory];
         let operations = [&[Append(0, 600), Sync(0)], &replace[..calls]].concat();
         let state = read(&Machine::run(&operations).lose_power(seed), "a").unwrap();
-        let (is_old, is_new) = (state == [1; 600], state == [2; 700]);
+        let is_old = state == [1; 600];
+        let is_new = state == [2; 700];
         prop_assert!((is_old && calls < 4) || (is_new && calls > 2));
     }
 
