@@ -130,7 +130,11 @@ fn only_last_reads_are_final() {
     let is_final = |line: &&str| line.contains(":final? true");
     assert!(history.matches(":recovery true").count() > 6);
     assert_eq!(history.lines().filter(is_final).count(), 6);
-    assert_eq!(history.lines().rev().take_while(is_final).count(), 6);
+
+    let before_progress_phase = history
+        .lines()
+        .filter(|line| !line.contains(":progress true"));
+    assert_eq!(before_progress_phase.rev().take_while(is_final).count(), 6);
 }
 
 #[test]

@@ -11,7 +11,7 @@ use swelkie_engine::Rate;
 use swelkie_network::{Latency, LatencyShape};
 use swelkie_protocol::Seed;
 
-use crate::common::Run;
+use crate::common::{Run, test_size};
 
 fn run(workload: &str, spec: &str, seed: u64, nemesis: &[&str]) -> Run {
     Run::sim(workload, spec).with(|options| {
@@ -74,7 +74,7 @@ fn heuristic_matches_exact_propagation() {
         ("broadcast", "flood-retry"),
         ("g-set", "g-set"),
     ];
-    for (seed, (workload, spec)) in (0..).zip(nodes.iter().cycle().take(12)) {
+    for (seed, (workload, spec)) in (0..).zip(nodes.iter().cycle().take(test_size(3, 12))) {
         let first = seed as usize % kinds.len();
         let run = run(workload, spec, seed, &kinds[first..]);
         run.report();

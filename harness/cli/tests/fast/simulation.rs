@@ -10,7 +10,7 @@ use swelkie_network::{Latency, LatencyShape};
 use swelkie_protocol::{Seed, Sensitivity};
 use swelkie_store::report::{Report, ViolationReport};
 
-use crate::common::{Run, report_json};
+use crate::common::{Run, report_json, test_size};
 
 fn broadcast(spec: &str, seed: u64, nemesis: &[&str]) -> Run {
     Run::sim("broadcast", spec).with(|options| {
@@ -25,11 +25,13 @@ fn broadcast(spec: &str, seed: u64, nemesis: &[&str]) -> Run {
     })
 }
 
-/// Returns the contents of the run's files, without the `run` object of `results.json`.
+/// Returns the contents of the run's files, without the `run` object of `results.json` and the
+/// location of the store.
 fn deterministic_files(run: &Run) -> Vec<Vec<u8>> {
     let results = run.bytes("results.json");
     let mut results: serde_json::Value = serde_json::from_slice(&results).expect("JSON");
     results.as_object_mut().expect("an object").remove("run");
+    results["spec"]["store"].take();
     let mut files = vec![serde_json::to_vec(&results).expect("JSON")];
     files.extend(["history.jsonl", "messages.jsonl", "faults.toml"].map(|name| run.bytes(name)));
     files
@@ -71,7 +73,7 @@ fn flood_retry_tolerates_every_fault() {
         "latency",
         "one-way",
     ];
-    for (seed, kind) in (0..).zip(kinds.iter().cycle().take(28)) {
+    for (seed, kind) in (0..).zip(kinds.iter().cycle().take(test_size(7, 28))) {
         let run = broadcast("flood-retry", seed, &[kind]);
         let report = run.report();
         assert_eq!(
@@ -130,6 +132,7 @@ fn flood_is_valid_on_every_topology() {
         let run = broadcast("flood", seed, &[]).nodes(25).with(|options| {
             let shape = shape.parse().expect("a shape");
             options.topology = Some(swelkie::TopologyChoice::Shape(shape));
+            options.time_limit = Some(Duration::from_secs(test_size(2, 20)));
         });
         let report = run.report();
         assert_eq!(
@@ -153,8 +156,8 @@ fn builtin_nodes_pass_their_workloads() {
     for entry in nodes.filter(|entry| !entry.hidden && !entry.process_only) {
         for &workload in entry.workloads {
             let run = Run::sim(workload, entry.name).with(|options| {
-                options.rate = Some(Rate::PerSecond(50.0));
-                options.time_limit = Some(Duration::from_secs(8));
+                options.rate = Some(Rate::PerSecond(test_size(10.0, 50.0)));
+                options.time_limit = Some(Duration::from_secs(test_size(4, 8)));
                 // With zero latency, messages that circulate forever would stop virtual time.
                 options.latency = Some(Duration::from_millis(20));
             });
@@ -171,6 +174,7 @@ fn builtin_nodes_pass_their_workloads() {
 }
 
 #[test]
+#[cfg_attr(not(full_tests), ignore = "slow")]
 fn every_seeded_bug_is_caught() {
     // A forgotten vote shows only if the node is asked to vote twice. `registers` covers that.
     let buggy_nodes = swelkie_nodes::registry::entries()

@@ -11,6 +11,7 @@ use swelkie_workloads::registry::{self, Options};
 use swelkie_workloads::{GeneratorContext, Reply, ReplyFields};
 
 use super::histories::{BUILTINS, recorded_run, verdict};
+use crate::common::test_size;
 
 /// Serializes a value with random whitespace, key order and escapes.
 fn random_json(value: &Value, rng: &mut TestRng) -> String {
@@ -80,7 +81,7 @@ fn history_formatting_is_irrelevant() {
         let history = String::from_utf8(run.bytes("history.jsonl")).unwrap();
         let expected = verdict(workload, &history);
         let events: Vec<Value> = history.lines().map(|line| line.parse().unwrap()).collect();
-        proptest!(ProptestConfig::with_cases(4), |(mut rng in any_rng())| {
+        proptest!(ProptestConfig::with_cases(test_size(1, 4)), |(mut rng in any_rng())| {
             let lines: Vec<_> = events.iter().map(|event| random_json(event, &mut rng)).collect();
             prop_assert_eq!(&verdict(workload, &lines.join("\n")), &expected);
         });

@@ -91,7 +91,8 @@ fn shared_file_starts_empty_in_each_run() {
             .metrics
             .get("ops.broadcast.ok")
             .expect("an operation count");
-        assert_eq!(lines, broadcasts.as_f64() as usize);
+        // The progress phase adds one value.
+        assert_eq!(lines, broadcasts.as_f64() as usize + 1);
     }
 }
 

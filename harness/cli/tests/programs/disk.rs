@@ -9,7 +9,7 @@ use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
 use crate::common::fault_notes;
-use crate::common::{Run, report_json, text};
+use crate::common::{Run, report_json, test_size, text};
 
 fn simulated(workload: &str, script: &str, args: &[&str]) -> Run {
     Run::script(workload, script, args)
@@ -87,7 +87,7 @@ fn only_data_directory_calls_take_time() {
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn correct_storage_survives() {
     for mode in ["sqlite", "replace", "mmap"] {
-        assert_survives(mode, 0..crate::common::test_size(1, 2));
+        assert_survives(mode, 0..test_size(1, 2));
     }
 }
 

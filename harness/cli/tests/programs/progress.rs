@@ -283,7 +283,7 @@ fn live_run_is_unknown() {
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn probes_reveal_lost_data() {
     for (workload, kind) in [
-        ("lin-kv", "not-linearizable"),
+        ("lin-kv", "wrongly-rejected"),
         ("unique-ids", "duplicate-id"),
     ] {
         assert_anomaly(

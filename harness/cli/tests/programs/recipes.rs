@@ -6,7 +6,7 @@ use std::fs;
 use serde_json::Value;
 
 use crate::common::buggy_raft::PROGRAM;
-use crate::common::{command, text};
+use crate::common::{command, test_size, text};
 
 /// Returns the first code block of the recipe in `language`.
 fn code_block(language: &str) -> &'static str {
@@ -45,14 +45,16 @@ fn figure_8_exposes_the_bug() {
         let anomalies = results["anomalies"].as_array().expect("missing anomalies");
         (anomalies.iter()).any(|anomaly| anomaly["kind"] == "not-linearizable")
     };
-    let missed: Vec<u64> = (1..=10).filter(|seed| !is_exposed(seed)).collect();
+    let missed: Vec<u64> = (1..=test_size(2, 10))
+        .filter(|seed| !is_exposed(seed))
+        .collect();
     assert!(missed.len() <= 1, "missed with seeds {missed:?}");
 }
 
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn figure_8_passes_without_the_bug() {
-    for seed in 1..=10 {
+    for seed in 1..=test_size(1, 10) {
         let results = simulate("log-reads", seed);
         assert_eq!(results["validity"], "valid", "seed {seed}");
     }

@@ -10,7 +10,7 @@ use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
-use crate::common::{Run, report_json, seed_count, swelkie, text};
+use crate::common::{Run, report_json, seed_count, swelkie, test_size, text};
 
 fn kinds(report: &Report) -> Vec<&str> {
     report
@@ -132,6 +132,7 @@ fn raft_is_linearizable_under_faults() {
             for unique in [false, true] {
                 let report = simulated("raft", seed, nemesis, |options| {
                     options.unique_values = Some(unique);
+                    options.time_limit = Some(Duration::from_secs(test_size(10, 30)));
                 });
                 let case = format!("seed {seed}, {nemesis:?}, {unique}");
                 assert_eq!(
@@ -165,7 +166,7 @@ fn raft_survives_cluster_wide_power_loss() {
 
 #[test]
 fn check_accepts_valid_raft_history() {
-    for seed in 1..5 {
+    for seed in 1..=test_size(1, 4) {
         let run = Run::sim("lin-kv", "raft").nodes(3).with(|options| {
             options.rate = Some(Rate::PerSecond(50.0));
             options.latency = Some(Duration::from_millis(10));

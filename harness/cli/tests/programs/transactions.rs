@@ -2,7 +2,7 @@
 
 use std::process::Output;
 
-use crate::common::{nodes_directory, program};
+use crate::common::{nodes_directory, program, test_size};
 
 const WORKLOADS: [&str; 2] = ["txn-list-append", "txn-rw-register"];
 
@@ -35,7 +35,7 @@ fn verdict(workload: &str, node: &str, flags: &str) -> (Option<i32>, String) {
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn external_stores_fail_on_lost_updates() {
-    for workload in WORKLOADS {
+    for workload in WORKLOADS.into_iter().take(test_size(1, WORKLOADS.len())) {
         for (node, valid) in [
             ("--node-count 1 --bin SCRIPT memory", true),
             ("--node-count 3 --bin SCRIPT cas", true),

@@ -193,7 +193,7 @@ impl Engine {
                     .observe_crash_point(now, node, point, &file, &self.cx);
             }
             Input::ChangesUndone { node, undone } => {
-                self.cluster.nemesis.note_undone(node, &undone)
+                self.cluster.nemesis.note_undone(node, &undone);
             }
             Input::Suspended { duration } => {
                 diagnostics::log_suspension(now, duration);
@@ -249,7 +249,7 @@ impl Engine {
             Input::Started { .. } => fleet.on_started(now, node, cx),
             Input::SpawnFailed { error, .. } => fleet.on_spawn_failed(now, node, &error, cx),
             Input::PartialLine { prefix, len, .. } => {
-                fleet.on_partial_line(now, node, &prefix, len)
+                fleet.on_partial_line(now, node, &prefix, len);
             }
             Input::DiscardedLine {
                 prefix,

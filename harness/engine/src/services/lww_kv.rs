@@ -169,10 +169,7 @@ mod tests {
             let mut rng = Seed(seed).fork("services");
             let mut written = vec![BTreeSet::new(); 3];
             for (number, (key, write)) in steps.into_iter().enumerate() {
-                let body = match write {
-                    true => format!(r#"{{"type":"write","key":{key},"value":{number}}}"#),
-                    false => format!(r#"{{"type":"read","key":{key}}}"#),
-                };
+                let body = if write { format!(r#"{{"type":"write","key":{key},"value":{number}}}"#) } else { format!(r#"{{"type":"read","key":{key}}}"#) };
                 let reply = call(&mut service, 0, &body, &mut rng);
                 if write {
                     written[key].insert(number.to_string());

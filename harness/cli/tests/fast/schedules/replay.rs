@@ -6,8 +6,8 @@ use swelkie_engine::FaultRecord;
 use swelkie_protocol::Seed;
 
 use super::{SEED, execute, simulated};
-use crate::common::Run;
 use crate::common::files::RunFiles;
+use crate::common::{Run, test_size};
 
 const RANDOM_KINDS: [&str; 13] = [
     "partition",
@@ -41,7 +41,7 @@ fn recorded_schedule(run: &Run) -> String {
 
 #[test]
 fn recorded_schedule_replays_exactly() {
-    for seed in [1, 2, 3] {
+    for seed in 1..=test_size(1, 3) {
         let first = with_nemesis(&RANDOM_KINDS).with(|options| options.seed = Some(Seed(seed)));
         let report = first.report();
         assert!(report.faults.len() > 30, "{} faults", report.faults.len());
@@ -70,7 +70,7 @@ fn fault_kinds_use_independent_random_streams() {
     let (fault_free, _) = run_with(&[]);
     assert!(fault_free.len() > 400, "{}", fault_free.len());
     let (partitioned, partitions) = run_with(&["partition"]);
-    for kind in RANDOM_KINDS {
+    for kind in RANDOM_KINDS.into_iter().step_by(test_size(4, 1)) {
         let (generated, _) = run_with(&[kind]);
         assert_eq!(generated, fault_free, "{kind}, seed {SEED}");
     }

@@ -88,7 +88,7 @@ fn spawn_harness(catches_signals: bool) -> Harness {
     command
         .args([
             "--exact",
-            "live::cleanup::harness_process",
+            "live::driver::cleanup::harness_process",
             "--ignored",
             "--nocapture",
         ])
