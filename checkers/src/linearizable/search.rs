@@ -44,18 +44,13 @@ pub(super) fn interleave<'a>(
     budget: &mut u64,
 ) -> SearchResult {
     let mut queue: VecDeque<_> = searches.into_iter().collect();
-    let mut before = 0;
+    let mut furthest_progress = 0;
 
     while *budget > 0
         && let Some(mut search) = queue.pop_front()
     {
-        let mut steps = 0;
-        let mut result = None;
-        while result.is_none() && steps < STEPS_PER_TURN.min(*budget) {
-            result = search.advance(&mut steps);
-        }
-        *budget = budget.saturating_sub(steps);
-        before = before.max(search.progress());
+        let result = take_turn(search.as_mut(), budget);
+        furthest_progress = furthest_progress.max(search.progress());
 
         match result {
             None => queue.push_back(search),
@@ -64,7 +59,20 @@ pub(super) fn interleave<'a>(
             Some(definite) => return definite,
         }
     }
-    SearchResult::Unknown { before }
+    SearchResult::Unknown {
+        before: furthest_progress,
+    }
+}
+
+/// Advances `search` for one turn, and subtracts its steps from `budget`.
+fn take_turn(search: &mut dyn Search, budget: &mut u64) -> Option<SearchResult> {
+    let mut steps = 0;
+    let mut result = None;
+    while result.is_none() && steps < STEPS_PER_TURN.min(*budget) {
+        result = search.advance(&mut steps);
+    }
+    *budget = budget.saturating_sub(steps);
+    result
 }
 
 /// Runs `work` with at most `limit` steps of `budget`, and subtracts the steps that it used.

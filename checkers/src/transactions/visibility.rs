@@ -4,7 +4,7 @@
 use swelkie_protocol::text::list;
 
 use super::evidence::{Anomalies, Evidence};
-use super::log::TransactionLog;
+use super::log::{TransactionId, TransactionLog};
 use super::versions::{VersionId, VersionRead, Versions};
 use crate::history::Outcome;
 use crate::kinds::AnomalyKind;
@@ -15,29 +15,41 @@ const MAX_NAMED_UPDATERS: usize = 4;
 
 /// Reports the intermediate reads and lost updates of committed transactions.
 pub(super) fn check(log: &TransactionLog, versions: &Versions, anomalies: &mut Anomalies) {
+    report_intermediate_reads(log, versions, anomalies);
+    report_lost_updates(log, versions, anomalies);
+}
+
+/// Returns each step of the committed transactions, with its transaction.
+fn committed_steps(log: &TransactionLog) -> impl Iterator<Item = (TransactionId, usize)> {
+    log.ids()
+        .filter(|&id| log.transaction(id).outcome == Outcome::Ok)
+        .flat_map(|id| log.steps_of(id).map(move |step| (id, step)))
+}
+
+fn report_intermediate_reads(log: &TransactionLog, versions: &Versions, anomalies: &mut Anomalies) {
+    for (reader, step) in committed_steps(log) {
+        if !log.steps[step].is_write
+            && let Some(version) = versions.by_step[step]
+            && versions[version].intermediate
+            && versions[version].writer != Some(reader)
+        {
+            anomalies.add(AnomalyKind::G1b, || {
+                intermediate_read(log, versions, step, version)
+            });
+        }
+    }
+}
+
+fn report_lost_updates(log: &TransactionLog, versions: &Versions, anomalies: &mut Anomalies) {
     // The reads whose transaction went on to write the same key.
     let mut updates = Vec::new();
-    for reader in log.ids() {
-        if log.transaction(reader).outcome != Outcome::Ok {
-            continue;
-        }
-
-        for step in log.steps_of(reader) {
-            if log.steps[step].is_write {
-                if let Some(previous) = versions.step_before(step)
-                    && !log.steps[previous].is_write
-                    && let Some(version) = versions.by_step[previous]
-                {
-                    updates.push(VersionRead { version, reader });
-                }
-            } else if let Some(version) = versions.by_step[step]
-                && versions[version].intermediate
-                && versions[version].writer != Some(reader)
-            {
-                anomalies.add(AnomalyKind::G1b, || {
-                    intermediate_read(log, versions, step, version)
-                });
-            }
+    for (reader, step) in committed_steps(log) {
+        if log.steps[step].is_write
+            && let Some(previous) = versions.step_before(step)
+            && !log.steps[previous].is_write
+            && let Some(version) = versions.by_step[previous]
+        {
+            updates.push(VersionRead { version, reader });
         }
     }
 

@@ -184,35 +184,37 @@ impl<S: Strategy> Nodes for TypedNodes<S> {
         self.publish_effects(shared, node);
     }
 
-    fn receive(&mut self, shared: &mut Shared, dests: &[Peer], message: u32) -> Received {
-        let stored = &mut self.messages[message as usize];
+    fn receive(&mut self, shared: &mut Shared, dests: &[Peer], slot: u32) -> Received {
+        let stored = &mut self.messages[slot as usize];
         let from = stored.from;
         let size = shared.size;
         let adjacency = self.neighbors.as_deref();
-        let mut context = shared_context(shared, &self.config, &mut self.payloads);
+        let mut batch = shared_context(shared, &self.config, &mut self.payloads);
 
+        // The nodes share one context, so delivery stops at the first node that has effects. They
+        // must be published in its name before the next node runs.
         let mut count = 0;
-        let mut has_effects = false;
+        let mut acting_node = None;
         for &node in dests {
-            let cx = context.for_node(node, neighbors(adjacency, node, size));
+            let cx = batch.for_node(node, neighbors(adjacency, node, size));
             self.nodes[node.index()].on_receive(from, &stored.message, cx);
             count += 1;
-            if context.has_effects() {
-                has_effects = true;
+            if batch.has_effects() {
+                acting_node = Some(node);
                 break;
             }
         }
 
         stored.copies -= count as u32;
         if stored.copies == 0 {
-            self.free.push(message);
+            self.free.push(slot);
         }
-        if has_effects {
-            self.publish_effects(shared, dests[count - 1]);
+        if let Some(node) = acting_node {
+            self.publish_effects(shared, node);
         }
         Received {
             count,
-            has_effects,
+            has_effects: acting_node.is_some(),
             from,
         }
     }

@@ -69,7 +69,7 @@ impl LatencyShape {
     ];
 
     /// The default tail index of a Pareto distribution.
-    const DEFAULT_ALPHA: f64 = 3.0;
+    pub const DEFAULT_ALPHA: f64 = 3.0;
 
     /// Returns the name of the distribution.
     #[must_use]

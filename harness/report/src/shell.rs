@@ -10,8 +10,14 @@ pub fn quote(word: impl AsRef<OsStr>) -> String {
     if !bytes.is_empty() && bytes.iter().all(is_plain) {
         return String::from_utf8_lossy(bytes).into_owned();
     }
-    // Only NUL cannot be quoted, and an argument cannot contain it.
-    let quoted = shlex::bytes::try_quote(bytes).unwrap_or_default();
+
+    // Control characters and invalid UTF-8 would not survive being printed and copied.
+    let is_printable = str::from_utf8(bytes).is_ok_and(|text| !text.contains(char::is_control));
+    if !is_printable {
+        return format!("$'{}'", bytes.escape_ascii());
+    }
+
+    let quoted = shlex::bytes::try_quote(bytes).expect("printable text has no NUL");
     String::from_utf8_lossy(&quoted).into_owned()
 }
 
@@ -25,4 +31,18 @@ fn is_plain(byte: &u8) -> bool {
 #[must_use]
 pub fn for_run(subcommand: &str, directory: &Path) -> String {
     format!("swelkie {subcommand} {}", quote(directory))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::ffi::OsStrExt as _;
+
+    use super::*;
+
+    #[test]
+    fn unprintable_words_are_escaped() {
+        assert_eq!(quote("it's\n\x1b"), r"$'it\'s\n\x1b'");
+        assert_eq!(quote(OsStr::from_bytes(b"a\xff")), r"$'a\xff'");
+        assert_eq!(quote("é b"), "'é b'");
+    }
 }

@@ -153,7 +153,9 @@ impl fmt::Display for LatencyDistribution {
             LatencyDistribution::Exact(
                 LatencyShape::Normal { sd } | LatencyShape::LogNormal { sd },
             ) => write!(f, "(sd={})", exact_duration(*sd)),
-            LatencyDistribution::Exact(LatencyShape::Pareto { alpha }) => {
+            LatencyDistribution::Exact(LatencyShape::Pareto { alpha })
+                if *alpha != LatencyShape::DEFAULT_ALPHA =>
+            {
                 write!(f, "(alpha={alpha})")
             }
             _ => Ok(()),

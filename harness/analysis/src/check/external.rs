@@ -58,24 +58,26 @@ impl Finding {
         Finding::unknown(AnomalyKind::CheckerFailed, predicate)
     }
 
-    /// Takes the kind and the evidence from the checker's `stdout`, where it has them.
+    /// Takes the kind and the evidence from the checker's `stdout`, where it has them, as in
+    /// `double grant: n1 and n2 both hold the lock`.
     fn with_output(self, stdout: &str, nodes: &[NodeId]) -> Finding {
         let first_line = stdout.lines().next().unwrap_or_default();
         let kind = anomaly_kind(first_line, nodes).map_or(self.kind, AnomalyKind::from);
 
-        // Reports print the kind before the text, so do not repeat it.
-        let (title, rest) = stdout.split_at(stdout.find([':', '\n']).unwrap_or(stdout.len()));
-        let predicate = if title.trim().replace(' ', "-") != kind.as_str() {
-            format!("reports: {}", evidence(stdout))
-        } else if rest.is_empty() {
+        let title_end = stdout.find([':', '\n']).unwrap_or(stdout.len());
+        let (title, details) = stdout.split_at(title_end);
+        let title_is_kind = title.trim().replace(' ', "-") == kind.as_str();
+
+        // Reports print the kind before the text, so a title that is the kind is left out.
+        let predicate = if title_is_kind && details.is_empty() {
             self.predicate
+        } else if title_is_kind {
+            let details = evidence(details.trim_start_matches(':'));
+            format!("{}:{details}", self.predicate)
         } else {
-            format!(
-                "{}:{}",
-                self.predicate,
-                evidence(rest.trim_start_matches(':'))
-            )
+            format!("reports: {}", evidence(stdout))
         };
+
         Finding {
             validity: self.validity,
             kind,

@@ -201,7 +201,7 @@ fn spec() -> impl Strategy<Value = RunSpec> {
 }
 
 fn parse(command: &str) -> RunSpec {
-    let words = shlex::split(command).expect("the quotes are balanced");
+    let words = shell_words(command);
     match Cli::try_parse_from(words).map(|cli| cli.command) {
         Ok(Command::Test(test)) => test.flags.spec,
         other => panic!("{command}\n{other:?}"),
@@ -238,4 +238,17 @@ fn round_trips_cover_every_option() {
     {
         assert!(specs.iter().any(|spec| spec.is_set(key)), "{key}");
     }
+}
+
+/// Returns the words into which a shell splits `command`.
+fn shell_words(command: &str) -> Vec<String> {
+    let script = format!("printf '%s\\0' {command}");
+    let output = std::process::Command::new("bash")
+        .args(["-c", &script])
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{command}");
+
+    let words = String::from_utf8(output.stdout).unwrap();
+    words.split_terminator('\0').map(str::to_owned).collect()
 }

@@ -55,6 +55,15 @@ const CONDITIONS: [(FaultKind, f64); 6] = [
     (Bandwidth, 0.3),
 ];
 
+/// The probability that a run has one long outage, instead of series and reactions.
+const LONG_OUTAGE_CHANCE: f64 = 0.06;
+/// The probabilities of a first and of a second series of outages.
+const OUTAGE_CHANCES: [f64; 2] = [0.9, 0.2];
+/// The probability of a series of crashes.
+const CRASH_CHANCE: f64 = 0.45;
+/// The probabilities of a first and of a second reaction.
+const REACTION_CHANCES: [f64; 2] = [0.75, 0.2];
+
 /// The kinds of fault in one run, by the way in which they are scheduled.
 #[derive(Debug, Default)]
 pub(super) struct Mix {
@@ -73,28 +82,40 @@ impl Mix {
     pub(super) fn draw(available: &[FaultKind], profile: &Profile, rng: &mut Rng) -> Mix {
         let has_rare_messages = !profile.rare_messages().is_empty();
         let mut chooser = Chooser { available, rng };
-        loop {
-            let mut mix = Mix {
-                long_outage: chooser.choose(0.06, &LONG_OUTAGES),
-                ..Mix::default()
-            };
-            if mix.long_outage.is_none() {
-                chooser.maybe_add(0.9, &OUTAGES, &mut mix.series);
-                chooser.maybe_add(0.2, &OUTAGES, &mut mix.series);
-                chooser.maybe_add(0.45, &CRASHES, &mut mix.series);
-                if has_rare_messages {
-                    chooser.maybe_add(0.75, &REACTIONS, &mut mix.reactions);
-                    chooser.maybe_add(0.2, &REACTIONS, &mut mix.reactions);
-                }
-            }
-            for (kind, probability) in CONDITIONS {
-                chooser.maybe_add(probability, &[(kind, probability)], &mut mix.conditions);
-            }
 
+        // Every part of a mix is optional, but a run without faults would be wasted.
+        loop {
+            let mix = Mix::draw_once(&mut chooser, has_rare_messages);
             if !mix.kinds().is_empty() || available.is_empty() {
                 return mix;
             }
         }
+    }
+
+    fn draw_once(chooser: &mut Chooser, has_rare_messages: bool) -> Mix {
+        let mut mix = Mix {
+            long_outage: chooser.choose(LONG_OUTAGE_CHANCE, &LONG_OUTAGES),
+            ..Mix::default()
+        };
+
+        if mix.long_outage.is_none() {
+            for chance in OUTAGE_CHANCES {
+                mix.series.extend(chooser.choose(chance, &OUTAGES));
+            }
+            mix.series.extend(chooser.choose(CRASH_CHANCE, &CRASHES));
+            if has_rare_messages {
+                for chance in REACTION_CHANCES {
+                    mix.reactions.extend(chooser.choose(chance, &REACTIONS));
+                }
+            }
+        }
+
+        // Conditions are independent, so each is drawn from a table of its own.
+        for (kind, chance) in CONDITIONS {
+            mix.conditions
+                .extend(chooser.choose(chance, &[(kind, 1.0)]));
+        }
+        mix
     }
 
     /// Returns each enabled kind once.
@@ -128,17 +149,6 @@ impl Chooser<'_> {
             .choose_weighted(self.rng, |(_, weight)| *weight)
             .ok()?;
         self.rng.random_bool(probability).then_some(*kind)
-    }
-
-    fn maybe_add(
-        &mut self,
-        probability: f64,
-        table: &[(FaultKind, f64)],
-        kinds: &mut Vec<FaultKind>,
-    ) {
-        if let Some(kind) = self.choose(probability, table) {
-            kinds.push(kind);
-        }
     }
 }
 
