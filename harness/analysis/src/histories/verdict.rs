@@ -4,6 +4,8 @@
 //! are final, which node served them, and when nodes restarted. This module uses what the history
 //! states, and warns where it falls back on a weaker rule.
 
+use std::collections::BTreeSet;
+
 use std::io::Read;
 
 use rustc_hash::FxHashSet;
@@ -332,9 +334,12 @@ impl Check<'_> {
             );
         }
 
+        // The other nodes are placeholders for the processes that name no node.
+        let named: BTreeSet<usize> = recording.nodes.values().copied().collect();
+
         let mut unread = Vec::new();
-        for node in &mut recording.history.nodes {
-            if node.checked || !recording.nodes.contains_key(&node.name) {
+        for (index, node) in recording.history.nodes.iter_mut().enumerate() {
+            if node.checked || !named.contains(&index) {
                 continue;
             }
             if recording.first_fault.is_none() {

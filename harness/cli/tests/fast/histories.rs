@@ -342,6 +342,18 @@ fn history_that_exercises_nothing_is_unknown() {
 }
 
 #[test]
+fn node_with_a_long_name_needs_a_final_read() {
+    let name = "a".repeat(100);
+    let operations = format!(
+        "add 1 -> ok 1; read nil -> ok [] :node {name}; read nil -> ok [1] :node b :final true"
+    );
+
+    let verdict = verdict("g-set", &edn(&operations));
+
+    assert_eq!(verdict.anomalies[0].kind.as_str(), "no-final-read");
+}
+
+#[test]
 fn sets_use_nodes_and_markers_where_present() {
     // Each case: the reads that follow one acknowledged add, then the expected anomalies and
     // warnings.

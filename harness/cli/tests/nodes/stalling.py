@@ -9,6 +9,7 @@ While it is stalled, it answers with error 11. The other nodes always do. Option
   --key KEY        stall only the requests for this key; may be repeated
   --silent         ignore requests instead of rejecting them
   --forget TIME    lose all data at this time
+  --forget-on-add TIME  lose all data at the first `add` after this time
   --counter        serve a counter instead of a set
 """
 import argparse
@@ -27,6 +28,7 @@ parser.add_argument("--key", type=int, action="append", default=[])
 parser.add_argument("--silent", action="store_true")
 parser.add_argument("--counter", action="store_true")
 parser.add_argument("--forget", type=float, default=float("inf"))
+parser.add_argument("--forget-on-add", type=float, default=float("inf"))
 options = parser.parse_args()
 
 start = time.monotonic()
@@ -102,6 +104,8 @@ for line in sys.stdin:
     now = time.monotonic() - start
     if now >= options.forget:
         store, options.forget = Store(), float("inf")
+    if now >= options.forget_on_add and body["type"] == "add":
+        store, options.forget_on_add = Store(), float("inf")
 
     reply = {"type": body["type"] + "_ok", "in_reply_to": body["msg_id"]}
     if body["type"] == "init":

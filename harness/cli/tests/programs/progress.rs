@@ -293,8 +293,8 @@ fn probes_reveal_lost_data() {
         );
     }
 
-    // The set is intact during the final reads, which end at 13 s.
-    let run = stalling("g-set", "--out 4 20 --only writes --forget 15");
+    // The set is intact during the final reads, and is lost with the write that follows them.
+    let run = stalling("g-set", "--forget-on-add 4");
     assert_anomaly(&run, Validity::Invalid, "vanished");
 
     let arguments = ["check", "-w", "g-set", "store/latest/history.jsonl"];

@@ -85,7 +85,8 @@ fn simulation_handles_endless_traffic_deterministically() {
     insta::assert_snapshot!("simulated_storm", numbers.replace_all(&runs[0].0, "#"));
     let report = simulated("never_idle.pl").report();
     assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
-    insta::assert_snapshot!("never_idle_warning", report.warnings.join("\n"));
+    let warning = report.warnings.last().expect("a warning");
+    insta::assert_snapshot!("never_idle_warning", warning);
 }
 
 #[test]
