@@ -32,7 +32,7 @@ pub fn read(input: &mut dyn Read, workload: &dyn Workload) -> Result<History, Er
 pub(super) struct Recording {
     pub history: History,
     /// The index of each node that an event names.
-    pub nodes: FxHashMap<String, usize>,
+    pub nodes: BTreeMap<String, usize>,
     /// The placeholder node of each process whose events name no node.
     pub placeholders: BTreeMap<u64, usize>,
     /// The operations marked `recovery`.

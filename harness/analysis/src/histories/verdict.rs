@@ -5,7 +5,6 @@
 //! states, and warns where it falls back on a weaker rule.
 
 use std::collections::BTreeSet;
-
 use std::io::Read;
 
 use rustc_hash::FxHashSet;

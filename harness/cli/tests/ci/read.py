@@ -44,7 +44,7 @@ for path in directory.glob("store/*/*/junit.xml"):
 
 bad = read(directory / "bad.xml")[1][0]
 assert bad.result[0].type == "crashed" and "reproduce: " in bad.result[0].text, bad.result[0].text
-assert "Traceback: boom\\u{1b}[2J" in bad.result[0].text, bad.result[0].text
+assert "Traceback: boom\\u{1b}]0;title" in bad.result[0].text, bad.result[0].text
 hostile = read(directory / "hostile.xml")[1][0]
 for part in ["</failure></system-err><script>", "\\u{0}\\u{1}\\u{8}\\u{b}", "\\u{fffe}\\u{ffff}"]:
     assert part in hostile.system_err, part

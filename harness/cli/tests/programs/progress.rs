@@ -294,7 +294,8 @@ fn probes_reveal_lost_data() {
     }
 
     // The set is intact during the final reads, and is lost with the write that follows them.
-    let run = stalling("g-set", "--forget-on-add 4");
+    let run =
+        stalling("g-set", "--forget-on-add 4").with(|options| options.recovery_fixed = Some(true));
     assert_anomaly(&run, Validity::Invalid, "vanished");
 
     let arguments = ["check", "-w", "g-set", "store/latest/history.jsonl"];

@@ -50,6 +50,8 @@ export function makeBins({ from, to }, targetCount) {
 
 /** Returns the index of the bin that contains `time`, or -1. */
 export function binIndex({ start, width, count }, time) {
+  // The last bin includes its end, at which a simulated run may send its last messages.
+  if (time === start + count * width) return count - 1;
   const bin = Math.floor((time - start) / width);
   return bin >= 0 && bin < count ? bin : -1;
 }
