@@ -121,6 +121,8 @@ fn write_array(json: &str, depth: usize, out: &mut String) -> serde_json::Result
     Ok(())
 }
 
+/// Returns the canonical form of a JSON number. Integers are never parsed, so they keep every
+/// digit.
 fn canonical_number(json: &str) -> serde_json::Result<String> {
     let is_integer = !json.contains(['.', 'e', 'E']);
     if is_integer {

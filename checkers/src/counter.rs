@@ -38,6 +38,7 @@ pub fn check(history: &History, prefix: &str) -> Verdict {
     let wrong_sums = find_wrong_sums(history, &sums, &mut unreadable);
 
     let mut verdict = Verdict::valid();
+    // Inexact sums still refute a read outside their bounds, but cannot confirm one within them.
     if !sums.exact && wrong_sums.count == 0 {
         let text = format!(
             "{} indeterminate adds have too many possible sums to check",
@@ -211,6 +212,8 @@ struct PossibleSums {
 }
 
 impl PossibleSums {
+    /// Computes the sums of the adds in `history`. An add whose delta is not an integer is left
+    /// out, and its index is added to `unreadable`.
     fn new(history: &History, unreadable: &mut Findings<usize>) -> PossibleSums {
         let mut base = 0;
         let mut acknowledged = 0;
@@ -253,6 +256,8 @@ impl PossibleSums {
     }
 
     /// Replaces the intervals by their union with a copy that is shifted by `delta`.
+    ///
+    /// If that leaves too many intervals, keeps only their bounds and marks the sums as inexact.
     fn add_optional(&mut self, delta: i128) {
         let shifted = self.intervals.iter().map(|interval| Interval {
             low: interval.low + delta,

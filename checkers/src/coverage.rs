@@ -129,6 +129,7 @@ pub fn check(history: &History, role_of: impl Fn(&Operation) -> Role) -> Verdict
         }
     }
 
+    // Operations outside the main phase, such as final reads, do not exercise the workload alone.
     let missing = if under_load {
         exercised.missing()
     } else {
@@ -203,7 +204,8 @@ pub fn check_any_succeeded(history: &History) -> Verdict {
     verdict
 }
 
-/// Describes a kind of operation whose attempts all `failed`.
+/// Describes a kind of operation whose attempts all `failed`. The result is invalid if the replies
+/// show that the operation is not implemented, and unknown otherwise.
 fn never_succeeded(history: &History, failed: &[usize]) -> (Validity, Anomaly) {
     let operations = &history.operations;
     let replied: Vec<usize> = failed

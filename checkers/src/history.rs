@@ -258,6 +258,8 @@ impl NodeReads {
                 self.repeated.resize(index + 1, false);
             }
 
+            // A value is a duplicate if this read has already listed it, and new unless the
+            // previous read did. The test for 0 keeps "never read" from matching in the first read.
             let last_read = std::mem::replace(&mut self.last[index], self.reads);
             if last_read == self.reads {
                 repetitions += 1;

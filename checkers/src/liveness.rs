@@ -169,6 +169,7 @@ pub fn last_reply(history: &History, node: usize) -> Option<&Operation> {
         .operations
         .iter()
         .filter(|operation| operation.node == node);
+    // The client's timeout is not recorded, but no unanswered request waited less.
     let client_timeout = requests
         .clone()
         .filter(|operation| is_unanswered(history, operation))

@@ -128,6 +128,7 @@ fn replay_reads(history: &History, ledger: &Ledger, reads: &Reads) -> (Vec<Sprea
                 let spread = &mut spreads[value as usize];
                 let is_measured =
                     ledger.entry(value).sent.is_some() && ledger.audiences.includes(value, node);
+                // A value can disappear and be added again. Only its first appearance counts.
                 if !is_measured || spread.last_node == this_node {
                     continue;
                 }

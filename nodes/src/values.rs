@@ -121,6 +121,7 @@ pub(crate) fn canonical(json: &str) -> String {
     text
 }
 
+/// Appends the canonical form of `json`, which is nested in `depth` objects or arrays, to `out`.
 fn write_canonical(json: &str, depth: usize, out: &mut String) {
     let json = json.trim_ascii();
     if depth >= MAX_DEPTH {

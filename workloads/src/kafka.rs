@@ -154,6 +154,7 @@ impl Kafka {
     fn on_assigned(&mut self, assign: &Operation) {
         let process = assign.process;
 
+        // The input has either explicit offsets, as in the final phase, or only a list of keys.
         let next = if let Some(explicit) = parse::<Offsets>(&assign.input) {
             explicit
         } else {
@@ -360,6 +361,7 @@ impl Workload for Kafka {
     }
 
     fn final_invocation(&self, node: usize, step: usize) -> Option<Invocation> {
+        // The first step rewinds the client to the start of every log. The other steps are polls.
         if step == 0 {
             let start: Offsets = self
                 .written_keys

@@ -130,6 +130,8 @@ impl LinKv {
         cx: &mut GeneratorContext,
     ) -> Invocation {
         let prefers_write = cx.rng.random_range(0..WRITE_ONE_IN) == 0;
+        // With unique values, a cas needs an observed value to expect. Without one, this is a
+        // write.
         let expected = match self.last_unique {
             Some(_) => last_observed,
             None => Some(cx.rng.random_range(0..VALUE_COUNT).to_string()),

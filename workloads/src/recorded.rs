@@ -311,6 +311,8 @@ impl Decoder {
         Ok(pair(key, value))
     }
 
+    /// Checks a completion against its invocation. Returns `[key, value]` for a read, and no value
+    /// for a write or a cas.
     fn register_output<'a>(
         &mut self,
         operation: &'a Operation,

@@ -80,6 +80,7 @@ impl Accesses {
                 }
             };
 
+            // An `info` operation may take effect after its completion, so its call stays open.
             let end = match operation.outcome {
                 Outcome::Info => None,
                 _ => completion_ranks[index].map(|rank| completion_position(rank.get())),

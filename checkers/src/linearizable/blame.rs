@@ -57,6 +57,8 @@ impl Blame<'_> {
     /// Also returns `true` if other nodes were suspects too, and the key's whole history is
     /// linearizable without the reads of the blamed node.
     pub(super) fn excerpt(&self) -> (Excerpt, bool) {
+        // The incumbent is the node whose read is blamed when no read is preferred. Its rivals are
+        // the other nodes that served an overwritten value.
         let first = Excerpt::new(self.calls, self.prefix_end, &|_| false);
         let incumbent = self.reading_node(self.entries[first.blamed]);
         let suspects = self.suspects(&first);
@@ -83,6 +85,8 @@ impl Blame<'_> {
             return (first, false);
         }
 
+        // The rival wins. Reduce again with a preference for its reads, and keep the first excerpt
+        // if the new one still blames another call.
         let second = Excerpt::new(self.calls, self.prefix_end, &|index| {
             self.is_read_of(index, rival)
         });

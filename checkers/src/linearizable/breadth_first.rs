@@ -119,6 +119,7 @@ impl<const W: usize> Front<W> {
         }
     }
 
+    /// Like `add_by_scan`, but compares `new` only with the configurations that have its key.
     fn add_by_index(&mut self, new: Configuration<W>, updates: &Slots<W>, steps: &mut u64) {
         *steps += Self::LOOKUP;
         let comparable = self.index.entry(new.key(updates)).or_default();
@@ -196,11 +197,13 @@ impl<const W: usize> Search for BreadthFirst<'_, W> {
         };
         *steps += 1;
 
+        // No expansion is in progress. Starting an event may scan the whole frontier.
         let Some(expanded) = self.expanded else {
             *steps += self.frontier.len() as u64;
             self.begin_event(event);
             return None;
         };
+
         if self.fronts.size_in_bytes() > MEMORY {
             return Some(SearchResult::Unknown {
                 before: event.position,
@@ -281,11 +284,13 @@ impl<'a, const W: usize> BreadthFirst<'a, W> {
         None
     }
 
+    /// Opens `call` in `slot`, and moves on to the next event.
     fn invoke(&mut self, call: u32, slot: u32) {
         self.event += 1;
         self.open[slot as usize] = call;
         let Call { operation, end, .. } = self.calls[call as usize];
 
+        // An indeterminate call need not take effect, so it is marked only once it is used.
         if end.is_none() {
             if !operation.is_read_only() {
                 self.indeterminate.entry(operation).or_default().push(slot);
@@ -298,6 +303,8 @@ impl<'a, const W: usize> BreadthFirst<'a, W> {
         } else {
             self.updates.insert(slot);
         }
+
+        // A read-only call takes effect at once in each configuration whose value it accepts.
         for configuration in &mut self.frontier {
             if !operation.observes(configuration.value) {
                 configuration.marked.insert(slot);
@@ -322,6 +329,7 @@ impl<'a, const W: usize> BreadthFirst<'a, W> {
             }
         }
 
+        // Equal indeterminate calls are interchangeable, so only the first unused one is tried.
         for equal_calls in self.indeterminate.values() {
             let first_unused = equal_calls
                 .iter()
@@ -350,6 +358,8 @@ impl<'a, const W: usize> BreadthFirst<'a, W> {
         *steps += 1;
         let value = self.operation(slot).apply(from.value)?;
 
+        // Taking effect clears the mark of a call that completes, and sets the mark of an
+        // indeterminate call.
         let mut marked = from.marked;
         if marked.contains(slot) {
             marked.remove(slot);

@@ -379,6 +379,8 @@ fn draw(rows: &[Row], blamed: usize) -> String {
     let mut text = String::new();
     for (index, row) in rows.iter().enumerate() {
         let indent = column(&positions, row.call.begin);
+        // An indeterminate call has no column for its end, so its track runs past the last event.
+        // The opening `|` takes one column.
         let length = column(&positions, row.call.deadline()) - indent - 1;
         let track = match row.call.end {
             Some(_) => format!("|{}|", "-".repeat(length)),

@@ -157,6 +157,8 @@ impl<'a> Window<'a> {
 
     /// Returns a window that is not linearizable, trying ever earlier anchors. An anchor is taken
     /// for granted, so it is never a suspect.
+    ///
+    /// Returns `None` if the anchors or the budget run out first.
     fn anchored(
         calls: &'a [Call],
         prefix_end: Position,
@@ -181,6 +183,7 @@ impl<'a> Window<'a> {
             let anchor = anchors.nth(skipped)?;
             attempts += 1;
 
+            // Building a window scans the calls from the start of the history.
             *budget = budget.saturating_sub(last as u64);
             let window = Window::new(calls, Some(anchor), prefix_end);
             if window.is_refuted(budget) {

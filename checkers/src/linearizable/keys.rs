@@ -123,6 +123,8 @@ fn key_limit(budget: u64, reserved: u64, remaining_keys: usize) -> u64 {
 }
 
 /// Checks one key. `calls` are the calls of `entries`, with values below `value_count`.
+///
+/// Also returns the role of rejected operations, which is meaningful only for a violation.
 fn check_key(
     entries: &[KeyAccess],
     calls: &[Call],

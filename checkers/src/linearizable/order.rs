@@ -111,6 +111,7 @@ impl Search<'_> {
     }
 
     /// Continues with an optional call, so that one of the `blocked` calls may become possible.
+    /// Returns `true` if the search is over.
     fn unblock(&mut self, blocked: &[usize], states: &[State], count: usize) -> bool {
         let state = states[states.len() - 1];
         let mut tried = FxHashSet::default();

@@ -58,6 +58,7 @@ pub(super) fn first_stale_read(calls: &[Call], value_count: usize) -> Option<Pos
     let mut results = LatestResults::new();
     // For each value, the latest completion of the writes invoked so far.
     let mut written_until: Vec<Option<Position>> = vec![None; value_count];
+    // The initial value counts as a write that completed before every event.
     written_until[INITIAL as usize] = Some(0);
     // For each open read or cas, the position before which its value was overwritten when it began.
     let mut barriers = vec![0; slot_count];

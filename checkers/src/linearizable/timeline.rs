@@ -120,6 +120,7 @@ impl Builder<'_> {
 
         let cut = needed.len().saturating_sub(MAX_NEEDED);
         let mut listed: BTreeSet<usize> = needed[cut..].iter().copied().collect();
+        // The reason refers to the source and the newer call, so they are never cut.
         if matches!(selection.reason, Reason::Stale { .. }) {
             listed.extend(&selection.required);
         }

@@ -136,6 +136,7 @@ impl<'a> Analysis<'a> {
             }
 
             let Some(send) = self.sends.get_mut(&entry.record()) else {
+                // Report the value once, however many polls returned it.
                 if order.is_first(&entry) {
                     self.findings.add(Finding::Unexpected(entry));
                 }
@@ -168,6 +169,8 @@ impl<'a> Analysis<'a> {
             };
             let sent = LogEntry::new(*record, offset, send.operation);
 
+            // The value is lost if a poll reached or passed its offset. Otherwise it is unseen only
+            // if a poll for it began after the acknowledgment and returned nothing.
             if let Some(&later) = highest_polled.get(&record.key)
                 && later.offset >= offset
             {

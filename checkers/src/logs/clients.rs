@@ -60,6 +60,9 @@ impl Consumer {
 }
 
 /// Adds the anomalies in the order of each process's operations to `findings`.
+///
+/// Returns the polls that found nothing for an assigned key, which tell an unseen value from one
+/// that was not polled.
 pub(super) fn check(
     history: &History,
     order: &LogOrder,
@@ -151,6 +154,7 @@ impl ClientChecker<'_> {
             }
         }
 
+        // Record each assigned key for which the poll returned nothing.
         let prior_completions = self.history.operations[index].prior_completions;
         for (&key, &next) in &consumer.next {
             if !polled_keys.contains(&key) {

@@ -26,6 +26,7 @@ pub(super) struct LogOrder {
 impl LogOrder {
     pub(super) fn new(observed: &[LogEntry]) -> LogOrder {
         let mut entries = observed.to_vec();
+        // Entries sort by operation last, so the first observation of each survives deduplication.
         entries.sort_unstable();
         entries.dedup_by_key(|entry| (entry.key, entry.offset, entry.value));
 
@@ -42,6 +43,7 @@ impl LogOrder {
                     lowest: rank,
                     highest: rank,
                 });
+                // A record is listed as a duplicate once, however many ranks it has.
                 let is_second_rank = known.lowest == known.highest && known.highest != rank;
                 if is_second_rank {
                     duplicates.push(entry.record());

@@ -182,6 +182,8 @@ impl LogParser {
             return Err(ParseError::MissingArgument);
         }
 
+        // The offsets come from the result if it has any, and otherwise from the argument: either
+        // offsets to seek to, or a list of keys.
         let by_name: BTreeMap<String, i64> = if is_object(output) {
             parse(output)?
         } else if is_object(input) {

@@ -102,7 +102,8 @@ fn has_field(text: &str, key: &str, value: &str) -> bool {
     fields(text, key).any(|field| field.is(value))
 }
 
-/// Reads a field, given the text before and after its key.
+/// Reads a field, given the text before and after its key. Returns `None` if the key is part of a
+/// longer word, or is not used as a key.
 fn field<'a>(before: &'a str, after_key: &'a str) -> Option<Field<'a>> {
     if before.ends_with(is_word_character) {
         return None;
@@ -112,6 +113,7 @@ fn field<'a>(before: &'a str, after_key: &'a str) -> Option<Field<'a>> {
     let is_edn_keyword = before.ends_with(':') && after_key.starts_with(' ');
 
     let separator = after_key.trim_start_matches(QUOTES).trim_start();
+    // The `>` is for the separator `=>`.
     let value = separator.trim_start_matches([':', '=', '>']);
     let has_separator = separator.starts_with([':', '=']);
     let ends_after_key = separator.is_empty() && has_quoted_key && before.contains('{');
@@ -119,6 +121,7 @@ fn field<'a>(before: &'a str, after_key: &'a str) -> Option<Field<'a>> {
         return None;
     }
 
+    // The value may be a keyword or symbol, such as `:always`.
     let value = value.trim_start().trim_start_matches(':');
     let unquoted = value.trim_start_matches(QUOTES);
     let after = unquoted.trim_start_matches(is_word_character);
@@ -157,6 +160,7 @@ pub(super) fn may_have_failed(text: &str) -> bool {
     own_may_have_failed(text) || antithesis_may_have_failed(text)
 }
 
+/// Returns `true` if the lowercase `text` may report a failure in Swelkie's own format.
 fn own_may_have_failed(text: &str) -> bool {
     let kinds: Vec<Field> = kinds(text).collect();
     if kinds.is_empty() || is_source_code(text, kinds[0]) {

@@ -233,6 +233,7 @@ impl NodeAssertions {
         self.unchecked.add(|| format!("at {time}, {node} {reason}"));
     }
 
+    /// Counts a report as passed or failed, unless it is a declaration or exceeds a limit.
     fn evaluate(&mut self, origin: &Origin, report: Report) {
         let Report {
             kind,

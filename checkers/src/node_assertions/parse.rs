@@ -177,6 +177,8 @@ fn antithesis_report(record: &str) -> Result<Report<'_>, String> {
         (other, _) => return Err(format!("unknown `assert_type` `{}`", short(other))),
     };
 
+    // A record that was not hit only declares its assertion. For reachability, the hit itself is
+    // the outcome.
     let claim = match kind {
         _ if !fields.boolean("hit")? => Claim::Declaration,
         Kind::Reachable => Claim::Condition(true),

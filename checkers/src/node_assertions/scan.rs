@@ -83,9 +83,11 @@ impl Scanner<'_> {
         let mut parsed_until = 0;
         let mut failed_attempts = 0;
         for (brace, _) in text.match_indices('{') {
+            // This brace is inside a value that was already scanned.
             if brace < parsed_until {
                 continue;
             }
+
             let rest = &text[parsed_until..];
             let Some(start) = start_of_value(rest, brace - parsed_until) else {
                 continue;
@@ -145,6 +147,7 @@ impl Scanner<'_> {
         if !has_marker(json) {
             return;
         }
+
         if depth > MAX_DEPTH {
             if malformed::resembles_assertion(json) {
                 self.emit_malformed(json, "the JSON is nested too deeply".to_owned());

@@ -93,6 +93,7 @@ impl VisibilityTable {
         table
     }
 
+    /// Fills in the visibility of the tracked values on `node`, from its reads in completion order.
     fn replay_node<'a>(&mut self, node: usize, reads: impl Iterator<Item = Read<'a>>) {
         let mut previous_read = None;
         for read in reads {
@@ -116,6 +117,8 @@ impl VisibilityTable {
             previous_read = Some(read.index);
         }
 
+        // A diff lists only changes, so `last_read` is still out of date for the values that
+        // remain.
         for present in self.on_node(node).filter(|visibility| visibility.present) {
             present.last_read = previous_read;
         }
@@ -269,6 +272,8 @@ impl EvidenceWriter<'_> {
     }
 
     /// Describes where a missing value was last seen.
+    ///
+    /// Prefers a node that had the value and lost it, then a node that still has it, then any read.
     fn describe_last_seen(&self, per_node: &[Visibility], missing_nodes: &[usize]) -> String {
         let on_missing_nodes = missing_nodes.iter().map(|&node| &per_node[node]);
         if let Some(index) = self.latest_read(on_missing_nodes) {

@@ -87,6 +87,7 @@ impl SetFindings {
 
                 if read.is_final() && history.nodes[node].checked {
                     finals.0[node] += 1;
+                    // Listing the missing values scans all values, so skip it if there are none.
                     if !scan.is_complete() {
                         for value in scan.missing() {
                             omissions[value as usize] += 1;

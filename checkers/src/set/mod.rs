@@ -123,6 +123,7 @@ pub fn has_converged_with_audiences(
                 *extra.entry(value).or_default() += 1;
             }
         }
+
         if finals.0[node] == 0 {
             return false;
         }

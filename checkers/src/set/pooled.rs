@@ -32,6 +32,7 @@ pub fn check_pooled(history: &History, rules: &Rules, audiences: &Audiences) -> 
     let metric = rules.anomaly_metric(&AnomalyKind::Lost);
     verdict.add_violations(AnomalyKind::Lost, comparison.lost, &metric, |lost| lost);
 
+    // If the last read could confirm or refute none of the known values, nothing was tested.
     let any_known = ledger.values().any(|id| ledger.entry(id).is_required());
     if any_known && compared == 0 {
         let text = format!("no successful read follows an acknowledged {}", rules.add);
@@ -67,6 +68,8 @@ impl<'a> LastRead<'a> {
             .flat_map(|node| reads.for_node(history, node))
             .max_by_key(|read| read.index)?;
 
+        // Rebuild the result from the diffs of the read's node. Each listed value flips its
+        // presence.
         let mut contents = vec![false; history.values.len()];
         for read in reads.for_node(history, last.operation.node) {
             for &value in read.diff.added.iter().chain(&read.diff.removed) {
@@ -90,6 +93,8 @@ impl<'a> LastRead<'a> {
         })
     }
 
+    /// Compares the read with the values that are required on its node. A value that the read omits
+    /// is lost only if it was known before the read was invoked.
     fn compare(&self, ledger: &Ledger) -> Comparison {
         let mut comparison = Comparison::default();
         for value in ledger.values() {

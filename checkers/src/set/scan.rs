@@ -138,6 +138,7 @@ impl Monotonicity {
             let present_in = self.reads[self.since[value as usize] as usize - 1];
             let was_read_before =
                 history.operations[present_in.get()].completed < Some(read.operation.invoked);
+            // The two reads may be concurrent, so keep the value for the next read to judge.
             if !was_read_before {
                 return true;
             }
@@ -152,6 +153,7 @@ impl Monotonicity {
         });
     }
 
+    /// Numbers `read`, and updates `since` and `missing` from its diff.
     fn record(&mut self, read: &Read) {
         self.reads.push(read.index);
         let number = self.reads.len() as u32;

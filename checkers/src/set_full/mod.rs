@@ -169,6 +169,7 @@ impl NodeScan {
         }
     }
 
+    /// Updates `states` with the reads of one node, which must be in completion order.
     fn run<'a>(
         mut self,
         reads: impl Iterator<Item = Read<'a>>,
@@ -230,6 +231,7 @@ impl NodeScan {
             return;
         };
 
+        // Find the read that was invoked last among those from `start` on.
         let entry = self
             .latest
             .partition_point(|&(position, _)| position < start);
@@ -277,6 +279,7 @@ impl SetFull {
             .last_absent
             .map(|read| history.operations[read.get()].invoked);
 
+        // Operations are indexed in invocation order, and `None` is less than any index.
         if state.last_present > state.last_absent {
             self.add_stable(known, absent_at, class);
         } else if absent_at.is_some_and(|time| known <= time) {

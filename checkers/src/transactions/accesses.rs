@@ -37,6 +37,9 @@ impl Accesses {
             .iter()
             .map(|transaction| transaction.outcome == Outcome::Ok)
             .collect();
+
+        // An observed write proves that its transaction committed. A read of a list observes every
+        // element, not only the last.
         for version in reads
             .iter()
             .map(|read| read.version)

@@ -68,6 +68,8 @@ pub(super) fn find(graph: &Graph) -> Cycles {
             .map(Vec::as_slice)
             .filter(|component| !narrower.iter().any(|other| overlaps(component, other)))
             .collect();
+
+        // Only the first few components get an example, so start with the smallest.
         new_components.sort_by_key(|component| component.len());
 
         if !new_components.is_empty() {
@@ -224,6 +226,7 @@ fn add_examples(
                 cycles.entry(CycleKind { phenomenon, ..kind }).or_default(),
                 || cycle,
             );
+            // The remaining components are not counted, so the count is a lower bound.
             if search.is_exhausted() {
                 break;
             }

@@ -169,6 +169,8 @@ impl Dag {
                 }
             }
         }
+
+        // A node that never became ready is on a cycle, or leads to one.
         if sorted.len() < self.order.len() {
             return Err(self.cycle(|node| pending[node as usize] > 0));
         }

@@ -58,6 +58,7 @@ pub(super) fn build_graph(log: &TransactionLog, versions: &Versions) -> Graph {
 
     let reads = builder.add_read_edges();
     builder.add_write_edges(&reads);
+    // A read of a list reveals the order of its versions, but a read of a register does not.
     if log.data == DataType::Registers {
         builder.infer_from_time(&reads);
         builder.infer_from_processes(&reads);

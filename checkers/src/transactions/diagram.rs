@@ -127,6 +127,8 @@ impl Builder<'_> {
         dependency.key = Some(self.text(key));
         dependency.value = self.versions[version].value.map(|value| self.text(value));
 
+        // The version of a wr edge is the one that the source wrote. For ww and rw edges the target
+        // wrote it, so look for its predecessor in the source.
         let previous = self.versions.predecessor(version);
         dependency.from_step = match kind {
             DependencyKind::Wr => self.find_write(edge.from, key, Some(version)),

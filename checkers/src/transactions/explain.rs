@@ -29,6 +29,7 @@ const MAX_NAMED_KEYS: usize = 6;
 /// if T1 wrote key 3 before T0: T0 ─rw(1)→ T1 ─ww(3)→ T0
 /// ```
 pub(super) fn proof(log: &TransactionLog, versions: &Versions, proof: &Proof) -> Evidence {
+    // A single case covers every order of the writes, so its cycle needs no assumptions.
     if let [case] = &proof[..] {
         return cycle(log, versions, &case.cycle);
     }

@@ -202,6 +202,7 @@ impl Iterator for Neighbors<'_> {
             return Some(twin);
         }
 
+        // At most one of `outgoing` and `incoming` has edges, depending on the direction.
         for edge in self.outgoing.by_ref() {
             if let Some(successor) = self.view.follow(self.state, edge) {
                 return Some(successor);
@@ -213,6 +214,7 @@ impl Iterator for Neighbors<'_> {
                 continue;
             }
 
+            // Both states of the source may lead here. The second is then kept for the next call.
             let plain = State::new(source, false);
             let via_anti = State::new(source, true);
             if self.view.leads(via_anti, kind, self.state) {

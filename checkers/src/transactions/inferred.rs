@@ -122,6 +122,7 @@ impl Builder<'_> {
         let first = self.first_invoked_after(committed, read.version);
         let mut first_end = NEVER;
         for &later in &committed[first..] {
+            // This write and all later ones follow a write that has an edge already.
             if self.invoked(later) > first_end {
                 break;
             }
@@ -148,6 +149,7 @@ impl Builder<'_> {
         let count = committed.partition_point(|&write| self.completed(write) < read_invoked);
         let mut last_begin = 0;
         for &earlier in committed[..count].iter().rev() {
+            // This write and all earlier ones precede a write that has an edge already.
             if self.completed(earlier) < last_begin {
                 break;
             }
@@ -208,6 +210,9 @@ impl Builder<'_> {
     }
 
     /// Adds the edges that make the version of `access` newer than an earlier write of its process.
+    ///
+    /// If `access` writes, the readers of `own_write` precede it (rw). If `access` reads, the
+    /// writer of its version follows the writer of `own_write` (ww).
     fn order_after_own_write(
         &mut self,
         own_write: VersionId,

@@ -199,6 +199,7 @@ impl ListChecker<'_> {
         else {
             return;
         };
+        // An append that the longest read lacks cannot be out of order in it.
         let Some(index) = self.index_of_append(step) else {
             return;
         };
@@ -209,6 +210,7 @@ impl ListChecker<'_> {
             return;
         }
 
+        // A read of a failed append is reported as G1a instead.
         if log.transaction(log.transaction_of(step)).outcome != Outcome::Fail {
             self.anomalies.add(AnomalyKind::Internal, || {
                 reordered_appends(log, own_write, step, read)
@@ -228,6 +230,8 @@ impl ListChecker<'_> {
         }
 
         let longest = order.longest_read.expect("the key was read");
+        // A prefix of the longest read shares its versions. Any other read resolves to no version,
+        // and its elements have to be looked up one by one.
         let aborted = if log.values(longest).starts_with(list) {
             versions.by_step[step] = Some(order.versions[list.len() - 1]);
             match order.first_aborted {
@@ -259,6 +263,7 @@ impl ListChecker<'_> {
 
         for (index, step) in log.steps.iter().enumerate() {
             let longest = &mut own_longest[step.key as usize];
+            // This is the transaction's first step on the key, so any entry is from an earlier one.
             if self.versions.step_before(index).is_none() {
                 *longest = None;
             }
@@ -288,6 +293,8 @@ impl ListChecker<'_> {
         }
     }
 
+    /// Checks that `read` ends with its transaction's earlier appends to the key, and agrees with
+    /// the transaction's previous read of the key.
     fn check_read_against_own_steps(&mut self, read: usize) {
         let log = self.log;
         let versions = &*self.versions;

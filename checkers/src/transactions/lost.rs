@@ -39,6 +39,8 @@ pub(super) fn find(analysis: &Analysis, models: &[Model]) -> Anomalies {
     } else {
         FxHashMap::default()
     };
+
+    // The anomalies that the models forbid show which orders they respect.
     let respects_real_time = is_forbidden(
         models,
         &Phenomenon::GSingle.with_order(CycleOrder::Realtime),
@@ -273,6 +275,7 @@ fn describe(
         None => format!("{writer} committed, but its {lost} was lost"),
     };
 
+    // The text needs a read that began after the commit, which a fractured read need not have.
     let read = if begins_after(log, witness, append.writer) {
         witness
     } else {

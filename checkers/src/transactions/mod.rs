@@ -101,6 +101,7 @@ fn check_with_budget(
         verdict.add_anomaly(Validity::Unknown, report::undecided(model));
     }
 
+    // A violation settles the verdict, even if the check of another model did not finish.
     let is_complete = match verdict.validity {
         Validity::Invalid => true,
         Validity::Unknown => false,
@@ -143,6 +144,8 @@ struct OpenModels {
 
 /// Runs the second stage, which adds the violations that it finds to `analysis`.
 fn decide_all(analysis: &mut Analysis, models: &[Model], budget: usize) -> OpenModels {
+    // The budget is split evenly among the exact checks that the models need. The first stage has
+    // already decided the models that Adya's anomalies define.
     let exact_checks = models
         .iter()
         .map(|model| model.checked_as())

@@ -96,6 +96,7 @@ fn parse_transaction(
     steps: &mut Vec<ParsedStep>,
 ) -> Result<(), ParseError> {
     let is_ok = operation.outcome == Outcome::Ok;
+    // Only an `ok` transaction has an output. The input still lists the attempted writes.
     let value = if is_ok {
         &operation.output
     } else {

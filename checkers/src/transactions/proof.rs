@@ -46,6 +46,7 @@ impl Case {
     /// transactions.
     pub(super) fn new(dag: &Dag, versions: &Versions, links: &[Link]) -> Case {
         let mut links = links.to_vec();
+        // Start at a transaction, so that no path through auxiliary nodes is split in two.
         let first = links
             .iter()
             .position(|link| dag.transaction(link.from).is_some());
@@ -100,6 +101,7 @@ impl Case {
                     edge.version = version.or(edge.version);
                 }
                 Label::Assumed(order) => {
+                    // An assumed edge leads from the earlier version's writer or from its readers.
                     let is_overwritten = versions[order.earlier].writer == Some(from);
                     edge.kind = if is_overwritten {
                         EdgeKind::Ww

@@ -86,6 +86,8 @@ pub(super) fn sweep<const N: usize, E: From<Exhausted>>(
     let mut rows: Vec<[Bits; N]> = Vec::new();
 
     for sources in sources.chunks(Bits::BITS as usize) {
+        // The block spans the positions from its first source to the last target of one of its keys
+        // (`needed`), or to the end of the window (`limit`) if that comes first.
         let start = sources[0].position(dag);
         let limit = sources[sources.len() - 1]
             .position(dag)

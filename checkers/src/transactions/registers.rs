@@ -92,6 +92,8 @@ fn check_read(log: &TransactionLog, versions: &Versions, read: usize, anomalies:
         Some(_) => {}
     }
 
+    // The read must return the transaction's last write of the key or, without one, repeat its
+    // previous read.
     let (earlier, kind, verb) = if let Some(own_write) = versions.own_write_before(read) {
         (own_write, AnomalyKind::Internal, "written")
     } else if let Some(own_read) = versions.step_before(read) {

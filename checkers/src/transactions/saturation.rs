@@ -183,6 +183,9 @@ fn select(graph: &Graph, kinds: EdgeKinds) -> Dag {
 
 impl<'a> Saturation<'a> {
     /// Orders a visible write before the version that was read.
+    ///
+    /// Fails at once if the opposite order is known. A cycle through the new edge is found only
+    /// later, by `ensure_acyclic`.
     fn require(
         &mut self,
         reason: Superseded,
@@ -250,6 +253,9 @@ impl<'a> Saturation<'a> {
                     Visibility::EarlierReads => index + 1,
                     Visibility::AllReads | Visibility::Causal { .. } => 0,
                 };
+
+                // The first observation of a writer affects the most reads, so later ones are
+                // skipped.
                 for observed in self.observed_by(read) {
                     if let Some(writer) = self.versions[observed].writer
                         && last_observers[writer as usize] != Some(read.transaction)
@@ -454,7 +460,8 @@ impl<'a> Saturation<'a> {
         proof
     }
 
-    /// Returns the cycle that arises if the version that was read precedes the visible write.
+    /// Returns the cycle that arises if the version that was read precedes the visible write: a
+    /// path from the writer to the reader, and an rw edge back.
     fn stale_read(&self, reason: Superseded, causality: &Dag) -> Case {
         let writer = self.versions.expect_writer(reason.write);
         let reader = reason.read.transaction;

@@ -81,8 +81,10 @@ impl<'a> CycleSearch<'a> {
         // When looking for G-single, the cycle must contain its one anti-dependency.
         let end = State::new(start.node(), view.rule == AntiDependencyRule::AtMostOne);
 
+        // The start has no entry in `reached` yet, so a path can return to it.
         let mut queue = VecDeque::from([(start, 0)]);
         while let Some((state, length)) = queue.pop_front() {
+            // A shorter path to this state was found after this entry was queued.
             if self.distance(state).is_some_and(|known| known < length) {
                 continue;
             }
@@ -113,6 +115,7 @@ impl<'a> CycleSearch<'a> {
                     edge: edge as u32,
                     from: state,
                 };
+                // A step of length 0 goes to the front, which keeps the queue sorted by length.
                 if is_transaction {
                     queue.push_back((next, next_length));
                 } else {

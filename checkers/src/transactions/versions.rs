@@ -111,6 +111,7 @@ impl Versions {
         list.sort_by_key(|version| (version.key, version.value));
         let ambiguous = dedup_retries(&mut list);
 
+        // Count the versions of each key, and turn the counts into offsets with a prefix sum.
         let mut first = vec![0; log.interned.len() + 1];
         for version in &list {
             first[version.key as usize + 1] += 1;
@@ -193,8 +194,8 @@ impl Versions {
             .expect("the version was written by a transaction")
     }
 
-    /// Returns the direct predecessor of a version that did not abort. Returns `None` for an initial
-    /// version, and for one that is not part of the order.
+    /// Returns the direct predecessor of a version, which is never an aborted write. Returns `None`
+    /// for an initial version, and for one that is not part of the order.
     pub(super) fn predecessor(&self, version: VersionId) -> Option<VersionId> {
         self.predecessors[version.get()]
     }

@@ -40,6 +40,7 @@ fn report_intermediate_reads(log: &TransactionLog, versions: &Versions, anomalie
     }
 }
 
+/// Reports each version that several committed transactions read before they wrote its key.
 fn report_lost_updates(log: &TransactionLog, versions: &Versions, anomalies: &mut Anomalies) {
     // The reads whose transaction went on to write the same key.
     let mut updates = Vec::new();

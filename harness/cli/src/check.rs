@@ -85,6 +85,7 @@ impl CheckArguments {
                 .clone_from(&run.spec.consistency_models);
             spec.duplicates = run.spec.duplicates;
         }
+
         if !self.consistency_models.is_empty() {
             spec.consistency_models = Some(self.consistency_models.clone());
         }

@@ -42,7 +42,8 @@ pub(crate) fn exit_status(error: &anyhow::Error) -> ExitStatus {
     }
 }
 
-/// If `error` suggests a live run instead of `--sim`, bases the suggestion on the user's `arguments`.
+/// If `error` suggests a live run instead of `--sim`, bases the suggestion on the user's
+/// `arguments`.
 ///
 /// The error knows only the command of a single run, which lacks options such as `--junit`.
 pub(crate) fn suggest_own_command(error: &mut anyhow::Error, arguments: &[OsString]) {
@@ -59,11 +60,13 @@ fn without_simulation(arguments: &[OsString]) -> Vec<OsString> {
     let mut live = Vec::new();
     let mut rest = arguments.iter().cloned();
     while let Some(argument) = rest.next() {
+        // The remaining arguments belong to the nodes.
         if argument == "--" {
             live.push(argument);
             live.extend(rest);
             break;
         }
+
         let text = argument.to_string_lossy();
         let (flag, attached_value) = match text.split_once('=') {
             Some((flag, value)) => (flag, Some(OsString::from(value))),
@@ -78,6 +81,7 @@ fn without_simulation(arguments: &[OsString]) -> Vec<OsString> {
                 }
             }
             Some(key) if SIMULATION_OPTIONS.contains(&key) => {
+                // Drop the flag's value too if it is a separate argument.
                 if attached_value.is_none() && key.form() != Form::Switch {
                     rest.next();
                 }

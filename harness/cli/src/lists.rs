@@ -108,6 +108,7 @@ fn strategies() -> String {
         let Some(family) = entry.family else {
             continue;
         };
+        // Consecutive strategies of one family share a heading.
         if current_family != Some(family) {
             if current_family.is_some() {
                 out.push('\n');

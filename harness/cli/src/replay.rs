@@ -60,6 +60,7 @@ pub(crate) struct ReplayArguments {
 pub(crate) fn run(arguments: &ReplayArguments) -> Result<ExitStatus> {
     let recording = read_recording(arguments)?;
     warn_if_incomplete(&recording);
+    // A broken pipe only means that the reader, such as `head`, has seen enough.
     if arguments.print {
         return match feed(&recording, io::stdout().lock(), arguments.timing) {
             Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(error.into()),
@@ -90,6 +91,7 @@ pub(crate) fn run(arguments: &ReplayArguments) -> Result<ExitStatus> {
             anstream::eprintln!("the node failed with {status}");
             Ok(ExitStatus::Failure)
         }
+        // A node need not exit at the end of its input, so this is not a failure.
         None => {
             anstream::eprintln!(
                 "killed the node, which was still running after the end of its input"
@@ -113,6 +115,8 @@ fn warn_if_incomplete(recording: &RecordedInput) {
     }
 }
 
+/// Reads the input of the requested node and incarnation from the run's message journal. Returns a
+/// usage error if the journal is unreadable or has no such incarnation.
 fn read_recording(arguments: &ReplayArguments) -> Result<RecordedInput> {
     const BUFFER_SIZE: usize = 1 << 20;
 

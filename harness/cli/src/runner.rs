@@ -104,6 +104,7 @@ pub(crate) fn plan_test(
 fn describe_runs(test: &TestCase) -> String {
     const MAX_LISTED: usize = 1000;
 
+    // The sequence may be endless, and has each seed once per repetition.
     let mut seeds = (0..)
         .map_while(|index| test.nth_run(index))
         .map(|(seed, _)| seed);
@@ -245,6 +246,7 @@ impl<'a> Runner<'a> {
         let harness = self.harness;
         self.finish_with(cases);
 
+        // A run that is invalid in the expected way has no mismatch, and is not shrunk.
         let mut runs = results.runs().filter_map(RunResult::summary);
         let invalid =
             runs.find(|run| run.exit_status == ExitStatus::Failure && run.mismatch.is_some());

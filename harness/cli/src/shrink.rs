@@ -84,6 +84,7 @@ fn shrink(run: &Archive, budget: Option<Duration>, harness: &Harness) -> Result<
         return Ok(status);
     }
 
+    // Shrinking discards the files of its trials, so run the result again to store and show it.
     let status = test::run(&TestArguments::for_spec(shrunk.spec), harness)?;
     Ok(signals.exit_status().unwrap_or(status))
 }

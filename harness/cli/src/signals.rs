@@ -44,7 +44,8 @@ impl Signals {
 
         for signal in [SIGINT, SIGTERM] {
             let first_signal = Arc::clone(&first_signal);
-            // SAFETY: reading the clock, atomics and `emulate_default_handler` are async-signal-safe.
+            // SAFETY: reading the clock, atomics and `emulate_default_handler` are
+            // async-signal-safe.
             unsafe {
                 low_level::register(signal, move || first_signal.terminate_if_repeated(signal))
             }?;

@@ -36,6 +36,9 @@ pub(crate) fn run(
         Some(_) => SuiteProgress::suite(&suite.name, &suite.tests, quiet),
         None => SuiteProgress::sweep(plan.spec(), &suite.tests[0], quiet),
     };
+
+    // `--test-count` stops at the first failure. The stress options conflict with it, and run every
+    // seed.
     let mut runner = Runner::new(&suite, &arguments.runner, harness)?;
     runner.fail_fast = arguments.test_count > 1;
     runner.report_skipped = false;

@@ -157,6 +157,7 @@ pub(crate) fn with_spinner<T>(label: &str, work: impl FnOnce() -> T) -> T {
     })
 }
 
+/// Shows `label` until the sender of `receiver` is dropped. Shows nothing if that happens quickly.
 fn spin_until_disconnected(label: &str, receiver: &Receiver<()>) {
     if receiver.recv_timeout(SPINNER_DELAY) != Err(RecvTimeoutError::Timeout) {
         return;

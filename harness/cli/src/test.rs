@@ -83,12 +83,14 @@ fn dry_run(spec: &RunSpec, harness: &Harness) -> Result<ExitStatus> {
     Ok(ExitStatus::Success)
 }
 
+/// Executes a single run, reports its result, and shrinks it if requested. Returns the exit status.
 fn run_once(arguments: &TestArguments, spec: &RunSpec, harness: &Harness) -> Result<ExitStatus> {
     let name = name(spec);
     let mut reporter = Reporter::new(&arguments.runner, name)?;
     let report = match execute(spec, harness, arguments.runner.quiet) {
         Ok(report) => report,
         Err(error) => {
+            // A run that could not be executed still appears in the CI reports.
             let class = ci::class_name(name, &spec.target());
             reporter.add(Case::not_run(
                 name,

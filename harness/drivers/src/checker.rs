@@ -46,6 +46,8 @@ impl Checker {
             .unwrap_or_else(|error| CheckerOutput::not_run(&self.name, error.to_string()))
     }
 
+    /// Runs the program under its own supervisor. Returns an error only if the harness fails, and
+    /// not if the program does.
     fn try_run(
         &self,
         run_dir: &Path,
@@ -67,9 +69,12 @@ impl Checker {
             stderr: StderrLog::in_memory(),
         };
         let end = self.wait(&mut supervisor, &mut capture, stop)?;
+
+        // Kill the descendants, and the program itself if it has timed out or was interrupted.
         supervisor.shut_down()?;
 
-        // Outside Linux, a descendant may have escaped and may keep writing.
+        // Read what is left in the pipes. The loop is bounded, because outside Linux, a descendant
+        // may have escaped and may keep writing.
         for _ in 0..MAX_FINAL_READS {
             if !capture.read()? {
                 break;

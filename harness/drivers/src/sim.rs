@@ -134,8 +134,10 @@ impl<'a> Simulation<'a> {
     /// `tick` is called periodically, before the clock jumps over an idle period, and whenever the
     /// journal is full. Use it to flush the journal, show progress or interrupt the engine.
     pub fn run(mut self, tick: &mut dyn FnMut(&mut Engine, Time)) {
+        // The first deadline starts the run.
         let mut now = Time::ZERO;
         self.engine.handle(now, Input::Deadline);
+
         loop {
             self.drain(now, tick);
             self.count_event(now, tick);
@@ -320,6 +322,7 @@ impl<'a> Simulation<'a> {
         let state = &mut self.nodes[node];
         let Some(host) = &mut state.host else { return };
 
+        // Effects that an earlier halt has deferred come first. Whatever is left is deferred again.
         let mut requested = host.drain();
         while !state.halted
             && let Some(effect) = state.deferred.pop_front().or_else(|| requested.next())

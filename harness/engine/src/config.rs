@@ -82,7 +82,8 @@ impl Default for EngineOptions {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Rate {
     /// A mean number of operations per second. Intervals are uniform between 0 and `2 / rate`, and
-    /// delays are not made up for. With a rate of zero, only the final reads are performed.
+    /// only a slightly late timer is made up for. With a rate of zero, only the final reads are
+    /// performed.
     PerSecond(f64),
     /// An operation is invoked as soon as a client is free.
     Max,

@@ -133,6 +133,7 @@ fn resolve_sets(
         sets.push(set);
     }
 
+    // Add the fixed members. `claimed` is empty unless the sets must be disjoint.
     for (set, members) in sets.iter_mut().zip(selector.sets()) {
         let mut fixed = members.fixed.clone();
         fixed.remove_all(&claimed);

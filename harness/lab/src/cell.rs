@@ -361,6 +361,8 @@ impl Cell {
                 origin: self.origin,
             })
             .collect();
+
+        // Setting a load window also turns on the measurement of hops and message sizes.
         let load_window = match detail {
             Detail::Basic => None,
             Detail::Full => Some(self.round),
@@ -447,6 +449,7 @@ impl Cell {
             // The sort is stable, so the shuffle above breaks ties between equal degrees.
             candidates.sort_by_key(|&node| Reverse(graph.neighbors(node).len()));
             let first_non_hub = hubs.min(candidates.len());
+            // Undo the sort among the other nodes, which must be chosen regardless of degree.
             candidates[first_non_hub..].shuffle(&mut rng);
         }
 
@@ -483,6 +486,7 @@ impl Cell {
             return Err(CellError::HorizonTooLong(self.horizon));
         }
 
+        // Build one trial with an arbitrary seed, only to find errors.
         let conditions = self.conditions(Seed(0), Detail::Basic)?;
         typed::create_nodes(&self.strategy, &conditions)?;
         Ok(())

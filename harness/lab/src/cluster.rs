@@ -114,6 +114,7 @@ struct Simulation {
 }
 
 impl Simulation {
+    /// Resets the state of the previous trial, and runs a trial with `seed` to its end.
     fn run(&mut self, transport: &mut impl Transport, seed: Seed) -> &Trial {
         self.members.reset(seed, self.broadcasts.len());
         transport.reset(seed);
@@ -140,6 +141,8 @@ impl Simulation {
     /// Passes `input` to every node in order, and applies the effects.
     fn notify_all(&mut self, transport: &mut impl Transport, input: MemberInput) {
         let mut remaining = 0..self.members.shared.size;
+
+        // `handle` stops at the first node with effects, so continue after that node.
         while let Some(node) = self.members.handle(remaining.clone(), input) {
             transport.send(&mut self.members, node);
             remaining.start = node.0 + 1;
@@ -161,6 +164,7 @@ impl Simulation {
             let timer_due = self.members.timers.next_due().unwrap_or(Time::MAX);
             let next = fault_due.min(broadcast_due).min(message_due).min(timer_due);
 
+            // `Time::MAX` means that no event of any kind is pending.
             if next == Time::MAX {
                 return EndReason::Quiescent;
             }

@@ -164,6 +164,8 @@ impl Counters {
         self.learn(now, node, rumor, hop);
     }
 
+    /// Counts `node` as reached by `rumor`. `hop` is the number of hops that the rumor took, or 0
+    /// if hops are not measured.
     fn learn(&mut self, now: Time, node: Peer, rumor: Rumor, hop: u16) {
         if self.window_ns.is_some() {
             let index = self.hop_index(node, rumor);
@@ -209,7 +211,8 @@ impl Counters {
         self.stopped.get(node.index()) == Some(&true)
     }
 
-    /// Returns `true` if `node` is in the audience, or if the audience is empty.
+    /// Returns `true` if `node` is in the audience, or if the audience is empty. The second case
+    /// lets the search for a random origin terminate.
     pub(crate) fn in_audience(&self, node: Peer) -> bool {
         !self.is_stopped(node) || self.trial.audience == 0
     }
@@ -266,6 +269,7 @@ impl Counters {
 
         let was_complete = met_before == Milestone::ALL.len();
         let is_complete = met_now == Milestone::ALL.len();
+        // The trial waits for a complete rumor again if a node has lost it.
         if was_complete && !is_complete {
             self.incomplete_rumors += 1;
         } else if is_complete && !was_complete {

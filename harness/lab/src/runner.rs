@@ -48,6 +48,7 @@ pub fn run_cell(
     trial_count: u64,
     control: Control,
 ) -> Result<Option<CellResult>, CellError> {
+    // A message storm is slow to simulate, so run a few trials before committing to all of them.
     let probe_count = STORM_PROBE_TRIALS.min(trial_count);
     let probe = run_trials(cell, seed, 0..probe_count, DETAILED_TRIALS, control)?;
     let Some(mut measurements) = probe else {
@@ -116,6 +117,7 @@ pub(crate) fn run_trials(
                 .unwrap_or_else(|payload| panic::resume_unwind(payload))?;
             match (&mut total, partial) {
                 (Some(total), Some(partial)) => total.merge(&partial),
+                // A canceled worker returns no measurements, so the total is incomplete.
                 _ => return Ok(None),
             }
         }
@@ -153,6 +155,7 @@ impl TrialQueue<'_> {
         Ok(None)
     }
 
+    /// Runs `trials` sequentially on this thread, and returns the sum of their measurements.
     fn run_batch(&self, trials: Range<u64>) -> Result<Measurements, CellError> {
         let cell = self.cell;
         let mut measurements = Measurements::default();
@@ -166,7 +169,8 @@ impl TrialQueue<'_> {
                 Detail::Basic
             };
 
-            // Building a cluster allocates, so reuse the previous one if the conditions are the same.
+            // Building a cluster allocates, so reuse the previous one if the conditions are the
+            // same.
             let mut cluster = match previous.take() {
                 Some((previous_detail, cluster))
                     if previous_detail == detail && !cell.is_random() =>

@@ -131,6 +131,7 @@ fn p_reach_all_by_fanout(nodes: u32, fanout: u32, loss: f64) -> f64 {
         // The epidemic dies out once every infected node has forwarded.
         distribution[forwarded] = 0.0;
 
+        // One more node forwards, and infects `gain` others.
         let mut next = vec![0.0; nodes + 1];
         for (infected, &p_state) in distribution.iter().enumerate() {
             if p_state <= NEGLIGIBLE {

@@ -89,6 +89,7 @@ impl<S: Strategy> TypedNodes<S> {
     /// Stores the messages that `from` sent, and moves their handles and its records to `shared`.
     fn publish_effects(&mut self, shared: &mut Shared, from: Peer) {
         // There is usually one multicast, for which `drain` would cost more than everything else.
+        // Reversing makes `pop` return the multicasts in the order of their destinations.
         self.payloads.multicasts.reverse();
         while let Some(multicast) = self.payloads.multicasts.pop() {
             let rumors = multicast.message.rumor_count() as u32;

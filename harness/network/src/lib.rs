@@ -289,6 +289,7 @@ impl<P: Clone, F: Filter<P>> Network<P, F> {
                     let packet = self.take(message);
                     return Some(Arrival::Dropped { packet, fault });
                 }
+                // A held message is not an arrival, so continue with the next one.
                 Delivery::Hold => self.held.push((due, message)),
             }
         }
@@ -321,6 +322,7 @@ impl<P: Clone, F: Filter<P>> Network<P, F> {
             id.0
         );
 
+        // Partitions and holds apply when a message is due, and all other faults when it is sent.
         let effect = match fault {
             LinkFault::Partition => {
                 self.delivery_faults.start_partition(id, links);

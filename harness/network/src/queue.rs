@@ -276,10 +276,12 @@ impl<T> Wheel<T> {
         self.last = slot.next;
         slot.next = u64::MAX;
 
+        // A single entry is the earliest one, and needs no redistribution.
         if slot.entries.len() == 1 {
             return slot.entries.pop().map(|entry| entry.item);
         }
 
+        // Relative to the new `last`, the earliest entries go to `current`, in insertion order.
         let mut entries = std::mem::take(&mut slot.entries);
         for entry in entries.drain(..) {
             self.insert(entry);

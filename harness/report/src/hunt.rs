@@ -140,6 +140,7 @@ impl HuntFinding {
         text
     }
 
+    /// Writes the cause, the size of its run and how to reproduce it as terminal text.
     fn write(&self, out: &mut SummaryWriter) {
         out.line(&out.paint(&safe(&self.key), BAD));
         for line in self.description() {

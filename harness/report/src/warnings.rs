@@ -130,6 +130,7 @@ impl Warnings {
         let mut groups = BTreeMap::new();
 
         for text in report.warnings.iter().chain(&report.run.render_errors) {
+            // Warnings of one run that differ only in their numbers must not replace each other.
             let mut key = GroupKey::first(pattern(text));
             while groups.contains_key(&key) {
                 key.ordinal += 1;
@@ -137,6 +138,7 @@ impl Warnings {
             groups.insert(key, Group::new(seed, text.clone()));
         }
 
+        // Each kind of violation is one warning, however many nodes committed it.
         for violation in &report.violations {
             let kind = violation.kind.as_str();
             let is_anomaly = report

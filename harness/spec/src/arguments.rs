@@ -28,6 +28,7 @@ impl RunSpec {
         arguments
     }
 
+    /// Appends the flag of `key` with its value. Appends nothing if the option is not set.
     fn push_flag(&self, key: Key, arguments: &mut Vec<OsString>) {
         let flag = match key {
             Key::Workload => OsString::from("-w"),
@@ -41,6 +42,8 @@ impl RunSpec {
             return;
         }
 
+        // A list is written as one comma-separated value if its form allows, or else as one flag
+        // per element.
         let mut values: Vec<OsString> = written.into_iter().map(Written::into_argument).collect();
         if key.form() == Form::List(Shorthand::Commas) && !values.is_empty() {
             values = vec![values.join(OsStr::new(","))];

@@ -100,6 +100,8 @@ impl<'de> Deserialize<'de> for Text {
     }
 }
 
+/// Deserializes the elements of a list from an array, a single value, or the form that `shorthand`
+/// allows.
 fn deserialize_list<'de, D: Deserializer<'de>>(
     deserializer: D,
     shorthand: Shorthand,

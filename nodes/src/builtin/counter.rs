@@ -195,6 +195,7 @@ impl Counter {
         }
     }
 
+    /// Handles an `add` request: updates and stores the entry of this node, and then acknowledges.
     fn add(&mut self, message: &Message, request: &Request, cx: &mut Context) {
         let delta = match (self.sign, request.delta) {
             (DeltaSign::Any, Some(delta)) | (DeltaSign::NonNegative, Some(delta @ 0..)) => delta,
@@ -211,6 +212,7 @@ impl Counter {
             return cx.error(message, ErrorCode::Abort, "the counter would overflow");
         };
 
+        // A delta of zero changes nothing, so there is nothing to store or gossip.
         if sums != *entry {
             *entry = sums;
             cx.store(&Counts::from([(self.own_key.clone(), sums)]));
@@ -310,6 +312,7 @@ impl Node for Counter {
             .collect();
         if !missing.is_empty() {
             send_counts(&peer.id, "gossip", &missing, cx);
+            // Back off until the peer acknowledges, which resets the delay.
             peer.retry_delay = (peer.retry_delay * 2).min(self.gossip * MAX_BACKOFF);
         }
         self.schedule_gossip(cx);

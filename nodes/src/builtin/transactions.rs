@@ -126,7 +126,8 @@ impl Transactions {
         self.pending.insert(msg_id, transaction);
     }
 
-    /// Executes a transaction on `root`, then commits it if it wrote anything.
+    /// Executes a transaction on `root`, then commits it if it wrote anything. `root` is `None` if
+    /// the database does not exist yet.
     fn execute(
         &mut self,
         mut transaction: PendingTransaction,
@@ -140,6 +141,7 @@ impl Transactions {
         };
 
         let has_written = transaction.apply(&mut database, self.isolation);
+        // A read-only transaction takes effect at its read of the root, so it needs no commit.
         if !has_written {
             return reply_ok(&transaction, cx);
         }

@@ -45,6 +45,7 @@ impl Lines {
                 self.end += read;
                 Ok(read > 0)
             }
+            // Nothing was read, but the input is still open, so the caller tries again.
             Err(error) if error.kind() == ErrorKind::Interrupted => Ok(true),
             Err(error) => Err(error),
         }

@@ -114,6 +114,7 @@ fn serve(
     let mut lines = Lines::new();
 
     loop {
+        // Without a pending timer there is no timeout, and the node waits only for input.
         let timeout = process.next_timer().map(|due| due.since(clock.now()));
         if wait(input.as_fd(), timeout, recorder.as_ref())? {
             let is_open = info_span!("read").in_scope(|| lines.fill(&mut input))?;
@@ -126,6 +127,8 @@ fn serve(
                 }
             }
 
+            // At the end of the input, handle a last line without a newline, and exit even if
+            // timers are pending.
             if !is_open {
                 if let Some(unterminated) = lines.rest() {
                     process.handle_line(now, unterminated)?;

@@ -80,7 +80,7 @@ pub struct Tag(pub u32);
 ///
 /// In a process, they are parsed from a value that is an object with a `priority` field (`"bulk"`,
 /// `"normal"` or `"urgent"`) or a `sensitivity` field (`"team"`, `"department"`, `"everyone"` or a
-/// level number). In the lab, the experiment sets them.
+/// level number). In the lab, they have their default values.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Attributes {
     /// The urgency of the rumor.

@@ -30,6 +30,7 @@ pub(super) fn regular(n: usize, degree: usize, rng: &mut Rng) -> Topology {
     }
 
     loop {
+        // A sample may be disconnected, in which case it is rejected.
         let topology = if 2 * degree < n {
             Topology::symmetric(n, sample_regular(n, degree, rng))
         } else {
@@ -70,6 +71,7 @@ struct Pairing {
 impl Pairing {
     /// Makes one attempt at sampling a regular graph. It can fail if the graph is very small.
     fn sample(n: usize, degree: usize, rng: &mut Rng) -> Option<Pairing> {
+        // Each node appears `degree` times, once for each end of a link that it needs.
         let mut stubs: Vec<usize> = (0..n * degree).map(|stub| stub / degree).collect();
         stubs.shuffle(rng);
 
@@ -106,6 +108,8 @@ impl Pairing {
 
         for _ in 0..MAX_SWITCH_ATTEMPTS {
             let chosen = rng.random_range(0..self.list.len());
+
+            // Links are undirected, so either end may be joined to `a`.
             let (mut c, mut d) = self.list[chosen];
             if rng.random_bool(0.5) {
                 std::mem::swap(&mut c, &mut d);
@@ -136,6 +140,7 @@ pub(super) fn small_world(n: usize, nearest: usize, shortcuts: f64, rng: &mut Rn
             continue;
         }
 
+        // Draw until the link is new. The check above ensures that such a link exists.
         let end = loop {
             let end = rng.random_range(0..n);
             if end != node && links.insert(link(node, end)) {

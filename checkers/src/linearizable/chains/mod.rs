@@ -239,7 +239,7 @@ impl<'a> Chains<'a> {
         std::iter::successors(Some(head), |&value| self.values[value as usize].next)
     }
 
-    /// Computes and compares the zones of all chains.
+    /// Computes and compares the zones of all chains. Fails if they rule out every order.
     fn compare_zones(&mut self) -> Result<(), Conflict> {
         self.zones = vec![Zone::EMPTY; self.values.len()];
         let mut backward = Vec::new();

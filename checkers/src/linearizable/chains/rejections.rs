@@ -67,6 +67,7 @@ impl Chains<'_> {
 
         let mut linearization = Linearization::new(self);
         let mut misfits = linearization.insert_rejections();
+        // Each failed round doubles the radius of some misfit, so the loop ends.
         while misfits.iter().all(|misfit| misfit.radius <= MAX_RADIUS) {
             if linearization.search_segments(&mut misfits, budget) {
                 return true;
@@ -95,6 +96,7 @@ impl Linearization<'_> {
                 let gap = self.gaps[completed as usize].expect("a completed call has a gap");
                 first = first.max(gap);
             }
+            // The last gap that precedes every ordered call invoked after the rejection completed.
             let last = latest_gaps[calls.partition_point(|other| other.begin < end)];
 
             let first_fit = if self.value_at(first) == excluded {
@@ -103,6 +105,7 @@ impl Linearization<'_> {
             } else {
                 first
             };
+
             if first_fit <= last {
                 self.gaps[rejection] = Some(first_fit);
             } else {

@@ -43,6 +43,7 @@ pub(super) fn start(
     let mut effects = Vec::new();
     let mut indeterminate: BTreeMap<Access, Vec<Position>> = BTreeMap::new();
     for (call, effect) in calls {
+        // A cas from a value to itself only observes that value.
         let operation = match call.operation {
             Access::Cas(from, to) if from == to => Access::Read(from),
             operation => operation,
@@ -62,6 +63,8 @@ pub(super) fn start(
 
     let schedule = Schedule::new(completed, effects);
     let pools = Pools::new(indeterminate);
+
+    // The const parameter is the number of 64-bit words in a set of slots.
     match schedule.slot_count() {
         0..=64 => Some(Box::new(DepthFirst::<1>::new(initial, schedule, pools))),
         65..=512 => Some(Box::new(DepthFirst::<8>::new(initial, schedule, pools))),
@@ -185,7 +188,9 @@ impl<const W: usize> DepthFirst<W> {
         }
     }
 
-    /// Makes the next move of the top frame, of whose configuration `next` is a copy.
+    /// Makes the next move of the top frame. `next` is a copy of the configuration of that frame.
+    ///
+    /// Returns a result only if the move ends the search.
     fn try_next_move(
         &mut self,
         mut next: Configuration<W>,
@@ -388,6 +393,7 @@ impl<const W: usize> DepthFirst<W> {
                 continue;
             }
 
+            // The failure depends on this call's completion, which the search may never reach.
             self.horizon = self.horizon.max(deadline);
             let usages = writers.iter().map(|&pool| self.pools.usage(pool));
             return Some(usages.filter(|usage| usage.count > 0).collect());

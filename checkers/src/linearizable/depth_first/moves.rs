@@ -98,6 +98,7 @@ pub(super) fn push_moves<const W: usize>(
     let ranking = Ranking::new(target, schedule.operation(target), &candidates);
 
     let mut moves = Vec::with_capacity(candidates.len() + 1);
+    // Only a target that is optional may complete without taking effect.
     if scope == Scope::Full && !from.required.contains(target) {
         moves.push((ranking.of_skip(), 0, Move::Skip));
     }
@@ -133,6 +134,7 @@ fn candidates<const W: usize>(
     schedule: &Schedule,
     steps: &mut u64,
 ) -> Vec<Candidate> {
+    // Writes and cas that can take effect are usable, so the other required calls are read-only.
     let reads = from
         .required
         .iter()

@@ -105,12 +105,15 @@ impl Pools {
 
                 let pool = &self.all[id];
                 if !pool.is_available(now) {
+                    // An unused pool is unavailable only because nothing was invoked yet, which
+                    // does not depend on the earlier moves.
                     if pool.used > 0 {
                         shortage.push(self.usage(id));
                     }
                     continue;
                 }
 
+                // A write applies to any value, so it can always start the path.
                 let source = pool.operation.expected().unwrap_or(from);
                 if source == from {
                     return Ok([&rest[..], &[id]].concat());

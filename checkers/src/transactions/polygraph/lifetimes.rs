@@ -158,7 +158,8 @@ impl Builder<'_> {
         }
     }
 
-    /// Adds the dependencies of `graph`, except those of reads.
+    /// Adds the ww and rw edges of `graph`, and the edges of `order`. The wr edges are left to
+    /// `add_read`.
     fn add_known_edges(&mut self, graph: &Graph, order: CycleOrder) {
         for edge in &graph.edges {
             let (from, to) = match (edge.kind, order) {
@@ -175,6 +176,7 @@ impl Builder<'_> {
         }
     }
 
+    /// Starts the lifetime of each final write. Until a reader extends it, it ends at the commit.
     fn add_lifetimes(&mut self, accesses: &Accesses) {
         for write in &accesses.writes {
             self.lifetimes[write.version.get()] = Lifetime {
@@ -209,10 +211,14 @@ impl Builder<'_> {
             reader,
             Label::Known(EdgeKind::Wr, Some(read.version)),
         );
+
+        // The successors of a listed version are known, so its readers have rw edges already.
         if self.versions.list_index(read.version).is_some() {
             return;
         }
 
+        // Unless a reader that overwrites the version is its release, the first reader creates an
+        // auxiliary node. Each reader then leads to that node, and raises its time.
         let mut release = self.lifetimes[read.version.get()].release;
         if release == writer {
             release = self.add_node(None, 0);

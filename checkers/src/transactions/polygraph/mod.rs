@@ -74,6 +74,8 @@ fn decide(polygraph: &mut Polygraph, budget: &mut Budget) -> Result<(), Failure<
         let pruned = budget.limited(budget.0 / 2, |budget| {
             prune::prune(polygraph, window, budget)
         });
+
+        // Pruning cannot establish the model, and the search can go on from an unfinished pruning.
         if let Err(Failure::Refuted(_)) = pruned {
             return pruned;
         }

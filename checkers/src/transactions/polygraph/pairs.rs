@@ -91,6 +91,8 @@ impl Pairs {
     }
 
     /// Returns a pair that is in neither order, in the order that needs the smaller repair.
+    ///
+    /// Returns `None` if every pair is ordered.
     pub(super) fn next_violation(
         &mut self,
         polygraph: &Polygraph,
@@ -99,6 +101,7 @@ impl Pairs {
         while let Some(&Reverse((_, version))) = self.queue.peek() {
             budget.spend(4 * EDGE)?;
 
+            // The version stays queued until it is in order with both of its neighbors.
             let slot = self.slots[version.get()] as usize;
             let mut adjacent = slot.saturating_sub(1)..=slot;
             let Some(order) = adjacent.find_map(|slot| self.misordered(polygraph, slot)) else {

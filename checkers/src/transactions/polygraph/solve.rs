@@ -124,7 +124,8 @@ impl Solver<'_> {
             .max()
     }
 
-    /// Adds the edges of `order`, or returns a nogood of `order` and earlier assignments.
+    /// Adds the edges of `order` and returns `None`, or returns a nogood of `order` and earlier
+    /// assignments.
     fn assign(
         &mut self,
         order: WriteOrder,
@@ -257,9 +258,13 @@ impl Solver<'_> {
     }
 
     /// Reorders the nodes so that `from` precedes `to`, or returns a path from `to` to `from`.
+    ///
+    /// Such a path means that an edge from `from` to `to` would close a cycle. `None` means
+    /// success.
     fn reorder(&mut self, from: Node, to: Node) -> Result<Option<Vec<Link>>, Exhausted> {
         let dag = &self.polygraph.dag;
         let between = dag.position(to)..=dag.position(from);
+        // `from` already precedes `to`.
         if between.is_empty() {
             return Ok(None);
         }

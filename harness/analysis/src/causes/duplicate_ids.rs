@@ -77,6 +77,7 @@ pub(super) fn find(verdict: &Verdict, records: &Records) -> Vec<Cause> {
             .iter()
             .position(|anomaly| anomaly.kind == KIND && anomaly.value.as_deref() == Some(id));
 
+        // Only a listed duplicate can start a cause, because it serves as the example.
         let reason = reset.reason();
         if let Some(cause) = causes.iter_mut().find(|cause| cause.reason == Some(reason)) {
             *cause.cases.entry(KIND).or_default() += 1;
@@ -120,6 +121,7 @@ fn explain<'a>(
     resets?.first().copied()
 }
 
+/// Returns the restart or clock rollback between two requests, if one node served both.
 fn reset_between<'a>(
     first: &Operation,
     second: &Operation,

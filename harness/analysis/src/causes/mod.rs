@@ -108,6 +108,7 @@ fn add_unexplained(causes: &mut Vec<Cause>, anomalies: &[Anomaly]) {
             .filter_map(|cause| cause.cases.get(kind))
             .sum();
         let remaining = count_anomalies(anomalies, kind).saturating_sub(explained);
+
         let same_kind = causes
             .iter_mut()
             .find(|cause| cause.cases.contains_key(kind));

@@ -34,6 +34,7 @@ pub(super) fn extract(
         false
     });
 
+    // Each value has two consecutive cases. The first pair serves as the example.
     let [(_, sent), (_, returned), ..] = cases[..] else {
         return None;
     };

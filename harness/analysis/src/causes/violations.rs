@@ -24,6 +24,7 @@ pub(super) fn find(anomalies: &[Anomaly], history: &History) -> Vec<Cause> {
         .map(|indices| group(anomalies, indices))
         .collect();
 
+    // If every node crashed, the consequences join the first crash instead of becoming causes.
     let crashed = AnomalyKind::from(ViolationKind::Crashed.as_str());
     let all_crashed = anomalies
         .iter()

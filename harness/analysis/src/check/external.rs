@@ -86,6 +86,7 @@ impl Finding {
     }
 }
 
+/// Returns the meaning of the checker's result, or `None` if the checker accepted the run.
 fn interpret(output: &CheckerOutput, nodes: &[NodeId]) -> Option<Finding> {
     let stdout = strip_colors(&output.stdout);
     let stdout = stdout.trim();

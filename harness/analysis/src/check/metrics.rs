@@ -63,6 +63,7 @@ fn set_messages_per_operation(run: &FinishedRun, metrics: &mut Metrics) {
         .iter()
         .filter(|operation| matches!(operation.phase, Phase::Main | Phase::Final))
         .count()
+        // A run without operations must not divide by zero.
         .max(1) as f64;
 
     let until_recovery = match run.milestones.recovered {

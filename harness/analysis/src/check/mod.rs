@@ -155,6 +155,7 @@ fn preliminary_verdict(
 
     let mut workload_verdict = None;
     let mut ignored = Vec::new();
+    // Without a time zero, the workload never started.
     if run.milestones.zero.is_some() {
         let checked = workload::check(run, requirements.availability);
         verdict = verdict.merge(checked.verdict);
@@ -259,6 +260,7 @@ fn conclude(
     verdict: &mut Verdict,
 ) -> Vec<Cause> {
     let finding = checker.and_then(|checker| external::finding(checker, &run.nodes));
+    // Unfired faults are not reported for an invalid run, and `verdict` lacks the finding so far.
     if !matches!(finding, Some((Validity::Invalid, _))) {
         unfired::check(run, verdict);
     }

@@ -69,6 +69,7 @@ pub(super) fn time_to_first_success(run: &FinishedRun) -> Option<Nanos> {
         .filter_map(|operation| operation.completed)
         .min()?;
 
+    // This is the time for which the cluster was ready, but no client sent a request.
     let idle = since_heal.first()?.invoked.saturating_sub(settled);
     Some(first_success - healed - idle)
 }
@@ -154,6 +155,7 @@ impl<'a> Stall<'a> {
         indices
     }
 
+    /// Describes which probes never succeeded, how often they were tried, and on which nodes.
     fn describe_failure(&self) -> String {
         let mut keys: Vec<u64> = self.record.stalled.iter().filter_map(Probe::key).collect();
         keys.sort_unstable();

@@ -52,6 +52,7 @@ pub(super) fn describe(
     text
 }
 
+/// Appends clauses on how many copies were sent, how fast their number grew, and who sent most.
 fn describe_growth(text: &mut String, stats: &StormStats) {
     let _ = write!(
         text,

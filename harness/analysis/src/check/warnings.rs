@@ -70,6 +70,8 @@ fn ineffective_link_faults(run: &FinishedRun, faults: &[&FaultRecord]) -> Option
         .iter()
         .all(|fault| fault.scope.action.is_partition());
     let traffic = TrafficPattern::of(run);
+
+    // `are_optional` is also true if no link fault started.
     if are_optional
         || had_effect
         || (are_partitions && traffic.is_intended_by(run.workload.schema()))

@@ -75,6 +75,9 @@ fn with_progress(run: &FinishedRun, workload_verdict: Verdict) -> Verdict {
     if workload_verdict.validity != Validity::Invalid {
         return stall.merge(workload_verdict);
     }
+
+    // An inconclusive stall would dilute the violation, and a silent one would repeat the hung
+    // node.
     let has_hung_node = workload_verdict
         .anomalies
         .iter()

@@ -138,6 +138,8 @@ impl<'a> Event<'a> {
             if bytes.get(colon) != Some(&b':') {
                 return None;
             }
+
+            // The offsets strip the quotes from the name.
             let name = &bytes[field_start + 1..colon - 1];
             let field_end = end_of_value(bytes, colon + 1, DEPTH)?;
             if !event.set(name, &text[colon + 1..field_end]) {

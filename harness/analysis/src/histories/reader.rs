@@ -182,6 +182,7 @@ impl<'a> Reader<'a> {
         }
     }
 
+    /// Applies an invocation, a completion or a nemesis event to the recording.
     fn on_event(&mut self, event: &Event) -> Result<(), EventError> {
         let Ok(process) = event.process.map(str::parse).transpose() else {
             return self.on_nemesis_event(event);
@@ -246,6 +247,7 @@ impl<'a> Reader<'a> {
             .ok_or_else(|| unexpected("f", f, &alternatives(functions, "")))
     }
 
+    /// Adds a pending operation for `process`, which must not have one already.
     fn invoke(&mut self, process: u64, f: &'static str, event: &Event) -> Result<(), EventError> {
         let recording = &mut self.recording;
         let index = recording.history.operations.len();
@@ -271,6 +273,7 @@ impl<'a> Reader<'a> {
             process,
             client: event.client().unwrap_or(process as u32),
             node,
+            // If the check needs incarnations, it assigns them once the history is complete.
             incarnation: 0,
             phase: Phase::Main,
             f,
@@ -285,6 +288,7 @@ impl<'a> Reader<'a> {
         recording.mark_phase(index, event)
     }
 
+    /// Completes the pending operation of `process`, which must also be an `f`.
     fn complete(
         &mut self,
         process: u64,

@@ -26,6 +26,8 @@ impl<'a> Source<'a> {
             line: line_at(bytes, error.valid_up_to()),
             message: "invalid UTF-8; expected uncompressed JSON or EDN".to_owned(),
         })?;
+
+        // U+FEFF is the byte order mark.
         let rest = edn::skip_blanks(text.trim_start_matches('\u{feff}'));
         let (closing, rest) = match rest.as_bytes() {
             [b'[', ..] => (Some(']'), &rest[1..]),
@@ -77,6 +79,7 @@ impl<'a> Source<'a> {
             '{' if self.rest[1..].trim_ascii_start().starts_with('"') => {
                 self.json_event().map(Some)
             }
+            // A Clojure record starts with a tag.
             '{' | '#' => self.edn_event().map(Some),
             _ => {
                 let found = short(self.rest.lines().next().unwrap_or_default());

@@ -44,6 +44,7 @@ pub fn check_from(
     workload: &dyn Workload,
     initial: Option<&InitialValue>,
 ) -> Result<Verdict, Error> {
+    // Registers start with null by default.
     let initial = initial.filter(|value| value.json() != "null");
     let recording = match Recording::read(input, workload, initial) {
         Ok(recording) => recording,
@@ -52,6 +53,7 @@ pub fn check_from(
         }
         Err(error) => return Err(error),
     };
+
     let mut check = Check {
         workload,
         recording,
@@ -201,6 +203,7 @@ impl Check<'_> {
         coverage::check_written_and_read(history, |operation| self.workload.role(operation))
     }
 
+    /// Checks a set on its final reads or, if the history has none, by Maelstrom's pooled rule.
     fn check_set(&mut self, rules: &Rules) -> Verdict {
         let audiences = self.audiences();
         if audiences.any_restricted() && self.recording.nodes.is_empty() {
@@ -226,6 +229,8 @@ impl Check<'_> {
         verdict.merge(set::check_pooled(history, rules, &audiences))
     }
 
+    /// Checks a counter on its final reads or, if the history has none, on the last successful read
+    /// after all adds.
     fn check_counter(&mut self) -> Verdict {
         let mut verdict = Verdict::valid();
         if self.select_final_reads(&mut verdict) {

@@ -29,6 +29,8 @@ impl Propagation {
             selection,
             limit,
         };
+
+        // Messages of the progress phase may deliver a value that a final read lacks.
         let size = archive.report.milestones.journal_size_before_probes();
         Propagation::read(&query, &|| Ok(Box::new(archive.journal()?.take(size))))
     }

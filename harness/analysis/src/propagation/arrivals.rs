@@ -90,6 +90,7 @@ impl Arrivals {
         self.cells[cell] = ((delivery.delivered + 1) << HOP_BITS) | hops.min(MAX_HOPS);
 
         let earlier_hops = sender_cell.map_or(0, |sender| self.in_flight_micros[sender]);
+        // The matrix stores microseconds.
         let last_hop = (delivery.delivered - delivery.sent) / 1_000;
         let last_hop = u32::try_from(last_hop).unwrap_or(u32::MAX);
         self.in_flight_micros[cell] = earlier_hops.saturating_add(last_hop);
@@ -180,6 +181,7 @@ impl Arrivals {
                 samples.redundant += u64::from(redundant);
             }
             samples.time_to_node.extend_from_slice(&times);
+            // The value has reached 90% of the nodes with its arrival at the node of that rank.
             if times.len() >= ninety_percent {
                 let (_, &mut time, _) = times.select_nth_unstable(ninety_percent - 1);
                 samples.time_to_ninety_percent.push(time);

@@ -274,6 +274,7 @@ fn describe_drops(drops: &DropGroup, node: &str) -> String {
         }
     };
 
+    // Only the first few times are recorded, so a larger group is shown as a range.
     if drops.count as usize > drops.times_ns.len() {
         let first = timestamp(drops.times_ns[0]);
         return format!("{reason} between {first} and {}", timestamp(drops.last_ns));

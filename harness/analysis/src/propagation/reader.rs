@@ -70,6 +70,7 @@ pub(super) fn read<'a>(
     }
 
     let mut reader = PropagationReader::new(query, added, endpoints);
+    // The messages of other programs need a first pass to find the fields that contain values.
     if !query.builtin {
         reader.carriers =
             inference::infer_carriers(open()?, query.limit, &reader.added, &reader.endpoints)?;
@@ -301,6 +302,7 @@ impl<'a> PropagationReader<'a> {
         }
     }
 
+    /// Records the start of an incarnation for an `init`, and otherwise the arrival of the values.
     fn on_deliver(&mut self, record: &Record) {
         let message = match self.in_flight.update(record) {
             Some(PendingMessage::Values(message)) => message,
@@ -342,6 +344,7 @@ impl<'a> PropagationReader<'a> {
             let trace = self.traces.of_leg(leg);
             trace.on_drop(record.time, message.dest, reason, fault, leg);
 
+            // There is a manifest only if details were requested.
             if self.manifest.is_some() {
                 self.losses += 1;
                 if self.losses <= MAX_LOSSES {
@@ -387,6 +390,7 @@ impl<'a> PropagationReader<'a> {
         None
     }
 
+    /// Builds the result, without the parts that the journal cannot support.
     fn finish(mut self) -> Propagation {
         let mut warnings = Vec::new();
         if self.defects.omitted.is_some() {

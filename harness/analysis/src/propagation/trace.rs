@@ -86,6 +86,7 @@ impl Attempts {
     /// Adds a message. Messages are not always dropped in the order in which they were sent.
     fn add(&mut self, sent: Nanos) {
         let gap = sent.abs_diff(self.last_ns);
+        // The interval changes if this message is now the last or the second to last.
         if sent > self.last_ns || self.count == 1 || gap < self.interval_ns {
             self.interval_ns = gap;
         }
@@ -187,6 +188,7 @@ impl ValueTrace {
     ) {
         let inbound = &mut self.inbound[endpoint as usize];
         inbound.in_flight -= 1;
+        // The duplicates of a message count as one attempt.
         if let Some(sent) = leg.sent.take() {
             inbound.add_attempt(&leg.from, sent);
         }

@@ -66,6 +66,7 @@ pub(crate) fn run(arguments: &TestArguments) -> Result<ExitStatus> {
     }
     let second = record(&spec, second_store)?;
 
+    // Messages are compared only if the system calls agree, which narrows down the cause.
     if report_divergent_calls(&first, &second)? || report_divergent_message(&first, &second)? {
         return Ok(ExitStatus::Failure);
     }
@@ -122,6 +123,8 @@ fn report_divergent_calls(first: &Recording, second: &Recording) -> Result<bool>
             continue;
         };
         has_diverged = true;
+
+        // The last opened file is a hint at the outside state that the node depends on.
         let last_open = calls[..difference.index]
             .iter()
             .rfind(|call| call.starts_with("open"));

@@ -88,6 +88,7 @@ fn to_name(text: &OsStr) -> String {
     text.to_string_lossy().trim().to_owned()
 }
 
+/// Builds the command-line argument for the option `key`.
 fn flag(key: Key) -> Arg {
     let plain = Arg::new(key.name()).value_parser(OptionParser(key));
     let flag = match key.form() {
@@ -101,6 +102,8 @@ fn flag(key: Key) -> Arg {
         Form::List(Shorthand::None | Shorthand::Table) => plain.action(ArgAction::Append),
     };
     let flag = help::describe(flag, key);
+
+    // The nodes' arguments are positional, so they get no long name.
     if key == Key::Args {
         return flag.num_args(1..);
     }
@@ -108,6 +111,7 @@ fn flag(key: Key) -> Arg {
     let flag = flag.long(key.name());
     match key {
         Key::Workload => flag.short('w'),
+        // `compare` takes several built-in nodes.
         Key::Builtin => flag.action(ArgAction::Append),
         // Maelstrom has these flags.
         Key::Nodes => flag

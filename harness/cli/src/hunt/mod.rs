@@ -104,6 +104,7 @@ pub(crate) fn run(arguments: &HuntArguments, harness: &Harness) -> Result<ExitSt
     let hunt = Hunt::new(&spec, arguments.options(harness))?;
     let mut suite = Suite::presharded("hunt", hunt.tests().to_vec(), &arguments.runner);
     if arguments.runner.dry_run {
+        // Only the first, fault-free run can be planned before the node is profiled.
         suite.tests.truncate(1);
         suite.dry_run()?;
         print("The other runs depend on the timers and messages of the node.\n")?;
@@ -119,6 +120,7 @@ pub(crate) fn run(arguments: &HuntArguments, harness: &Harness) -> Result<ExitSt
     progress.clear();
     let report = result?;
 
+    // A run that could not be started ends the search, but earlier findings are still published.
     publish(&report, &spec, harness, runner)?;
     match report.runs.iter().find_map(start_error) {
         Some(error) => Err(error),
@@ -138,6 +140,7 @@ fn publish(report: &HuntReport, spec: &RunSpec, harness: &Harness, runner: Runne
     }
 
     let mut results = runner.results(&report.runs);
+    // Unlike a suite, a hunt tolerates some undecided runs.
     results.exit_status = report.exit_status();
     runner.print(
         || output::json(&results, report, &summary, page.as_deref()),

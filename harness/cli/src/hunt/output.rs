@@ -88,6 +88,8 @@ fn faults_by_name(coverage: &Coverage) -> BTreeMap<&'static str, u64> {
     counts.map(|(kind, count)| (kind.name(), *count)).collect()
 }
 
+/// Converts a finding for display. If shrinking stopped early, includes the command that continues
+/// shrinking from the stored run.
 fn describe_finding(finding: &Finding, spec: &RunSpec, harness: &Harness) -> HuntFinding {
     let shrunk = &finding.shrunk;
     let shrink_command = match &finding.report.run.directory {
@@ -110,6 +112,7 @@ fn describe_finding(finding: &Finding, spec: &RunSpec, harness: &Harness) -> Hun
     }
 }
 
+/// Returns the remarks on a finding: the role of its hazard, and the causes merged into it.
 fn notes(finding: &Finding, spec: &RunSpec) -> Vec<String> {
     let mut notes = Vec::new();
     if let Some(hazard) = finding.hazard {

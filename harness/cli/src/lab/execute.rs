@@ -95,6 +95,7 @@ fn run_experiment(
     let results = run_tasks(experiment, flags, &directory, stop)?;
     let status = report_results(experiment, &results, &flags.common, &directory)?;
 
+    // Only an interrupt leaves a task without a result, because errors have returned above.
     let done = results.cells.len() + results.thresholds.len();
     let total = task_count(experiment);
     if done < total {
@@ -202,6 +203,7 @@ fn run_or_load<T, R: Record + Clone>(
             results.push(stored.clone());
             continue;
         }
+        // `None` means that the task was interrupted.
         let Some(result) = execute(index, task).map_err(usage_error)? else {
             break;
         };

@@ -31,6 +31,8 @@ pub(crate) fn merge_all(
     Ok(worst)
 }
 
+/// Combines and reports the results of one experiment's shards. If cells are missing, names the
+/// shards to run, and returns a status that is at best inconclusive.
 fn merge_experiment(experiment: &Experiment, flags: &ExperimentFlags) -> Result<ExitStatus> {
     let directory = flags.out.join(&experiment.name);
     let shards = Shards::read(&directory)

@@ -94,6 +94,7 @@ pub(crate) fn report_results(
     let (status, verdict) = counts.verdict();
     let is_problem = status != ExitStatus::Success;
 
+    // With `--quiet`, only a verdict that reports a problem is printed.
     let mut out = String::new();
     if !flags.quiet {
         out += &format!("{}\n{}", experiment.title, format_tables(results, flags));

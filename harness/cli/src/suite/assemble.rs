@@ -75,6 +75,7 @@ impl<'a> LoadedSuite<'a> {
             let seeds = seeds(&test, &mut base_seed, runner)?;
             let (case, _) = plan_test(&test.name, test.spec.clone(), seeds, harness)
                 .map_err(|error| self.locate(&error, index, &test))?;
+
             // A dependency that is not selected is not waited for.
             let needs = cases
                 .iter()

@@ -112,8 +112,10 @@ impl<'a, C: Core> Driver<'a, C> {
         result
     }
 
+    /// Exchanges inputs and outputs with the core until the core has finished.
     async fn main_loop(&mut self) -> Result<(), Error> {
         let start = self.clock.now();
+        // The first deadline starts the run.
         self.input(start, Input::Deadline)?;
 
         let mut next_tick = start;
@@ -277,6 +279,7 @@ impl<'a, C: Core> Driver<'a, C> {
                 error,
                 is_exhausted,
             } => {
+                // A lack of system resources is not the node's fault, so it aborts the run.
                 if is_exhausted {
                     return Err(Error::exhausted(error));
                 }
@@ -316,6 +319,7 @@ impl<'a, C: Core> Driver<'a, C> {
         Ok(())
     }
 
+    /// Executes one output of the core, or defers it until the previous incarnation has exited.
     fn execute(&mut self, output: Output) -> Result<(), Error> {
         match output {
             Output::Start { node, .. }
@@ -399,6 +403,8 @@ impl<'a, C: Core> Driver<'a, C> {
             command.spawn_request(incarnation_id, &node.files.name, paths, self.settings.seed);
         debug!(node = spawn.name, program = ?spawn.program, args = ?spawn.args, "spawning");
         if let Err(error) = self.supervisor.spawn(spawn, stdio) {
+            // The failure goes through the event queue, so that the core does not receive an input
+            // while its outputs are being executed.
             let event = Event::SpawnFailed(incarnation_id, error.to_string());
             self.send_after(Duration::ZERO, event);
         }

@@ -121,6 +121,8 @@ struct PipeReader {
 
 impl PipeReader {
     /// Sends chunks until EOF or an error. No bytes are lost if the future is canceled.
+    ///
+    /// Always returns `None`. The `Option` only allows `?` to end the loop.
     async fn read_to_end(&self) -> Option<()> {
         let is_stdout = self.stream == Stream::Stdout;
         let mut is_mid_line = false;

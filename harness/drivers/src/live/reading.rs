@@ -96,11 +96,14 @@ impl<C: Core> Driver<'_, C> {
         process.open_pipes -= 1;
 
         if stream == Stream::Stdout {
+            // A line that the harness's own signal has cut short is not the node's fault.
             if let Some(fragment) = process.lines.finish()
                 && (fragment.too_long || !process.signaled)
             {
                 self.input(now, line_input(id, Err(fragment)))?;
             }
+
+            // An exit also closes stdout, so wait to see whether the process is still running.
             let IncarnationId { node, incarnation } = id;
             let input = Input::StdoutClosed { node, incarnation };
             self.send_after(GRACE_PERIOD, Event::Closed(id, input));

@@ -65,6 +65,7 @@ impl<C: Core> Driver<'_, C> {
             Ok(()) => false,
             Err(error) if error.kind() == ErrorKind::WouldBlock => true,
             Err(_broken_pipe) => {
+                // An exit also closes stdin, so the report waits for the grace period.
                 let id = process.incarnation_id;
                 let input = Input::StdinClosed {
                     node,

@@ -79,6 +79,7 @@ impl AntithesisFile {
                 "wrote more than {} MiB of Antithesis records at once; skipped {skipped} bytes",
                 MAX_BYTES >> 20
             )),
+            // The file does not exist unless the node uses an SDK.
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
             Err(error) => Some(format!("has an unreadable {FILE_NAME}: {error}")),
         };
@@ -124,6 +125,7 @@ impl AntithesisFile {
             return Ok(0);
         }
 
+        // Punching a hole requires write access.
         let file = regular_file::open_with(File::options().read(true).write(true), &self.path)?;
         let unread = len - self.offset;
         chunk.resize(unread.min(MAX_BYTES) as usize, 0);

@@ -136,11 +136,14 @@ fn trace_length(lines: &[&str]) -> usize {
             || line.starts_with("Caused by")
             || line.contains(":in ")
     };
+
+    // The first line is always part of the header.
     let Some(first_frame) = (1..=MAX_HEADER_LINES).find(|&index| is_frame(index)) else {
         // Rust prints the message below the location.
         return 1 + usize::from(lines.first().is_some_and(|line| line.ends_with(':')));
     };
     let frames = (first_frame..lines.len()).take_while(|&index| is_frame(index));
+
     // Python prints the exception below the frames.
     let is_python = lines[..first_frame]
         .iter()

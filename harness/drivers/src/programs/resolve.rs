@@ -124,11 +124,13 @@ pub fn resolve_argument(argument: &OsStr, caller_dir: &Path) -> OsString {
     argument.to_owned()
 }
 
+/// Returns the absolute path of the regular file `name`, from `caller_dir` or else from `path`.
 fn find(name: &OsStr, caller_dir: &Path, path: Option<&OsStr>) -> Result<PathBuf, ProgramError> {
     if name.is_empty() {
         return Err(ProgramError::EmptyName);
     }
 
+    // The error of the local lookup is kept, to be reported if the program is not found below.
     let local = caller_dir.join(name);
     let lookup = match local.metadata() {
         Ok(metadata) if metadata.is_file() => return absolute(&local),

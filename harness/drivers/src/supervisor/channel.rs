@@ -175,6 +175,7 @@ impl<S: Serialize, R: DeserializeOwned> Channel<S, R> {
         })?;
 
         self.incoming.bytes.extend(&buffer[..received.bytes]);
+        // `CTRUNC` means that the kernel has discarded descriptors, as at the open file limit.
         self.lost_fds |= received.flags.contains(ReturnFlags::CTRUNC);
         for control_message in ancillary.drain() {
             if let RecvAncillaryMessage::ScmRights(fds) = control_message {

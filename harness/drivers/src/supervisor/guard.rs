@@ -37,6 +37,7 @@ pub(super) fn run(socket: OwnedFd) -> io::Result<i32> {
         return Ok(0);
     };
     platform::set_file_limit(init.file_limit);
+    // This must precede the fork, because only children enter the new PID namespace.
     let has_namespaces = init.traced_run_dir.is_some() && linux::namespaces::unshare().is_ok();
     let temp_dir = init.temp_dir.as_deref().and_then(TempDir::open);
 
@@ -55,6 +56,7 @@ pub(super) fn run(socket: OwnedFd) -> io::Result<i32> {
     // The harness detects the reaper's exit by EOF on the socket, so close the guard's copy.
     drop(channel);
     let status = wait_for_reaper(reaper)?;
+    // A reaper that was killed could not clean up, so the guard kills the remaining processes.
     if status > SIGNAL_EXIT_BASE {
         tree::kill_and_reap_all(&platform::signal_stream(SIGCHLD)?, Vec::new())?;
     }

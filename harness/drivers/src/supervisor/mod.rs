@@ -263,6 +263,7 @@ impl Supervisor {
                 Err(_) => return Ok(Exit::Code(0)),
             }
 
+            // The reaper may be unable to finish, for example because a node keeps stopping it.
             if sweep > OBSTRUCTED_SWEEPS {
                 // Spare the guard, which cleans up and reports the result in its exit status.
                 let _ = tree::kill_descendants(self.child.id().cast_signed());

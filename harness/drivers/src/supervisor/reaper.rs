@@ -169,6 +169,8 @@ impl Reaper {
         }
     }
 
+    /// Starts a process in its own process group, with `fds` as its standard streams. Returns its
+    /// PID, which is also the ID of the group.
     fn spawn(&mut self, mut spawn: Spawn, fds: Vec<OwnedFd>) -> io::Result<i32> {
         if let Some(sandbox) = &self.sandbox {
             sandbox.translate_paths(&mut spawn)?;
@@ -203,6 +205,7 @@ impl Reaper {
     fn reap(&mut self) -> io::Result<()> {
         while let Ok(Some((pid, status))) = wait(WaitOptions::NOHANG) {
             let pid = pid.as_raw_nonzero().get();
+            // The exit of an orphaned descendant is not reported.
             let Some(index) = self.running.iter().position(|&main| main == pid) else {
                 continue;
             };
@@ -253,6 +256,8 @@ impl Reaper {
             }
         }
 
+        // SIGKILL is repeated in every sweep until nothing is left, since a process may have forked
+        // after the scan.
         for incarnation_id in self.being_killed.clone() {
             let alive = live_members(&tree, incarnation_id);
             if alive.is_empty() && self.group(incarnation_id).is_none() {

@@ -161,6 +161,8 @@ impl<'a> Driver<'a> {
 
     /// Runs a node until it blocks, and passes what it did to the engine.
     fn run_node(&mut self, node: usize) -> Result<(), Error> {
+        // The process is taken out so that it can be borrowed alongside `self`. It is put back
+        // below unless it has exited.
         let mut process = self.nodes[node]
             .process
             .take()
@@ -178,6 +180,7 @@ impl<'a> Driver<'a> {
             // Kill any descendants that the process left behind.
             self.tracer.kill(tracer_index);
         }
+
         self.report_logs(&process);
         self.check_refusals(&process, exit);
         let has_sent = self.report_lines(&mut process);

@@ -170,6 +170,8 @@ impl Driver<'_> {
             return None;
         }
 
+        // A stall is too long if the previous inspection also found one, or if this jump in time
+        // alone reaches the limit.
         let is_long = self.tcp_watch.was_stalled || next - self.now >= MAX_TCP_STALL;
         let stalled = self.tracer.stalled_on_tcp();
         self.tcp_watch = TcpWatch {

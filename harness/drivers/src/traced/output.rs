@@ -52,6 +52,7 @@ impl Driver<'_> {
 
     /// Reports a stalled incomplete line, and a closed stdin or stdout, of a running process.
     pub(super) fn report_stream_state(&mut self, process: &mut TracedProcess) {
+        // New output resets the state to `None`, so the timeout runs from the latest write.
         process.incomplete_line = match (process.lines.incomplete_line(), process.incomplete_line) {
             (None, _) => IncompleteLine::None,
             (Some(_), IncompleteLine::None) => {

@@ -61,6 +61,7 @@ impl Driver<'_> {
                 offset_ns,
                 drift,
             } => {
+                // The drift is a fraction, and the tracer takes parts per million.
                 let drift_ppm = (drift * 1e6) as i64;
                 self.nodes[node].clock_skew = ClockSkew {
                     offset_ns,
@@ -129,6 +130,8 @@ impl Driver<'_> {
         }
     }
 
+    /// Starts an incarnation. A denial of `ptrace` or a lack of system resources aborts the run.
+    /// Any other failure to spawn is reported to the engine as the node's failure.
     fn start_node(&mut self, id: IncarnationId, wipe: bool) -> Result<(), Error> {
         let IncarnationId { node, incarnation } = id;
         self.nodes[node].files.start_incarnation(wipe)?;
@@ -217,6 +220,8 @@ impl Driver<'_> {
     }
 
     /// Waits until the process that is being spawned is ready for the tracer.
+    ///
+    /// Returns a `QuotaExceeded` error if the system has no resources to start the process.
     fn wait_for_pidfd(&mut self) -> io::Result<OwnedFd> {
         loop {
             let Some((event, pidfd)) = self.supervisor.poll_event_with_pidfd()? else {
@@ -269,6 +274,7 @@ impl Driver<'_> {
     fn lose_power(&mut self, node: usize) -> Result<(), Error> {
         let state = &mut self.nodes[node];
         let data_dir = &state.files.data_dir;
+        // The model could undo changes that a real disk would keep, so the run ends instead.
         if let Some(storage) = self.tracer.unmodeled_storage(data_dir) {
             let reason = format!("the effect of a power failure is unknown, because {storage}");
             self.report_limit(node, reason);
@@ -282,6 +288,7 @@ impl Driver<'_> {
             ));
         }
 
+        // The tracer rebuilds the surviving files in an empty directory.
         let undone = create_data_dir(data_dir, true)
             .and_then(|()| self.tracer.lose_power(data_dir, &mut state.power_rng))
             .map_err(|error| Error::with_path("failed to restore the files in", data_dir, error))?;

@@ -21,6 +21,7 @@ const SHUTDOWN_TICKS: u32 = 50;
 const MAX_LISTED_NODES: usize = 5;
 
 impl Driver<'_> {
+    /// Lets each node exit, kills the processes that remain, and returns the report of the run.
     pub(super) fn shut_down(mut self) -> Result<TracedReport, Error> {
         // Collected first, because many nodes panic or save their state when their stdin closes.
         let panics = self
@@ -62,6 +63,9 @@ impl Driver<'_> {
     }
 
     /// Closes a process's stdin, and runs it until it exits or its time is up. Advances the time.
+    ///
+    /// `ticks_left` is the real time that the process may still compute, in watchdog ticks. All
+    /// nodes share this budget.
     fn let_exit(&mut self, process: &TracedProcess, ticks_left: &mut u32) {
         let index = process.tracer_index;
         self.tracer.close_stdin(index);
@@ -96,6 +100,8 @@ impl Driver<'_> {
         }
     }
 
+    /// Returns the warnings about nondeterminism, throttled nodes, files that power failures did
+    /// not test, and logs that could not be written.
     fn warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();
         for (source, &count) in self.tracer.nondeterminism() {

@@ -118,7 +118,8 @@ impl Prober {
         }
     }
 
-    /// Records that the current attempt has failed.
+    /// Records that the current attempt has failed, and returns when to try again, or the probes to
+    /// report if the prober gives up.
     pub(super) fn on_failure(&mut self, now: Time) -> Step {
         let deadline = self.last_success + self.timeout;
         if self.persistence == Persistence::UntilTimeout && now >= deadline {

@@ -130,6 +130,8 @@ impl ProgressPhase {
         let probes = progress::required_probes(operations.workload(), operations.history());
         let suspects = liveness::suspects(operations.history());
         let mut nodes: Vec<usize> = cluster.fleet.up_nodes().collect();
+
+        // A crash already makes the run invalid.
         if probes.is_empty() || nodes.is_empty() || cluster.fleet.any_crashed() {
             return None;
         }
@@ -139,6 +141,8 @@ impl ProgressPhase {
         if !config.is_simulated && nodes.iter().all(|&node| suspects[node]) {
             return None;
         }
+
+        // Nodes that left a request unanswered are tried last, because they may time out again.
         nodes.sort_by_key(|&node| suspects[node]);
 
         let prober = if config.is_simulated {
@@ -224,6 +228,7 @@ impl ProgressPhase {
                 self.status = Status::Waiting(time);
                 false
             }
+            // The phase is over at once unless a silent node was sent another request.
             Step::Done => {
                 self.recheck_silent_nodes(now, probe, operations, cluster, cx);
                 operations.slots().is_idle()

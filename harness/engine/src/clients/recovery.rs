@@ -147,6 +147,7 @@ impl RecoveryPhase {
             return;
         }
 
+        // Only the reads of the last round count as final reads.
         for &op in &self.round.operations {
             operations.supersede(op);
         }
@@ -245,6 +246,7 @@ impl RecoveryPhase {
         if self.next_reads.is_some() || !operations.slots().is_idle() || self.schedule_retry(now) {
             return false;
         }
+
         // A step that is local to the clients completes at once.
         while self.invoke_step(now, operations, cluster, cx) {
             if !operations.slots().is_idle() {
@@ -252,6 +254,7 @@ impl RecoveryPhase {
             }
         }
 
+        // The round is complete, so decide whether another one is needed.
         let was_recovered = self.recovered.is_some();
         self.next_reads = if has_final_reads(operations) {
             let has_converged = self.ongoing_storm(storm_detector, operations).is_none()
@@ -280,6 +283,8 @@ impl RecoveryPhase {
         } else {
             self.deadline
         };
+
+        // When the retries run out, the round continues with the errors as its results.
         if now >= deadline && round.retries >= MIN_RETRIES {
             round.rejected.clear();
             return false;
@@ -321,14 +326,18 @@ impl RecoveryPhase {
             self.recovered.get_or_insert(now);
         } else {
             self.recovered = None;
+
+            // The backoff may have grown past its limit while the reads were correct.
             self.backoff = self.backoff.min(MAX_BACKOFF);
         }
 
+        // The phase ends once the reads have stayed correct for `agreement`, or at the deadline.
         let stable_at = match self.recovered {
             Some(since) => since + self.agreement,
             None => Time::MAX,
         };
         let last_round = stable_at.min(self.deadline);
+
         // Reads from before the retries are too old to show the state at the deadline.
         let is_outdated = stable_at > now && self.round.is_delayed && self.round.start < last_round;
         if last_round <= now && !is_outdated {

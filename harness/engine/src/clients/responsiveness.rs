@@ -163,6 +163,7 @@ impl PeerMonitor {
             return false;
         };
         let delay = now - arrived;
+
         // A message closer to the node's previous one may be the acknowledgment of a heartbeat.
         let is_new = previous.is_none_or(|previous| previous + delay < arrived);
         if delay > MAX_DELAY || !is_new {
@@ -177,6 +178,8 @@ impl PeerMonitor {
                 && increment(&mut exchanges.immediate) >= MIN_EXCHANGES.max(sent / 4);
         }
 
+        // Most messages of this type must follow such a request. Unless they do so immediately,
+        // they must also cover most of those requests.
         exchanges.prompt += 1;
         exchanges.immediate += u64::from(delay <= IMMEDIATE);
         is_most(exchanges.immediate, sent)

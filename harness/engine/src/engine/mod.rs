@@ -83,6 +83,8 @@ impl Engine {
         if self.is_finished() {
             return;
         }
+
+        // The pacer must not make up for time in which no client could invoke an operation.
         if self.invocation_deadline() == Time::MAX {
             self.pacer.note_busy(now);
         }
@@ -91,12 +93,14 @@ impl Engine {
         if self.is_only_observation(&input) {
             return;
         }
+
         if input.is_start_or_exit()
             && let Some(process) = input.process()
         {
             diagnostics::log_process_event(now, self.process_name(process), &input);
         }
 
+        // Client programs are numbered after the nodes, so only they have a slot.
         let node_count = self.cluster.fleet.len();
         let slot = input.process().and_then(|id| id.checked_sub(node_count));
         if let (Some(slot), Some(programs)) = (slot, &mut self.programs) {
@@ -278,6 +282,7 @@ impl Engine {
             Input::SimulatorLimit { node, reason } => {
                 Some(EndReason::SimulatorLimit { node, reason })
             }
+            // A node that is never idle may be healthy, so this ends the run only in a storm.
             Input::NeverIdle => {
                 let storm = self.router.storm_detector()?.ongoing_storm()?;
                 Some(EndReason::Storm(storm.clone()))
@@ -461,6 +466,7 @@ impl Engine {
     }
 }
 
+/// Creates the fleet, the nemesis and the network, with its permanent faults already active.
 fn new_cluster(config: &Config, directory: &Directory, services: &[&str]) -> Cluster {
     let settings = NetworkSettings {
         layout: directory.layout(),

@@ -67,6 +67,7 @@ impl Engine {
         if !self.cluster.fleet.on_line(node, line) {
             return;
         }
+
         let message = match wire::parse(line) {
             Ok(message) => message,
             Err(invalid) => {
@@ -77,6 +78,8 @@ impl Engine {
         };
 
         let mut payload = Payload::new(message.body);
+
+        // A forged `src` is shown to the recipient, but does not change the link that is used.
         if message.src != self.cx.directory.node_name(node).as_str() {
             self.report_forged_src(now, node, &message.src);
             payload.claimed_src = Some(Box::new(NodeId::from(&*message.src)));
@@ -116,6 +119,7 @@ impl Engine {
             return;
         }
 
+        // The message never enters the network, but the journal still shows its send and drop.
         let id = self.router.allocate_message_id();
         let cx = &mut self.cx;
         let Payload { body, claimed_src } = payload;
@@ -162,6 +166,8 @@ impl Engine {
             }
             SendOutcome::Lost(fault) => {
                 self.record_fault_drop(now, id, [src, dest], DropReason::Loss, fault);
+
+                // The node is not to blame if the operation of this client times out.
                 for endpoint in [src, dest] {
                     if self.cx.directory.role(endpoint) == Role::Client {
                         self.operations.on_message_lost(endpoint, &self.cx);
@@ -229,6 +235,8 @@ impl Engine {
         }
     }
 
+    /// Ends the run if too many of the messages in flight between nodes are copies of one message.
+    /// `count` is the number of all messages in flight, which determines when the next scan is due.
     #[cold]
     fn scan_for_storm(&mut self, now: Time, count: u64) {
         let Some(detector) = &mut self.router.storm_detector else {
@@ -277,9 +285,11 @@ impl Engine {
         }
     }
 
+    /// Hands a message to a client program, to the control client or to the client of an operation.
     fn arrive_at_client(&mut self, now: Time, packet: &Packet) {
         self.cluster.observe_delivery(now, packet, &self.cx);
 
+        // Only the control client and client programs send messages from one client to another.
         if self.cx.directory.role(packet.src) == Role::Client {
             let slots = self.operations.slots();
             ClientPrograms::on_control_message(now, packet, slots, &mut self.cx);
@@ -322,6 +332,7 @@ impl Engine {
         }
         self.observe_delivery(now, packet, now);
 
+        // The endpoints of the services follow those of the nodes.
         let router = &mut self.router;
         let service = &mut router.services[packet.dest.index() - self.cluster.fleet.len()];
         let reply = service.handle(packet.src, body, &mut router.services_rng);

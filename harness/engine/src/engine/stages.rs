@@ -91,6 +91,7 @@ impl Engine {
     pub(super) fn stage_deadline(&mut self) -> Time {
         let stages = &self.stages;
         match stages.current {
+            // The nodes are spawned by the first timer, which is due immediately.
             Stage::Starting if !self.cluster.fleet.has_started() => Time::ZERO,
             Stage::Starting => self
                 .programs
@@ -99,6 +100,7 @@ impl Engine {
             Stage::Operating => stages.milestones.limit.min(self.invocation_deadline()),
             Stage::Recovering => match &stages.recovery {
                 Some(recovery) => recovery.next_deadline(),
+                // Client programs have a final phase instead of rounds of final reads.
                 None => self.final_phase_deadline(),
             },
             Stage::Probing => stages
@@ -227,6 +229,8 @@ impl Engine {
         self.cluster.heal(now, &mut self.cx);
     }
 
+    /// Schedules the final phase of the client programs, or else starts the rounds of final reads.
+    /// Skips recovery if it has nothing to do.
     fn start_recovery(&mut self, now: Time) {
         self.stages.enter(now, Stage::Recovering);
         self.stages.milestones.settled = Some(now);
@@ -250,6 +254,8 @@ impl Engine {
         }
     }
 
+    /// Continues recovery, and ends it if it is over. With client programs, the run ends without a
+    /// progress phase once they have all exited and no operation is in flight.
     fn advance_recovery(&mut self, now: Time) {
         if let Some(programs) = &self.programs {
             if programs.is_done() && self.operations.slots().is_idle() {
@@ -387,10 +393,13 @@ impl Engine {
         let progress = stages
             .progress
             .map(|phase| phase.into_record(&*workload, &mut history, &cluster, &cx));
+
+        // Without a progress phase, the statistics cover the whole run.
         let measured = stages.measured.unwrap_or_else(|| NetworkSnapshot {
             traffic: cx.traffic,
             in_flight: cluster.messages_in_flight(),
         });
+
         let is_healed = stages.milestones.healed.is_some();
         let nemesis = cluster.nemesis.into_outcome(&cluster.network, is_healed);
 
@@ -435,7 +444,9 @@ struct RecoverySummary {
 }
 
 impl Stages {
+    /// Returns the results of the recovery phase, or those of an empty phase if the run had none.
     fn summarize_recovery(&mut self, has_final_reads: bool) -> RecoverySummary {
+        // A run that reached the progress phase completed its recovery, whatever ended it later.
         let is_complete = self.progress.is_some() || self.end_reason == Some(EndReason::Complete);
         let (Some(recovery), Some(healed)) = (&mut self.recovery, self.milestones.healed) else {
             return RecoverySummary {

@@ -176,6 +176,7 @@ impl Journal {
         if !self.config.messages {
             return;
         }
+
         self.enforce_limit(time, id);
         if self.omits(Omitted::Bodies) {
             self.omitted += 1;
@@ -213,6 +214,7 @@ impl Journal {
             return;
         }
 
+        // Once the tracker is out of memory, it can no longer identify first deliveries.
         let Some(is_new) = self.deliveries.record(receiver, body, value_count as u64) else {
             self.omit(time, id, Omitted::Everything);
             return;
@@ -271,6 +273,7 @@ impl Journal {
         if !self.config.messages || self.omits(Omitted::Everything) {
             return;
         }
+
         // At lower omission levels, the `send` record has the endpoints.
         let endpoints = self
             .omits(Omitted::Messages)

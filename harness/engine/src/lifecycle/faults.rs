@@ -85,6 +85,8 @@ impl Fleet {
             return TakedownResult::Affected;
         }
 
+        // The node is not alive, but the fault can still cancel a queued start or cut a graceful
+        // shutdown short.
         let state = &self.nodes[node];
         let result = if state.status == NodeStatus::Waiting {
             self.set_status(node, NodeStatus::Down);

@@ -52,11 +52,13 @@ pub(super) struct FailedStartup {
 impl Fleet {
     /// Sends `init` to a node whose process has started.
     pub(crate) fn on_started(&mut self, now: Time, node: usize, cx: &mut Context) {
+        // A fault may have taken the node down before the driver reported its start.
         if self.nodes[node].status != NodeStatus::Spawning {
             return;
         }
         self.set_status(node, NodeStatus::Init);
 
+        // A pause that began before the process started takes effect now.
         if self.nodes[node].pauses > 0 {
             self.pause(node, cx);
             cx.emit(Effect::StartedPaused { node });
@@ -114,6 +116,7 @@ impl Fleet {
             return ControlReply::Awaited;
         };
 
+        // A reply counts only if its request is pending and was sent to the current incarnation.
         let request = RequestId { node, msg_id };
         if self.control.awaited_incarnation(request) != Some(self.nodes[node].incarnation) {
             let is_reply = matches!(&*header.kind, "init_ok" | "topology_ok" | "error");
@@ -210,6 +213,8 @@ impl Fleet {
             return;
         };
         let node = request.node;
+
+        // A request to an earlier incarnation can no longer be answered, so it is discarded.
         if self.control.awaited_incarnation(request) != Some(self.nodes[node].incarnation) {
             self.control.close(request);
             return;
@@ -252,6 +257,8 @@ impl Fleet {
         self.crash(node, kind, cx);
     }
 
+    /// Describes a node's failure to reply to `request`, with the most specific cause that is
+    /// known.
     fn describe_timeout(&self, node: usize, request: &str, cx: &Context) -> String {
         let name = cx.directory.node_name(node);
         let problem = format!("did not reply to {request} within {:?}", self.init_timeout);
@@ -296,6 +303,7 @@ impl Fleet {
 
         match state.status {
             NodeStatus::Waiting | NodeStatus::Down => return,
+            // A fault took the node down, so the exit is expected.
             NodeStatus::Dying => {
                 self.set_status(node, NodeStatus::Down);
                 self.restart_if_released(node, cx);
@@ -303,6 +311,7 @@ impl Fleet {
             }
             // The node had already failed, and the engine killed it.
             NodeStatus::Crashed => {}
+            // The engine closed stdin after `init` timed out, so this exit is not a crash.
             NodeStatus::Init if state.stdin != Stdin::Open => self.time_out(now, node, cx),
             NodeStatus::Spawning | NodeStatus::Init | NodeStatus::Topology | NodeStatus::Up => {
                 cx.record_violation(now, node, ViolationKind::Crashed, || {
@@ -353,6 +362,7 @@ impl Fleet {
         }
 
         if !self.is_first_startup {
+            // The run continues, and the node may have freed a spawn slot.
             self.spawn_queued(cx);
         } else if kind == ViolationKind::SpawnFailed {
             cx.finish(EndReason::SpawnFailed { node });

@@ -30,6 +30,8 @@ impl Fleet {
             return false;
         }
 
+        // The engine has closed stdin after an `init` timeout. The line comes too late, and only
+        // shows that the node buffers its output.
         if state.stdin != Stdin::Open {
             state.stdin = Stdin::ClosedAndFlushed;
             return false;

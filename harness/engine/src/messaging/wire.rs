@@ -91,6 +91,7 @@ pub(crate) fn parse(line: &Bytes) -> Result<Parsed<'_>, InvalidLine> {
 
 /// Parses the envelope of a line, and returns it with the reason why Maelstrom would reject it.
 fn parse_envelope(line: &[u8]) -> Result<(Envelope<'_>, Option<ViolationKind>), InvalidLine> {
+    // Only a line that Maelstrom would reject is parsed a second time, leniently.
     let Ok(strict) = serde_json::from_slice::<StrictEnvelope>(line) else {
         let envelope = serde_json::from_slice(line).map_err(|error| diagnose(line, &error))?;
         return Ok((envelope, Some(ViolationKind::ExtraField)));
@@ -130,6 +131,8 @@ fn diagnose(line: &[u8], error: &serde_json::Error) -> InvalidLine {
     }
 
     let snippet = excerpt(line, 120);
+
+    // Parsing the line as a stream tells several values and one value apart from invalid JSON.
     let mut values = serde_json::Deserializer::from_slice(line).into_iter::<&RawValue>();
     match (values.next(), values.next()) {
         (Some(Ok(_)), Some(Ok(_))) => InvalidLine {

@@ -24,6 +24,7 @@ impl Nemesis {
                 }
             }
             Step::Timeout(fault) => {
+                // If the trigger has not fired in time, the fault starts without it.
                 if self.states[fault].activations == 0 {
                     self.watches.retain(|watch| watch.fault != fault);
                     let activation = self.activate(fault, None);
@@ -122,6 +123,8 @@ impl Nemesis {
                 }
 
                 self.start_process_fault(now, index, &nodes, fault, target.fleet, cx);
+
+                // An instantaneous fault has no end step, so it ends here.
                 if fault.is_instantaneous() {
                     self.activations[index].record.end = Some(now);
                     self.note_ended(due, index);
@@ -130,6 +133,8 @@ impl Nemesis {
         }
     }
 
+    /// Starts the activation with this `index` in the network, limited to the messages that pass
+    /// its filter. The message that triggered the activation is exempt.
     fn start_link_fault(
         &self,
         now: Time,

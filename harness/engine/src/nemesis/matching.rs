@@ -138,9 +138,12 @@ impl Filter<Payload> for Selections {
         let Some(selection) = self.by_fault.get_mut(&fault) else {
             return true;
         };
+
+        // The message is exempt, or has already been counted toward `skip` or `count`.
         if let Some(&decision) = selection.decided.get(&packet.id) {
             return decision;
         }
+
         let Some(filter) = &selection.filter else {
             return true;
         };

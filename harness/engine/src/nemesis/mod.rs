@@ -295,6 +295,7 @@ impl Nemesis {
                 self.targets.insert(fault.name.clone(), binding.targets);
                 true
             }
+            // Each activation notes its own error, but only the first explains the fault.
             Err(error) => {
                 let reason = error.to_string();
                 record.notes.push(FaultNote::Unfired {
@@ -381,6 +382,7 @@ impl Nemesis {
             }
         }
 
+        // This must come last, because the code above finds a fault's record by its index.
         records.sort_by_key(|record| record.start.unwrap_or(Time::MAX));
         NemesisOutcome {
             records,

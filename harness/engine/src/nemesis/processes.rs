@@ -160,6 +160,7 @@ impl Nemesis {
 
     /// Adds the changes that a power failure has just undone on `node` to the record of that fault.
     pub(crate) fn note_undone(&mut self, node: usize, undone: &[String]) {
+        // The driver does not name the fault, so take the latest power failure on the node.
         let (index, activation) = self
             .activations
             .iter_mut()

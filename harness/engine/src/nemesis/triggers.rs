@@ -229,6 +229,8 @@ impl Nemesis {
         target: &mut Target,
         directory: &Directory,
     ) {
+        // Messages sent during startup count toward dynamic names such as `busiest`, but only those
+        // of the main phase can fire a trigger.
         if !matches!(stage, Stage::Starting | Stage::Operating) {
             return;
         }
@@ -303,6 +305,8 @@ impl Nemesis {
             return;
         }
 
+        // The watches are moved out because firing one borrows all of `self`. A watch is removed
+        // once it has fired as often as its trigger allows.
         let mut watches = std::mem::take(&mut self.watches);
         watches.retain_mut(|watch| {
             let trigger = self.trigger(watch);
@@ -331,6 +335,7 @@ impl Nemesis {
         event: String,
         target: &mut Target,
     ) {
+        // A watch without an activation to end belongs to `on`, and starts a new one.
         let Some(activation) = watch.ends else {
             let activation = self.activate(watch.fault, Some(occurrence));
             self.steps.insert((now, Step::Start(activation)));
@@ -411,6 +416,7 @@ impl Nemesis {
             return None;
         }
 
+        // The conditions are checked in the order in which a fault must meet them.
         if !state.is_armed {
             return Some(match &reactive.after {
                 Some(after) => format!("`{after}` did not end in time for it to start"),

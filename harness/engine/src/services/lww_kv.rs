@@ -49,6 +49,7 @@ impl Service for LwwKv {
     }
 
     fn handle(&mut self, _client: Endpoint, body: &Body, rng: &mut Rng) -> Body {
+        // The draws differ for half of the requests, and only those are preceded by a merge.
         let from = rng.random_range(0..2);
         let to = rng.random_range(0..2);
         let serving: usize = rng.random_range(0..2);
@@ -59,6 +60,8 @@ impl Service for LwwKv {
         let replica = &mut self.replicas[serving];
         respond(body, |request| {
             let KeyOperation { key, mut action } = KeyOperation::parse("lww-kv", request)?;
+
+            // Unlike the other stores, `lww-kv` ignores `create_if_not_exists`.
             if let KeyAction::Cas { create, .. } = &mut action {
                 *create = false;
             }

@@ -76,6 +76,8 @@ impl Service for SeqKv {
                 return Ok(reply);
             }
 
+            // The request would modify the picked state, so it is applied to the newest state
+            // instead. It creates a new state only if it changes the value there.
             let newest = self.newest();
             let effect = action.apply(self.value(&key, newest));
             let reply = request.reply(&effect.reply);

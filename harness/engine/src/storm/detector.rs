@@ -111,6 +111,8 @@ impl StormDetector {
             return None;
         }
         backlog.received += 1;
+
+        // Fingerprinting parses the body, so it starts only once a backlog has built up.
         if backlog.received <= MIN_BACKLOG {
             return None;
         }
@@ -144,6 +146,8 @@ impl StormDetector {
             }
         }
 
+        // The allowance applies to the copies on all links together. The evidence names only the
+        // link with the most copies.
         let storm = by_fingerprint.values().find(|links| {
             let count: u64 = links.values().map(|copies| copies.count).sum();
             count > self.allowance(links.len() as u64)
@@ -206,6 +210,8 @@ impl Backlog {
         body: &Body,
     ) -> Option<&StormEvidence> {
         let hash = fingerprint(body.as_bytes())?;
+
+        // Bound the memory by forgetting rare messages. Frequent ones survive the decrement.
         if self.copies.len() >= MAX_TRACKED {
             self.copies.retain(|_, copies| {
                 *copies -= 1;

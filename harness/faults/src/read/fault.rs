@@ -15,6 +15,8 @@ use crate::pattern::LogPattern;
 use crate::plan::MAX_FAULTS;
 use crate::reactive::{Event, MessageFilter};
 
+/// Validates a `[[fault]]` table and applies its defaults. Keys that its kind does not accept must
+/// already have been rejected.
 pub(super) fn read(mut table: FaultTable) -> Result<FaultEntry, Diagnostic> {
     check_duration(&table)?;
     check_until(&table)?;
@@ -183,6 +185,7 @@ fn read_clock(table: &FaultTable) -> Result<ProcessFault, Diagnostic> {
     }))
 }
 
+/// Validates the value of `on` or `until`, and applies its defaults.
 fn read_trigger(table: Spanned<TriggerTable>) -> Result<TriggerEntry, Diagnostic> {
     let event = read_event(table.get_ref(), table.span())?;
     let table = table.into_inner();

@@ -98,6 +98,7 @@ fn read_network(table: NetworkTable) -> Result<NetworkSection, Diagnostic> {
     })
 }
 
+/// Validates a `[[network.link]]` table, which yields one link fault for each of its conditions.
 fn read_link(table: Spanned<LinkTable>) -> Result<LinkSection, Diagnostic> {
     let span = table.span();
     let table = table.into_inner();

@@ -10,6 +10,7 @@ use crate::format::{OneOrMany, RandomTable, Spanned};
 use crate::keyword::Keyword;
 use crate::kinds::{FaultEffect, FaultKind, ProcessFault};
 
+/// Validates the `[random]` table and applies its defaults.
 pub(super) fn read(table: RandomTable) -> Result<RandomFaults, Diagnostic> {
     let mut random = RandomFaults::new("random", read_kinds(&table.kinds)?);
     random.span = Some(table.kinds.span());

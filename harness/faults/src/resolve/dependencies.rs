@@ -26,7 +26,8 @@ pub(super) struct Dependencies {
 type EntriesByName<'a> = FxHashMap<&'a str, &'a FaultEntry>;
 
 impl Resolver<'_> {
-    /// Checks the references between `entries`, whose names are `names`.
+    /// Checks the references between `entries`, whose names are `names`. Returns the names of the
+    /// faults that are referred to.
     pub(super) fn check_dependencies(
         &mut self,
         entries: &[FaultEntry],
@@ -53,7 +54,8 @@ impl Resolver<'_> {
         Ok(dependencies)
     }
 
-    /// Checks that the fault `name` can wait for the fault `after`.
+    /// Checks that the fault `name` can wait for the fault `after`. If that fault cannot end
+    /// before the time limit, the result is a warning instead of an error.
     fn check_after(
         &mut self,
         name: &str,

@@ -44,6 +44,8 @@ impl Resolver<'_> {
         // The targets are validated even if the fault never starts.
         for index in 0..count.max(1) {
             let warning_count = self.warnings.len();
+
+            // Each occurrence has its own random stream, and so chooses its own targets.
             let mut rng = seed.fork(&(index + 1).to_string());
             let mut reactive = self.resolve_reactive(entry, name, dependencies, &mut rng)?;
             let action = self.resolve_action(entry, &reactive, &mut rng)?;
@@ -52,6 +54,7 @@ impl Resolver<'_> {
             if count == 0 && reactive.is_static() && !dependencies.awaited.contains(name) {
                 break;
             }
+
             if index > 0 {
                 // Only the first occurrence reports warnings; later ones would repeat them.
                 self.warnings.truncate(warning_count);
@@ -92,6 +95,8 @@ impl Resolver<'_> {
         let Some(every) = &entry.every else {
             return Ok(1);
         };
+
+        // The first occurrence starts at `at`, so a partial period counts too.
         let count = remaining.as_nanos().div_ceil(every.get_ref().as_nanos());
         if count > MAX_FAULTS as u128 {
             let message = format!("`every` generates {count} faults; the limit is {MAX_FAULTS}");
@@ -124,6 +129,7 @@ impl Resolver<'_> {
                     wipe: entry.wipe,
                 })
             }
+            // The empty set of links is a placeholder, which is replaced when the fault starts.
             FaultEffect::Link(fault) if is_dynamic => Ok(Action::Link {
                 links: Links::Sides(Vec::new()),
                 fault: fault.clone(),

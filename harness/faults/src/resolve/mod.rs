@@ -101,6 +101,7 @@ impl<'a> Resolver<'a> {
         }
     }
 
+    /// Builds the plan from the tables of a schedule and the faults of `--nemesis`.
     fn resolve(
         mut self,
         entries: &Entries,
@@ -110,6 +111,7 @@ impl<'a> Resolver<'a> {
         self.define_groups(&entries.groups)?;
         let network = self.resolve_network(&entries.network, seed.child("network"))?;
 
+        // All faults are named before any is expanded, because a fault can refer to a later one.
         let names = self.define_faults(&entries.faults);
         let dependencies = self.check_dependencies(&entries.faults, &names)?;
         for (entry, name) in entries.faults.iter().zip(&names) {
@@ -182,6 +184,8 @@ impl<'a> Resolver<'a> {
         Ok(())
     }
 
+    /// Resolves `[network]` and `[[network.link]]` to permanent faults, with those of `[network]`
+    /// first.
     fn resolve_network(
         &mut self,
         network: &NetworkSection,

@@ -157,6 +157,7 @@ impl Resolver<'_> {
                 .with_label("its nodes are known only when a fault starts");
         }
 
+        // The name has no meaning at all, so list the valid names and suggest the closest one.
         let mut label = format!("nodes: {}", self.known_nodes());
         let groups = self.known_groups();
         if !groups.is_empty() {

@@ -55,6 +55,7 @@ impl Resolver<'_> {
         }
     }
 
+    /// Adds the faults of one `kind`. Warns instead if there are too few nodes or too little time.
     fn expand_random_kind(
         &mut self,
         section: &RandomFaults,
@@ -262,6 +263,8 @@ impl Timing {
         let mut now = self.window.start;
         loop {
             now += self.draw_gap(rng);
+
+            // One span more than `MAX_FAULTS` is enough for the schedule to be rejected.
             if now >= self.window.end || spans.len() > MAX_FAULTS {
                 break;
             }
@@ -273,6 +276,7 @@ impl Timing {
             spans.push(start..now.min(self.window.end));
         }
 
+        // Adding a full cycle may remove spans, which could hide that there are too many.
         if spans.len() <= MAX_FAULTS {
             self.ensure_full_cycle(&mut spans, operation_gap, rng);
         }

@@ -40,6 +40,8 @@ impl Resolver<'_> {
         dependencies: &Dependencies,
         rng: &mut Rng,
     ) -> Result<Reactive, Diagnostic> {
+        // `on` is evaluated before the fault starts, the selector at its start, and `until`
+        // afterwards. Each can use only the names that have a value by then.
         let selected = entry.selection.names();
         let event = entry.on.as_ref().map(|on| &on.event);
         self.check_available(&selected, event, Some(name))?;

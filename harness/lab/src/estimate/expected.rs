@@ -58,6 +58,7 @@ impl ExpectedValue {
             return Agreement::Inconclusive("no trials yet".to_owned());
         }
 
+        // The expected value was rounded to its last digit, so it may be off by half a unit.
         let rounding = self.unit / 2.0 + FLOAT_TOLERANCE * self.unit;
         if estimate.interval.widened(rounding).contains(self.value) {
             self.check_precision(estimate)
@@ -80,6 +81,7 @@ impl ExpectedValue {
             ));
         }
 
+        // The precision is the distance from the expected value to the farther bound.
         let margin = (interval.high - self.value).max(self.value - interval.low);
         if margin == 0.0 {
             Agreement::Agrees("exactly".to_owned())

@@ -102,6 +102,7 @@ fn expectations(
     index: usize,
     count: usize,
 ) -> Result<Vec<Expectation>, Diagnostic> {
+    // A block's expectations replace the defaults as a whole, and not metric by metric.
     let by_metric = if block.expect.is_empty() {
         &loader.defaults().expect
     } else {

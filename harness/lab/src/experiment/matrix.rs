@@ -64,6 +64,7 @@ impl<'a> Labeler<'a> {
             }
         }
 
+        // A cell without a varying value still needs a label for its row in the tables.
         if labels.is_empty() {
             labels.push((STRATEGY.to_owned(), strategy.to_owned()));
         }

@@ -166,6 +166,7 @@ pub fn comparisons(results: &[CellResult]) -> Table {
     Table {
         rows,
         headers,
+        // The name of the metric is text too.
         text_columns: names.len() + 1,
     }
 }
@@ -186,6 +187,7 @@ pub fn thresholds(thresholds: &[Threshold]) -> Table {
     let has_expectations = thresholds
         .iter()
         .any(|threshold| threshold.expect.is_some());
+
     let mut parameters: Vec<&str> = thresholds
         .iter()
         .map(|threshold| threshold.parameter.as_str())

@@ -50,7 +50,8 @@ impl<'a> CellParser<'a> {
         let latency = self
             .quantity("latency", |text| Latency::parse(text, Some(Unit::Millis)))?
             .unwrap_or(Latency::constant(MILLISECOND));
-        // By default, a round is one hop.
+        // By default, a round is one hop. Metrics divide by its length, so a latency of zero needs
+        // a substitute.
         let hop = match latency.mean {
             Duration::ZERO => MILLISECOND,
             mean => mean,
@@ -225,6 +226,7 @@ impl<'a> CellParser<'a> {
         })?;
         Ok(CellTopology::File {
             name: name.to_owned(),
+            // Deriving a seed is a stable hash of the text.
             digest: Seed(0).child(&text).0,
             neighbors: Arc::new(Adjacency::from(&graph)),
         })

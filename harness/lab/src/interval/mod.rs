@@ -102,6 +102,7 @@ impl Proportion {
         let Proportion { successes, trials } = self;
         Interval {
             low: lower_limit(successes, trials, alpha / 2.0),
+            // The upper limit for successes is the complement of the lower limit for failures.
             high: 1.0 - lower_limit(trials - successes, trials, alpha / 2.0),
         }
     }
@@ -162,6 +163,7 @@ fn beta_continued_fraction(a: f64, b: f64, p: f64) -> f64 {
     let mut fraction = denominator_ratio;
 
     for m in (1..MAX_STEPS).map(f64::from) {
+        // Each step applies two coefficients of the fraction: number 2m and number 2m + 1.
         let even = m * (b - m) * p / ((a + 2.0 * m - 1.0) * (a + 2.0 * m));
         let odd = -(a + m) * (a + b + m) * p / ((a + 2.0 * m) * (a + 2.0 * m + 1.0));
 
@@ -258,6 +260,7 @@ impl Moments {
         };
 
         let degrees_of_freedom = self.count as f64 - 1.0;
+        // The interval is two-sided, so each tail gets half of `alpha`.
         let probability = 1.0 - alpha / 2.0;
         let quantile = match StudentsT::new(0.0, 1.0, degrees_of_freedom) {
             Ok(student) if degrees_of_freedom < NORMAL_DEGREES_OF_FREEDOM => {

@@ -105,6 +105,7 @@ impl Measurements {
         self.record(Sum::Rejected, billionths(trial.rejected_fraction()));
         self.record(Sum::Coverage, billionths(trial.coverage()));
 
+        // A trial contributes one value per sum, so times are first averaged over its rumors.
         if let Some(mean) = mean_nanos(trial.accepted().map(|rumor| rumor.last_delivery)) {
             self.record(Sum::LastDelivery, mean);
         }

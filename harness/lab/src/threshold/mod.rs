@@ -132,6 +132,8 @@ impl Search {
         }
     }
 
+    /// Finds the range of the threshold: from the first candidate that may reach the target to the
+    /// first one that is known to exceed it.
     fn find(&self, seed: Seed, control: Control) -> Result<Threshold, Aborted> {
         // The trials of each candidate. The second search reuses those of the first.
         let mut results: BTreeMap<usize, Proportion> = BTreeMap::new();
@@ -169,6 +171,7 @@ impl Search {
         loop {
             let interval = observed.interval(INTERVAL_CONFIDENCE);
             let is_final = !interval.contains(self.target) || observed.trials >= self.trials;
+            // `observed` starts empty, unless the first search has already measured this candidate.
             if observed.trials > 0 && is_final {
                 return Ok(interval);
             }

@@ -131,6 +131,8 @@ impl Threshold {
     #[must_use]
     pub fn check(&self) -> Option<Agreement> {
         let expected = self.expect.as_ref()?;
+
+        // A bound beyond the last candidate leaves the range open-ended.
         let [low, high] = self.values().map(|value| value.unwrap_or(f64::INFINITY));
 
         let plausible = match self.candidates {

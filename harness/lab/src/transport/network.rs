@@ -200,6 +200,9 @@ impl Transport for NetworkTransport {
                     Some(uplink) => uplink.transmit(now, from, multicast.bytes),
                     None => now,
                 };
+
+                // The message is stored with one copy per destination, so a duplicate or a loss
+                // changes its reference count.
                 match self.network.send(departure, packet) {
                     SendOutcome::Queued => {}
                     SendOutcome::Duplicated(_) => nodes.adjust_copies(multicast.message, 1),
@@ -268,6 +271,7 @@ impl Transport for NetworkTransport {
 
     fn admit_timer(&mut self, timer: MemberTimer) -> bool {
         let state = self.state(timer.node);
+        // A kill leaves the timers of a node in the queue, so they are discarded here.
         if state.incarnation != timer.incarnation || !state.is_up() {
             return false;
         }
@@ -287,6 +291,7 @@ impl NetworkTransport {
         }
     }
 
+    /// Starts the fault at `index` in the schedule.
     fn start_fault(&mut self, members: &mut Members, index: usize) {
         let now = members.shared.now;
         match self.plan.schedule.faults[index].action.clone() {
@@ -311,6 +316,7 @@ impl NetworkTransport {
                             self.kill(members, node, kill);
                         }
                         ProcessFault::Pause => self.state(node).pauses += 1,
+                        // A restart is a kill that ends immediately.
                         ProcessFault::Restart if self.state(node).is_up() => {
                             let temporary = Kill {
                                 forever: false,
@@ -340,6 +346,7 @@ impl NetworkTransport {
         }
     }
 
+    /// Ends the fault at `index` in the schedule. A process fault that lasts forever is not undone.
     fn end_fault(&mut self, members: &mut Members, index: usize) {
         match self.plan.schedule.faults[index].action.clone() {
             Action::Link { .. } => {
@@ -371,6 +378,7 @@ impl NetworkTransport {
             state.store.clear();
         }
 
+        // Kills can overlap. Only the first one ends an incarnation.
         if was_up {
             state.incarnation += 1;
             state.overdue.clear();

@@ -121,6 +121,8 @@ impl Transport for Rounds {
             arriving.clear();
             arriving.extend(self.dests.drain(..batch.count as usize));
 
+            // `receive` stops after each node with effects, which must be applied before the next
+            // node runs.
             let mut remaining = arriving.as_slice();
             while !remaining.is_empty() && !members.counters.finished {
                 let (sender, rest) = members.receive(remaining, batch.message);

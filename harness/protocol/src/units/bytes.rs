@@ -67,6 +67,7 @@ pub fn parse_rate(text: &str) -> Result<f64, UnitError> {
         return Err(rate_error(invalid_quantity("rate", text), None));
     };
 
+    // `KB/s` is accepted as a common spelling of `kB/s`.
     let symbol = match after.trim() {
         "KB/s" => "kB/s",
         symbol => symbol,

@@ -112,6 +112,7 @@ pub fn parse_duration(text: &str, default_unit: Option<Unit>) -> Result<Duration
         let is_only_term = previous_unit.is_none() && after.is_empty();
         let unit = match (Unit::parse(term.symbol), default_unit) {
             (Some(unit), _) => unit,
+            // The default applies only to a bare number, not to the `30` of `1m30`.
             (None, Some(default)) if term.number == text => default,
             (None, _) if term.symbol.is_empty() => return Err(missing_unit(text)),
             (None, _) => return Err(unknown_unit(&term, text, is_only_term)),

@@ -27,6 +27,7 @@ pub(super) fn annotations(results: &Results) -> String {
         .iter()
         .filter(|case| case.status().is_failure())
         .collect();
+    // If the failures do not all fit, the last annotation is reserved for the count of the rest.
     let annotated = if failures.len() > MAX_ERRORS {
         MAX_ERRORS - 1
     } else {

@@ -97,6 +97,7 @@ fn total_time<'a>(cases: impl IntoIterator<Item = &'a Case>) -> Duration {
     cases.into_iter().map(|case| case.duration).sum()
 }
 
+/// Builds one suite. The properties that all of its runs share are written once, on the suite.
 fn test_suite(
     name: &str,
     named_cases: &[NamedCase],
@@ -237,6 +238,7 @@ fn test_case_status(case: &Case) -> TestCaseStatus {
         Status::Error => TestCaseStatus::non_success(NonSuccessKind::Error),
         Status::Skipped => TestCaseStatus::skipped(),
     };
+
     let description = match case.report() {
         Some(report) => failure_text(report),
         None => case.headline().to_owned(),

@@ -38,6 +38,7 @@ pub fn job_summary(results: &Results, limit: usize) -> String {
         return String::new();
     }
 
+    // If rows must be omitted, move the passing runs to the end so that they are omitted first.
     let mut cases: Vec<&Case> = results.cases.iter().collect();
     if cases.len() > MAX_ROWS {
         cases.sort_by_key(|case| case.status() == Status::Passed);
@@ -47,6 +48,7 @@ pub fn job_summary(results: &Results, limit: usize) -> String {
         out.push(&row(case));
     }
     out.text.push('\n');
+    // The notes about omissions bypass the size check, because `FOOTER_BYTES` is reserved for them.
     let omitted_rows = out.take_omitted() + cases.len().saturating_sub(MAX_ROWS);
     if omitted_rows > 0 {
         let _ = writeln!(out.text, "… and {omitted_rows} more runs.\n");
@@ -104,6 +106,7 @@ impl BoundedText {
     }
 }
 
+/// Returns the title, the number of runs with each status, and the header of the table.
 fn heading(results: &Results) -> String {
     let kinds = [
         (Status::Passed, "valid"),
@@ -131,6 +134,7 @@ fn heading(results: &Results) -> String {
     )
 }
 
+/// Returns the table row of `case`. A cell is empty if the case lacks its metric.
 fn row(case: &Case) -> String {
     let mark = match case.status() {
         Status::Passed => "✅",

@@ -48,6 +48,8 @@ pub(super) fn heading(
         return violation.to_owned();
     };
 
+    // For a stale value, a restart or pause is mentioned only if it ended after the newer operation
+    // began.
     let newer_invoked = match register.reason {
         Reason::Stale { newer, .. } => find(register, newer).and_then(|newer| newer.origin.invoked),
         _ => None,
@@ -123,6 +125,7 @@ fn circumstance(
         .filter(|fault| started_by(fault, completed) && lasted_until(fault, invoked))
         .count();
 
+    // Several circumstances can hold at once. The heading names only the first that does.
     if sides.contains(&Some(Side::Minority)) {
         Some("while it was in the minority partition")
     } else if recovered_from

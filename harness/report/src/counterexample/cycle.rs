@@ -70,6 +70,7 @@ impl<'a> Row<'a> {
         };
         row.push(None, format!("T{}", transaction.origin.index), "name");
 
+        // A long transaction shows only the steps in `ends`, or its first steps if there are none.
         let is_short = transaction.steps.len() <= MAX_STEPS;
         for (index, step) in transaction.steps.iter().enumerate() {
             if let Some(end) = ends.iter().find(|end| end.step == index) {
@@ -77,7 +78,8 @@ impl<'a> Row<'a> {
             } else if is_short || (ends.is_empty() && index < MAX_STEPS) {
                 row.push(Some(index), step_label(step, MAX_OTHER_CHARS), "other");
             } else if index == 0 || row.cells.last().is_some_and(|cell| cell.step.is_some()) {
-                // One ellipsis stands for a run of omitted steps.
+                // One ellipsis stands for a run of omitted steps. At index 0, the previous cell is
+                // the name, which has no step but is not an ellipsis.
                 row.push(None, "…".to_owned(), "other");
             }
         }
@@ -246,6 +248,9 @@ fn graph(cycle: &Cycle, transactions: &[Transaction]) -> Option<Markup> {
         .zip(rows.windows(2))
         .map(|(edge, pair)| Arrow::down(edge, &pair[0], &pair[1]))
         .collect();
+
+    // If edges are omitted, no listed edge closes the cycle, so one arrow stands for the omitted
+    // ones.
     let closing_edge = if cycle.omitted == 0 {
         cycle.edges.last()
     } else {

@@ -46,6 +46,7 @@ pub(super) fn render(register: &Register, cluster: Cluster) -> Option<Parts> {
     let offender = caption::find(register, register.offender)?;
     let heading = caption::heading(register, offender, cluster);
 
+    // Keep the faults closest to the offender, then sort them by start as `assign_rows` requires.
     let mut faults = overlapping_faults(register, offender, cluster);
     let omitted_faults = faults.len().saturating_sub(MAX_FAULTS);
     faults.truncate(MAX_FAULTS);
@@ -218,8 +219,11 @@ struct Timeline<'a> {
 }
 
 impl<'a> Timeline<'a> {
+    /// Computes the layout. `faults` must be sorted by their start.
     fn new(register: &'a Register, faults: Vec<&'a FaultRecord>, cluster: Cluster<'a>) -> Self {
         let operations = &register.operations;
+        // `register.order` holds indices into the history. Convert them to indices into
+        // `operations`.
         let order: Vec<usize> = register
             .order
             .iter()
@@ -231,6 +235,8 @@ impl<'a> Timeline<'a> {
             .collect();
 
         let mut events = operation_events(operations);
+        // Faults must be inserted first: they are placed by a binary search on time, and points
+        // have no time.
         insert_faults(&mut events, &faults);
         insert_points(&mut events, &order);
 
@@ -258,6 +264,7 @@ impl<'a> Timeline<'a> {
             self.columns.push(x);
         }
 
+        // Stretch a narrow drawing to the minimum width.
         let natural_width = self.natural_width();
         self.width = natural_width.max(MIN_WIDTH);
         for x in &mut self.columns {
@@ -288,6 +295,7 @@ impl<'a> Timeline<'a> {
     fn leftmost(&self, event: Event) -> usize {
         match event {
             Event::Invocation(_) | Event::FaultStart(_) => 0,
+            // A bar contains its label, followed by its point if it has one.
             Event::Completion(index) => match self.x(Event::Point(index)) {
                 Some(point) => point + MIN_GAP,
                 None => self.label_end(index),
@@ -428,6 +436,8 @@ impl<'a> Timeline<'a> {
         }
     }
 
+    /// Draws the timeline. SVG paints in document order, so the faults come first as the
+    /// background, and the numbered points come last.
     fn drawing(&self, heading: &str) -> Markup {
         let width = self.width;
         let height = self.height();
@@ -460,6 +470,8 @@ impl<'a> Timeline<'a> {
         }
     }
 
+    /// Draws the bar of an operation, which is faint if it is neither the offender nor in the
+    /// order.
     fn operation(&self, index: usize) -> Markup {
         let operation = &self.register.operations[index];
         let (left, right) = self.span(index);
@@ -494,6 +506,7 @@ impl<'a> Timeline<'a> {
     /// Draws the register's values, and the offender's interval across them.
     fn value_lane(&self) -> Markup {
         let values = self.values();
+        // Each value lasts until the next one begins, and the last one until the right edge.
         let ends = values
             .iter()
             .skip(1)
@@ -517,6 +530,8 @@ impl<'a> Timeline<'a> {
         }
     }
 
+    /// Draws a fault as a labeled band across the lanes, with extra shading on those of its
+    /// targets. A start or end without a column extends the band to the edge of the drawing.
     fn fault(&self, index: usize) -> Markup {
         let fault = self.faults[index];
         let left = self.x(Event::FaultStart(index)).unwrap_or(0);
@@ -573,6 +588,7 @@ impl<'a> Timeline<'a> {
         for (_, time, x) in candidates {
             let text = timestamp(time);
             let width = text_width(&text);
+            // Shift the text so that it is not cut off at either edge.
             let center = x.max(width / 2).min(self.width.saturating_sub(width / 2));
             let fits = ticks
                 .iter()

@@ -20,6 +20,7 @@ const MAX_ASSUMPTIONS: usize = 6;
 
 /// Renders the caption and the graphs or the table.
 pub(super) fn render(anomaly: &Anomaly, group: &Transactions) -> Parts {
+    // An anomaly that is not a cycle has no graph, so the checker's own sentence explains it.
     let count = group.cycles.len() + group.omitted;
     let explanation = match count {
         0 => anomaly.text.lines().next().unwrap_or_default(),

@@ -53,6 +53,8 @@ struct BlockReader<'a> {
 impl Iterator for BlockReader<'_> {
     type Item = RawBlock;
 
+    /// Returns the next block. If a body cannot be read, the block ends before that body and is the
+    /// last one.
     fn next(&mut self) -> Option<RawBlock> {
         if self.error.is_some() || self.next_row == self.rows.len() {
             return None;

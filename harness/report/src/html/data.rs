@@ -287,7 +287,8 @@ impl<'a> Records<'a> {
     }
 }
 
-/// Reads the messages and the paths of values. Each takes one pass over the journal.
+/// Reads the messages and the paths of values. Each takes one pass over the journal, and the passes
+/// run in parallel unless it is small. The paths are `None` if the workload propagates no values.
 fn read_journal(
     archive: &Archive,
     operations: &Operations,

@@ -58,6 +58,7 @@ impl ValuePaths {
         let max_values = MAX_CELLS / endpoint_count.max(1);
         let count = history.values.len();
 
+        // If not all values can be tracked, select those in anomalies as well as the first ones.
         let mut selected: Vec<&str> = Vec::new();
         if count > max_values {
             let anomalies = &archive.report.anomalies;
@@ -117,6 +118,8 @@ impl ValuePaths {
             };
         };
 
+        // An incomplete manifest is left out, because its missing messages would appear to be
+        // empty.
         let manifest = propagation
             .manifest()
             .filter(|manifest| manifest.is_complete());
@@ -164,6 +167,7 @@ impl ValuePaths {
     /// Adds the text of each value, and the times and outcome of the request that added it.
     fn add_values(&self, columns: &mut Columns) {
         let values = &self.history.values;
+        // Each value gets an equal share of the budget.
         let max_bytes =
             (TEXT_BUDGET_BYTES / values.len().max(1)).clamp(MIN_TEXT_BYTES, MAX_TEXT_BYTES);
         let texts = self.value_ids().map(|value| match values.text(value) {
@@ -178,6 +182,7 @@ impl ValuePaths {
             .map(|request| request.map_or(0, |request| request.invoked));
         columns.add_deltas("value.invoked", invoked);
 
+        // Despite its name, `value.acked` holds the time since the invocation.
         let latencies = requests.clone().map(|request| {
             let request = request?;
             Some(request.acked?.saturating_sub(request.invoked))

@@ -345,6 +345,8 @@ impl<'a> Anomalies<'a> {
             cause.anomalies.len()
         };
         let (open, collapsed) = cause.anomalies.split_at(open_count);
+        // This counts all anomalies but the open figure, including those that the report does not
+        // list.
         let others = cause.cases.values().sum::<u64>().saturating_sub(1);
 
         html! {

@@ -30,6 +30,8 @@ pub(crate) fn uptimes(
     messages: &Messages,
     end: Nanos,
 ) -> Vec<Vec<Uptime>> {
+    // For each node, collect the times at which it received `init` and at which a message found it
+    // down.
     let mut starts: Vec<Vec<Nanos>> = vec![Vec::new(); nodes.len()];
     let mut drops: Vec<Vec<Nanos>> = vec![Vec::new(); nodes.len()];
     let init = messages.kinds.iter().position(|kind| kind == "init");
@@ -97,6 +99,7 @@ fn node_uptimes(
 
     let mut intervals: Vec<Uptime> = Vec::new();
     for (index, &from) in starts.iter().enumerate() {
+        // An incarnation ends at the earliest next `init`, terminating fault or `node-down` drop.
         let next = starts.get(index + 1).copied().unwrap_or(end);
         let killed = downtimes
             .iter()

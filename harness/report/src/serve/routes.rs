@@ -115,6 +115,7 @@ impl Store {
             if verdict.is_some_and(|verdict| verdict != run.verdict.name()) {
                 continue;
             }
+            // This run starts the next page. Like `skip`, its index counts filtered-out runs too.
             if runs.len() == RUNS_PER_PAGE {
                 next = Some(index);
                 break;
@@ -216,6 +217,7 @@ async fn show_report(
     Query(query): Query<WindowQuery>,
 ) -> Result<Response, HttpError> {
     spawn_blocking(move || {
+        // The last segment is `report.html`.
         let (_, run) = path.split_last().ok_or(HttpError::NotFound)?;
         let archive = store
             .open_run(run)?

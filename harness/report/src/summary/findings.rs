@@ -98,6 +98,7 @@ fn write_examples(out: &mut SummaryWriter, report: &Report, cause: &Cause, detai
         let anomaly = &report.anomalies[index];
         let kind = out.paint(&safe(anomaly.kind.as_str()), BAD);
         write_item(out, &kind, &anomaly.text);
+        // One entry can represent several anomalies.
         shown += anomaly.count();
     }
 
@@ -176,6 +177,7 @@ fn write_violation_kinds(out: &mut SummaryWriter, violations: &[&ViolationReport
         TITLE,
     ));
 
+    // The violations are sorted by kind, most severe first, so `dedup` removes all repetitions.
     let mut kinds: Vec<ViolationKind> = violations.iter().map(|violation| violation.kind).collect();
     kinds.dedup();
     let (shown, rest) = detail.split(&kinds, MAX_VIOLATION_KINDS);
@@ -229,6 +231,7 @@ fn format_occurrences(same_kind: &[&ViolationReport]) -> String {
     match others.as_slice() {
         [] => {}
         [only] => parts.push(format!("also {only}")),
+        // One node beyond the limit is named instead of being counted as "1 more".
         [before @ .., last] if before.len() <= MAX_OTHER_NODES => {
             parts.push(format!("also {} and {last}", before.join(", ")));
         }

@@ -93,6 +93,7 @@ fn add_assertions(facts: &mut Vec<Fact>, report: &Report) {
         .iter()
         .filter(|invariant| invariant.failed > 0)
         .count();
+    // An invariant that never passed or failed is counted in neither number.
     let held = invariants
         .iter()
         .filter(|invariant| invariant.failed == 0 && invariant.passed > 0)
@@ -123,6 +124,7 @@ fn add_errors(facts: &mut Vec<Fact>, metrics: &Metrics) {
     }
 }
 
+/// Adds the numbers of sent, dropped and duplicated messages, unless none were sent.
 fn add_network(facts: &mut Vec<Fact>, metrics: &Metrics) {
     let servers = count(metrics, "net.servers.msgs");
     let clients = count(metrics, "net.clients.msgs");

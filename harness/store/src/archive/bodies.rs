@@ -43,6 +43,8 @@ impl Bodies<'_> {
             return Ok(None);
         };
         let size = row.size as usize;
+
+        // The body of a duplicate may lie far back, so reading it must not move the main buffer.
         if row.is_duplicate {
             self.duplicate.resize(size, 0);
             file.read_exact_at(&mut self.duplicate, offset)?;
@@ -53,6 +55,7 @@ impl Bodies<'_> {
         if offset < self.buffer_start || offset + size as u64 > buffer_end {
             self.fill(file, offset, BUFFER_SIZE.max(size))?;
         }
+
         let start = (offset - self.buffer_start) as usize;
         match self.buffer.get(start..start + size) {
             Some(body) => Ok(Some(body)),

@@ -148,6 +148,7 @@ impl MessageReader {
         !self.is_past_window
     }
 
+    /// Adds a row for a message. The row has the offset of the body within the journal, not a copy.
     fn on_send(&mut self, record: &Record, message: &SentMessage, line: &Line) {
         let row = self.messages.rows.len() as u32;
         let src = self.intern_endpoint(&message.src);

@@ -135,6 +135,7 @@ impl Operations {
                 positions.insert(event.op, all.len());
                 all.push(StoredOperation::invoke(event, value));
             } else {
+                // The event completes an operation that was never invoked.
                 malformed_lines += 1;
             }
         }

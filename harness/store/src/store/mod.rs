@@ -132,6 +132,7 @@ impl Store {
         journal.recycle(history, messages);
     }
 
+    /// Stores new records, and moves a buffered run to disk once it outgrows the buffer.
     fn append(&mut self, now: Time, history: &[u8], messages: &[u8]) -> io::Result<()> {
         if let Files::Buffered(buffered) = &self.files
             && buffered.len() + history.len() + messages.len() > BUFFER_LIMIT

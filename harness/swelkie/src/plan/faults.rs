@@ -31,6 +31,7 @@ impl ResolvedFaults {
         {
             plan.warnings.push(empty_schedule_warning(faults));
         }
+
         // The options supply any latency that the schedule does not set, so that the stored
         // schedule is complete.
         plan.network.latency.get_or_insert(spec.latency());

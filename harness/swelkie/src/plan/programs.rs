@@ -22,6 +22,8 @@ pub(crate) enum Nodes {
     InProcess(String),
 }
 
+/// Decides whether the nodes run in this process or as child processes, and resolves their
+/// commands. Only simulated built-in nodes can run in this process.
 pub(super) fn nodes(spec: &RunSpec, names: &[NodeId]) -> Result<Nodes, UsageError> {
     let Some(node) = &spec.builtin else {
         let mut processes = Vec::new();

@@ -51,6 +51,8 @@ impl Timeouts {
         let init = spec
             .init_timeout()
             .max(link.saturating_mul(SEQUENTIAL_MESSAGES));
+
+        // Only the default is raised. An explicit `--rpc-timeout` is used as given.
         let slowest_request = link
             .saturating_add(client.mean)
             .saturating_mul(SEQUENTIAL_MESSAGES);
@@ -87,6 +89,8 @@ fn slowest_link(network: &NetworkPlan) -> Duration {
     base.saturating_add(delays.max().unwrap_or_default())
 }
 
+/// Rejects a timeout that every request would exceed. With a random latency, some replies may still
+/// arrive in time, so only a constant latency is rejected.
 fn check_rpc_timeout(rpc: Duration, client: Latency) -> Result<(), UsageError> {
     let round_trip = client.mean.saturating_mul(2);
     if client.shape != LatencyShape::Constant || round_trip < rpc {

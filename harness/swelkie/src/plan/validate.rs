@@ -131,6 +131,7 @@ pub fn check_models(models: &[ModelName], workload: &str) -> Result<(), UsageErr
     Ok(())
 }
 
+/// Rejects a parameter that the latency distribution does not have, and would silently ignore.
 fn check_latency_parameters(spec: &RunSpec) -> Result<(), UsageError> {
     let shape = spec.latency().shape;
     let has_deviation = matches!(

@@ -66,6 +66,7 @@ pub(super) fn execute(
         store_warnings: store_warning.into_iter().collect(),
         driver_warnings: driver.warnings,
     };
+
     if let Some(trace) = driver.trace
         && let Some(directory) = store.directory()
     {
@@ -101,6 +102,8 @@ fn simulate(
             engine.handle(now, Input::Interrupt { signal: 0 });
         }
     });
+
+    // An error replaces the outcome, so the placeholder signal 0 never appears in a report.
     match recorder.store.write_error() {
         Some(error) => Err(io::Error::new(error.kind(), error.to_string())),
         None => Ok(DriverReport::default()),
@@ -155,6 +158,7 @@ fn program_settings(
     })
 }
 
+/// Runs the processes of `settings` under the tracer if the run is simulated, and otherwise live.
 fn drive_processes(
     engine: &mut Engine,
     resolved: &Resolved,
@@ -191,6 +195,7 @@ fn drive_processes(
         driver.panics = report.panics;
         driver.warnings = report.log_error.into_iter().collect();
     }
+
     if let Some(warning) = settings.antithesis_warning() {
         driver.warnings.push(warning);
     }

@@ -37,6 +37,7 @@ impl<'a> RunFiles<'a> {
         } else {
             None
         };
+
         let path = RunPath {
             root: scratch
                 .as_ref()
@@ -104,6 +105,7 @@ impl<'a> RunFiles<'a> {
             Some(directory) if has_records || needs_maelstrom_files => directory,
             _ => return,
         };
+
         let archive = Archive::new(directory.to_owned(), report.clone());
         let errors = &mut report.run.render_errors;
         if has_records {
@@ -114,6 +116,7 @@ impl<'a> RunFiles<'a> {
             errors.extend(render::maelstrom_files(&archive));
         }
 
+        // Store the report again, with the errors and without the path of a missing HTML report.
         if !errors.is_empty() {
             report.run.report.take_if(|path| !path.is_file());
             self.write_results(report);
@@ -127,7 +130,9 @@ impl<'a> RunFiles<'a> {
     }
 }
 
+/// Creates the store of a run: on disk, buffered in memory, or disabled.
 fn open_store(resolved: &Resolved, path: &RunPath) -> io::Result<Store> {
+    // A checker program reads the records from disk, even if they are discarded afterward.
     if resolved.checker.is_some() {
         return Store::create(path);
     }

@@ -55,6 +55,7 @@ pub(super) fn check(
         })
     });
 
+    // The analysis does not know the run's command, so the advice to run live is added here.
     for anomaly in &mut checked.verdict.anomalies {
         if anomaly.kind == AnomalyKind::SimulatorLimit {
             let stored = StoredInputs::new(&resolved.spec);
@@ -73,6 +74,7 @@ fn run_checker(
     schedule: &str,
     watcher: &mut dyn Watcher,
 ) -> CheckerOutput {
+    // The checker reads only the stored files, so it must not judge a run whose files have gaps.
     let write_error = store.write_faults(schedule).err();
     let problem = if let Some(error) = store.write_error().or(write_error.as_ref()) {
         error.to_string()
@@ -94,6 +96,7 @@ fn analyze_journal(
     store: &Store,
 ) -> JournalAnalysis {
     let mut analysis = JournalAnalysis::default();
+    // An incomplete journal would give misleading evidence.
     if store.write_error().is_some() {
         return analysis;
     }
@@ -105,6 +108,7 @@ fn analyze_journal(
     if !has_started || spec.no_messages() || spec.no_store() {
         return analysis;
     }
+
     let cluster = &resolved.faults.cluster;
     let services: Vec<&str> = cluster.services.iter().map(NodeId::as_str).collect();
     let requests = RequestAnalysis::read(

@@ -74,6 +74,7 @@ impl Coverage {
         }
     }
 
+    /// Counts a run as decided or undecided, and as having faults or not.
     fn record_verdict(&mut self, report: &Report) {
         self.runs += 1;
         if matches!(
@@ -90,6 +91,8 @@ impl Coverage {
         self.undecided
             .first_headline
             .get_or_insert_with(|| report.headline.clone());
+
+        // An undecided run may have ended before its faults started, so any record counts.
         if !report.faults.is_empty() {
             self.runs_with_faults += 1;
             self.undecided.runs_with_faults += 1;

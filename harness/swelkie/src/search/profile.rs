@@ -92,6 +92,7 @@ impl Profile {
         let store = tempfile::tempdir()?;
         let mut spec = fault_free_spec(original, store.path());
         let mut report = Plan::new(&spec)?.run(watcher)?;
+        // More time for operations cannot help a run that ended before its final heal.
         if report.exit_status == ExitStatus::Inconclusive && report.milestones.healed.is_some() {
             spec.time_limit = Some(spec.time_limit() * 6);
             report = Plan::new(&spec)?.run(watcher)?;
@@ -161,8 +162,10 @@ fn measure_recovery(
         fault: vec![partition],
         ..Document::default()
     });
+
     spec.faults = Some(schedule.expect("the partition is valid").into());
     spec.time_limit = Some(spec.time_limit() / 4);
+    // A fixed recovery phase would read only at its end, and hide when the nodes agreed.
     spec.recovery_fixed = None;
     spec.recovery = Some(if spec.sim() {
         time_scale * MAX_RECOVERY_SCALES
@@ -244,11 +247,14 @@ impl JournalReader {
         Ok(self.finish())
     }
 
+    /// Counts the type of a message that a node sent, and records whether a timer caused the send.
     fn on_send(&mut self, record: &Record, message: &SentMessage) {
         let recipient = self.index_of(&message.dest);
         if let Some(recipient) = recipient {
             self.recipients.send(record.id, recipient);
         }
+
+        // Messages from clients and services matter only as deliveries.
         let Some(sender) = self.index_of(&message.src) else {
             return;
         };
@@ -263,6 +269,7 @@ impl JournalReader {
         count_type(&mut self.profile.peer_messages, body);
         self.profile.has_peer_traffic |= recipient.is_some_and(|recipient| recipient != sender);
 
+        // Each send updates `last_event`, so a burst of sends counts as at most one timer.
         let is_timer = record.time > node.last_event.max(started) + self.reaction_time;
         if is_timer {
             self.first_timer.get_or_insert(record.time - started);

@@ -29,7 +29,8 @@ impl Expectation {
     /// Describes how `report` differs from the expectation, or returns `None` if it matches.
     #[must_use]
     pub fn mismatch(&self, report: &Report) -> Option<String> {
-        // An anomaly found in an interrupted run still counts.
+        // A usage error or a failure of the harness meets no expectation. An interrupt is not
+        // rejected here, because an anomaly found in an interrupted run still counts.
         if matches!(report.exit_status, ExitStatus::Usage | ExitStatus::Internal) {
             return Some(format!("expected {self}; {}", report.headline));
         }

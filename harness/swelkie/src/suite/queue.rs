@@ -71,6 +71,7 @@ impl QueuedTest {
     /// Takes the next run of `test`, or returns `None` if the test is out of runs or out of time.
     #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
     fn next_job(&mut self, test: &TestCase, order: u64) -> Option<Job> {
+        // The test's budget and duration do not include the time that it waited in the queue.
         let start = *self.start.get_or_insert_with(Instant::now);
         let (seed, repetition) = test.nth_run(self.started)?;
 
@@ -79,6 +80,7 @@ impl QueuedTest {
             self.is_expired = true;
             return None;
         }
+
         // At least one run starts, however short the duration is.
         let is_duration_over = test
             .seeds

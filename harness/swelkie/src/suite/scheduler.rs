@@ -251,6 +251,7 @@ impl Scheduler<'_> {
             self.receive_runs(&receiver)
         });
 
+        // Completion order depends on thread scheduling, but start order does not.
         finished.sort_by_key(|run| run.order);
         let runs = finished.into_iter().map(|run| run.result).collect();
         let queue = queue.into_inner().unwrap_or_else(PoisonError::into_inner);
@@ -260,6 +261,7 @@ impl Scheduler<'_> {
     /// Forwards events to the watcher until all workers have exited. Returns the finished runs.
     fn receive_runs(&mut self, events: &Receiver<WorkerEvent>) -> Vec<FinishedRun> {
         let mut finished = Vec::new();
+        // The latest progress of a live run, which is repeated until a run finishes.
         let mut live: Option<(Job, Progress)> = None;
         loop {
             match events.recv_timeout(PROGRESS_INTERVAL) {
@@ -270,6 +272,7 @@ impl Scheduler<'_> {
                 }
                 Ok(WorkerEvent::Progress(job, progress)) => live = Some((job, progress)),
                 Ok(WorkerEvent::Line(line)) => self.watcher.on_line(&line),
+                // The watcher receives progress even while no event arrives.
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => return finished,
             }
@@ -315,6 +318,7 @@ impl Scheduler<'_> {
         for &test in wave {
             let mut runs: Vec<RunResult> =
                 finished.extract_if(.., |run| run.test == test).collect();
+            // The test's own budget takes precedence over the reason why the suite stopped.
             if let Some(reason) = queue.skip_reason(test).or_else(|| self.stop_reason.clone()) {
                 let done = runs.len() as u64;
                 runs.extend(skipped_runs(test, &self.tests[test], done, &reason));
@@ -341,6 +345,7 @@ fn skipped_runs(index: usize, test: &TestCase, done: u64, reason: &str) -> Vec<R
         })
         .collect();
 
+    // The last listed run stands for the runs beyond the limit.
     if listed < total
         && let Some(last) = runs.last_mut()
     {

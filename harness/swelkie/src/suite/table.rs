@@ -73,6 +73,7 @@ pub fn write_table(
     columns.push(Column::new("seeds", results, |test| {
         format_seeds_briefly(test.runs.iter().map(|run| run.seed))
     }));
+    // The columns so far contain text. The remaining columns contain numbers.
     let left_aligned = columns.len();
 
     let counts = [
@@ -215,6 +216,7 @@ fn write_first_failure_in_full(out: &mut SummaryWriter, test: &TestResults, colo
     }
 }
 
+/// Writes the table, with columns for the first few tracked metrics and for the wall time.
 fn write_table_with_worst_metrics(out: &mut SummaryWriter, results: &Results, labels: Vec<Column>) {
     let mut metrics: Vec<Column> = results
         .tests

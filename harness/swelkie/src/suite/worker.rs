@@ -73,10 +73,13 @@ impl Worker<'_, '_> {
                 command: self.tests[job.test].command(job.seed),
                 outcome: self.execute(&job, sender),
             };
+
             // A run that was canceled because its result is not needed does not count as skipped.
             if matches!(run.outcome, RunOutcome::Skipped(_)) && self.executor.is_finished() {
                 return;
             }
+
+            // Closing the queue stops new runs. The runs in progress on other workers complete.
             if run.failed() && self.cancellation.limits.fail_fast {
                 lock(self.queue).close();
             }

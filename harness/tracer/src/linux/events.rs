@@ -40,6 +40,9 @@ impl Tracer {
         }
     }
 
+    /// Runs the handler of an intercepted call. If the thread has used up its time slice or the
+    /// node is too far ahead, the thread is descheduled instead, and the same stop is handled again
+    /// later.
     pub(super) fn handle_syscall_entry(&mut self, call: Call) -> Flow {
         let id = call.thread;
         let thread = &mut self.threads[id];
@@ -57,6 +60,7 @@ impl Tracer {
             node.clock.charge_work(1);
         }
         let Some(handler) = calls::handler(call.number()) else {
+            // The only intercepted calls without a handler are i386 and x32 calls.
             self.record_nondeterminism(Nondeterminism::ForeignCalls);
             self.record_unmodeled(call.node, UnmodeledStorage::ForeignCalls);
             return self.continue_thread(id);
@@ -121,6 +125,8 @@ impl Tracer {
         }
     }
 
+    /// Runs the continuation of a call that the kernel has executed. The thread may then repeat the
+    /// call, block or continue.
     fn handle_syscall_exit(&mut self, id: ThreadId) -> Flow {
         let thread = &mut self.threads[id];
         let (Some(call), Some(continuation)) = (thread.call.take(), thread.continuation.take())
@@ -133,6 +139,7 @@ impl Tracer {
         let result = registers.result();
         registers.set_arguments(call.registers.arguments());
 
+        // A split write restarts until its last chunk is written, and then returns the total.
         if continuation == Continuation::ContinueWrite {
             let Some(total) = thread.record_chunk(result, call.argument(2)) else {
                 sys::set_registers(thread.tid, &registers);
@@ -175,6 +182,7 @@ impl Tracer {
             Continuation::WaitForChild if !calls::found_child(call, result) => {
                 return Some((Wait::Child, NEVER));
             }
+            // A lock that is held is reported as either of these errors.
             Continuation::RetryLock if matches!(-result as i32, libc::EAGAIN | libc::EACCES) => {
                 return Some((Wait::Retry(Resume::Restart), clock.after(RETRY_INTERVAL)));
             }
@@ -222,6 +230,7 @@ impl Tracer {
         } = self.threads[parent];
         let child = sys::event_tid(tid);
         let arguments = CloneArguments::read(tid, &sys::registers(tid));
+        // The child starts with a ptrace stop, which may have been reported before this event.
         if !self.early_children.remove(&child) {
             sys::wait_for_thread(child);
         }
@@ -315,6 +324,8 @@ impl Tracer {
             .retain(|&space, _| self.threads.values().any(|thread| thread.space == space));
     }
 
+    /// Handles a signal that is about to be delivered. A fault of an emulated instruction is hidden
+    /// from the program, as is every SIGTRAP if the node has an explorer.
     fn handle_signal(&mut self, id: ThreadId, signal: i32) -> Flow {
         let Thread { tid, node, .. } = self.threads[id];
 
@@ -337,7 +348,7 @@ impl Tracer {
                 self.suspend(id, Resume::Run, delay);
                 return Flow::Descheduled;
             }
-            // Not the breakpoint, but possibly a pending single-step trap.
+            // The hit is one to skip, or the trap has another cause, such as a pending single step.
             return self.continue_thread(id);
         }
 

@@ -86,6 +86,8 @@ impl Explorer {
         if now < self.next_stall {
             return None;
         }
+        // Skip a random number of resumptions, so that the stall does not always hit the first one
+        // after a wakeup.
         if self.resumptions_left > 0 {
             self.resumptions_left -= 1;
             return None;

@@ -111,6 +111,7 @@ impl Pipes {
         let Some(writer) = self.stdin.take() else {
             return;
         };
+        // Reopening the pipe yields a read end, which reports a hangup once no writer is left.
         let Ok(reader) = File::open(format!("/proc/self/fd/{}", writer.as_raw_fd())) else {
             return;
         };

@@ -127,6 +127,8 @@ impl Tracer {
         }
 
         self.reap_exiting(node);
+        // The thread may have written the memory that other threads spin on. A thread that is
+        // itself parked must not wake them, or spinning threads would wake each other forever.
         if !self.is_spinning(id) {
             self.wake_spinning(node);
         }
@@ -145,6 +147,8 @@ impl Tracer {
         if !matches!(thread.state, ThreadState::Ready(_)) {
             return Flow::Descheduled;
         }
+
+        // A thread of a stopped process is queued again when the process receives SIGCONT.
         if let Some(deferred) = self.nodes[thread.node].stopped.get_mut(&thread.process) {
             deferred.push(id);
             return Flow::Descheduled;
@@ -158,6 +162,8 @@ impl Tracer {
             thread.slice_syscalls = 0;
         }
 
+        // A parked thread is woken whenever memory may have changed. One iteration of its loop
+        // shows whether the thread can leave it.
         if let Some(spin_loop) = thread.spin_loop.take()
             && matches!(resume, Resume::Run)
         {
@@ -204,6 +210,7 @@ impl Tracer {
                     Flow::Running
                 }
                 WaitStatus::NoChildren => {
+                    // No exit status can be collected anymore, so treat the thread as killed.
                     self.handle_thread_exit(id, Exit::Signal(libc::SIGKILL));
                     Flow::Descheduled
                 }
@@ -215,6 +222,8 @@ impl Tracer {
     }
 
     /// Handles a ptrace stop that the running thread has just reached.
+    ///
+    /// Breaks if the watchdog has stopped the thread and the node cannot continue.
     fn handle_running_stop(
         &mut self,
         id: ThreadId,
@@ -243,6 +252,8 @@ impl Tracer {
             };
         }
 
+        // The thread has stopped on its own, so its computation was finite. Any preemption during
+        // that computation depended on real time.
         *observation = Observation::default();
         let thread = &mut self.threads[id];
         thread.is_computing = false;
@@ -419,6 +430,7 @@ impl Tracer {
         let Thread { tid, node, .. } = self.threads[id];
         for _ in 0..count {
             match sys::step(tid) {
+                // An ignored call must not end the stall early, so step over it.
                 Err(StopReason::SyscallEntry) if self.ignores(&self.threads.read_call(id)) => {
                     sys::step(tid)?;
                 }

@@ -173,6 +173,7 @@ struct AuxiliaryEntry {
 fn read_auxv(tid: Tid, stack: u64) -> io::Result<AuxiliaryVector> {
     const WORD: u64 = 8;
 
+    // Skip `argc`, the arguments and their NULL, and then the environment and its NULL.
     let argc = read_word(tid, stack)?;
     let mut address = stack + (argc + 2) * WORD;
     while read_word(tid, address)? != 0 {
@@ -251,6 +252,7 @@ impl Injector {
             }
         }
 
+        // The kernel returns an error as a negated `errno`.
         match sys::registers(self.tid).result() {
             result @ ..0 => Err(io::Error::from_raw_os_error(-result as i32)),
             result => Ok(result.cast_unsigned()),

@@ -177,6 +177,7 @@ pub(crate) enum StopReason {
     Exited(Exit),
 }
 
+/// Decodes a status from `waitpid`.
 fn decode(status: c_int) -> StopReason {
     /// The signal of a syscall-stop with `PTRACE_O_TRACESYSGOOD`.
     const SYSCALL_TRAP: c_int = libc::SIGTRAP | 0x80;
@@ -188,6 +189,7 @@ fn decode(status: c_int) -> StopReason {
         return StopReason::Exited(Exit::Signal(libc::WTERMSIG(status)));
     }
 
+    // The bits above the stop signal hold the `PTRACE_EVENT_*` number, or 0 if there is none.
     let ptrace_event = status >> 16;
     match (ptrace_event, libc::WSTOPSIG(status)) {
         (libc::PTRACE_EVENT_SECCOMP, _) => StopReason::SyscallEntry,
@@ -197,6 +199,7 @@ fn decode(status: c_int) -> StopReason {
         (libc::PTRACE_EVENT_EXEC, _) => StopReason::Exec,
         (0, SYSCALL_TRAP) => StopReason::SyscallExit,
         (0, signal) => StopReason::Signal(signal),
+        // Only `PTRACE_EVENT_STOP` remains. It is a group-stop if it reports a stopping signal.
         (_, libc::SIGSTOP | libc::SIGTSTP | libc::SIGTTIN | libc::SIGTTOU) => StopReason::GroupStop,
         _ => StopReason::Interrupted,
     }
@@ -464,6 +467,7 @@ pub(crate) enum TcpState {
     Other,
 }
 
+/// Returns the state of a TCP socket, or `Other` if the state cannot be read.
 pub(crate) fn tcp_state(socket: &OwnedFd) -> TcpState {
     const TCP_ESTABLISHED: u8 = 1;
     const TCP_SYN_SENT: u8 = 2;

@@ -19,6 +19,8 @@ impl Tracer {
             .map(|blocked| (clock.to_monotonic(blocked.deadline), blocked.id))
             .filter(|&(deadline, _)| deadline <= clock.now())
             .collect();
+        // Threads wake in deadline order. Ties are broken by creation order, which is
+        // deterministic.
         expired.sort_unstable();
         for (_, id) in expired {
             self.time_out(id);
@@ -49,6 +51,7 @@ impl Tracer {
             self.nodes[thread.node].clock.advance(TIMER_SLACK);
         }
 
+        // Emulate the result that each kind of call has on a timeout.
         let resume = match wait {
             Wait::Disk(effect) => Resume::Disk(effect),
             Wait::Time => Resume::Return(0),
@@ -83,6 +86,7 @@ impl Tracer {
         for (id, resume) in signaled {
             self.futexes.remove(id);
             let thread = &mut self.threads[id];
+            // The interrupted call must report the virtual time that is left, not the real time.
             if let ThreadState::Waiting(_, deadline) = thread.state
                 && thread
                     .call
@@ -111,6 +115,7 @@ impl Tracer {
                 Wait::Signal { blocked } => (*blocked, Resume::Run),
                 // These threads are stopped at system call exit, and would restart the call.
                 Wait::Child | Wait::Retry(Resume::Restart) => (None, Resume::Interrupted),
+                // These waits are not interruptible. The signal stays pending until they end.
                 Wait::Retry(_) | Wait::Disk(_) => continue,
                 // The kernel executes the call, and the pending signal interrupts it.
                 Wait::Time | Wait::Futex | Wait::Files(_) | Wait::Memory => (None, Resume::Run),

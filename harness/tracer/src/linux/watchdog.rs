@@ -104,6 +104,7 @@ impl Tracer {
         // The thread may be blocked on a full pipe.
         let pipes = &mut self.nodes[node].pipes;
         let has_transferred = pipes.drain() || pipes.flush_stdin();
+        // Moving data may unblock the thread, so the observation starts over.
         if has_transferred {
             *observation = Observation::default();
         }
@@ -194,6 +195,8 @@ impl Tracer {
 
     /// Parks a thread if it is in a spin loop without side effects. Otherwise the thread keeps
     /// running.
+    ///
+    /// Returns a halt if the thread has entered more spin loops than its allowance.
     fn park_if_spinning(&mut self, id: ThreadId) -> Option<Halt> {
         let thread = &mut self.threads[id];
         let spin_loop = match SpinLoop::detect(thread.tid) {
@@ -220,6 +223,9 @@ impl Tracer {
     }
 
     /// Preempts a thread that has used up its [`CPU_TIME_SLICE`], and advances virtual time.
+    ///
+    /// Returns a halt once the loop appears to be endless, or the run has had too many possible
+    /// busy-waits.
     fn preempt(&mut self, id: ThreadId) -> Option<Halt> {
         // The thread may be waiting for a sleeping thread. The step grows, but never exceeds real
         // time.
@@ -229,6 +235,8 @@ impl Tracer {
         thread.preemptions += 1;
         self.stagnation.reset();
 
+        // A loop that something else could end may be a busy-wait, which is a limit of the
+        // simulator. Only a loop that nothing can end is blamed on the node.
         let (may_be_waiting, resume) = match self.can_be_released(id) {
             Ok(can_be_released) => (can_be_released, Resume::Run),
             Err(event) => (true, Resume::Event(event)),
@@ -262,6 +270,9 @@ impl Tracer {
 
     /// Suspends a thread that was blocked in the kernel. Its call restarts after
     /// [`RETRY_INTERVAL`].
+    ///
+    /// Returns a halt if the interruption has truncated a transfer on a socket, or if the run has
+    /// waited in the kernel too often.
     fn retry_later(&mut self, id: ThreadId) -> Option<Halt> {
         let tid = self.threads[id].tid;
         let mut registers = sys::registers(tid);

@@ -136,6 +136,8 @@ impl Log {
             .zip(after + 1..)
             .take_while(|(encoded, index)| self.term(*index) == Some(encoded.entry.term))
             .count();
+
+        // Nothing is new, as in a duplicate or an empty heartbeat, so nothing needs to be stored.
         if matching == parsed.len() {
             return last_index;
         }

@@ -228,6 +228,8 @@ impl Raft {
         self.record_vote(own_id, cx);
     }
 
+    /// Votes for `candidate` if its log is up to date and this node has not voted for another
+    /// candidate in this term. A refusal gets no reply.
     fn on_request_vote(&mut self, candidate: &NodeId, request: &RequestVote, cx: &mut Context) {
         // Logs compare by their last terms, and then by their lengths (section 5.4.1).
         let is_up_to_date =
@@ -309,6 +311,7 @@ impl Raft {
         };
         let progress = followers.get_mut(peer).expect("a peer");
         if replication == Replication::Heartbeat {
+            // Rewind, because unacknowledged entries may have been lost.
             progress.sent = progress.stored;
         }
 
@@ -334,6 +337,8 @@ impl Raft {
         self.reset_election_timer(cx);
 
         if self.log.term(append.prev_index) != Some(append.prev_term) {
+            // The entry at `prev_index` is missing or conflicts, so at most the entries before it
+            // match. The leader retries from there.
             let may_match = self.log.len().min(append.prev_index.saturating_sub(1));
             self.send(leader, "appended", AppendReply::rejected(may_match), cx);
             return;
@@ -346,6 +351,8 @@ impl Raft {
         self.send(leader, "appended", AppendReply::accepted(stored), cx);
     }
 
+    /// Updates the leader's record of a follower, and sends the next entries, which after a
+    /// rejection start earlier in the log.
     fn on_append_reply(&mut self, follower: &NodeId, reply: &AppendReply, cx: &mut Context) {
         let RaftRole::Leader(followers) = &mut self.role else {
             return;
@@ -359,6 +366,7 @@ impl Raft {
             }
             progress.sent = reply.stored.min(progress.sent);
         } else {
+            // Replies can be reordered, so the progress only moves forward.
             progress.stored = progress.stored.max(reply.stored);
             progress.sent = progress.sent.max(progress.stored);
         }
@@ -381,6 +389,8 @@ impl Raft {
             .collect();
         stored.push(self.log.len());
         stored.sort_unstable();
+
+        // The nodes from this position on form a majority, and each has stored at least this much.
         let majority_index = stored[stored.len() - self.majority()];
 
         if majority_index > self.commit_index
@@ -402,6 +412,7 @@ impl Raft {
     fn apply_entry(&mut self, index: usize, cx: &mut Context) {
         let entry = self.log.entry(index);
         let request = to_body(&entry.request);
+        // The no-op of a new leader has no `msg_id`.
         let Some(msg_id) = msg_id(&request) else {
             return;
         };
@@ -506,6 +517,7 @@ impl Raft {
     ) -> serde_json::Result<()> {
         let Message { src, body, .. } = message;
         let term = header.term;
+        // Any message from a later term makes this node a follower (section 5.1).
         if term > self.hard_state.term {
             self.enter_term(HardState { term, vote: None }, cx);
         }
@@ -540,6 +552,8 @@ impl Node for Raft {
         self.peers = others.cloned().collect();
 
         self.reset_election_timer(cx);
+
+        // A single node wins its own election, so it need not wait for the timeout.
         if self.peers.is_empty() {
             self.campaign(cx);
         }

@@ -56,6 +56,8 @@ impl KeyRange {
         (0..chunk_count).map(move |index| {
             let start = index * bound;
             let end = items.len().min(start + bound);
+
+            // The last chunk extends to the end of the range, so that the chunks cover every key.
             let is_last = index + 1 == chunk_count;
             let to = if is_last {
                 self.to
@@ -64,6 +66,7 @@ impl KeyRange {
             };
 
             let span = KeyRange { from, to };
+            // The addition wraps after a chunk that ends at the largest key.
             from = to.wrapping_add(1);
             (span, &items[start..end])
         })

@@ -145,6 +145,8 @@ impl Merkle {
         self.levels.len() as u32
     }
 
+    /// Inserts a rumor into its leaf, updates the hash of its bucket at every level, and adds a
+    /// level if the leaves have become too large.
     fn add(&mut self, key: u64, rumor: Rumor) {
         let hashed_key = mix(key);
         let entry = Entry { key, rumor };
@@ -211,6 +213,8 @@ impl Merkle {
         if (1..=self.depth()).contains(&level) {
             return self.levels[level as usize - 1][bucket as usize];
         }
+
+        // Only levels 1 to `depth` have stored hashes, and the tree of the peer may be deeper.
         let summary: Summary = self.entries(level, bucket).map(|entry| entry.key).collect();
         summary.hash
     }
@@ -225,6 +229,8 @@ impl Merkle {
         batch: usize,
         out: &mut DigestReply<BucketDigest>,
     ) {
+        // Buckets above the leaves are described by the hashes of their children. At or below the
+        // leaves there are no such hashes, so the keys are listed.
         if level < self.depth() {
             let buckets_per_message = (batch / ARITY as usize).max(1);
             for chunk in buckets.chunks(buckets_per_message) {
@@ -364,6 +370,7 @@ impl Digest for Merkle {
         cx: &mut Context<AntiEntropy<Self>>,
         out: &mut DigestReply<BucketDigest>,
     ) {
+        // Level 0 has a single bucket, which is the whole set.
         self.describe_buckets(0, &[0], flow, cx.config().batch, out);
     }
 

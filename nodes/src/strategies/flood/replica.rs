@@ -171,6 +171,7 @@ impl<M: Policy> Replica<M> {
     /// Sends or queues new rumors for all peers except the one that they came from.
     fn forward(&mut self, new: Vec<Rumor>, from: Option<Peer>, cx: &mut Context<Self>) {
         let peers = Self::peers(cx);
+        // An eager policy sends the rumors now. Otherwise they wait for the retry timer.
         let last_sent = if M::EAGER {
             LastSent(cx.now())
         } else {
@@ -303,6 +304,7 @@ impl Backlog {
 
     /// Handles the retry timer: resends the overdue rumors and sets the timer again.
     fn retry<M: Policy>(&mut self, cx: &mut Context<Replica<M>>) {
+        // Silence counts against the peer only if it has been sent something to acknowledge.
         let is_unresponsive = !self.acked
             && self
                 .missing

@@ -170,6 +170,7 @@ impl Strategy for Expiring {
             if cx.deliver(rumor) {
                 new.push(LiveRumor { rumor, expires_at });
             } else if let Some(live) = self.live.iter_mut().find(|entry| entry.rumor == rumor) {
+                // Of two different ages, keep the greater, which expires earlier.
                 live.expires_at = live.expires_at.min(expires_at);
             }
         }

@@ -142,6 +142,7 @@ impl HotRumor {
 
         match config.loss {
             Loss::Never => true,
+            // A draw of 0, which has probability 1/k, ends the interest.
             Loss::Coin { k } => rng.random_range(0..k) > 0,
             Loss::Counter { k } => {
                 self.count += 1;

@@ -107,6 +107,8 @@ impl Strategy for Monger {
             Contact::Call { rumors, pull } => self.on_call(from, rumors, *pull, cx),
             Contact::Answer { rumors, feedback } => {
                 self.apply_feedback(feedback, cx);
+                // Pulled rumors need feedback too. That reply has no rumors, so it ends the
+                // exchange.
                 let own_feedback = self.deliver_rumors(rumors, cx);
                 Self::send_answer(from, Vec::new(), own_feedback, cx);
             }

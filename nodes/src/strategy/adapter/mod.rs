@@ -207,6 +207,7 @@ impl NodeState {
             return;
         }
 
+        // The destinations of all multicasts are stored consecutively.
         let mut dests = self.effects.dests.drain(..);
         for multicast in self.messages.drain(..) {
             let body = Body::from_json(multicast.json.into());
@@ -230,6 +231,7 @@ impl NodeState {
     fn broadcast(&mut self, strategy: &mut dyn Handlers, value: &RawValue, cx: &mut Context) {
         let rumor = self.table.intern_rumor(value.get());
         self.reserve_rumors();
+        // The strategy is not told about a value that the node already knows.
         if !self.known.insert(ROW, rumor) {
             return;
         }
@@ -237,6 +239,7 @@ impl NodeState {
         self.call(strategy, cx, StrategyInput::Broadcast(rumor));
     }
 
+    /// Handles a message from a sender that is not a member of the cluster.
     fn on_client_request(
         &mut self,
         strategy: &mut dyn Handlers,

@@ -240,6 +240,8 @@ impl<'a> Classifier<'a> {
         let absent = later_reads
             .iter()
             .find(|read| read.invoked > since.max(received.at_ns));
+
+        // If one incarnation returned the value and then lacked it, no restart is to blame.
         if let (Some(present), Some(absent)) = (present, absent)
             && present.incarnation == absent.incarnation
         {
@@ -277,6 +279,7 @@ impl<'a> Classifier<'a> {
             .attempts
             .iter()
             .max_by_key(|attempts| attempts.last_ns);
+        // A message that is still in flight could have delivered the value in a longer run.
         let (Some(last), 0) = (last, endpoint.in_flight) else {
             return (LossCause::TooLate, None);
         };
@@ -291,6 +294,7 @@ impl<'a> Classifier<'a> {
             Some(sender) => self.outages.since(sender, last.last_ns),
             None => &[],
         };
+
         // An outage explains nothing if the retries had already stopped.
         let interruption = sender_outages.first().filter(|outage| {
             last.count == 1 || outage.killed().is_none_or(|time| time <= retry_due)
@@ -341,6 +345,7 @@ impl<'a> Classifier<'a> {
             .iter()
             .filter(|&&member| path.endpoints[member].has_undelivered())
             .map(|&member| self.classify_undelivered(path, node, member))
+            // `TooLate` is the greatest cause, so it wins if it applies to any member.
             .max_by_key(|evidence| evidence.cause);
         if let Some(evidence) = undelivered {
             return evidence;

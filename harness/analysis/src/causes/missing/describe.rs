@@ -148,6 +148,7 @@ impl<'a> Group<'a> {
             _ => "never reached",
         };
 
+        // Nodes that lack the same number of values share a clause.
         let mut by_node: BTreeMap<usize, u64> = BTreeMap::new();
         for loss in self.losses() {
             *by_node.entry(loss.evidence.node).or_default() += 1;
@@ -272,6 +273,8 @@ impl<'a> Group<'a> {
         text
     }
 
+    /// Describes values that a node received but does not return, with any earlier restart of the
+    /// recipient or the sender.
     fn describe_not_stored(&self) -> String {
         let nodes: BTreeSet<usize> = self.losses().map(|loss| loss.evidence.node).collect();
         let names: Vec<&str> = nodes.into_iter().map(|node| self.name(node)).collect();

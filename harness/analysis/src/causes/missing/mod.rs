@@ -38,6 +38,8 @@ pub(super) fn find(
         let Some(path) = propagation.path(value.value) else {
             continue;
         };
+
+        // Each value gets one cause. The least cause wins, because the others may follow from it.
         let mut nodes = classifier.classify(&path, &value.nodes);
         if let Some(cause) = nodes.iter().map(|evidence| evidence.cause).min() {
             nodes.retain(|evidence| evidence.cause == cause);

@@ -60,9 +60,11 @@ impl<'a> Outages<'a> {
             let mut of_node = Vec::new();
             for (index, &start) in starts.iter().enumerate() {
                 let restart = starts.get(index + 1).copied();
+                // The last incarnation ends in an outage only if the node stayed down.
                 if restart.is_none() && !outages.stayed_down(node) {
                     break;
                 }
+
                 // A fault can take a node down before its first `init` is delivered.
                 let after = (index > 0).then_some(start);
                 of_node.push(Outage {

@@ -60,6 +60,7 @@ impl RpcMessage {
             is_reply: body.in_reply_to.is_some(),
             kind: body.kind.into_owned(),
             key: body.key.map(canonical_text),
+            // A cas has its new value in `to`.
             value: body.to.or(body.value).map(canonical_text),
         })
     }

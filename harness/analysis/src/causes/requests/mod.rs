@@ -121,6 +121,7 @@ impl RequestReader<'_> {
         if !self.is_server(&sent.src) {
             return;
         }
+        // Any message from a node to a client counts as a reply.
         if !self.is_server(&sent.dest) {
             self.waits.on_reply_to_client(&sent.src);
             return;

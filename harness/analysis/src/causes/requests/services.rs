@@ -182,6 +182,8 @@ impl ServiceTracker {
         }
     }
 
+    /// Counts a lost update if `write` is part of a read-modify-write, and replaces a different
+    /// value that its writer has not seen.
     fn check_for_lost_update(&mut self, location: &Location, write: &Write) {
         // A node that reads before each write means to preserve the value, even if it wrote it.
         let balance = self
@@ -248,6 +250,8 @@ pub(super) fn can_explain(anomaly: &Anomaly) -> bool {
 }
 
 impl ServiceFindings {
+    /// Attributes every anomaly that a lost update can produce to the lost updates of one key.
+    /// Returns `None` if there are no lost updates or no such anomalies.
     pub(super) fn lost_update_cause(&self, anomalies: &[Anomaly]) -> Option<Cause> {
         // Prefer the key with the longest value, so that a log is chosen over an offset into it.
         let (location, updates) = self
@@ -275,6 +279,8 @@ impl ServiceFindings {
         })
     }
 
+    /// Returns the cause of the wrong sums that a node computed while a service returned a stale
+    /// value to it, or `None` if there are none.
     pub(super) fn stale_read_cause(
         &self,
         anomalies: &[Anomaly],

@@ -64,6 +64,7 @@ impl Fields {
             return *path;
         }
 
+        // Keys that are data share one path, so that their contents are judged as one field.
         let is_number = !key.is_empty() && key.bytes().all(|byte| byte.is_ascii_digit());
         let is_data = is_number || self.endpoint_names.contains(key) || children.len() >= MAX_KEYS;
         if is_data && key != ANY_KEY {

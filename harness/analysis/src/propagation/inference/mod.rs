@@ -120,6 +120,8 @@ impl InferencePass<'_> {
     fn on_send(&mut self, message: &SentMessage) -> Option<PendingMessage> {
         let dest = self.endpoints.index_of(&message.dest)?;
         let body = message.body?;
+
+        // A sender that is not an endpoint is a client, whose requests have a known format.
         let Some(src) = self.endpoints.index_of(&message.src) else {
             let mut values = Vec::new();
             bodies::parse_request(body, self.added, &mut values);

@@ -208,6 +208,7 @@ impl<'de> Visitor<'de> for Scanner<'_, 'de> {
             } else if SKIPPED.contains(&&*key) {
                 map.next_value::<IgnoredAny>()?;
             } else {
+                // The key itself may be a value, as in a set that is encoded as `{"3":{}}`.
                 if let Some(integer) = plain_integer(key.as_bytes()) {
                     let value_id = self.added.find_integer(integer);
                     self.below(NUMERIC_KEYS).push(value_id);

@@ -273,7 +273,10 @@ impl Operations {
         let node = state.node;
         let is_in_network = cluster.has_message_between([state.client, state.node_endpoint()]);
 
+        // A node that ignores its clients may still be responding to its peers.
         self.peers.watch(node);
+
+        // If the request or its reply is still in the network, the node is not to blame.
         if let Some(pending) = self.slots.pending_mut(slot) {
             pending.is_undelivered |= is_in_network;
         }
@@ -301,6 +304,7 @@ impl Operations {
         cluster: &Cluster,
         cx: &mut Context,
     ) {
+        // A message that is in flight to a client counts as the reply to its operation.
         let answered: BTreeSet<Endpoint> = if awaits_replies {
             cluster.network.queued().map(|packet| packet.dest).collect()
         } else {
@@ -370,6 +374,7 @@ impl Operations {
             return;
         }
 
+        // Record whether something other than the node can explain the failure.
         cause.affected = pending.is_undelivered
             || cluster.was_disturbed_since(operation.node, Time(operation.invoked));
         operation.cause = Some(cause);

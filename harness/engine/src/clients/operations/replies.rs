@@ -120,6 +120,9 @@ impl Operations {
     }
 
     /// Handles the reply to the main request of an operation, which is not an `error`.
+    ///
+    /// The operation stays pending if the workload has a follow-up request. Returns a failure, with
+    /// which the caller must complete the operation, if the reply is malformed.
     fn accept(&mut self, now: Time, reply: &AwaitedReply, cx: &mut Context) -> Result<(), Failure> {
         let node = self.slots.get(reply.slot).node;
         let pending = self.slots.expect_pending(reply.slot);
@@ -240,6 +243,7 @@ fn parse_error(now: Time, reply: &AwaitedReply, f: &str, cx: &mut Context) -> Fa
     }
 }
 
+/// Converts the body of an `error` into a failure, which is definite only if its code is.
 fn error_failure(body: &Body) -> serde_json::Result<Failure> {
     let error: ErrorBody = body.parse()?;
     let code = ErrorCode::from_code(error.code);

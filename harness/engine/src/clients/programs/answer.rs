@@ -27,6 +27,7 @@ pub(in crate::clients) fn send_result(
         return;
     }
 
+    // Of these codes, only `temporarily-unavailable` is definite.
     let code = match (operation.outcome, kind) {
         (Outcome::Fail, _) => ErrorCode::TemporarilyUnavailable,
         (_, Some(CauseKind::Timeout)) => ErrorCode::Timeout,

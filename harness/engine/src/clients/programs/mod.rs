@@ -274,6 +274,7 @@ impl ClientPrograms {
         if line.is_empty() || wire::is_antithesis_banner(line) {
             return Ok(());
         }
+
         let message = wire::parse(line).map_err(|invalid| invalid.description)?;
         let body = message.body.on_one_line();
 
@@ -311,9 +312,13 @@ impl ClientPrograms {
         }
 
         program.status = next_status;
+
+        // A request that was written before `final_ok` belongs to the main phase, which is over.
         program.held = None;
+
         cx.send(program.endpoint, cx.control, body);
 
+        // A client that has replied to `init` no longer counts toward the spawn limit.
         if next_status == Status::Main {
             self.spawn_next(cx);
         }
@@ -389,11 +394,13 @@ impl ClientPrograms {
         }
     }
 
+    /// Marks a client that exited cleanly as done, and otherwise ends the run.
     fn on_exit(&mut self, slot: usize, exit: Exit, stderr_tail: String, cx: &mut Context) {
         let program = &mut self.programs[slot];
         let name = &program.name;
         let description = match &self.failure {
             Some(failed) if failed.slot == slot => failed.description.clone(),
+            // Another client failed first, and its exit ends the run.
             Some(_) => return,
             None if program.status == Status::Starting => {
                 format!("{name} {exit} before it replied to `init`")

@@ -40,6 +40,7 @@ impl Axis {
         } else if min >= 0.0 && min < NEAR_ZERO * max {
             0.0..max * 1.05
         } else {
+            // The lower limits keep the range from being empty if all values are equal.
             let margin = ((max - min) * 0.05).max(max.abs() * 0.01).max(1e-9);
             min - margin..max + margin
         };

@@ -186,6 +186,7 @@ impl Chart {
         self.series.iter().zip(PALETTE.into_iter().cycle())
     }
 
+    /// Draws the axes and all series. `x` and `y` are the linear or logarithmic ranges of the axes.
     fn draw<X, Y>(&self, canvas: &Canvas, x: X, y: Y) -> DrawResult
     where
         X: AsRangedCoord<Value = f64, CoordDescType: ValueFormatter<f64>>,
@@ -215,6 +216,7 @@ impl Chart {
                 .points
                 .iter()
                 .map(|point| (self.x.clamp(point.x), self.y.clamp(point.y)));
+            // Each arm draws the lines of the series, if any, and yields the style of its markers.
             let marker = match series.kind {
                 Kind::Measured => {
                     chart.draw_series(LineSeries::new(positions.clone(), color.stroke_width(2)))?;

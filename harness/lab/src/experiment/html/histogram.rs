@@ -40,6 +40,7 @@ pub(super) fn bins(cell: &CellResult) -> [u64; BINS] {
     bins
 }
 
+/// Draws one bar per non-empty bin: the percentage of trials against the percentage of nodes.
 fn draw(canvas: &Canvas, cell: &CellResult) -> DrawResult {
     let mut chart = ChartBuilder::on(canvas)
         .margin_top(8)

@@ -47,6 +47,8 @@ pub fn render(experiment: &Experiment, cells: &[CellResult], thresholds: &[Thres
     let metrics: Vec<Metric> = Metric::all()
         .filter(|&metric| table::measured_values(cells, metric).next().is_some())
         .collect();
+
+    // The histograms show nothing of interest if every trial reached every node.
     let any_partial_coverage = cells
         .iter()
         .any(|cell| cell.measurements.reaching(Milestone::P100).estimate() < Some(1.0));
@@ -232,6 +234,7 @@ fn threshold_chart(parameter: &str, thresholds: &[Threshold]) -> Chart {
         let name = format!("{}, P ≥ {}", threshold.strategy, threshold.target);
         let x = f64::from(threshold.nodes);
 
+        // A search yields a range, which is drawn as an error bar around its midpoint.
         if let [Some(low), Some(high)] = threshold.values() {
             let y = f64::midpoint(low, high);
             measured

@@ -53,6 +53,7 @@ pub fn write_results(archive: &Archive) -> io::Result<()> {
     regular_file::write(&archive.directory.join("jepsen.log"), log)
 }
 
+/// Returns the contents of `results.edn`. Scripts depend on the order of the keys.
 fn results(report: &Report) -> Map {
     // Maelstrom's plotting checkers are always valid. They are here so that every later key is on
     // the line where scripts expect it.
@@ -105,7 +106,8 @@ fn count(report: &Report, name: &str) -> u64 {
     integer(report, name).unwrap_or(0)
 }
 
-/// Returns the completed operations by outcome. They are valid if every function succeeded.
+/// Returns the completed operations by outcome. They are valid if every function succeeded at least
+/// once, and unknown otherwise.
 fn stats(report: &Report) -> Map {
     let mut overall = success_validity(report, "ops");
     let mut by_function = Map::default();

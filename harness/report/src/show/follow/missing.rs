@@ -101,6 +101,7 @@ fn write_entry(out: &mut SummaryWriter, trace: &ValueTrace, path: &Path, endpoin
         ));
     }
 
+    // `neighbors` is empty unless the output is restricted to one node, which is then this one.
     for (sender, received) in &trace.neighbors {
         let status = match *received {
             Some(time) => format!("had the value from {}", format_time(time)),
@@ -127,6 +128,8 @@ fn describe_state(
             "did not receive the value".to_owned()
         };
     };
+
+    // The value arrived but the node is listed as lacking it, so it has restarted since.
     let arrival = &path.arrivals[latest];
     let restarts: Vec<String> = endpoint
         .restarts_ns

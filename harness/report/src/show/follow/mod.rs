@@ -159,6 +159,7 @@ impl ValueTrace {
         let journal = archive.directory.join("messages.jsonl");
         if journal.metadata().is_ok_and(|file| file.len() > 0) {
             let selection = Selection::Values(&[history.values.text(value_id)]);
+            // `u64::MAX` lifts the limit above which a journal is not analyzed.
             let propagation = Propagation::from_archive(archive, &operations, selection, u64::MAX)?;
             trace.add_path(&propagation, value_id, node_index);
         } else {

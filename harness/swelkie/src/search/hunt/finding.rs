@@ -83,8 +83,10 @@ impl Investigator<'_> {
             return Ok(None);
         }
 
+        // The number keeps the names distinct, because several leads can have the same cause.
         let file_name = format!("{}-{}.toml", index + 1, cause.replace('/', "-"));
         shrunk.save_schedule(&self.directory.join(file_name))?;
+
         let (report, reproduction) = if shrunk.spec.sim() {
             (
                 Plan::with_harness(&shrunk.spec, self.harness)?.run(&mut ())?,
@@ -122,8 +124,8 @@ impl Investigator<'_> {
         failures.any(|failure| failure.hazard.is_none() && failure.key == cause)
     }
 
-    /// Repeats and stores a minimized live run. Returns the report of a failing repetition, if there
-    /// is one, and the number of those.
+    /// Repeats and stores a minimized live run. Returns the report of a failing repetition, if
+    /// there is one, and the number of those.
     fn repeat_live(&self, shrunk: &Shrunk) -> Result<(Report, Option<Reproduction>), RunError> {
         let results = Mutex::new(Vec::new());
         run_parallel(self.jobs, &|index| {

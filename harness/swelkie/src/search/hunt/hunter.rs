@@ -99,12 +99,16 @@ impl<'a> Hunter<'a> {
         let setup = Setup::from_plan(&Plan::new(&spec)?);
         let failing = FailingRun { setup, report };
         for &hazard in self.hazards() {
+            // A failure keeps its first hazard, so another control run would change nothing.
             if failures.iter().all(|failure| failure.hazard.is_some()) {
                 break;
             }
+
+            // A run without any fault of the hazard cannot depend on the hazard.
             let Some(harmless) = failing.without(&hazard.kinds()) else {
                 continue;
             };
+
             let control = run_trial(harmless.trial_spec(), watcher)?;
             match control.exit_status {
                 ExitStatus::Success | ExitStatus::Failure | ExitStatus::Inconclusive => {
@@ -120,6 +124,7 @@ impl<'a> Hunter<'a> {
         Ok((failing.report, failures))
     }
 
+    /// Adds a completed run to the tally, and tells the observer about new leads and the progress.
     fn record(&self, run: RunId, report: &Report, failures: Vec<Failure>) {
         let mut tally = lock(&self.tally);
         let known_count = tally.leads.len();
@@ -129,6 +134,7 @@ impl<'a> Hunter<'a> {
             leads::record(&mut tally.leads, failure, run, report, elapsed);
         }
 
+        // New leads are appended, so these are the causes that this run showed first.
         for lead in &tally.leads[known_count..] {
             self.observer.on_event(Event::Found {
                 cause: &lead.failure.key,

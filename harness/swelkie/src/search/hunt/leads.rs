@@ -87,6 +87,7 @@ pub(super) fn merge_symptoms(mut leads: Vec<Lead>) -> Vec<Lead> {
             None => merged.push(lead),
         }
     }
+
     merged.sort_by_key(|lead| (lead.first_run, lead.failure.rank));
     merged
 }

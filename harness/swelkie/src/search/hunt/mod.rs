@@ -103,6 +103,7 @@ impl Hunt {
         Plan::with_harness(&spec.or(&fault_free), &options.harness)?;
         fault_free.nemesis = None;
 
+        // The tests only supply seeds. The hunter draws the specification of each run.
         let stages = swarm.stages();
         let mut tests = Vec::new();
         for &stage in &stages {
@@ -151,6 +152,7 @@ impl Hunt {
             given: &self.spec,
             profile: &profile,
         };
+
         let mut budget = Budget {
             start,
             total: self.options.budget(&self.spec),
@@ -215,6 +217,7 @@ impl Hunt {
         let hunter = Hunter::new(swarm, &self.stages, budget, observer);
         let limits = SuiteLimits {
             jobs: self.options.jobs(&self.spec),
+            // The hunter enforces the budget, so that unstarted runs are not reported as skipped.
             budget: None,
             fail_fast: false,
             reports: false,

@@ -120,6 +120,7 @@ pub fn shrink(
 
     observer.on_event(Event::Reproducing);
     let reproduced = shrinker.reproduce(setup);
+    // Check for an interrupt first, because it also looks like a failure to reproduce.
     if let Some(signal) = observer.stop() {
         return Err(ShrinkError::Interrupted(signal));
     }
@@ -204,7 +205,8 @@ impl Shrunk {
         }
     }
 
-    /// Writes the minimized faults and latency to `path`, if there are any, and adds them to `spec`.
+    /// Writes the minimized faults and latency to `path`, if there are any, and adds them to
+    /// `spec`.
     pub(super) fn save_schedule(&mut self, path: &Path) -> io::Result<()> {
         let setup = &self.minimized.setup;
         if !setup.needs_schedule() {

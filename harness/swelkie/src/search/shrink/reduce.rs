@@ -81,6 +81,8 @@ fn remove_late_faults(FailingRun { setup, report }: &FailingRun) -> Vec<Setup> {
     if starts.len() < 8 {
         return Vec::new();
     }
+
+    // Cut the run after 1/8, 1/4, 1/2, 3/4 and 7/8 of the faults have started.
     [1, 2, 4, 6, 7]
         .into_iter()
         .map(|eighths| round_up(starts[starts.len() * eighths / 8]))

@@ -115,6 +115,7 @@ impl<'a> Shrinker<'a> {
     /// Shrinks `failing` until no reduction fails or the budget is exhausted.
     pub(super) fn shrink(&self, mut failing: FailingRun) -> FailingRun {
         loop {
+            // One reduction can enable an earlier one, so passes repeat until nothing changes.
             let mut made_progress = false;
             for reduction in reductions(self.cause) {
                 while let Some(reduced) =
@@ -151,6 +152,8 @@ impl<'a> Shrinker<'a> {
             if let Some(failing) = self.attempt(candidate, attempt, goal) {
                 lock(&failures).insert(index, failing);
             }
+
+            // A failure stops the thread, because any later attempt would have a higher index.
             lock(&failures).is_empty()
         });
         lock(&failures).pop_first().map(|(_, failing)| failing)
@@ -162,6 +165,7 @@ impl<'a> Shrinker<'a> {
             return None;
         }
         let mut setup = candidate.clone();
+
         // A simulation repeats itself, so only another seed can give another result.
         if setup.spec.sim() {
             setup.spec.seed = Some(Seed(setup.spec.seed().0.wrapping_add(attempt)));

@@ -92,6 +92,7 @@ impl Mix {
         }
     }
 
+    /// Draws each part of a mix with its own probability, so the result may be empty.
     fn draw_once(chooser: &mut Chooser, has_rare_messages: bool) -> Mix {
         let mut mix = Mix {
             long_outage: chooser.choose(LONG_OUTAGE_CHANCE, &LONG_OUTAGES),

@@ -133,7 +133,8 @@ impl Swarm<'_> {
         stages
     }
 
-    /// Draws the run with `seed`. Changing the order of the draws changes the meaning of every seed.
+    /// Draws the run with `seed`. Changing the order of the draws changes the meaning of every
+    /// seed.
     pub(super) fn draw(self, stage: Stage, seed: u64) -> Draw {
         let rng = &mut Seed(seed).fork("swarm");
         let nodes = self.draw_nodes(stage, rng);
@@ -159,6 +160,7 @@ impl Swarm<'_> {
         if kinds.is_empty() {
             return Draw { spec, kinds };
         }
+
         if self.given.faults.is_some() {
             // A run has only one schedule, so the user's is combined with `--nemesis` instead.
             let gap = self
@@ -224,6 +226,8 @@ impl Swarm<'_> {
         }
     }
 
+    /// Returns the names of the nodes. The swarm stage occasionally draws a large cluster, unless
+    /// the user's options may depend on the number of nodes.
     fn draw_nodes(self, stage: Stage, rng: &mut Rng) -> Vec<String> {
         // Files and per-node programs may fit only one number of nodes.
         let may_name_nodes = self.given.faults.is_some()
@@ -331,6 +335,7 @@ impl Swarm<'_> {
             .concurrency
             .get_or_insert(Concurrency::PerNode(clients_per_node));
 
+        // Listing a shape twice makes it twice as likely.
         let shapes = [
             LatencyShape::Exponential,
             LatencyShape::Exponential,

@@ -164,6 +164,7 @@ impl<'a> ScheduleBuilder<'a> {
     /// durations.
     fn add_series(&mut self, kind: FaultKind, gap: Option<f64>) {
         let start = self.series_start(kind);
+        // Only process faults aim at all nodes at once: the weight is 0 for link faults.
         let weight_of_all = f64::from(kind.targets_processes());
         let aims = [
             (Aim::Subject, 3.0),
@@ -174,6 +175,7 @@ impl<'a> ScheduleBuilder<'a> {
         // Cutting a single link lets two leaders share a follower.
         let single_link_probability = pick(self.rng, &[0.0, 0.0, 0.4, 0.4, 1.0]);
 
+        // Most crashes are much shorter than the node's timers. Other faults tend to outlast them.
         let typical_duration = if kind.terminates() && self.rng.random_bool(0.6) {
             self.time(0.01, 0.3)
         } else {
@@ -199,8 +201,11 @@ impl<'a> ScheduleBuilder<'a> {
                     let targets = self.targets(aim, &start);
                     self.selection(kind, targets)
                 };
+            // A triggered fault lets up to three matching events pass before it starts.
             let skip = self.rng.random_range(0..4);
             self.add(kind, at, duration, selection).on = start.trigger(skip);
+
+            // The gap can be shorter than the duration, so consecutive faults sometimes overlap.
             at += typical_gap.max(0.8 * duration) * log_uniform(self.rng, 0.6, 1.7);
         }
     }
@@ -227,6 +232,7 @@ impl<'a> ScheduleBuilder<'a> {
             return Start::Disk(pick_weighted(self.rng, &points));
         }
 
+        // A series needs a trigger that recurs often. Reactions cover the rare messages.
         let profile = self.run.profile;
         let rare = profile.rare_messages();
         let common = profile
@@ -238,6 +244,8 @@ impl<'a> ScheduleBuilder<'a> {
         let Some(&message) = common.choose(self.rng) else {
             return Start::Time;
         };
+
+        // A reply is delivered to a client rather than a node, so only its send is a trigger.
         if !self.rng.random_bool(0.4) {
             Start::Time
         } else if profile.peer_messages.contains_key(message) && self.rng.random() {
@@ -268,6 +276,7 @@ impl<'a> ScheduleBuilder<'a> {
         // Expect at most one rare message per two time scales.
         let occurrences = ((self.end / self.run.scale / 2.0) as usize).clamp(1, MAX_REPETITIONS);
         for occurrence in 0..occurrences {
+            // The first occurrence always gets a fault, because it may be the only one.
             if occurrence > 0 && !self.rng.random_bool(probability) {
                 continue;
             }
@@ -394,6 +403,7 @@ impl<'a> ScheduleBuilder<'a> {
         self.faults.last_mut().expect("a fault was just added")
     }
 
+    /// Draws the parameters that are specific to `kind`. The bounds of times are in time scales.
     fn draw_parameters(&mut self, kind: FaultKind, fault: &mut FaultTable) {
         match kind {
             FaultKind::Loss => fault.probability = Some(self.percentage(5.0, 70.0)),

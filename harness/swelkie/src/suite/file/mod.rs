@@ -105,12 +105,14 @@ impl SuiteFile {
             let name = check_name(table, &tests, source)?;
             tests.push(table.get_ref().to_test(name, &defaults));
         }
+
         Ok(SuiteFile {
             name: document.suite.name,
             budget: document.suite.budget.map(|budget| budget.0),
             seed: document.suite.seed,
             defaults: defaults.spec,
             tests,
+            // A second pass records where each value is, for errors that planning finds later.
             locations: source.parse_toml()?,
         })
     }
@@ -144,9 +146,12 @@ fn check_name(
         let error = source.error(table.span(), "missing key `name`");
         return Err(error.with_label(r#"expected a name, such as `name = "partition"`"#));
     };
+
     if earlier.contains(&name.get_ref().as_str()) {
         return Err(source.error(name.span(), format!("duplicate test name `{name}`")));
     }
+
+    // A test can depend only on an earlier test, which rules out cycles.
     if let Some(needs) = &table.get_ref().needs
         && !earlier.contains(&needs.get_ref().as_str())
     {

@@ -73,6 +73,8 @@ fn value_schema(key: TableKey, generator: &mut SchemaGenerator) -> Schema {
     }
 }
 
+/// Returns the schema of an option's value. Known names are only examples, because a value such as
+/// a built-in node may also have parameters.
 fn option_schema(key: Key) -> Schema {
     let examples: Vec<&str> = names::known(key).iter().map(|known| known.name).collect();
     let single = if examples.is_empty() {

@@ -120,6 +120,8 @@ fn write_chunk(tracer: &mut Tracer, call: &Call, fd: i32, buffer: Buffer) -> Cal
         return CallAction::Wait(Wait::Files(files), NEVER);
     }
 
+    // A writable pipe has room for at least `PIPE_BUF` bytes. The call restarts with its original
+    // arguments for each chunk, so `written` tracks the position.
     let written = tracer.threads[call.thread].written;
     let mut registers = call.registers;
     registers.set_argument(1, buffer.address + written);
@@ -142,6 +144,8 @@ pub(super) fn writev(tracer: &mut Tracer, call: &Call) -> CallAction {
 }
 
 /// Handles a write to a standard stream.
+///
+/// Charges virtual time for the output, and makes room for it in the pipe.
 fn write_output(tracer: &mut Tracer, call: &Call, buffers: &[Buffer]) -> CallAction {
     /// An upper bound on the number of bytes that Linux transfers in one call.
     const MAX_WRITE: u64 = 1 << 31;
@@ -154,6 +158,7 @@ fn write_output(tracer: &mut Tracer, call: &Call, buffers: &[Buffer]) -> CallAct
         .iter()
         .map(|buffer| buffer.count_newlines(call))
         .sum();
+    // Only output on stdout counts as progress for the watchdog.
     let stream = if call.int_argument(0) == libc::STDOUT_FILENO {
         tracer.stagnation.reset();
         Stream::Stdout
@@ -182,6 +187,8 @@ pub(super) fn openat(tracer: &mut Tracer, call: &Call) -> CallAction {
     handle_open(tracer, call, call.argument(1), call.int_argument(2))
 }
 
+/// Emulates or hides the files that describe the host, and notes the files whose later use needs
+/// special handling. Paths are compared as the program spells them.
 fn handle_open(tracer: &mut Tracer, call: &Call, path_address: u64, flags: i32) -> CallAction {
     let path = call.read_string(path_address);
     let node = &mut tracer.nodes[call.node];

@@ -71,6 +71,7 @@ fn poll_with_timeout(tracer: &mut Tracer, call: &Call, timeout: Option<u64>) -> 
     let address = call.argument(0);
     let count = call.argument(1) as usize;
     let mut entries = vec![0; count.min(MAX_ENTRIES) * size_of::<pollfd>()];
+    // The kernel reports a bad pointer as `EFAULT`, without blocking.
     if !sys::read(call.tid, address, &mut entries) {
         return CallAction::Native;
     }
@@ -92,6 +93,7 @@ fn select_with_timeout(tracer: &mut Tracer, call: &Call, timeout: Option<u64>) -
     const SET_EVENTS: [i16; 3] = [libc::POLLIN, libc::POLLOUT, libc::POLLPRI];
 
     let count = call.argument(0).min(libc::FD_SETSIZE as u64) as usize;
+    // The arguments are the bitmaps for reading, writing and exceptions. Each may be null.
     let sets = [1, 2, 3].map(|index| call.pointer_argument(index));
 
     let mut interests = Vec::new();
@@ -100,6 +102,7 @@ fn select_with_timeout(tracer: &mut Tracer, call: &Call, timeout: Option<u64>) -
             continue;
         };
         let mut bits = vec![0; count.div_ceil(8)];
+        // The kernel reports a bad pointer as `EFAULT`, without blocking.
         if !sys::read(call.tid, address, &mut bits) {
             return CallAction::Native;
         }
@@ -128,6 +131,7 @@ fn wait_until_ready(
     results: ReadinessBuffers,
     timeout: Option<u64>,
 ) -> CallAction {
+    // A nonblocking poll must take time, or a loop around it would hold up the clock.
     if timeout == Some(0) {
         tracer.handle_idle(call.node);
         return CallAction::Native;
@@ -140,6 +144,7 @@ fn wait_until_ready(
     } else if !tracer.is_ready(call.tid, &files) {
         CallAction::Wait(Wait::Files(files), deadline)
     } else if reports_remaining_time(call) {
+        // The kernel computes the remaining time from the real clock, so it must be replaced.
         CallAction::Then(Continuation::RemainingTime(deadline))
     } else {
         CallAction::Native
@@ -201,6 +206,8 @@ impl Tracer {
 
 /// Injects a nonblocking `poll` into a thread that is stopped at system call entry. This is the
 /// fallback for systems that deny `pidfd_getfd`.
+///
+/// Returns `true` if a file descriptor is ready, or if the thread stops unexpectedly.
 fn inject_poll(tid: Tid, interests: &[Interest]) -> bool {
     const STACK_ALIGNMENT: u64 = 16;
 

@@ -37,6 +37,7 @@ impl CloneArguments {
                 flags: (libc::CLONE_VM | libc::CLONE_VFORK) as u64,
                 child_tid: 0,
             },
+            // `fork` takes no arguments.
             _ => CloneArguments {
                 flags: 0,
                 child_tid: 0,
@@ -88,6 +89,7 @@ pub(super) fn kill(tracer: &mut Tracer, call: &Call) -> CallAction {
 
 /// Records the SIGSEGV handler, so that it can be restored after an instruction is emulated.
 pub(super) fn rt_sigaction(tracer: &mut Tracer, call: &Call) -> CallAction {
+    // The seccomp filter intercepts this call only for SIGSEGV. A null action is only a query.
     let action: Option<SignalAction> = call.read(call.argument(1));
     if let Some(action) = action {
         let has_handler = usize::from_le_bytes(field(&action, 0)) != libc::SIG_DFL;

@@ -52,6 +52,7 @@ pub(super) fn connect(tracer: &mut Tracer, call: &Call) -> CallAction {
         };
         tracer.record_nondeterminism(Nondeterminism::Connection { ipv4, port });
         tracer.uses_sockets = true;
+        // A DNS query to a local resolver does not suggest that nodes communicate over TCP.
         tracer.nodes[call.node].has_connected_locally |= is_loopback && port != DNS_PORT;
     }
     CallAction::Native

@@ -73,9 +73,12 @@ fn timer_key(call: &Call, id: TimerId) -> TimerKey {
     }
 }
 
+/// Arms a virtual timer in place of the kernel's timer. The tracer keeps a duplicate of the
+/// timerfd, through which it makes the timerfd readable when the virtual timer expires.
 pub(super) fn timerfd_settime(tracer: &mut Tracer, call: &Call) -> CallAction {
     let fd = call.int_argument(0);
     let Some(timer) = sys::duplicate_fd(&call.pidfd, fd) else {
+        // If duplication is permitted, the file descriptor is invalid and the call fails.
         if tracer.pidfd_getfd_denied {
             tracer.record_nondeterminism(Nondeterminism::RealTimerfd);
         }
@@ -147,6 +150,7 @@ fn read_notification(tracer: &Tracer, call: &Call, address: u64) -> Option<Notif
     const THREAD_ID: usize = 16;
 
     let Some(event) = call.read::<{ THREAD_ID + 4 }>(address) else {
+        // The pointer is null, for which `timer_create` defaults to SIGALRM.
         return Some(Notification::to_process(libc::SIGALRM));
     };
     let signal = i32::from_le_bytes(field(&event, SIGNAL));

@@ -116,7 +116,8 @@ impl Disk {
         Some(UnmodeledStorage::OutsideLink(display(path)))
     }
 
-    /// Returns a file that the node has written or created outside the directory, escaped for display.
+    /// Returns a file that the node has written or created outside the directory, escaped for
+    /// display.
     pub(crate) fn outside_file(&self) -> Option<String> {
         const MAX_LENGTH: usize = 200;
 
@@ -231,11 +232,13 @@ impl Disk {
         named: &mut BTreeMap<Inode, NamedFile>,
     ) -> io::Result<FileId> {
         let inode = Inode::of(metadata);
+        // Every link counts as outside the directory until the walk finds it.
         if let Some(file) = named.get_mut(&inode) {
             file.outside_links = file.outside_links.saturating_sub(1);
             return Ok(file.id);
         }
 
+        // `self.named` still holds the previous listing, so a renamed file keeps its identity.
         let id = match self.named.get(&inode) {
             Some(known) => known.id,
             None => self.add_file(inode, &open(&self.directory.join(relative))?)?,
@@ -258,6 +261,7 @@ impl Disk {
             return Ok(self.model.add_file(contents));
         };
 
+        // An `O_TMPFILE` has been given a name. Whatever differs from its last sync is unsynced.
         let writes = contents.differences_from(&unnamed.synced);
         let id = self.model.add_file(unnamed.synced);
         for (offset, bytes) in writes {

@@ -54,6 +54,7 @@ impl OutsideFiles {
         }
 
         let inode = Inode::of(&metadata);
+        // Make room by forgetting the files that have been removed.
         if self.0.len() == MAX_FILES {
             self.0.retain(|(_, handle)| current_path(handle).is_some());
         }

@@ -129,6 +129,8 @@ pub(super) fn read_entry(path: &Path, metadata: &Metadata, target: Target) -> io
     })
 }
 
+/// Returns the extended attributes of a file by name, without following a symbolic link. The map is
+/// empty if the file system does not support them.
 fn read_extended_attributes(
     path: &Path,
     metadata: &Metadata,
@@ -143,6 +145,7 @@ fn read_extended_attributes(
     }
 
     let mut attributes = BTreeMap::new();
+    // Each name ends with a NUL, so the last piece is empty.
     for name in names.split(|&byte| byte == 0) {
         if name.is_empty() {
             continue;
@@ -201,6 +204,7 @@ fn write_contents(file: &File, contents: &Contents) -> io::Result<()> {
     Ok(())
 }
 
+/// Gives a rebuilt file the owner, extended attributes, permissions and timestamps of `entry`.
 fn restore_attributes(path: &Path, entry: &Entry) -> io::Result<()> {
     let attributes = &entry.attributes;
     let created = path.symlink_metadata()?;
@@ -217,6 +221,7 @@ fn restore_attributes(path: &Path, entry: &Entry) -> io::Result<()> {
     }
 
     match entry.target {
+        // Setting the permissions of a symbolic link would change those of its target.
         Target::Symlink(_) => {}
         // The harness must be able to list and remove the directory.
         Target::Directory => {

@@ -259,6 +259,7 @@ impl Scuttlebutt {
             .zip(lengths.iter().copied())
             .collect();
 
+        // The vector lists all of the peer's logs in its span, so an unlisted log is empty there.
         let mut outdated = Vec::new();
         if flow.pull {
             // A malformed span may be reversed, which would make `range` panic.
@@ -298,6 +299,7 @@ impl Scuttlebutt {
                 continue;
             }
 
+            // Skip the entries of the delta that the local log already has.
             let new = skip(delta.rumors, length - delta.first);
             if !new.is_empty() {
                 self.append(delta.incarnation, new, cx);

@@ -47,6 +47,7 @@ impl Leader {
                 continue;
             }
             let link = self.links.entry(peer).or_default();
+            // A recent message from the peer outweighs another node's suspicion.
             if link.last_seen.is_some_and(|seen| now < seen + timeout) {
                 continue;
             }
@@ -119,6 +120,7 @@ impl Leader {
             link.next_ping = is_suspected.then_some(now + link.ping_interval);
         }
 
+        // A suspected peer gets no retries. `mark_alive` resends its rumors when it returns.
         if is_suspected {
             if let Some(next_ping) = link.next_ping {
                 link.arm_timer(peer, next_ping, cx);

@@ -127,6 +127,7 @@ impl Leader {
         let mut targets = Vec::new();
         for unit in (1..=level).map(|level| hierarchy.unit(me, level)) {
             let leader = self.leader(unit);
+            // The leader of the first unit that this node does not lead covers the higher levels.
             if leader != me {
                 targets.push(leader);
                 break;

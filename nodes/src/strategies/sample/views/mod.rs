@@ -201,6 +201,7 @@ impl Strategy for RandomViews {
     fn on_timer(&mut self, tag: Tag, cx: &mut Context<Self>) {
         match tag {
             REDRAW => self.draw_view(cx),
+            // All links are confirmed. Zero attempts means that no retry timer is pending.
             RETRY if self.unconfirmed.is_empty() => self.attempts = 0,
             RETRY => self.request_links(cx),
             _ => unreachable!("no timer has {tag:?}"),

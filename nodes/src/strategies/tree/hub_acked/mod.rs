@@ -308,6 +308,7 @@ impl HubAcked {
         let cursor = self.cursors.entry(hub).or_default();
         cursor.advance(down);
 
+        // Acknowledge at once if entries are missing, or if the hub has had to resend.
         let has_gap = cursor.position.have < down.flushed;
         if has_gap || down.resent {
             let ack = Message::Ack {
@@ -343,6 +344,7 @@ impl HubAcked {
             }
         }
 
+        // Set the timer for the acknowledgment that is due next, if any remain.
         let oldest_pending = self
             .cursors
             .values()
@@ -383,7 +385,7 @@ impl HubAcked {
         self.submit(&rumors, cx);
     }
 
-    /// Switches to `from` if it precedes the current hub, because it is evidently up.
+    /// Makes `hub` the current hub, and resets the count of timeouts.
     fn switch_hub(&mut self, hub: Peer, now: Time) {
         self.hub = hub;
         self.hub_since = now;

@@ -150,6 +150,7 @@ impl Plumtree {
         cx.send_to(eager_peers, message);
 
         if self.views.active.iter().any(|link| link.lazy) {
+            // The timer is already pending if any announcement is queued.
             if self.announcements.is_empty() {
                 cx.set_timer(cx.config().lazy, ANNOUNCE);
             }
@@ -256,6 +257,7 @@ impl Plumtree {
         self.missing
             .retain(|missing| missing.due > now || !missing.sources.is_empty());
 
+        // Ask the earliest remaining source of each overdue rumor, with one message per source.
         let mut keys_by_source: Vec<(Peer, Vec<u64>)> = Vec::new();
         for missing in self.missing.iter_mut().filter(|missing| missing.due <= now) {
             let source = missing.sources.remove(0);

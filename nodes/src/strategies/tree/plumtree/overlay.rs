@@ -84,6 +84,8 @@ impl Plumtree {
             return;
         }
 
+        // An isolated node joins again through the stranger. Any other node occasionally links to
+        // it, and otherwise sends a heartbeat only so that the two can compare their checksums.
         if self.views.active.is_empty() {
             self.connect(stranger, cx);
             cx.send(stranger, Message::Join);

@@ -109,12 +109,15 @@ impl Classifier<'_> {
         // A symbolic link may lead into the directory, and a synchronous write must not be missed.
         self.dir.has_sync_writers |= flags & libc::O_DSYNC != 0;
         self.dir.has_writers |= self.dir.has_sync_writers;
+
+        // `O_TMPFILE` includes the bit of `O_DIRECTORY`, so all of its bits must be set.
         if flags & libc::O_TMPFILE == libc::O_TMPFILE {
             self.dir.has_writers = true;
             return self.observe(DiskEffect::Open(OpenKind::Unnamed));
         }
 
         let file = read_path();
+        // The call has not run yet, so `None` normally means that the file does not exist.
         let length = file.metadata().ok().map(|metadata| metadata.len());
         let truncates = flags & libc::O_TRUNC != 0 && length != Some(0);
         let effect = DiskEffect::Open(if truncates {

@@ -137,6 +137,8 @@ impl Tracer {
                 after_sync
             }
             change => {
+                // The kernel executes the change. A stop at its exit is needed only to record the
+                // change, or to delay the sync of a synchronous write.
                 let host = &mut self.nodes[node];
                 if matches!(
                     change,
@@ -225,12 +227,15 @@ impl Tracer {
 
         self.with_disk(call.node, |disk| {
             if !is_inside {
+                // The harness asks the node to write the watched file, so that file is not
+                // misplaced state.
                 if !is_watched {
                     disk.outside.record_open(&path);
                 }
             } else if kind == OpenKind::Unnamed {
                 disk.record_unnamed(disk::open(&path)?)?;
             } else if disk.name_of(&metadata).is_none() {
+                // The disk does not know the file yet, so the call has created it.
                 disk.record_entries()?;
             } else if kind == OpenKind::Truncate {
                 disk.record_resize(&metadata);

@@ -214,6 +214,8 @@ impl Model {
                 Some(old) if old.is_equivalent(new) => None,
                 _ => Some(path),
             });
+        // All entries that differ form one record, so that a rename survives entirely or not at
+        // all.
         let difference: Vec<_> = removed
             .chain(changed)
             .map(|path| EntryChange {
@@ -381,6 +383,7 @@ impl File {
         let eligible = self
             .buffered
             .partition_point(|change| change.sequence < horizon);
+        // A torn write follows the complete writes, so one eligible write is reserved for it.
         let tears = survival == Survival::TornPrefix && eligible > 0;
         let complete = survival.prefix(eligible - usize::from(tears), rng);
 
@@ -392,6 +395,7 @@ impl File {
         let mut undone = Vec::new();
         if tears && let Change::Write { offset, bytes } = &lost[0].item {
             let kept = draw_torn_len(*offset, bytes.len(), self.durable.len(), rng);
+            // A write of which no byte survives is reported below as lost.
             if kept > 0 {
                 self.durable.write(*offset, &bytes[..kept]);
                 let total = bytes.len();
