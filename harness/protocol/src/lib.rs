@@ -17,6 +17,7 @@ pub mod json;
 mod labels;
 mod message;
 mod rng;
+pub mod socket;
 pub mod text;
 mod time;
 pub mod units;
