@@ -7,12 +7,14 @@ use crate::context::Context;
 use crate::lifecycle::Fleet;
 use crate::messaging::Packet;
 use crate::nemesis::{Nemesis, Network, Target};
+use crate::sockets::Transport;
 use crate::stage::Stage;
 
 /// The nodes, the network and the nemesis. Clients can only look at it.
 pub(crate) struct Cluster {
     pub fleet: Fleet,
     pub network: Network,
+    pub transport: Transport,
     pub nemesis: Nemesis,
     /// The time of the latest suspension of the harness.
     pub last_suspension: Option<Time>,
@@ -93,7 +95,12 @@ impl Cluster {
     /// Returns the number of messages that are in flight, or queued for a node that is paused or
     /// starting.
     pub(crate) fn messages_in_flight(&self) -> u64 {
-        self.network.in_flight().messages + self.fleet.queued_messages()
+        let segments = self
+            .network
+            .packets()
+            .filter_map(|each| each.payload.segment());
+        let bookkeeping = segments.filter(|each| each.is_bookkeeping()).count() as u64;
+        self.network.in_flight().messages - bookkeeping + self.fleet.queued_messages()
     }
 
     /// Returns the total size of the messages that [`Cluster::messages_in_flight`] counts, in bytes.

@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use bytes::Bytes;
-use swelkie_protocol::{Body, CrashPoint, NodeId};
+use swelkie_protocol::{Body, CrashPoint, NodeId, socket};
 
 /// An event that a driver reports to the engine.
 ///
@@ -128,6 +128,15 @@ pub enum Input {
         /// The message body.
         body: Body,
     },
+    /// A simulated program used a socket. See [`socket`] for the contract.
+    Socket {
+        /// The node's index.
+        node: usize,
+        /// The node's incarnation.
+        incarnation: u32,
+        /// What the program did.
+        command: socket::Command,
+    },
     /// A simulated program has reached a crash point while the engine
     /// [watches its disk](crate::Engine::watches_disk). It must not run any further until the
     /// engine's outputs have been executed.
@@ -230,8 +239,8 @@ impl Input {
 
     /// Returns the index of the process that the event is about, if there is one.
     ///
-    /// Disk events have a `node` but return `None`, so that they are never dispatched to a client
-    /// program.
+    /// Disk and socket events have a `node` but return `None`, so that they are never dispatched to
+    /// a client program.
     pub(crate) fn process(&self) -> Option<usize> {
         match self {
             Input::Started { node, .. }
@@ -253,6 +262,7 @@ impl Input {
             | Input::ReaperExited { .. }
             | Input::Overload { .. }
             | Input::NeverIdle
+            | Input::Socket { .. }
             | Input::CrashPoint { .. }
             | Input::ChangesUndone { .. }
             | Input::DataStored { .. }
@@ -356,6 +366,14 @@ pub enum Output {
         src: NodeId,
         /// The message body.
         body: Body,
+    },
+    /// Pass an event to the sockets of the node's process, even if the node is paused. Only follows
+    /// an [`Input::Socket`].
+    Socket {
+        /// The node's index.
+        node: usize,
+        /// What happened.
+        event: socket::Event,
     },
     /// The run has ended. Close every node's stdin and kill those still running after 200 ms.
     Finished,

@@ -71,6 +71,7 @@
 //! | `nemesis` | executes the fault schedule and evaluates its triggers |
 //! | `lifecycle` | starts, initializes, pauses and kills nodes |
 //! | `messaging` | parses, addresses and counts messages |
+//! | `sockets` | implements TCP and UDP between nodes |
 //! | [`services`] | implements `lin-kv`, `seq-kv`, `lww-kv` and `lin-tso` |
 //! | [`journal`] | formats operations and messages as JSON lines |
 //! | [`storm`], `schema`, `violations` | detect message storms and protocol violations |
@@ -91,6 +92,7 @@ mod nemesis;
 mod outcome;
 mod schema;
 pub mod services;
+mod sockets;
 mod stage;
 pub mod storm;
 mod violations;
@@ -103,6 +105,7 @@ pub use journal::{Journal, Omitted};
 pub use messaging::{Directory, DropReason, Traffic, Volume};
 pub use nemesis::{FaultNote, FaultRecord, MessageTypes, NoEffectReason, UnfiredFault};
 pub use outcome::{FinishedRun, Progress, Suspension};
+pub use sockets::{Destination, FailedAttempt, SocketUsage};
 pub use stage::{EndReason, Milestones, Stage};
 pub use swelkie_checkers::node_assertions::{
     MARKERS as ASSERTION_MARKERS, is_passing_report as is_passing_assertion,

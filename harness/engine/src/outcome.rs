@@ -10,6 +10,7 @@ use swelkie_workloads::Workload;
 use crate::clients::{LateConvergence, ProgressRecord};
 use crate::messaging::{Directory, Traffic};
 use crate::nemesis::{FaultRecord, MessageTypes, UnfiredFault};
+use crate::sockets::SocketUsage;
 use crate::stage::{EndReason, Milestones, Stage};
 use crate::violations::ViolationLog;
 
@@ -48,6 +49,11 @@ pub struct FinishedRun {
     pub unfired: Vec<UnfiredFault>,
     /// The types of the messages sent in the main phase. Empty unless the schedule has a pattern.
     pub message_types: MessageTypes,
+    /// The nodes' use of simulated sockets.
+    pub sockets: SocketUsage,
+    /// The nodes that restarted, but did not reply to `init` while a peer was down for good. They
+    /// use sockets and may have been waiting for that peer, so they were stopped without blame.
+    pub stranded: Vec<usize>,
     /// Number of times that a node came up again after being killed.
     pub restarts: u64,
     /// The reason that the run ended.

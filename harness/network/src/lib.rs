@@ -403,6 +403,12 @@ impl<P: Clone, F: Filter<P>> Network<P, F> {
         self.in_flight
     }
 
+    /// Iterates over all messages in flight, in unspecified order.
+    pub fn packets(&self) -> impl Iterator<Item = &Packet<P>> {
+        let held = self.held.iter().map(|(_, message)| &message.packet);
+        held.chain(self.queued())
+    }
+
     /// Iterates over the messages in flight that are not held, in unspecified order.
     pub fn queued(&self) -> impl Iterator<Item = &Packet<P>> {
         self.queue.iter().map(|message| &message.packet)

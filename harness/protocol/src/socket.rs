@@ -215,6 +215,11 @@ pub enum Command {
         /// The address that the node asked for.
         address: SocketAddrV4,
     },
+    /// The node looked up a name outside the cluster, which failed. This only informs the user.
+    UnknownHost {
+        /// The name, which is not escaped.
+        name: String,
+    },
 }
 
 /// Something that happened to a node's sockets.

@@ -271,9 +271,10 @@ fn describe_drops(drops: &DropGroup, node: &str) -> String {
         DropReason::Partition => format!("blocked by {culprit}"),
         DropReason::Loss => format!("lost by {culprit}"),
         DropReason::NodeDown => format!("{node} was down"),
-        DropReason::UnknownDestination | DropReason::ClientGone | DropReason::NotARequest => {
-            drops.reason.as_str().to_owned()
-        }
+        DropReason::UnknownDestination
+        | DropReason::ClientGone
+        | DropReason::NotARequest
+        | DropReason::NoSocket => drops.reason.as_str().to_owned(),
     };
 
     // Only the first few times are recorded, so a larger group is shown as a range.

@@ -22,6 +22,8 @@ pub(crate) struct MessageRecord {
     pub src: Option<String>,
     pub dest: Option<String>,
     pub body: Option<Box<RawValue>>,
+    #[serde(default)]
+    pub socket: bool,
     pub reason: Option<String>,
     pub fault: Option<String>,
 }
@@ -66,8 +68,10 @@ pub(crate) struct Message {
     pub kind: String,
     pub msg_id: Option<u64>,
     pub in_reply_to: Option<u64>,
-    /// Body size in bytes.
+    /// Body size in bytes, or the size of a segment's data.
     pub size: usize,
+    /// `true` for a TCP segment or a UDP datagram.
+    pub is_segment: bool,
     /// Name of the fault that duplicated the message, if any.
     pub duplicated: Option<String>,
     pub outcomes: Vec<MessageOutcome>,
@@ -185,7 +189,7 @@ impl RunFiles {
             .iter()
             .filter(|record| record.event == "deliver")
             .map(|record| (record.time, &self.messages[&record.id]))
-            .filter(|(_, message)| message.dest == node)
+            .filter(|(_, message)| message.dest == node && !message.is_segment)
             .collect()
     }
 
@@ -258,6 +262,7 @@ fn sent_message(record: &MessageRecord) -> Message {
         kind: String,
         msg_id: Option<serde_json::Value>,
         in_reply_to: Option<serde_json::Value>,
+        bytes: Option<serde_json::Value>,
     }
 
     let body = record.body.as_ref().expect("send record has no body").get();
@@ -270,7 +275,12 @@ fn sent_message(record: &MessageRecord) -> Message {
         kind: head.kind,
         msg_id: head.msg_id.and_then(|id| id.as_u64()),
         in_reply_to: head.in_reply_to.and_then(|id| id.as_u64()),
-        size: body.len(),
+        size: if record.socket {
+            head.bytes.and_then(|bytes| bytes.as_u64()).unwrap_or(0) as usize
+        } else {
+            body.len()
+        },
+        is_segment: record.socket,
         duplicated: None,
         outcomes: Vec::new(),
     }

@@ -534,7 +534,7 @@ fn nothing_before_init_ok(files: &RunFiles) -> Result<(), String> {
         if record.event == "send" && message.dest == CONTROL && message.kind == "init_ok" {
             states.insert(&message.src, InitState::Initialized);
         }
-        if record.event != "deliver" {
+        if record.event != "deliver" || message.is_segment {
             continue;
         }
         let Some(state) = states.get_mut(message.dest.as_str()) else {
@@ -705,7 +705,7 @@ fn stopped_nodes_are_inactive(files: &RunFiles) -> Result<(), String> {
             let sent = record.event == "send" && nodes.contains(&message.src.as_str());
             let received = record.event == "deliver" && nodes.contains(&message.dest.as_str());
             ensure!(
-                !sent && !received,
+                message.is_segment || (!sent && !received),
                 "{name} from {start} to {end}, but at {}: {message:?}",
                 record.time
             );

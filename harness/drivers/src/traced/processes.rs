@@ -74,7 +74,7 @@ impl Driver<'_> {
             Output::Terminate { node } => self.terminate(node),
             Output::Pause { node } => self.nodes[node].paused = true,
             Output::Resume { node } => self.resume(node),
-            Output::Finished => {}
+            Output::Socket { .. } | Output::Finished => {}
         }
         Ok(())
     }

@@ -1,9 +1,10 @@
 //! The [`Engine`]: its interface to the driver, and its event loop.
 //!
-//! The engine only connects its parts. [`routing`] carries messages between them, and [`stages`]
-//! decides which of them runs the clients.
+//! The engine only connects its parts. [`routing`] carries messages between them, [`segments`] does
+//! the same for sockets, and [`stages`] decides which of them runs the clients.
 
 mod routing;
+mod segments;
 mod stages;
 
 use std::collections::VecDeque;
@@ -24,6 +25,7 @@ use crate::lifecycle::{Fleet, stdio};
 use crate::messaging::Directory;
 use crate::nemesis::{Nemesis, Network, Selections};
 use crate::outcome::{Progress, Suspension};
+use crate::sockets::{SocketUsage, Transport};
 use crate::stage::{EndReason, Stage};
 use routing::Router;
 use stages::Stages;
@@ -39,6 +41,7 @@ pub struct Engine {
     programs: Option<ClientPrograms>,
     stages: Stages,
     assertions: NodeAssertions,
+    socket_usage: SocketUsage,
     suspensions: Vec<Suspension>,
     outputs: VecDeque<Output>,
 }
@@ -69,6 +72,7 @@ impl Engine {
             programs,
             stages,
             assertions: NodeAssertions::default(),
+            socket_usage: SocketUsage::default(),
             suspensions: Vec::new(),
             outputs: VecDeque::new(),
         }
@@ -220,6 +224,11 @@ impl Engine {
                 }
             }
             Input::Log { node, line, .. } => self.cluster.observe_log(now, node, &line, &self.cx),
+            Input::Socket {
+                node,
+                incarnation,
+                command,
+            } => self.on_socket_command(now, node, incarnation, command),
             Input::CrashPoint { node, point, file } => {
                 self.cluster
                     .observe_crash_point(now, node, point, &file, &self.cx);
@@ -277,6 +286,8 @@ impl Engine {
                 exit, stderr_tail, ..
             } if incarnation == fleet.incarnation(node) => {
                 fleet.on_exit(now, node, exit, &stderr_tail, cx);
+                self.cluster.transport.on_exit(now, node);
+                self.drain_transport(now);
             }
             _ if !fleet.is_current(node, incarnation) => {}
             Input::Started { .. } => fleet.on_started(now, node, cx),
@@ -334,7 +345,10 @@ impl Engine {
     fn apply_effects(&mut self, now: Time) {
         for effect in self.cx.take_effects() {
             match effect {
-                Effect::Output(output) => self.outputs.push_back(output),
+                Effect::Output(output) => {
+                    self.track_power(&output);
+                    self.outputs.push_back(output);
+                }
                 Effect::Send { src, dest, payload } => self.send(now, src, dest, payload),
                 Effect::Finish(reason) => self.finish(now, reason),
                 Effect::DeliverQueued { node } => self.deliver_queued(now, node),
@@ -355,7 +369,7 @@ impl Engine {
     }
 
     /// Processes everything that is due by `now`, in deadline order. Ties are broken in the order
-    /// faults, timeouts, operations, messages.
+    /// faults, timeouts, socket timers, operations, messages.
     fn advance(&mut self, now: Time) {
         while !self.is_finished() {
             let cluster = &mut self.cluster;
@@ -380,7 +394,9 @@ impl Engine {
         let fault = self.cluster.nemesis.next_deadline();
         let startup = self.cluster.fleet.next_deadline().unwrap_or(Time::MAX);
         let timeout = self.operations.next_timeout().unwrap_or(Time::MAX);
-        fault.min(startup).min(timeout).min(self.stage_deadline())
+        let sockets = self.cluster.transport.next_deadline();
+        let earliest = fault.min(startup).min(timeout).min(sockets);
+        earliest.min(self.stage_deadline())
     }
 
     /// Handles one timer that was due at `deadline`.
@@ -389,9 +405,13 @@ impl Engine {
         if cluster.nemesis.next_deadline() == deadline {
             cluster.step_nemesis(now, &mut self.cx);
         } else if cluster.fleet.next_deadline() == Some(deadline) {
-            cluster.fleet.on_deadline(now, &mut self.cx);
+            let last_fault = cluster.nemesis.last_active(now);
+            cluster.fleet.on_deadline(now, last_fault, &mut self.cx);
         } else if self.operations.next_timeout() == Some(deadline) {
             self.operations.on_timeout(now, cluster, &mut self.cx);
+        } else if cluster.transport.next_deadline() == deadline {
+            cluster.transport.on_deadline(now);
+            self.drain_transport(now);
         } else {
             self.on_stage_deadline(now, deadline);
         }
@@ -516,6 +536,7 @@ fn new_cluster(config: &Config, directory: &Directory, services: &[&str]) -> Clu
     Cluster {
         fleet: Fleet::new(config),
         network,
+        transport: Transport::new(config.nodes.len(), config.seed.fork("sockets")),
         nemesis,
         last_suspension: None,
     }

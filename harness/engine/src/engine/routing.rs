@@ -28,6 +28,8 @@ use crate::violations::{MAX_QUOTED_FIELD, MAX_QUOTED_MESSAGE, ViolationKind};
 /// The state that only routing needs.
 pub(super) struct Router {
     next_message_id: u64,
+    /// Counts down, so that the ids in the journal have no gaps.
+    next_unrecorded_id: u64,
     /// The services, in endpoint order.
     services: Vec<Box<dyn Service>>,
     services_rng: Rng,
@@ -44,6 +46,7 @@ impl Router {
             .then(|| StormDetector::new(config.options.storm_limit, config.nodes.len() as u32));
         Router {
             next_message_id: 0,
+            next_unrecorded_id: u64::MAX,
             services: std::mem::take(&mut config.services),
             services_rng: config.seed.fork("services"),
             storm_detector,
@@ -54,9 +57,16 @@ impl Router {
         self.storm_detector.as_ref()
     }
 
-    fn allocate_message_id(&mut self) -> u64 {
+    pub(super) fn allocate_message_id(&mut self) -> u64 {
         let id = self.next_message_id;
         self.next_message_id += 1;
+        id
+    }
+
+    /// Returns an id for a packet that the journal does not show.
+    pub(super) fn allocate_unrecorded_id(&mut self) -> u64 {
+        let id = self.next_unrecorded_id;
+        self.next_unrecorded_id -= 1;
         id
     }
 }
@@ -78,13 +88,13 @@ impl Engine {
             }
         };
 
-        let mut payload = Payload::new(message.body);
-
         // A forged `src` is shown to the recipient, but does not change the link that is used.
-        if message.src != self.cx.directory.node_name(node).as_str() {
+        let payload = if message.src == self.cx.directory.node_name(node).as_str() {
+            Payload::new(message.body)
+        } else {
             self.report_forged_src(now, node, &message.src);
-            payload.claimed_src = Some(Box::new(NodeId::from(&*message.src)));
-        }
+            Payload::with_claimed_src(message.body, NodeId::from(&*message.src))
+        };
         if let Some(kind) = message.violation {
             self.cx
                 .record_violation(now, node, kind, || wire::describe_violation(line));
@@ -123,10 +133,10 @@ impl Engine {
         // The message never enters the network, but the journal still shows its send and drop.
         let id = self.router.allocate_message_id();
         let cx = &mut self.cx;
-        let Payload { body, claimed_src } = payload;
+        let body = &payload.body;
         let names = (cx.directory.node_name(node), dest);
         cx.journal
-            .record_send(now, id, names, claimed_src.as_deref(), &body);
+            .record_send(now, id, names, payload.claimed_src(), body);
         cx.traffic.record_unroutable(body.len());
         cx.record_drop(now, id, DropReason::UnknownDestination);
 
@@ -161,11 +171,7 @@ impl Engine {
         let id = packet.id;
         match self.cluster.network.send(now, packet) {
             SendOutcome::Queued => {}
-            SendOutcome::Duplicated(fault) => {
-                let fault = self.cluster.nemesis.name(fault);
-                self.cx.journal.record_duplicate(now, id, fault);
-                self.cx.traffic.duplicates += 1;
-            }
+            SendOutcome::Duplicated(fault) => self.record_duplicate(now, id, fault),
             SendOutcome::Lost(fault) => {
                 self.record_fault_drop(now, id, [src, dest], DropReason::Loss, fault);
 
@@ -183,14 +189,14 @@ impl Engine {
     /// Records a message that is being sent, and shows it to the parts that watch the traffic.
     fn observe_send(&mut self, now: Time, packet: &Packet) {
         let directory = &self.cx.directory;
-        let Payload { body, claimed_src } = &packet.payload;
+        let body = &packet.payload.body;
         let names = (
             directory.name(packet.src),
             directory.name(packet.dest).as_str(),
         );
         self.cx
             .journal
-            .record_send(now, packet.id, names, claimed_src.as_deref(), body);
+            .record_send(now, packet.id, names, packet.payload.claimed_src(), body);
         self.cx
             .traffic
             .record_send(packet.src, packet.dest, body.len());
@@ -213,7 +219,13 @@ impl Engine {
             .observe_send(now, packet, self.stages.current(), &self.cx);
     }
 
-    fn record_fault_drop(
+    pub(super) fn record_duplicate(&mut self, now: Time, id: u64, fault: FaultId) {
+        let fault = self.cluster.nemesis.name(fault);
+        self.cx.journal.record_duplicate(now, id, fault);
+        self.cx.traffic.duplicates += 1;
+    }
+
+    pub(super) fn record_fault_drop(
         &mut self,
         now: Time,
         id: u64,
@@ -246,10 +258,12 @@ impl Engine {
         };
         let directory = &self.cx.directory;
 
+        // Equal writes to a stream are not copies of a message.
         let in_network = self
             .cluster
             .network
             .queued()
+            .filter(|packet| packet.payload.segment().is_none())
             .map(|packet| (packet.src, packet.dest, &packet.payload.body));
         // With zero latency, the messages are in the output queue instead of the network.
         let in_outputs = self.outputs.iter().filter_map(|output| match output {
@@ -270,6 +284,12 @@ impl Engine {
     /// Handles a message that the network delivered or dropped at a partition.
     pub(super) fn on_arrival(&mut self, now: Time, arrival: Arrival<Payload>) {
         match arrival {
+            Arrival::Delivered { packet, .. } if packet.payload.segment().is_some() => {
+                self.receive_segment(now, &packet);
+            }
+            Arrival::Dropped { packet, fault } if packet.payload.segment().is_some() => {
+                self.drop_segment(now, &packet, fault);
+            }
             Arrival::Delivered { packet, due } => self.arrive(now, packet, due),
             Arrival::Dropped { packet, fault } => {
                 let ends = [packet.src, packet.dest];
@@ -374,8 +394,8 @@ impl Engine {
         self.observe_delivery(now, &packet, due);
         let storm = self.detect_storm_on_delivery(now, &packet);
 
-        let src = match packet.payload.claimed_src {
-            Some(claimed_src) => *claimed_src,
+        let src = match packet.payload.claimed_src() {
+            Some(claimed_src) => claimed_src.clone(),
             None => self.cx.directory.name(packet.src).clone(),
         };
         self.outputs.push_back(Output::Deliver {

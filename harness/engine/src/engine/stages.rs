@@ -442,6 +442,8 @@ impl Engine {
             faults: nemesis.records,
             unfired: nemesis.unfired,
             message_types: nemesis.message_types,
+            sockets: self.socket_usage,
+            stranded: cluster.fleet.stranded().to_vec(),
             restarts: cluster.fleet.restarts(),
             end_reason: stages
                 .end_reason

@@ -61,6 +61,9 @@ pub struct SentMessage<'a> {
     pub body: Option<&'a [u8]>,
     /// The size of the body in bytes, even if it was omitted.
     pub size: usize,
+    /// `true` for a TCP segment or a UDP datagram. Its body is not something that the node wrote,
+    /// but a description with a preview, from which nothing about the protocol may be concluded.
+    pub is_segment: bool,
 }
 
 /// The level of detail dropped from `messages.jsonl`. Each level includes the previous ones.
@@ -178,6 +181,9 @@ impl SentMessage<'_> {
             write_raw(out, ",\"claimed_src\":");
             write_json(out, claimed_src);
         }
+        if self.is_segment {
+            write_raw(out, ",\"socket\":true");
+        }
         if let Some(body) = self.body {
             write_raw(out, ",\"body\":");
             out.extend_from_slice(body);
@@ -231,6 +237,8 @@ struct RecordFields<'a> {
     body: Option<&'a RawValue>,
     #[serde(default)]
     bytes: usize,
+    #[serde(default)]
+    socket: bool,
     reason: Option<DropReason>,
     #[serde(borrow)]
     fault: Option<Cow<'a, str>>,
@@ -251,6 +259,7 @@ impl<'a> RecordFields<'a> {
             dest,
             body,
             size: body.map_or(self.bytes, <[u8]>::len),
+            is_segment: self.socket,
         })
     }
 }
@@ -264,6 +273,7 @@ mod tests {
         for event in [
             r#""send","id":1,"src":"n0","dest":"n\"1","claimed_src":"n2","body":{"a": "}"}"#,
             r#""send","id":1,"src":"n0","dest":"n1","bytes":40"#,
+            r#""send","id":1,"src":"n0","dest":"n1","socket":true,"body":{"type":"udp"}"#,
             r#""deliver","id":1"#,
             r#""deliver","id":1,"src":"n0","dest":"n1","body":{}"#,
             r#""duplicate","id":1,"fault":"dup-1""#,
@@ -271,6 +281,7 @@ mod tests {
             r#""drop","id":1,"reason":"node-down""#,
             r#""drop","id":1,"reason":"unknown-destination""#,
             r#""drop","id":1,"reason":"client-gone""#,
+            r#""drop","id":1,"reason":"no-socket""#,
             r#""drop","id":1,"reason":"not-a-request""#,
             r#""drop","id":1,"reason":"partition","fault":"a\"b""#,
             r#""drop","id":1,"src":"n0","dest":"n1","reason":"loss","fault":"loss-1""#,
@@ -294,6 +305,7 @@ mod tests {
             dest: "n\"1".into(),
             body: Some(br#"{"a": "}"}"#),
             size: 10,
+            is_segment: false,
         };
         assert_eq!(Record::parse(forged).unwrap().event, Event::Send(message));
 

@@ -298,26 +298,55 @@ impl Journal {
         claimed_src: Option<&NodeId>,
         body: &Body,
     ) {
-        if !self.config.messages {
+        if !self.admit_send(time, id) {
             return;
         }
-
-        self.enforce_limit(time, id);
-        if self.omits(Omitted::Bodies) {
-            self.omitted += 1;
-        }
-        if self.omits(Omitted::Messages) {
-            return;
-        }
-
         let message = SentMessage {
             src: src.as_str().into(),
             claimed_src: claimed_src.map(|name| name.as_str().into()),
             dest: dest.into(),
             body: (!self.omits(Omitted::Bodies)).then_some(body.as_bytes()),
             size: body.len(),
+            is_segment: false,
         };
         self.write(time, id, Event::Send(message));
+    }
+
+    /// Records the sending of a TCP segment or a UDP datagram with `size` bytes of data.
+    pub(crate) fn record_segment(
+        &mut self,
+        time: Time,
+        id: u64,
+        (src, dest): (&NodeId, &NodeId),
+        description: &Body,
+        size: usize,
+    ) {
+        if !self.admit_send(time, id) {
+            return;
+        }
+        let message = SentMessage {
+            src: src.as_str().into(),
+            claimed_src: None,
+            dest: dest.as_str().into(),
+            body: (!self.omits(Omitted::Bodies)).then_some(description.as_bytes()),
+            size,
+            is_segment: true,
+        };
+        self.write(time, id, Event::Send(message));
+    }
+
+    /// Applies the size limit to a send, and returns `true` if the send is to be recorded.
+    #[inline]
+    fn admit_send(&mut self, time: Time, id: u64) -> bool {
+        if !self.config.messages {
+            return false;
+        }
+
+        self.enforce_limit(time, id);
+        if self.omits(Omitted::Bodies) {
+            self.omitted += 1;
+        }
+        !self.omits(Omitted::Messages)
     }
 
     /// Records a delivery to a node or service.
@@ -360,6 +389,7 @@ impl Journal {
             dest: dest.as_str().into(),
             body: (body.len() <= MAX_RETAINED_BODY_LEN).then_some(body.as_bytes()),
             size: body.len(),
+            is_segment: false,
         };
         self.write(time, id, Event::Deliver(Some(message)));
     }

@@ -55,6 +55,8 @@ pub(crate) struct Fleet {
     /// `true` until all nodes have been up. A failure ends the run until then.
     is_first_startup: bool,
     failed_startup: Option<FailedStartup>,
+    /// The nodes that were stopped because they may have been waiting for a peer that is gone.
+    stranded: Vec<usize>,
     queued_bytes: u64,
     restarts: u64,
 }
@@ -72,6 +74,7 @@ impl Fleet {
             has_started: false,
             is_first_startup: true,
             failed_startup: None,
+            stranded: Vec::new(),
             queued_bytes: 0,
             restarts: 0,
         }
@@ -122,6 +125,14 @@ impl Fleet {
                 wipe,
             });
         }
+    }
+
+    /// Records that `node` talks to its peers through sockets. Such a node may delay its `init_ok`
+    /// until it has reached them, so they can no longer be made to wait for a spawn slot.
+    pub(crate) fn note_peer_socket(&mut self, node: usize, cx: &mut Context) {
+        self.nodes[node].has_peer_sockets = true;
+        self.spawn_limit = usize::MAX;
+        self.spawn_queued(cx);
     }
 
     /// Sets a node's status, which may free a spawn slot.
@@ -213,6 +224,10 @@ impl Fleet {
 
     pub(crate) fn note_stored_data(&mut self, node: usize) {
         self.nodes[node].has_stored_data = true;
+    }
+
+    pub(crate) fn stranded(&self) -> &[usize] {
+        &self.stranded
     }
 
     /// Returns the number of times that a node came up again after being killed.

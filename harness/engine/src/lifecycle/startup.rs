@@ -6,18 +6,22 @@
 //!
 //! Time zero of the fault schedule is when all nodes are first up. A node that fails to start
 //! before then ends the run. A node that fails to restart later is considered permanently crashed.
+//!
+//! A node that has sockets may wait for its cluster before it replies. After a restart, its timeout
+//! therefore counts only while no fault is active.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use swelkie_faults::Termination;
 use swelkie_network::Endpoint;
 use swelkie_protocol::text::excerpt;
 use swelkie_protocol::{Body, Time};
 use swelkie_workloads::ReplyFields;
 
-use super::Fleet;
 use super::control::RequestId;
 use super::state::{NodeStatus, Stdin};
+use super::{Fleet, Takedown};
 use crate::context::{Context, Effect};
 use crate::io::{Exit, Output};
 use crate::messaging::Packet;
@@ -238,8 +242,9 @@ impl Fleet {
         self.control.next_deadline()
     }
 
-    /// Handles the expiry of [`Fleet::next_deadline`].
-    pub(crate) fn on_deadline(&mut self, now: Time, cx: &mut Context) {
+    /// Handles the expiry of [`Fleet::next_deadline`]. `last_fault` is the latest time at which any
+    /// fault was active.
+    pub(crate) fn on_deadline(&mut self, now: Time, last_fault: Time, cx: &mut Context) {
         let Some(request) = self.control.pop_deadline() else {
             return;
         };
@@ -251,9 +256,17 @@ impl Fleet {
             return;
         }
 
-        if self.nodes[node].is_paused {
+        let state = &self.nodes[node];
+        let may_await_peers =
+            state.has_peer_sockets && state.status.is_starting() && !self.is_first_startup;
+        if state.is_paused {
             // A paused node cannot reply. Its timeout restarts when it resumes.
             self.control.postpone(node, now + self.init_timeout);
+        } else if may_await_peers && now < last_fault + self.init_timeout {
+            self.control.postpone(node, last_fault + self.init_timeout);
+        } else if may_await_peers && self.has_lost_node() {
+            self.control.close(request);
+            self.strand(node, cx);
         } else if self.has_no_output(node, cx) {
             // The reply may be stuck in an unflushed buffer. Closing stdin makes the node flush it.
             self.nodes[node].stdin = Stdin::Closed;
@@ -263,6 +276,24 @@ impl Fleet {
             self.control.close(request);
             self.time_out(now, node, cx);
         }
+    }
+
+    /// Returns `true` if some node will never be up again.
+    fn has_lost_node(&self) -> bool {
+        let mut nodes = self.nodes.iter();
+        nodes.any(|state| state.stays_down || state.has_crashed())
+    }
+
+    /// Stops a node for good without blaming it, because the peers that it needs may be gone.
+    fn strand(&mut self, node: usize, cx: &mut Context) {
+        self.stranded.push(node);
+        self.keep_down(node, cx);
+
+        let takedown = Takedown {
+            termination: Termination::Forced,
+            awaits_replies: false,
+        };
+        self.take_down(node, takedown, cx);
     }
 
     /// Returns `true` if a node in its first `init` has written nothing and still has its stdin.

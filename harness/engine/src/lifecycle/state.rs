@@ -103,6 +103,9 @@ pub(super) struct NodeState {
     /// `true` if the driver has reported that the node stores data.
     pub has_stored_data: bool,
 
+    /// `true` if the node has ever connected to a peer, or listened for one.
+    pub has_peer_sockets: bool,
+
     pub stdin: Stdin,
     pub partial_line: Option<PartialLine>,
     /// `true` if the last line of stdout was the banner of an Antithesis SDK.

@@ -2,15 +2,25 @@
 
 use swelkie_protocol::{Body, NodeId};
 
+use crate::sockets::Segment;
+
 /// A message with its id and endpoints.
 pub(crate) type Packet = swelkie_network::Packet<Payload>;
 
 /// The contents of a network packet.
 #[derive(Clone, Debug)]
 pub(crate) struct Payload {
+    /// The body of a message, or the description of a segment.
     pub body: Body,
-    /// The `src` that the message states, if it differs from the actual sender.
-    pub claimed_src: Option<Box<NodeId>>,
+    /// `None` for an ordinary message. Boxed to keep the packets of those small.
+    special: Option<Box<Special>>,
+}
+
+#[derive(Clone, Debug)]
+enum Special {
+    /// The `src` that a message states, which differs from its actual sender.
+    ClaimedSrc(NodeId),
+    Segment(Segment),
 }
 
 impl Payload {
@@ -18,7 +28,37 @@ impl Payload {
     pub(crate) fn new(body: Body) -> Payload {
         Payload {
             body,
-            claimed_src: None,
+            special: None,
+        }
+    }
+
+    /// Creates the payload of a message that states `src` instead of its actual sender.
+    pub(crate) fn with_claimed_src(body: Body, src: NodeId) -> Payload {
+        Payload {
+            body,
+            special: Some(Box::new(Special::ClaimedSrc(src))),
+        }
+    }
+
+    /// Creates the payload that carries a segment between the sockets of two nodes.
+    pub(crate) fn from_segment(segment: Segment) -> Payload {
+        Payload {
+            body: segment.describe(),
+            special: Some(Box::new(Special::Segment(segment))),
+        }
+    }
+
+    pub(crate) fn claimed_src(&self) -> Option<&NodeId> {
+        match self.special.as_deref()? {
+            Special::ClaimedSrc(src) => Some(src),
+            Special::Segment(_) => None,
+        }
+    }
+
+    pub(crate) fn segment(&self) -> Option<&Segment> {
+        match self.special.as_deref()? {
+            Special::ClaimedSrc(_) => None,
+            Special::Segment(segment) => Some(segment),
         }
     }
 }

@@ -46,6 +46,8 @@ pub enum DropReason {
     ClientGone,
     /// A reply or error was sent to a service.
     NotARequest,
+    /// The recipient had no socket for the segment or datagram.
+    NoSocket,
 }
 
 impl DropReason {
@@ -59,6 +61,7 @@ impl DropReason {
             DropReason::UnknownDestination => "unknown-destination",
             DropReason::ClientGone => "client-gone",
             DropReason::NotARequest => "not-a-request",
+            DropReason::NoSocket => "no-socket",
         }
     }
 }

@@ -3,23 +3,30 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
+use memchr::memmem;
 use rustc_hash::FxHashMap;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 use swelkie_faults::{MessageFilter, Pattern};
 use swelkie_network::{FaultId, Filter};
-use swelkie_protocol::Body;
 use swelkie_protocol::text::excerpt;
 
 use crate::messaging::{Packet, Payload};
+use crate::sockets::Segment;
 
 /// The fields of a JSON object. Values are parsed only when a pattern mentions them.
-#[derive(Default)]
-pub(super) struct Fields<'a>(BTreeMap<Cow<'a, str>, &'a RawValue>);
+pub(super) struct Fields<'a> {
+    values: BTreeMap<Cow<'a, str>, &'a RawValue>,
+    /// The segment that the object describes, if it does.
+    segment: Option<&'a Segment>,
+}
 
 impl<'a> Fields<'a> {
-    pub(super) fn parse(body: &'a Body) -> Fields<'a> {
-        Fields(body.parse().unwrap_or_default())
+    pub(super) fn parse(payload: &'a Payload) -> Fields<'a> {
+        Fields {
+            values: payload.body.parse().unwrap_or_default(),
+            segment: payload.segment(),
+        }
     }
 
     pub(super) fn matches(&self, pattern: &Pattern) -> bool {
@@ -27,15 +34,30 @@ impl<'a> Fields<'a> {
     }
 
     fn contains(&self, expected: &Map<String, Value>) -> bool {
-        expected.iter().all(|(key, expected)| {
-            let actual = self.0.get(key.as_str());
-            actual.is_some_and(|actual| value_matches(expected, actual))
-        })
+        let mut fields = expected.iter();
+        fields.all(|(key, expected)| self.has_field(key, expected))
+    }
+
+    fn has_field(&self, key: &str, expected: &Value) -> bool {
+        match (self.segment, key) {
+            (Some(segment), "port") => {
+                *expected == segment.from.port || *expected == segment.to.port
+            }
+            // The description has only the start of the data.
+            (Some(segment), "text") => segment
+                .data()
+                .zip(expected.as_str())
+                .is_some_and(|(data, text)| memmem::find(data, text.as_bytes()).is_some()),
+            _ => {
+                let actual = self.values.get(key);
+                actual.is_some_and(|actual| value_matches(expected, actual))
+            }
+        }
     }
 
     /// Returns the `type` field, shortened and escaped for display.
     pub(super) fn kind(&self) -> Option<String> {
-        let kind: String = serde_json::from_str(self.0.get("type")?.get()).ok()?;
+        let kind: String = serde_json::from_str(self.values.get("type")?.get()).ok()?;
         Some(excerpt(kind, 40))
     }
 }
@@ -44,9 +66,10 @@ impl<'a> Fields<'a> {
 fn value_matches(expected: &Value, actual: &RawValue) -> bool {
     let text = actual.get();
     match expected {
-        Value::Object(expected) => {
-            serde_json::from_str(text).is_ok_and(|fields| Fields(fields).contains(expected))
-        }
+        Value::Object(expected) => serde_json::from_str(text).is_ok_and(|values| {
+            let segment = None;
+            Fields { values, segment }.contains(expected)
+        }),
         Value::Array(expected) => serde_json::from_str(text).is_ok_and(|items: Vec<&RawValue>| {
             let mut pairs = expected.iter().zip(&items);
             items.len() == expected.len()
@@ -153,8 +176,17 @@ impl Filter<Payload> for Selections {
         if is_exhausted(filter, selection.matched) {
             return false;
         }
-        if !Fields::parse(&packet.payload.body).matches(&filter.pattern) {
+        if !Fields::parse(&packet.payload).matches(&filter.pattern) {
             return false;
+        }
+
+        // The user cannot see acknowledgments, so they must not use up `skip` or `count`.
+        if packet
+            .payload
+            .segment()
+            .is_some_and(Segment::is_bookkeeping)
+        {
+            return filter.skip == 0 && filter.count.is_none();
         }
 
         selection.matched += 1;
@@ -180,12 +212,14 @@ fn is_exhausted(filter: &MessageFilter, matched: u64) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use swelkie_protocol::Body;
+
     use super::*;
 
     #[test]
     fn patterns_match_subsets() {
         let body = r#"{"type":"a\u0062","n":2.0,"big":1e400,"e":{"t":3,"l":[1,{"x":1,"y":2}]}}"#;
-        let body = Body::concat(&[body]);
+        let payload = Payload::new(Body::concat(&[body]));
         for (pattern, expected) in [
             ("{}", true),
             (r#"{"type":"ab","n":2}"#, true),
@@ -201,7 +235,7 @@ mod tests {
         ] {
             let fields = serde_json::from_str(pattern).unwrap();
             assert_eq!(
-                Fields::parse(&body).contains(&fields),
+                Fields::parse(&payload).contains(&fields),
                 expected,
                 "{pattern}"
             );

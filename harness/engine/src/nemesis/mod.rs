@@ -355,6 +355,19 @@ impl Nemesis {
             })
     }
 
+    /// Returns the latest time at which a fault was active, or [`Time::ZERO`] if none has started.
+    /// A permanent kill counts only at its start.
+    pub(crate) fn last_active(&self, now: Time) -> Time {
+        let times = self.activations.iter().filter_map(|activation| {
+            let start = activation.record.start?;
+            Some(match activation.action {
+                Action::Process { forever: true, .. } => start,
+                _ => activation.record.end.unwrap_or(now),
+            })
+        });
+        times.max().unwrap_or(Time::ZERO)
+    }
+
     /// Returns the largest offset that clock faults have given any node's time of day.
     pub(crate) fn largest_clock_step(&self) -> Duration {
         self.largest_clock_step

@@ -247,7 +247,7 @@ impl Nemesis {
         if !self.interests.bodies {
             return;
         }
-        let fields = Fields::parse(&packet.payload.body);
+        let fields = Fields::parse(&packet.payload);
 
         if directory.is_node(packet.src) {
             self.senders.update_groups(packet.src, &fields);
@@ -268,7 +268,7 @@ impl Nemesis {
         directory: &Directory,
     ) {
         if self.interests.deliveries && !self.watches.is_empty() {
-            let fields = Fields::parse(&packet.payload.body);
+            let fields = Fields::parse(&packet.payload);
             let observation = Observation::Delivered(&fields);
             self.evaluate(now, &observation, Occurrence::of(packet), target, directory);
         }

@@ -3,4 +3,5 @@
 mod clients;
 mod driver;
 mod faults;
+mod sockets;
 mod startup;

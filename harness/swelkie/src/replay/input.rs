@@ -108,6 +108,8 @@ struct InputReader<'a> {
 impl InputReader<'_> {
     fn record(&mut self, record: &Record) {
         match &record.event {
+            // Socket traffic does not pass through stdin and stdout.
+            Event::Send(message) if message.is_segment => {}
             Event::Send(message) => self.on_send(record, message),
             Event::Omit(_) => self.recording.omitted = true,
             Event::Deliver(_) => self.on_deliver(record),

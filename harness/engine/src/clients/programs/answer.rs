@@ -45,16 +45,13 @@ pub(in crate::clients) fn send_result(
     cx.emit(Effect::Send {
         src: cx.control,
         dest: state.client,
-        payload: Payload {
-            body: Body::encode(&error),
-            claimed_src: Some(Box::new(node)),
-        },
+        payload: Payload::with_claimed_src(Body::encode(&error), node),
     });
 }
 
 /// Writes a message to the stdin of the client program in `slot`.
 pub(super) fn deliver(slot: usize, packet: &Packet, cx: &mut Context) {
-    let src = match &packet.payload.claimed_src {
+    let src = match packet.payload.claimed_src() {
         Some(claimed_src) => claimed_src,
         None => cx.directory.name(packet.src),
     };

@@ -27,6 +27,7 @@ export function describeDrop(run, row) {
     "unknown-destination": `${dest} does not exist`,
     "client-gone": `${dest} had timed out`,
     "not-a-request": `${dest} accepts only requests`,
+    "no-socket": `${dest} had no socket for it`,
   };
   return descriptions[reason] ?? `${escapeText(reason || "no reason was recorded")}${by}`;
 }

@@ -1,0 +1,178 @@
+//! Carries the segments of the nodes' [sockets](crate::sockets) across the network.
+//!
+//! A segment is recorded, counted and subject to faults like a message. Unlike a message, it is
+//! never queued for a node that is starting or paused, because the node's kernel receives it.
+
+use swelkie_network::{Endpoint, FaultId, Role, SendOutcome};
+use swelkie_protocol::Time;
+use swelkie_protocol::socket::Command;
+
+use super::Engine;
+use crate::io::Output;
+use crate::messaging::{DropReason, Packet, Payload};
+use crate::sockets::{Action, Segment};
+
+impl Engine {
+    /// Executes a socket command of a node or a client program.
+    pub(super) fn on_socket_command(
+        &mut self,
+        now: Time,
+        process: usize,
+        incarnation: u32,
+        command: Command,
+    ) {
+        let name = self.process_name(process).clone();
+        self.socket_usage.record(process, &name, &command);
+
+        // Client programs are numbered after the nodes, and have no address in the cluster.
+        let fleet = &mut self.cluster.fleet;
+        if process >= fleet.len() || !fleet.is_current(process, incarnation) {
+            return;
+        }
+        if involves_peers(&command) {
+            fleet.note_peer_socket(process, &mut self.cx);
+            self.apply_effects(now);
+        }
+
+        self.cluster.transport.execute(now, process, command);
+        self.drain_transport(now);
+    }
+
+    /// Tells the transport if `output` switches the machine of a node on or off.
+    pub(super) fn track_power(&mut self, output: &Output) {
+        let node_count = self.cluster.fleet.len();
+        match *output {
+            Output::Start { node, .. } if node < node_count => {
+                self.cluster.transport.power_on(node);
+            }
+            Output::Kill {
+                node,
+                power_loss: true,
+            } => self.cluster.transport.power_off(node),
+            _ => {}
+        }
+    }
+
+    /// Does everything that the transport has asked for.
+    pub(super) fn drain_transport(&mut self, now: Time) {
+        while let Some(action) = self.cluster.transport.poll_action() {
+            match action {
+                Action::Transmit(segment) => self.send_segment(now, segment),
+                Action::Notify { node, event } => {
+                    self.outputs.push_back(Output::Socket { node, event });
+                }
+            }
+        }
+    }
+
+    fn send_segment(&mut self, now: Time, segment: Segment) {
+        let packet = self.new_packet(segment.clone());
+        let is_recorded = !segment.is_bookkeeping();
+        if is_recorded {
+            self.record_segment(now, &packet);
+            self.observe_segment(now, &packet, &segment);
+        }
+
+        let id = packet.id;
+        let ends = [packet.src, packet.dest];
+        match self.cluster.network.send(now, packet) {
+            SendOutcome::Duplicated(fault) if is_recorded => self.record_duplicate(now, id, fault),
+            SendOutcome::Queued | SendOutcome::Duplicated(_) => {}
+            SendOutcome::Lost(fault) => {
+                if is_recorded {
+                    self.record_fault_drop(now, id, ends, DropReason::Loss, fault);
+                }
+                self.cluster.transport.on_loss(now, &segment);
+            }
+        }
+    }
+
+    fn new_packet(&mut self, segment: Segment) -> Packet {
+        let id = if segment.is_bookkeeping() {
+            self.router.allocate_unrecorded_id()
+        } else {
+            self.router.allocate_message_id()
+        };
+        let size = segment.data().map_or(0, |data| data.len());
+        Packet {
+            id,
+            src: Endpoint(segment.from.node as u32),
+            dest: Endpoint(segment.to.node as u32),
+            size: u32::try_from(size).unwrap_or(u32::MAX),
+            payload: Payload::from_segment(segment),
+        }
+    }
+
+    /// Records and counts the sending of a segment.
+    fn record_segment(&mut self, now: Time, packet: &Packet) {
+        let cx = &mut self.cx;
+        let names = (
+            cx.directory.name(packet.src),
+            cx.directory.name(packet.dest),
+        );
+        let size = packet.size as usize;
+        cx.journal
+            .record_segment(now, packet.id, names, &packet.payload.body, size);
+        cx.traffic.record_send(packet.src, packet.dest, size);
+    }
+
+    /// Shows a segment that is being sent to the parts that watch the traffic.
+    fn observe_segment(&mut self, now: Time, packet: &Packet, segment: &Segment) {
+        if let Some(recovery) = self.stages.active_recovery() {
+            recovery.convergence().on_send(now, [Role::Node; 2]);
+        }
+
+        // A retransmission is not something that the node did.
+        if !segment.is_retransmission() {
+            self.cluster
+                .observe_send(now, packet, self.stages.current(), &self.cx);
+        }
+    }
+
+    /// Handles a segment that the network has delivered.
+    pub(super) fn receive_segment(&mut self, now: Time, packet: &Packet) {
+        let segment = packet.payload.segment().expect("the packet is a segment");
+        let result = self.cluster.transport.receive(now, segment.clone());
+        match result {
+            _ if segment.is_bookkeeping() => {}
+            Ok(()) => {
+                self.record_segment_delivery(now, packet);
+                self.cluster.observe_delivery(now, packet, &self.cx);
+                if let Some(recovery) = self.stages.active_recovery() {
+                    recovery.convergence().on_delivery(now);
+                }
+            }
+            Err(reason) => self.cx.record_drop(now, packet.id, reason),
+        }
+        self.drain_transport(now);
+    }
+
+    fn record_segment_delivery(&mut self, now: Time, packet: &Packet) {
+        // Only simulations have segments, and those are never late.
+        self.cx.traffic.record_delivery(packet.src, packet.dest, 0);
+        self.cx.journal.record_delivery(now, packet.id);
+    }
+
+    /// Handles a segment that the partition `fault` has dropped.
+    pub(super) fn drop_segment(&mut self, now: Time, packet: &Packet, fault: FaultId) {
+        let segment = packet.payload.segment().expect("the packet is a segment");
+        if !segment.is_bookkeeping() {
+            let ends = [packet.src, packet.dest];
+            self.record_fault_drop(now, packet.id, ends, DropReason::Partition, fault);
+        }
+        self.cluster.transport.on_loss(now, segment);
+        self.drain_transport(now);
+    }
+}
+
+/// Returns `true` if `command` shows that a node expects to talk to its peers through sockets.
+fn involves_peers(command: &Command) -> bool {
+    matches!(
+        command,
+        Command::Connect { .. }
+            | Command::Listen {
+                is_loopback: false,
+                ..
+            }
+    )
+}

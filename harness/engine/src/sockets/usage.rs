@@ -1,0 +1,92 @@
+//! How the nodes used their sockets, as far as it matters for the verdict and its explanation.
+
+use std::collections::BTreeSet;
+use std::net::SocketAddrV4;
+
+use swelkie_protocol::NodeId;
+use swelkie_protocol::socket::{Command, Protocol, node_ip};
+
+/// The number of failed attempts that are kept, in case a node scans ports.
+const MAX_ATTEMPTS: usize = 1024;
+
+/// An attempt to reach something that the simulation does not contain.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct FailedAttempt {
+    /// The index of the node or client program.
+    pub process: usize,
+    /// The id of the node or client program.
+    pub name: NodeId,
+    /// What the process asked for.
+    pub destination: Destination,
+}
+
+/// The destination of a [`FailedAttempt`].
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Destination {
+    /// A port of the process itself, on which nothing listened.
+    Local(Protocol, SocketAddrV4),
+    /// An address outside the cluster.
+    Outside(Protocol, SocketAddrV4),
+    /// A host name outside the cluster. It is not escaped.
+    Host(String),
+}
+
+/// A summary of the use of simulated sockets in a run.
+#[derive(Clone, Debug, Default)]
+pub struct SocketUsage {
+    /// `true` if a node has tried to reach another one.
+    pub is_between_nodes: bool,
+    attempts: BTreeSet<FailedAttempt>,
+    /// The ports on which each process has ever listened.
+    listened: BTreeSet<(usize, Protocol, u16)>,
+}
+
+impl SocketUsage {
+    /// Records a command of the process with this index and `name`.
+    pub(crate) fn record(&mut self, process: usize, name: &NodeId, command: &Command) {
+        match *command {
+            Command::Connect { .. } | Command::SendDatagram { .. } => self.is_between_nodes = true,
+            Command::Listen { protocol, port, .. } => {
+                self.listened.insert((process, protocol, port));
+            }
+            Command::Unreachable { protocol, address } => {
+                let ip = *address.ip();
+                let is_local = ip.is_loopback() || ip.is_unspecified() || ip == node_ip(process);
+                let destination = if is_local {
+                    Destination::Local(protocol, address)
+                } else {
+                    Destination::Outside(protocol, address)
+                };
+                self.record_attempt(process, name, destination);
+            }
+            Command::UnknownHost { name: ref host } => {
+                self.record_attempt(process, name, Destination::Host(host.clone()));
+            }
+            _ => {}
+        }
+    }
+
+    fn record_attempt(&mut self, process: usize, name: &NodeId, destination: Destination) {
+        if self.attempts.len() < MAX_ATTEMPTS {
+            self.attempts.insert(FailedAttempt {
+                process,
+                name: name.clone(),
+                destination,
+            });
+        }
+    }
+
+    /// Returns the attempts to reach the outside, or a local port on which the process never
+    /// listened. Polling a server until it has started therefore does not count.
+    pub fn failed_attempts(&self) -> impl Iterator<Item = &FailedAttempt> {
+        self.attempts
+            .iter()
+            .filter(|attempt| match attempt.destination {
+                Destination::Local(protocol, address) => {
+                    let port = (attempt.process, protocol, address.port());
+                    !self.listened.contains(&port)
+                }
+                Destination::Outside(..) | Destination::Host(_) => true,
+            })
+    }
+}
