@@ -3,14 +3,6 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-/// A message with its sender and recipient.
-#[derive(Serialize, Deserialize)]
-pub(crate) struct Envelope<B> {
-    pub(crate) src: String,
-    pub(crate) dest: String,
-    pub(crate) body: B,
-}
-
 /// The body of a request from a client.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Request {

@@ -7,11 +7,11 @@ use std::hash::{BuildHasher, RandomState};
 use std::mem::discriminant;
 use std::time::{Duration, Instant, SystemTime};
 
-use serde::Serialize;
 use serde_json::{Value, json};
 use swelkie_nodes::ErrorCode;
 
-use crate::message::{Append, Command, Entry, Envelope, Message, Operation, Request, Round, Rpc};
+use crate::message::{Append, Command, Entry, Message, Operation, Request, Round, Rpc};
+use crate::runtime::{Envelope, Outbox, Setup};
 use crate::storage::{LogEnd, Storage};
 use crate::variant::Variant;
 
@@ -57,11 +57,10 @@ struct Proposal {
 /// A Raft node. The caller must sync `storage` before it sends `outbox`.
 pub(crate) struct Raft {
     pub(crate) storage: Storage,
-    /// The messages to send, as lines of JSON.
-    pub(crate) outbox: Vec<u8>,
+    pub(crate) outbox: Outbox,
+    pub(crate) variant: Variant,
     id: String,
     peers: Vec<String>,
-    variant: Variant,
     timer_scale: f64,
     role: Role,
     commit: usize,
@@ -91,21 +90,18 @@ pub(crate) struct Raft {
 }
 
 impl Raft {
-    pub(crate) fn new(
-        id: String,
-        nodes: Vec<String>,
-        variant: Variant,
-        timer_scale: f64,
-        storage: Storage,
-        now: Instant,
-    ) -> Raft {
+    pub(crate) fn new(setup: Setup<Variant>, storage: Storage) -> Raft {
+        let now = setup.now;
+        let mut peers = setup.nodes;
+        peers.retain(|node| *node != setup.id);
+
         let mut raft = Raft {
             storage,
-            outbox: Vec::new(),
-            peers: nodes.into_iter().filter(|node| *node != id).collect(),
-            id,
-            variant,
-            timer_scale,
+            outbox: setup.outbox,
+            variant: setup.variant,
+            id: setup.id,
+            peers,
+            timer_scale: setup.timer_scale,
             role: Role::Follower { leader: None },
             commit: 0,
             started: now,
@@ -126,8 +122,8 @@ impl Raft {
         raft
     }
 
-    /// Returns the time by which [`Raft::tick`] must be called.
-    pub(crate) fn deadline(&self) -> Instant {
+    /// Returns the time by which [`Raft::on_tick`] must be called.
+    pub(crate) fn next_timeout(&self) -> Instant {
         match self.role {
             Role::Follower { .. } => self.election_deadline,
             Role::Candidate { .. } => self.election_deadline.min(self.heartbeat_deadline),
@@ -136,9 +132,9 @@ impl Raft {
     }
 
     /// Handles expired timers, and applies committed entries.
-    pub(crate) fn tick(&mut self, now: Instant) {
+    pub(crate) fn on_tick(&mut self, now: Instant) {
         self.now = now;
-        if now >= self.deadline() {
+        if now >= self.next_timeout() {
             match self.role {
                 Role::Leader => self.start_round(),
                 _ if now >= self.election_deadline => self.start_election(),
@@ -154,7 +150,7 @@ impl Raft {
     }
 
     /// Handles a message from a peer or a client.
-    pub(crate) fn receive(
+    pub(crate) fn on_input(
         &mut self,
         now: Instant,
         envelope: Envelope<Value>,
@@ -630,7 +626,7 @@ impl Raft {
         if self.waiting.get(client) == Some(&msg_id) {
             self.waiting.remove(client);
             reply["in_reply_to"] = msg_id.into();
-            self.output(client, reply);
+            self.outbox.push(client, reply);
         }
     }
 }
@@ -727,18 +723,7 @@ impl Raft {
 
     fn send(&mut self, peer: &str, rpc: Rpc) {
         let term = self.storage.term();
-        self.output(peer, Message { term, rpc });
-    }
-
-    /// Adds a message to the outbox.
-    pub(crate) fn output(&mut self, dest: &str, body: impl Serialize) {
-        let envelope = Envelope {
-            src: self.id.clone(),
-            dest: dest.to_owned(),
-            body,
-        };
-        serde_json::to_writer(&mut self.outbox, &envelope).expect("messages have only string keys");
-        self.outbox.push(b'\n');
+        self.outbox.push(peer, Message { term, rpc });
     }
 }
 

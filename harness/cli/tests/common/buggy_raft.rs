@@ -1,4 +1,4 @@
-//! The variants of the `buggy_raft` example. Shared by tests and benchmarks.
+//! The variants of the `buggy_raft` example.
 
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;

@@ -1,5 +1,6 @@
 //! Tests with the node programs under `tests/nodes`. Most of them need the tracer.
 
+mod buggy_protocols;
 mod buggy_raft;
 mod causes;
 mod client_programs;

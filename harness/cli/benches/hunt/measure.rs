@@ -1,0 +1,200 @@
+//! Runs `swelkie hunt` and `swelkie shrink` within budgets of CPU time.
+//!
+//! Swelkie's own budgets are wall time. The benchmark therefore lifts them, and sends SIGTERM when
+//! the CPU time is used up. Both commands then store what they have found so far.
+
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command};
+use std::time::Duration;
+use std::{fmt, thread};
+
+use anyhow::{Context as _, Result, bail};
+use rustix::process::{Pid, Signal, kill_process};
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::{Case, Options};
+
+const NO_WALL_BUDGET: &str = "--budget=24h";
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// The result of one hunt.
+pub(crate) struct Hunt {
+    /// The key of the first finding, or `None` after a miss.
+    pub(crate) cause: Option<String>,
+    /// The CPU time of Swelkie and the nodes, until the finding or the end of the budget.
+    pub(crate) cpu_seconds: f64,
+    /// The size of the finding after shrinking, if shrinking was requested.
+    pub(crate) minimized: Option<Size>,
+}
+
+impl fmt::Display for Hunt {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        let cause = self.cause.as_deref().unwrap_or("nothing");
+        write!(f, "{cause} after {:.2} s", self.cpu_seconds)?;
+        if let Some(size) = self.minimized {
+            write!(f, "; {size}")?;
+        }
+        Ok(())
+    }
+}
+
+/// The size of a run.
+#[derive(Clone, Copy)]
+pub(crate) struct Size {
+    /// The number of faults in the schedule.
+    pub(crate) faults: u64,
+    pub(crate) operations: u64,
+}
+
+impl fmt::Display for Size {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        write!(
+            f,
+            "faults: {}, operations: {}",
+            self.faults, self.operations
+        )
+    }
+}
+
+/// Hunts in `case` until the first finding or the end of the budget.
+pub(crate) fn hunt(case: &Case, seed: u64, options: &Options) -> Result<Hunt> {
+    let sandbox = Sandbox {
+        swelkie: std::path::absolute(&options.swelkie)?,
+        directory: tempfile::tempdir()?,
+    };
+
+    let mut command = sandbox.command("hunt")?;
+    command
+        .args([NO_WALL_BUDGET, "--jobs=1", "--json"])
+        .args(["--seed", &seed.to_string()])
+        .args(["-w", case.protocol.workload])
+        .arg("--bin")
+        .arg(options.program(case.protocol)?)
+        .args(["--", case.variant, &options.timer_scale.to_string()]);
+    let mut child = command.spawn().context("cannot start swelkie")?;
+
+    let mut hunt = loop {
+        thread::sleep(POLL_INTERVAL);
+        if let Some(status) = child.try_wait()? {
+            bail!("the hunt ended with {status}:\n{}", sandbox.read("stderr")?);
+        }
+
+        let hunt = Hunt {
+            cause: first_cause(&sandbox.read("stderr")?),
+            cpu_seconds: cpu_seconds(&child)?,
+            minimized: None,
+        };
+        if hunt.cause.is_some() || hunt.cpu_seconds >= options.budget {
+            break hunt;
+        }
+    };
+    terminate(child)?;
+
+    if let Some(budget) = options.shrink
+        && hunt.cause.is_some()
+    {
+        let run = sandbox.printed_path("/findings/0/run/directory")?;
+        let minimized = sandbox.shrink(run, budget)?;
+        hunt.minimized = Some(read_size(&minimized)?);
+    }
+    Ok(hunt)
+}
+
+/// Returns the first cause in the progress of a hunt, which has a line such as `1.50 s: lost` for
+/// each cause.
+fn first_cause(progress: &str) -> Option<String> {
+    progress
+        .lines()
+        .filter(|line| line.starts_with(|first: char| first.is_ascii_digit()))
+        .find_map(|line| line.split_once(": "))
+        .map(|(_time, cause)| cause.to_owned())
+}
+
+/// A temporary directory for the store of Swelkie, and for the output of its latest command.
+struct Sandbox {
+    swelkie: PathBuf,
+    directory: TempDir,
+}
+
+impl Sandbox {
+    fn command(&self, subcommand: &str) -> Result<Command> {
+        let directory = self.directory.path();
+        let mut command = Command::new(&self.swelkie);
+        command
+            .arg(subcommand)
+            .current_dir(directory)
+            .stdout(File::create(directory.join("stdout"))?)
+            .stderr(File::create(directory.join("stderr"))?);
+        Ok(command)
+    }
+
+    fn read(&self, name: &str) -> Result<String> {
+        Ok(fs::read_to_string(self.directory.path().join(name))?)
+    }
+
+    /// Returns the path at `pointer` in the JSON that the latest command printed.
+    fn printed_path(&self, pointer: &str) -> Result<PathBuf> {
+        let json: Value = serde_json::from_str(&self.read("stdout")?).unwrap_or_default();
+        match json.pointer(pointer).and_then(Value::as_str) {
+            Some(path) => Ok(self.directory.path().join(path)),
+            None => bail!("swelkie printed no {pointer}:\n{}", self.read("stderr")?),
+        }
+    }
+
+    /// Shrinks the stored `run` for at most `budget` CPU seconds. Returns the directory of the
+    /// smallest run.
+    fn shrink(&self, run: PathBuf, budget: f64) -> Result<PathBuf> {
+        let mut command = self.command("shrink")?;
+        let mut child = command.arg(&run).arg(NO_WALL_BUDGET).spawn()?;
+        while child.try_wait()?.is_none() {
+            if cpu_seconds(&child)? >= budget {
+                terminate(child)?;
+                break;
+            }
+            thread::sleep(POLL_INTERVAL);
+        }
+
+        // An interrupted `shrink` does not store its result as a run, so execute its suite file.
+        let regression_test = run.join("regression.toml");
+        if !regression_test.is_file() {
+            eprintln!("warning: not shrunk: {}", self.read("stderr")?);
+            return Ok(run);
+        }
+        let mut command = self.command("suite")?;
+        command.arg(regression_test).arg("--json").status()?;
+        self.printed_path("/tests/0/runs/0/run/directory")
+    }
+}
+
+fn read_size(run: &Path) -> Result<Size> {
+    let results: Value = serde_json::from_slice(&fs::read(run.join("results.json"))?)?;
+    let faults = results["planned_faults"].as_u64();
+    let operations = results["metrics"]["ops.count"].as_u64();
+    Ok(Size {
+        faults: faults.context("results.json has no `planned_faults`")?,
+        operations: operations.context("results.json has no `ops.count`")?,
+    })
+}
+
+fn terminate(mut child: Child) -> Result<()> {
+    kill_process(Pid::from_child(&child), Signal::TERM)?;
+    child.wait()?;
+    Ok(())
+}
+
+/// Returns the user and system time of a process and of the descendants that it has reaped.
+fn cpu_seconds(child: &Child) -> Result<f64> {
+    const TICKS_PER_SECOND: f64 = 100.0;
+
+    let stat = fs::read_to_string(format!("/proc/{}/stat", child.id()))?;
+    let (_, fields) = stat.rsplit_once(") ").context("malformed stat file")?;
+
+    // These are `utime`, `stime`, `cutime` and `cstime` in proc_pid_stat(5).
+    let mut ticks = 0.0;
+    for field in fields.split(' ').skip(11).take(4) {
+        ticks += field.parse::<f64>()?;
+    }
+    Ok(ticks / TICKS_PER_SECOND)
+}
