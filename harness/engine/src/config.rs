@@ -134,6 +134,8 @@ pub struct NetworkConfig {
     pub latency: Latency,
     /// Latency of links with a client at either end.
     pub client_latency: Latency,
+    /// `true` if each link delivers in order and at most once.
+    pub fifo: bool,
     /// Link faults that last for the whole run, such as base loss and per-link overrides.
     pub permanent_faults: Vec<(Links, LinkFault)>,
 }

@@ -3,7 +3,7 @@
 //! A part writes its records directly, and requests everything else as an [`Effect`]. The engine
 //! applies the effects in order as soon as the part returns.
 
-use swelkie_network::Endpoint;
+use swelkie_network::{Endpoint, Role};
 use swelkie_protocol::{Body, Time};
 
 use crate::io::Output;
@@ -111,5 +111,12 @@ impl Context {
     pub(crate) fn record_drop(&mut self, now: Time, id: u64, reason: DropReason) {
         self.traffic.record_drop(reason);
         self.journal.record_drop(now, id, reason);
+    }
+
+    /// Returns `true` if any incarnation of `node` has sent a request to a service.
+    pub(crate) fn uses_service(&self, node: usize) -> bool {
+        let mut links = self.traffic.links();
+        links
+            .any(|(src, dest, _)| src.index() == node && self.directory.role(dest) == Role::Service)
     }
 }

@@ -23,12 +23,13 @@ pub(crate) struct Entries {
 }
 
 impl Entries {
-    /// Returns `true` if there is neither a fault nor any latency.
+    /// Returns `true` if there is no fault, no latency and no other network setting.
     pub(crate) fn is_empty(&self) -> bool {
         let network = &self.network;
         let mut latencies = network.latency.iter().chain(&network.client_latency);
         self.faults.is_empty()
             && self.random.is_none()
+            && network.fifo.is_none()
             && network.all_links.is_empty()
             && network.links.is_empty()
             && latencies.all(|latency| latency.mean.is_zero())
@@ -47,6 +48,7 @@ impl Entries {
 pub(crate) struct NetworkSection {
     pub(crate) latency: Option<Latency>,
     pub(crate) client_latency: Option<Latency>,
+    pub(crate) fifo: Option<bool>,
     /// The conditions of all links between nodes, in the order in which they are serialized.
     pub(crate) all_links: Vec<LinkFault>,
     pub(crate) links: Vec<LinkSection>,

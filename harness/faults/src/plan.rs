@@ -29,6 +29,17 @@ pub struct Plan {
     pub warnings: Vec<Diagnostic>,
 }
 
+impl Plan {
+    /// Returns `true` if a fault or a network condition duplicates messages.
+    #[must_use]
+    pub fn has_duplication(&self) -> bool {
+        let mut scheduled = self.schedule.faults.iter();
+        let mut permanent = self.network.permanent.iter();
+        scheduled.any(|fault| fault.scope.action == FaultKind::Duplicate)
+            || permanent.any(|condition| matches!(condition.fault, LinkFault::Duplicate(_)))
+    }
+}
+
 /// The network conditions that a schedule file sets for the whole run.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct NetworkPlan {
@@ -36,6 +47,8 @@ pub struct NetworkPlan {
     pub latency: Option<Latency>,
     /// The latency of links with a client. `None` defers to the command line.
     pub client_latency: Option<Latency>,
+    /// `true` if each link delivers in order and at most once. `None` defers to the command line.
+    pub fifo: Option<bool>,
     /// Link conditions that apply from before time zero to the end of the run, even after the final
     /// heal. They must be applied in this order.
     pub permanent: Vec<PermanentFault>,

@@ -69,6 +69,7 @@ impl Restriction<'_> {
         NetworkPlan {
             latency: network.latency,
             client_latency: network.client_latency,
+            fifo: network.fifo,
             permanent,
         }
     }

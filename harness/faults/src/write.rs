@@ -167,6 +167,7 @@ fn network_table<'a>(
     let mut table = NetworkTable {
         latency: network.latency,
         client_latency: network.client_latency,
+        fifo: network.fifo,
         ..NetworkTable::default()
     };
 

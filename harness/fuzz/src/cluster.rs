@@ -139,6 +139,7 @@ fn config(workload: Box<dyn Workload>, nodes: usize, plan: &Plan) -> Config {
         network: NetworkConfig {
             latency: plan.network.latency.unwrap_or(Latency::ZERO),
             client_latency: plan.network.client_latency.unwrap_or(Latency::ZERO),
+            fifo: plan.network.fifo.unwrap_or(false),
             permanent_faults,
         },
         schedule: plan.schedule.clone(),

@@ -31,6 +31,7 @@ fn network(latency: Latency) -> Network<Payload> {
         layout: LAYOUT,
         latency,
         client_latency: Latency::ZERO,
+        fifo: false,
     };
     Network::new(settings, Seed(7))
 }

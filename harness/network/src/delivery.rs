@@ -6,14 +6,6 @@ use crate::fault::{FaultId, Filter};
 use crate::links::Links;
 use crate::packet::InFlight;
 
-/// The combined effect of all holds and partitions on a message that is due.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Delivery {
-    Deliver,
-    Hold,
-    Drop(FaultId),
-}
-
 #[derive(Clone, Debug)]
 struct ActiveFault {
     id: FaultId,
@@ -59,10 +51,6 @@ pub(crate) struct DeliveryFaults {
 }
 
 impl DeliveryFaults {
-    pub(crate) fn is_empty(&self) -> bool {
-        self.holds.is_empty() && self.partitions.is_empty()
-    }
-
     /// Clears the message counts of the active holds and partitions.
     pub(crate) fn reset(&mut self) {
         for fault in self.holds.iter_mut().chain(&mut self.partitions) {
@@ -115,22 +103,22 @@ impl DeliveryFaults {
         self.holds.iter().any(|hold| hold.covers(message, filter))
     }
 
-    /// Applies all active faults to a message that is due.
-    ///
-    /// A hold takes precedence over a partition, which is checked again when the message is
-    /// released.
-    pub(crate) fn apply<P>(
+    /// Applies the holds to a message that is due. Returns `true` if the message is held.
+    pub(crate) fn apply_holds<P>(
         &mut self,
         message: &InFlight<P>,
         filter: &mut impl Filter<P>,
-    ) -> Delivery {
-        if count_covering(&mut self.holds, message, filter).is_some() {
-            return Delivery::Hold;
-        }
-        match count_covering(&mut self.partitions, message, filter) {
-            Some(partition) => Delivery::Drop(partition),
-            None => Delivery::Deliver,
-        }
+    ) -> bool {
+        count_covering(&mut self.holds, message, filter).is_some()
+    }
+
+    /// Applies the partitions to a message that arrives. Returns the one that drops it, if any.
+    pub(crate) fn apply_partitions<P>(
+        &mut self,
+        message: &InFlight<P>,
+        filter: &mut impl Filter<P>,
+    ) -> Option<FaultId> {
+        count_covering(&mut self.partitions, message, filter)
     }
 }
 

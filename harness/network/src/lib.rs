@@ -14,6 +14,7 @@
 //!     layout: Layout { nodes: 2, services: 0 },
 //!     latency: Latency::constant(Duration::from_millis(10)),
 //!     client_latency: Latency::ZERO,
+//!     fifo: false,
 //! };
 //! let mut network = Network::new(settings, Seed(7));
 //! let packet = Packet { id: 1, src: Endpoint(0), dest: Endpoint(1), size: 5, payload: "hello" };
@@ -27,7 +28,8 @@
 //! # Contract
 //! Call [`Network::send`] at the time a message is written. Call [`Network::poll`] until it returns
 //! `None`, no later than [`Network::next_deadline`]. Messages arrive ordered by due time, and ties
-//! arrive in the order they were sent. Variable latency can therefore reorder messages.
+//! arrive in the order they were sent. Variable latency can therefore reorder messages, unless
+//! [`NetworkSettings::fifo`] is set.
 //!
 //! Before starting or ending a fault, poll all messages that were due earlier. Messages due at
 //! exactly that time may be polled before or after the change. The engine changes faults first.
@@ -53,13 +55,14 @@
 //! A [`Filter`] can limit a fault to some of the messages on its links.
 //!
 //! # Performance
-//! A message costs one queue entry and no allocation. While no fault is active, fault handling
-//! costs two emptiness checks.
+//! A message costs one queue entry and, unless links keep their order, no allocation. While no
+//! fault is active, fault handling costs two emptiness checks.
 
 mod delivery;
 mod fault;
 mod latency;
 mod links;
+mod ordering;
 mod packet;
 mod queue;
 mod sending;
@@ -71,7 +74,8 @@ use std::collections::BTreeMap;
 use rand::distr::Bernoulli;
 use swelkie_protocol::{Rng, Seed, Time};
 
-use delivery::{Delivery, DeliveryFaults};
+use delivery::DeliveryFaults;
+use ordering::LinkOrder;
 use packet::InFlight;
 use sending::{Outgoing, Route, SendEffect, SendFaults};
 
@@ -120,6 +124,10 @@ pub struct NetworkSettings {
     pub latency: Latency,
     /// Latency of links with a client at either end.
     pub client_latency: Latency,
+    /// `true` if each link delivers in order and at most once, whatever the latency and the faults.
+    /// A delayed or held message then blocks the later ones on its link, and duplication has no
+    /// effect. Loss and partitions still drop messages.
+    pub fifo: bool,
 }
 
 /// Totals over the messages that have been sent but not yet delivered or dropped.
@@ -142,6 +150,8 @@ pub struct Network<P, F = Unfiltered> {
     queue: Queue<InFlight<P>>,
     /// Held messages with their original due times, ordered by due time.
     held: Vec<(Time, InFlight<P>)>,
+    /// `None` unless links keep their order.
+    order: Option<LinkOrder<P>>,
     send_faults: SendFaults,
     delivery_faults: DeliveryFaults,
     /// The number of messages affected by each fault that has ended.
@@ -191,6 +201,7 @@ impl<P: Clone, F: Filter<P>> Network<P, F> {
             in_flight: InFlightTotals::default(),
             queue: Queue::default(),
             held: Vec::new(),
+            order: settings.fifo.then(LinkOrder::new),
             send_faults: SendFaults::default(),
             delivery_faults: DeliveryFaults::default(),
             affected_by_ended: BTreeMap::new(),
@@ -220,6 +231,9 @@ impl<P: Clone, F: Filter<P>> Network<P, F> {
         self.in_flight = InFlightTotals::default();
         self.queue.clear();
         self.held.clear();
+        if let Some(order) = &mut self.order {
+            order.clear();
+        }
 
         self.send_faults.reset(seed);
         self.delivery_faults.reset();
@@ -281,24 +295,30 @@ impl<P: Clone, F: Filter<P>> Network<P, F> {
     pub fn poll(&mut self, now: Time) -> Option<Arrival<P>> {
         loop {
             let (due, message) = self.queue.pop(now)?;
-            let decision = if self.delivery_faults.is_empty() {
-                Delivery::Deliver
-            } else {
-                self.delivery_faults.apply(&message, &mut self.filter)
-            };
 
-            match decision {
-                Delivery::Deliver => {
-                    let packet = self.take(message);
-                    return Some(Arrival::Delivered { packet, due });
-                }
-                Delivery::Drop(fault) => {
-                    let packet = self.take(message);
-                    return Some(Arrival::Dropped { packet, fault });
-                }
-                // A held message is not an arrival, so continue with the next one.
-                Delivery::Hold => self.held.push((due, message)),
+            // A message that stays in the network meets the partitions only when it is released.
+            if self.delivery_faults.apply_holds(&message, &mut self.filter) {
+                self.held.push((due, message));
+                continue;
             }
+            if let Some(order) = &mut self.order {
+                if !order.is_next(&message.packet) {
+                    order.wait(due, message);
+                    continue;
+                }
+                if let Some(successor) = order.advance(&message.packet) {
+                    self.queue.push_first(due, successor);
+                }
+            }
+
+            let partition = self
+                .delivery_faults
+                .apply_partitions(&message, &mut self.filter);
+            let packet = self.take(message);
+            return Some(match partition {
+                Some(fault) => Arrival::Dropped { packet, fault },
+                None => Arrival::Delivered { packet, due },
+            });
         }
     }
 
@@ -345,6 +365,9 @@ impl<P: Clone, F: Filter<P>> Network<P, F> {
                 return;
             }
             LinkFault::Loss(probability) => SendEffect::Loss(bernoulli(probability, id)),
+            LinkFault::Duplicate(_) if self.order.is_some() => {
+                SendEffect::Duplicate(bernoulli(0.0, id))
+            }
             LinkFault::Duplicate(probability) => SendEffect::Duplicate(bernoulli(probability, id)),
             LinkFault::Reorder { probability, delay } => {
                 SendEffect::Reorder(bernoulli(probability, id), delay.sampler())
@@ -406,21 +429,29 @@ impl<P: Clone, F: Filter<P>> Network<P, F> {
     /// Iterates over all messages in flight, in unspecified order.
     pub fn packets(&self) -> impl Iterator<Item = &Packet<P>> {
         let held = self.held.iter().map(|(_, message)| &message.packet);
-        held.chain(self.queued())
+        let blocked = self.order.iter().flat_map(LinkOrder::waiting);
+        held.chain(blocked).chain(self.queued())
     }
 
-    /// Iterates over the messages in flight that are not held, in unspecified order.
+    /// Iterates over the messages in flight that are neither held nor blocked by an earlier
+    /// message, in unspecified order.
     pub fn queued(&self) -> impl Iterator<Item = &Packet<P>> {
         self.queue.iter().map(|message| &message.packet)
     }
 
     /// Removes all messages in flight and returns them with their due times, at the end of a run.
     ///
-    /// Held messages come first, in unspecified order, followed by the others in arrival order.
+    /// Held and blocked messages come first, in unspecified order, followed by the others in the
+    /// order of their due times.
     pub fn drain(&mut self) -> Vec<(Time, Packet<P>)> {
         self.in_flight = InFlightTotals::default();
         let queued = std::iter::from_fn(|| self.queue.pop(Time::MAX));
-        let messages = self.held.drain(..).chain(queued);
+        let blocked = self
+            .order
+            .as_mut()
+            .map(LinkOrder::clear)
+            .unwrap_or_default();
+        let messages = self.held.drain(..).chain(blocked).chain(queued);
         messages
             .map(|(due, message)| (due, message.packet))
             .collect()
@@ -429,6 +460,9 @@ impl<P: Clone, F: Filter<P>> Network<P, F> {
     fn enqueue(&mut self, due: Time, packet: Packet<P>, duplicated: bool) {
         self.in_flight.messages += 1;
         self.in_flight.bytes += u64::from(packet.size);
+        if let Some(order) = &mut self.order {
+            order.push(&packet);
+        }
         self.queue.push(due, InFlight { packet, duplicated });
     }
 

@@ -34,6 +34,11 @@ pub struct Layout {
 }
 
 impl Layout {
+    /// Iterates over the endpoints of the services.
+    pub fn service_endpoints(self) -> impl Iterator<Item = Endpoint> {
+        (self.nodes..self.nodes + self.services).map(Endpoint)
+    }
+
     /// Returns the role of `endpoint`.
     #[must_use]
     pub fn role(self, endpoint: Endpoint) -> Role {

@@ -99,6 +99,12 @@ impl RunSpecBuilder {
         self
     }
 
+    /// Makes each link deliver in order and at most once, as TCP does.
+    pub fn fifo(mut self) -> Self {
+        self.0.fifo = Some(true);
+        self
+    }
+
     /// Injects random faults of these kinds.
     pub fn nemesis(mut self, kinds: impl IntoIterator<Item = FaultKind>) -> Self {
         self.0.nemesis = Some(kinds.into_iter().collect());

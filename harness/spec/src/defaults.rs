@@ -35,6 +35,7 @@ impl RunSpec {
     switches!(
         sim,
         home,
+        fifo,
         explore,
         strict,
         no_store,

@@ -289,6 +289,10 @@ options! {
     #[default = "0s"]
     ClientLatency("client-latency") => client_latency: Latency = LATENCY;
 
+    /// Deliver the messages of each link in order and at most once, as TCP does; faults can still
+    /// drop messages
+    Fifo("fifo") => fifo: bool = SWITCH;
+
     /// Inject random faults of these kinds, separated by commas
     Nemesis("nemesis") => nemesis: Vec<FaultKind> = List(FAULT_KIND, Shorthand::Commas);
 

@@ -21,6 +21,10 @@ use crate::search::{headline, regression_command};
 const ADD_ASSERTIONS: &str = "many bugs corrupt a node's state long before a client can tell; \
 assertions in the node find them sooner (see \"Assertions\" in the guide)";
 
+/// The note on a finding that disappears if links keep their order.
+const NEEDS_REORDERING: &str = "this run does not fail unless messages are reordered; if the node \
+may assume that links keep their order, as with TCP, pass --fifo";
+
 /// Describes the hunt of `spec` for the terminal and the HTML page.
 pub(super) fn summary(
     report: &HuntReport,
@@ -129,21 +133,29 @@ fn describe_finding(finding: &Finding, spec: &RunSpec, harness: &Harness) -> Hun
     }
 }
 
-/// Returns the remarks on a finding: the role of its hazard, and the causes merged into it.
+/// Returns the remarks on a finding: the role of its hazard and of reordering, and the causes merged into it.
 fn notes(finding: &Finding, spec: &RunSpec) -> Vec<String> {
     let mut notes = Vec::new();
-    if let Some(hazard) = finding.hazard() {
-        if finding.needs_hazard {
-            notes.push(explain(hazard).to_owned());
-        }
-        let user_chose_faults = spec.nemesis.is_some() || spec.faults.is_some();
-        if !user_chose_faults {
-            let faults = match hazard {
-                Hazard::DisklessCrash => "crashes",
-                Hazard::Duplication => "duplicates",
-            };
-            notes.push(format!("the rest of the search injected no {faults}"));
-        }
+    if let Some(hazard) = finding.hazard()
+        && finding.needs_hazard
+    {
+        notes.push(explain(hazard).to_owned());
+    }
+
+    let user_chose_faults = spec.nemesis.is_some() || spec.faults.is_some();
+    if let Some(hazard) = finding.avoided_hazard()
+        && !user_chose_faults
+    {
+        let faults = match hazard {
+            Hazard::DisklessCrash => "crashes",
+            Hazard::Duplication => "duplicates",
+            Hazard::ServiceFault => "faults between nodes and services",
+        };
+        notes.push(format!("the rest of the search injected no {faults}"));
+    }
+
+    if finding.needs_reordering {
+        notes.push(NEEDS_REORDERING.to_owned());
     }
     if !finding.symptoms.is_empty() {
         let symptoms = finding.symptoms.iter().join(", ");
@@ -160,6 +172,10 @@ fn explain(hazard: Hazard) -> &'static str {
         }
         Hazard::Duplication => {
             "this run does not fail without duplicated messages, which Maelstrom never produces"
+        }
+        Hazard::ServiceFault => {
+            "this run does not fail without lost or late messages between nodes and services, \
+             which Maelstrom never produces"
         }
     }
 }

@@ -59,6 +59,21 @@ mod traced {
 
     use super::*;
 
+    #[test]
+    #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+    fn init_timeout_waits_for_a_fault_between_the_node_and_its_service() {
+        let schedule = "fault = [
+            { kind = 'hold', from = 'lin-kv', at = '0s', for = '3s' },
+            { kind = 'restart', targets = 'n0', at = '100ms' },
+        ]";
+        let run = Run::script("unique-ids", "id_blocks.py", &[]).with(|options| {
+            options.sim = Some(true);
+            options.time_limit = Some(Duration::from_secs(5));
+            options.init_timeout = Some(Duration::from_secs(1));
+        });
+        run.nodes(1).schedule(schedule).report().assert_valid();
+    }
+
     fn simulated(workload: &str, script: &str, args: &[&str]) -> Run {
         Run::script(workload, script, args)
             .nodes(1)

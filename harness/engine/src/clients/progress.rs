@@ -10,7 +10,7 @@
 use std::time::Duration;
 
 use swelkie_checkers::{Anomaly, History, Operation, Phase, liveness};
-use swelkie_network::{LinkFault, Role};
+use swelkie_network::LinkFault;
 use swelkie_protocol::Time;
 use swelkie_workloads::Workload;
 use swelkie_workloads::progress::{self, Probe};
@@ -305,7 +305,7 @@ impl ProgressPhase {
 
             // Only simulation drivers report stored data.
             let was_killed = fleet.incarnation(node) > 0 && self.config.is_simulated;
-            if was_killed && !fleet.has_stored_data(node) && !uses_service(node, cx) {
+            if was_killed && !fleet.has_stored_data(node) && !cx.uses_service(node) {
                 return Some(Excuse::StoresNothing(node));
             }
         }
@@ -318,13 +318,6 @@ impl ProgressPhase {
             Some(Excuse::Live)
         }
     }
-}
-
-/// Returns `true` if `node` has sent a request to a service, which outlives the node.
-fn uses_service(node: usize, cx: &Context) -> bool {
-    cx.traffic
-        .links()
-        .any(|(src, dest, _)| src.index() == node && cx.directory.role(dest) == Role::Service)
 }
 
 fn loses_messages(fault: &LinkFault) -> bool {

@@ -521,6 +521,7 @@ fn new_cluster(config: &Config, directory: &Directory, services: &[&str]) -> Clu
         layout: directory.layout(),
         latency: config.network.latency,
         client_latency: config.network.client_latency,
+        fifo: config.network.fifo,
     };
     let seed = config.seed.child("network");
     let mut network = Network::with_filter(settings, seed, Selections::default());

@@ -257,12 +257,13 @@ impl Fleet {
         }
 
         let state = &self.nodes[node];
-        let may_await_peers =
-            state.has_peer_sockets && state.status.is_starting() && !self.is_first_startup;
+        let is_restarting = state.status.is_starting() && !self.is_first_startup;
+        let may_await_peers = is_restarting && state.has_peer_sockets;
+        let may_await_service = is_restarting && cx.uses_service(node);
         if state.is_paused {
             // A paused node cannot reply. Its timeout restarts when it resumes.
             self.control.postpone(node, now + self.init_timeout);
-        } else if may_await_peers && now < last_fault + self.init_timeout {
+        } else if (may_await_peers || may_await_service) && now < last_fault + self.init_timeout {
             self.control.postpone(node, last_fault + self.init_timeout);
         } else if may_await_peers && self.has_lost_node() {
             self.control.close(request);

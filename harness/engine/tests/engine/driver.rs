@@ -83,6 +83,7 @@ pub(crate) fn config(node_count: usize, schedule: &str) -> Config {
         network: NetworkConfig {
             latency: Latency::ZERO,
             client_latency: Latency::ZERO,
+            fifo: false,
             permanent_faults: Vec::new(),
         },
         schedule: plan.schedule,

@@ -75,6 +75,9 @@ pub struct NetworkTable {
     pub latency: Option<Latency>,
     /// The latency of links with a client. Zero by default.
     pub client_latency: Option<Latency>,
+    /// Whether each link delivers in order and at most once, as TCP does. Faults can still drop
+    /// messages.
+    pub fifo: Option<bool>,
     /// The probability that a message between nodes is lost.
     pub loss: Option<Percentage>,
     /// The probability that a message between nodes is delivered twice.

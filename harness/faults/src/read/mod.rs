@@ -93,6 +93,7 @@ fn read_network(table: NetworkTable) -> Result<NetworkSection, Diagnostic> {
     Ok(NetworkSection {
         latency: table.latency,
         client_latency: table.client_latency,
+        fifo: table.fifo,
         all_links: conditions.into_iter().flatten().collect(),
         links: links.collect::<Result<_, _>>()?,
     })

@@ -214,6 +214,7 @@ impl<'a> Resolver<'a> {
         Ok(NetworkPlan {
             latency: network.latency,
             client_latency: network.client_latency,
+            fifo: network.fifo,
             permanent,
         })
     }

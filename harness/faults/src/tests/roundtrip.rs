@@ -29,6 +29,7 @@ const EVERYTHING: &str = r#"
 [network]
 latency = "100ms lognormal sd=33ms"
 client-latency = "250us"
+fifo = true
 loss = "0.1%"
 reorder = { probability = "2%", delay = "10ms exponential" }
 [[network.link]]

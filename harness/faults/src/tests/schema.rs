@@ -63,7 +63,7 @@ fn example(key: &str) -> &'static str {
         "match" => "{ type = 'gossip', entry = { term = 2 } }",
         "skip" | "count" => "2",
         "on" => "{ sent = { type = 'vote' }, from = 'n0', to = 'clients', skip = 1, times = 2 }",
-        "optional" => "true",
+        "optional" | "fifo" => "true",
         "forever" | "power" | "wipe" => "true",
         "link" => "[]",
         _ => panic!("add an example for `{key}`"),

@@ -125,6 +125,7 @@ fn build_network(conditions: &Conditions, plan: &Plan) -> Network<u32> {
         layout,
         latency: plan.network.latency.unwrap_or(conditions.latency),
         client_latency: Latency::ZERO,
+        fifo: plan.network.fifo.unwrap_or(false),
     };
     // The seed is a placeholder: `reset` reseeds the network before each trial.
     let mut network = Network::new(settings, Seed(0));

@@ -8,6 +8,7 @@ use super::*;
 
 mod composition;
 mod model;
+mod ordering;
 mod sending;
 
 pub(crate) const LAYOUT: Layout = Layout {
@@ -59,6 +60,7 @@ fn network_with_latency(latency: Latency, seed: u64) -> Network<()> {
         layout: LAYOUT,
         latency,
         client_latency: Latency::ZERO,
+        fifo: false,
     };
     Network::new(settings, Seed(seed))
 }

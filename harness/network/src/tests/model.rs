@@ -128,6 +128,7 @@ fn settings() -> NetworkSettings {
         layout: LAYOUT,
         latency: Latency::constant(Duration::from_nanos(3)),
         client_latency: Latency::ZERO,
+        fifo: false,
     }
 }
 

@@ -38,6 +38,14 @@ impl ResolvedFaults {
         plan.network
             .client_latency
             .get_or_insert(spec.client_latency());
+        if spec.fifo() {
+            plan.network.fifo.get_or_insert(true);
+        }
+
+        if plan.network.fifo == Some(true) && plan.has_duplication() {
+            let warning = "`duplicate` has no effect, because `fifo` links deliver at most once";
+            plan.warnings.push(Diagnostic::warning(warning));
+        }
         Ok(ResolvedFaults { plan, cluster })
     }
 

@@ -133,6 +133,12 @@ impl Plan {
         self.resolved.latency()
     }
 
+    /// Returns `true` if links keep their order. A fault schedule can override the specification.
+    #[must_use]
+    pub fn is_fifo(&self) -> bool {
+        self.config.network.fifo
+    }
+
     /// Returns the neighbor graph, for workloads that have one.
     #[must_use]
     pub fn topology(&self) -> Option<&Topology> {
@@ -288,6 +294,7 @@ fn network_config(network: &NetworkPlan) -> NetworkConfig {
     NetworkConfig {
         latency: latency(network),
         client_latency: network.client_latency.unwrap_or(Latency::ZERO),
+        fifo: network.fifo.unwrap_or(false),
         permanent_faults: permanent
             .map(|permanent| (permanent.links.clone(), permanent.fault.clone()))
             .collect(),

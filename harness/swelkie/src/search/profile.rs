@@ -1,6 +1,6 @@
 //! The profile of a node: its timers, message types, disk use and speed of recovery.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::{self, BufRead, BufReader};
 use std::path::Path;
@@ -58,6 +58,8 @@ pub(super) struct Profile {
     pub peer_messages: BTreeMap<String, u64>,
     /// The number of messages of each type that nodes sent to clients, except during startup.
     pub replies: BTreeMap<String, u64>,
+    /// The names of the services that nodes have used.
+    pub services: BTreeSet<String>,
     /// `true` if any node sent a message to another node.
     pub has_peer_traffic: bool,
     /// `true` if the nodes are programs, and left their data directories empty.
@@ -72,6 +74,7 @@ impl Default for Profile {
             recovery_time: Duration::ZERO,
             peer_messages: BTreeMap::new(),
             replies: BTreeMap::new(),
+            services: BTreeSet::new(),
             has_peer_traffic: false,
             is_diskless: false,
         }
@@ -272,8 +275,10 @@ impl JournalReader {
             self.recipients.send(record.id, recipient);
         }
 
-        // Messages from clients and services matter only as deliveries.
         let Some(sender) = self.index_of(&message.src) else {
+            if !is_client(&message.src) {
+                self.profile.services.insert(message.src.to_string());
+            }
             return;
         };
         let started = *self.nodes[sender].started.get_or_insert(record.time);

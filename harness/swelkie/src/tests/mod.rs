@@ -2,6 +2,7 @@
 
 mod archive;
 mod interruption;
+mod links;
 mod recovery;
 mod storms;
 

@@ -83,6 +83,15 @@ impl Failure {
         self.liveness_rank().is_some()
     }
 
+    /// Returns the hazard that the search avoids once it has seen this failure.
+    pub(super) fn avoided_hazard(&self) -> Option<Hazard> {
+        match self.hazard? {
+            // Many nodes wait forever for a lost reply. That must not hide what late replies do.
+            Hazard::ServiceFault if self.is_liveness() => None,
+            hazard => Some(hazard),
+        }
+    }
+
     /// Returns `true` if both failures may describe the same anomaly.
     fn resembles(&self, other: &Failure) -> bool {
         let have_proved_causes = self.is_explained && other.is_explained;
@@ -102,15 +111,21 @@ impl Failure {
         match self.hazard {
             // A node that restarts empty can show any anomaly, and all have this one cause.
             Some(Hazard::DisklessCrash) => self.is_liveness() == other.is_liveness(),
-            Some(Hazard::Duplication) | None => self.key == other.key,
+            // A node that waits for a lost reply can show any violation of liveness.
+            Some(Hazard::ServiceFault) if self.is_liveness() => other.is_liveness(),
+            Some(Hazard::Duplication | Hazard::ServiceFault) | None => self.key == other.key,
         }
     }
 
     /// Returns `true` if this failure is probably the bug that `other` describes at least as well.
     pub(super) fn is_symptom_of(&self, other: &Failure) -> bool {
-        // Removing duplicates changes the course of a run, which can hide any rare failure. If the
-        // same failure also occurred without duplicates, they were probably a coincidence.
-        let is_coincidence = self.hazard == Some(Hazard::Duplication) && other.hazard.is_none();
+        // Removing link faults changes the course of a run, which can hide any rare failure. If the
+        // same failure also occurred without them, they were probably a coincidence.
+        let is_on_links = matches!(
+            self.hazard,
+            Some(Hazard::Duplication | Hazard::ServiceFault)
+        );
+        let is_coincidence = is_on_links && other.hazard.is_none();
         (self.hazard == other.hazard || is_coincidence) && self.resembles(other)
     }
 }

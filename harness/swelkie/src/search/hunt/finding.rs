@@ -12,6 +12,7 @@ use swelkie_store::report::Report;
 use super::failure::Failure;
 use super::hazard::Hazard;
 use super::leads::{Lead, RunId};
+use super::ordering::OrderExperiment;
 use crate::error::RunError;
 use crate::harness::Harness;
 use crate::paths::slug;
@@ -46,6 +47,8 @@ pub struct Finding {
     pub found_after: Duration,
     /// `true` if the minimized run still has a fault of the [hazard](Finding::hazard).
     pub needs_hazard: bool,
+    /// `true` if repetitions of the minimized run showed that it does not fail with `--fifo`.
+    pub needs_reordering: bool,
     /// The keys of other causes that are probably the same bug.
     pub symptoms: BTreeSet<String>,
     /// How often a live run failed again. `None` for a simulation, or after an interrupt.
@@ -69,6 +72,13 @@ impl Finding {
     #[must_use]
     pub fn hazard(&self) -> Option<Hazard> {
         self.failure.hazard
+    }
+
+    /// Returns the hazard that the search avoided after this finding, unless the user had chosen
+    /// the faults.
+    #[must_use]
+    pub fn avoided_hazard(&self) -> Option<Hazard> {
+        self.failure.avoided_hazard()
     }
 }
 
@@ -137,6 +147,7 @@ impl Investigator<'_> {
             report,
             found_after: lead.found_after,
             needs_hazard,
+            needs_reordering: self.needs_reordering(&lead.failure, &shrunk.minimized),
             symptoms: lead.symptoms.clone(),
             reproduction,
         }))
@@ -157,6 +168,16 @@ impl Investigator<'_> {
             self.observer,
         );
         Ok(Shrunk::find(original, &shrinker, file))
+    }
+
+    fn needs_reordering(&self, failure: &Failure, failing: &FailingRun) -> bool {
+        let experiment = OrderExperiment {
+            failure,
+            failing,
+            harness: self.harness,
+            watcher: &mut StopWatcher(|| self.observer.stop()),
+        };
+        experiment.needs_reordering()
     }
 
     fn occurred_without_hazard(&self, cause: &str) -> bool {
@@ -221,5 +242,5 @@ impl Investigator<'_> {
 
 /// Returns `true` if the schedule of `run` has a fault that belongs to `hazard`.
 fn has_faults_of(run: &FailingRun, hazard: Hazard) -> bool {
-    run.without(&hazard.kinds()).is_some()
+    run.without(hazard).is_some()
 }

@@ -1,11 +1,14 @@
 //! The faults that a correct node may not be designed for.
 
 use serde::{Deserialize, Serialize};
-use swelkie_faults::FaultKind;
+use swelkie_faults::{Action, Fault, FaultKind, Participants};
+
+use crate::search::swarm::Draw;
 
 /// A fault that a node may not be designed to tolerate.
 ///
-/// After a finding that needs such a fault, the hunt avoids that fault.
+/// After a finding that needs such a fault, the hunt usually
+/// [avoids](super::Finding::avoided_hazard) that fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Hazard {
@@ -13,18 +16,32 @@ pub enum Hazard {
     DisklessCrash,
     /// A duplicated message, which Maelstrom never produces.
     Duplication,
+    /// A lost or late message between a node and a service, which Maelstrom never produces.
+    ServiceFault,
 }
 
 impl Hazard {
-    /// Returns the kinds of fault that expose a node to the hazard.
-    #[must_use]
-    pub fn kinds(self) -> Vec<FaultKind> {
+    /// Returns `true` if `fault` exposes the nodes of `cluster` to the hazard.
+    pub(in crate::search) fn includes(self, fault: &Fault, cluster: &Participants) -> bool {
         match self {
-            Hazard::DisklessCrash => FaultKind::ALL
-                .into_iter()
-                .filter(|kind| kind.terminates())
-                .collect(),
-            Hazard::Duplication => vec![FaultKind::Duplicate],
+            Hazard::DisklessCrash => fault.scope.action.terminates(),
+            Hazard::Duplication => fault.scope.action == FaultKind::Duplicate,
+            Hazard::ServiceFault => match &fault.action {
+                Action::Link { links, .. } => {
+                    let mut services = cluster.layout().service_endpoints();
+                    services.any(|service| links.involves(service))
+                }
+                Action::Process { .. } => false,
+            },
+        }
+    }
+
+    /// Returns `true` if a drawn run exposes its nodes to the hazard.
+    pub(super) fn is_in(self, draw: &Draw) -> bool {
+        match self {
+            Hazard::DisklessCrash => draw.kinds.iter().any(|kind| kind.terminates()),
+            Hazard::Duplication => draw.kinds.contains(&FaultKind::Duplicate),
+            Hazard::ServiceFault => draw.has_service_fault,
         }
     }
 }

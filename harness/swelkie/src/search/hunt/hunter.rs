@@ -77,11 +77,19 @@ impl<'a> Hunter<'a> {
     }
 
     /// Returns the hazards that apply to the node.
+    ///
+    /// A failure is attributed to the first hazard without which it disappears, even if by chance.
+    /// Faults of services come first, because a node that keeps its state there is diskless, and
+    /// all failures that are attributed to its crashes become one finding.
     fn hazards(&self) -> &'static [Hazard] {
         if self.swarm.profile.is_diskless {
-            &[Hazard::DisklessCrash, Hazard::Duplication]
+            &[
+                Hazard::ServiceFault,
+                Hazard::DisklessCrash,
+                Hazard::Duplication,
+            ]
         } else {
-            &[Hazard::Duplication]
+            &[Hazard::ServiceFault, Hazard::Duplication]
         }
     }
 
@@ -119,7 +127,7 @@ impl<'a> Hunter<'a> {
             }
 
             // A run without any fault of the hazard cannot depend on the hazard.
-            let Some(harmless) = failing.without(&hazard.kinds()) else {
+            let Some(harmless) = failing.without(hazard) else {
                 continue;
             };
 
@@ -199,13 +207,12 @@ impl Executor for Hunter<'_> {
         if self.swarm.given.nemesis.is_some() {
             return false;
         }
-        let kinds = self.swarm.draw(self.stages[stage], seed).kinds;
+        let draw = self.swarm.draw(self.stages[stage], seed);
         lock(&self.tally)
             .leads
             .iter()
-            .filter_map(|lead| lead.failure.hazard)
-            .flat_map(Hazard::kinds)
-            .any(|kind| kinds.contains(&kind))
+            .filter_map(|lead| lead.failure.avoided_hazard())
+            .any(|hazard| hazard.is_in(&draw))
     }
 
     fn overlaps_live_runs(&self) -> bool {

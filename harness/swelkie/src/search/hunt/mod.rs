@@ -13,6 +13,7 @@ mod hazard;
 mod hunter;
 mod leads;
 mod merge;
+mod ordering;
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -101,8 +102,12 @@ impl Hunt {
             profile: &Profile::default(),
         };
         let first_run = validate_first_run(swarm, &options.harness)?;
-
         let stages = swarm.stages();
+
+        // The swarm must also know if it is the user's schedule that orders the links.
+        let is_fifo = Plan::with_harness(&first_run, &options.harness)?.is_fifo();
+        spec.fifo = is_fifo.then_some(true);
+
         let mut tests: Vec<TestCase> = stages
             .iter()
             .map(|&stage| stage_test(stage, &first_run, &options))

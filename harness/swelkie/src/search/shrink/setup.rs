@@ -5,7 +5,7 @@ use std::fmt;
 use std::time::Duration;
 
 use swelkie_engine::FaultRecord;
-use swelkie_faults::{Fault, FaultKind, Participants, Schedule};
+use swelkie_faults::{Fault, Participants, Schedule};
 use swelkie_network::Latency;
 use swelkie_protocol::text::counted;
 use swelkie_protocol::units::exact_duration;
@@ -13,6 +13,7 @@ use swelkie_spec::{InputFile, RunSpec};
 use swelkie_store::report::Report;
 
 use crate::plan::{Plan, ResolvedFaults};
+use crate::search::Hazard;
 
 /// A specification whose faults and latency are resolved.
 #[derive(Clone)]
@@ -30,6 +31,8 @@ impl Setup {
             sim: Some(original.sim()),
             time_limit: Some(original.time_limit()),
             rate: Some(original.rate()),
+            // The user may have set this in the schedule, which shrinking can remove.
+            fifo: plan.is_fifo().then_some(true),
             // These are now part of the resolved faults.
             faults: None,
             nemesis: None,
@@ -131,11 +134,11 @@ pub struct FailingRun {
 }
 
 impl FailingRun {
-    /// Returns the setup without its faults of these `kinds`, or `None` if it has no such fault.
-    pub(in crate::search) fn without(&self, kinds: &[FaultKind]) -> Option<Setup> {
+    /// Returns the setup without the faults of `hazard`, or `None` if it has no such fault.
+    pub(in crate::search) fn without(&self, hazard: Hazard) -> Option<Setup> {
         let all = self.setup.scheduled_faults();
         let mut kept = all.to_vec();
-        kept.retain(|fault| !kinds.contains(&fault.scope.action));
+        kept.retain(|fault| !hazard.includes(fault, &self.setup.faults.cluster));
         (kept.len() < all.len()).then(|| self.with_faults(kept))
     }
 

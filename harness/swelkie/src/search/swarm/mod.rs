@@ -10,12 +10,13 @@
 //! times are in seconds, and are multiples of the node's [time scale](Profile::time_scale).
 //!
 //! A correct node must pass every run. Conditions that outlast the final heal (latency and disk
-//! latency) therefore stay far below the time scale, link faults spare clients and services, clock
-//! rates stay within 5%, and no fault wipes a disk.
+//! latency) therefore stay far below the time scale, link faults spare clients, clock rates stay
+//! within 5%, and no fault wipes a disk.
 
 mod mix;
 mod random;
 mod schedule;
+mod services;
 #[cfg(test)]
 mod tests;
 
@@ -24,6 +25,7 @@ use std::time::Duration;
 use rand::RngExt as _;
 use swelkie_engine::Rate;
 use swelkie_faults::FaultKind;
+use swelkie_faults::format::FaultTable;
 use swelkie_network::{LatencyShape, node_names};
 use swelkie_protocol::{Rng, Seed};
 use swelkie_spec::{Concurrency, Key, LatencyDistribution, RunSpec};
@@ -103,8 +105,10 @@ impl Stage {
 pub(super) struct Draw {
     /// The user's options, completed with the drawn options, the faults and the seed.
     pub spec: RunSpec,
-    /// The enabled kinds of fault.
+    /// The enabled kinds of fault on nodes and on the links between them.
     pub kinds: Vec<FaultKind>,
+    /// `true` if the run has a fault between nodes and services.
+    pub has_service_fault: bool,
 }
 
 /// The drawn parameters of a run, other than its faults.
@@ -148,8 +152,15 @@ impl Swarm<'_> {
         spec.seed = Some(Seed(seed));
 
         let kinds = mix.kinds();
-        if kinds.is_empty() {
-            return Draw { spec, kinds };
+        let setting = self.setting(&nodes, &load);
+        let service_fault = self.draw_service_fault(stage, seed, &setting);
+        let has_service_fault = service_fault.is_some();
+        if kinds.is_empty() && !has_service_fault {
+            return Draw {
+                spec,
+                kinds,
+                has_service_fault,
+            };
         }
 
         if self.given.faults.is_some() {
@@ -157,14 +168,30 @@ impl Swarm<'_> {
             spec.nemesis = Some(kinds.clone());
             spec.nemesis_interval = Some(self.draw_nemesis_interval(rng));
         } else {
-            let builder = ScheduleBuilder::new(rng, self.setting(&nodes, &load));
+            let mut builder = ScheduleBuilder::new(rng, setting);
+            if let Some(fault) = service_fault {
+                builder.include(fault);
+            }
             let schedule = match stage {
                 Stage::Single(kind) => builder.single(kind),
                 Stage::FaultFree | Stage::Swarm => builder.random(&mix, self.gap()),
             };
             spec.faults = Some(schedule.into());
         }
-        Draw { spec, kinds }
+        Draw {
+            spec,
+            kinds,
+            has_service_fault,
+        }
+    }
+
+    /// Draws a fault between nodes and services. Such a fault needs a schedule, so a run that keeps
+    /// the user's schedule has none.
+    fn draw_service_fault(self, stage: Stage, seed: u64, setting: &Setting) -> Option<FaultTable> {
+        if stage != Stage::Swarm || self.given.faults.is_some() {
+            return None;
+        }
+        services::draw_fault(seed, setting, self.given.nemesis.as_deref())
     }
 
     /// Returns the user's options, completed with drawn options but not yet with faults.
@@ -230,11 +257,16 @@ impl Swarm<'_> {
             .into_iter()
             .filter(|kind| match &self.given.nemesis {
                 Some(named) => named.contains(kind),
-                None => !is_opt_in(*kind),
+                None => !is_opt_in(*kind) && !self.is_ruled_out_by_fifo(*kind),
             })
             .filter(|kind| self.given.simulates_programs() || !kind.requires_simulation())
             .filter(|kind| node_count > 1 || kind.targets_processes())
             .collect()
+    }
+
+    /// Returns `true` if the links keep their order, and `kind` is meant to break that order.
+    fn is_ruled_out_by_fifo(self, kind: FaultKind) -> bool {
+        self.given.fifo() && matches!(kind, FaultKind::Duplicate | FaultKind::Reorder)
     }
 
     fn setting<'s>(&'s self, nodes: &'s [String], load: &Load) -> Setting<'s> {

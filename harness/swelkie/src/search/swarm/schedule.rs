@@ -186,6 +186,11 @@ impl<'a> ScheduleBuilder<'a> {
         self.finish()
     }
 
+    /// Includes a fault that was drawn elsewhere.
+    pub(super) fn include(&mut self, fault: FaultTable) {
+        self.faults.push(fault);
+    }
+
     fn finish(self) -> ScheduleSpec {
         let document = Document {
             fault: self.faults,

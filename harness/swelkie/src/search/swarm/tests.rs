@@ -149,6 +149,54 @@ fn every_draw_can_be_planned() {
     }
 }
 
+#[test]
+fn fifo_rules_out_duplication_and_reordering() {
+    let given = &program("lin-kv").fifo().build();
+    let profile = &profile(200);
+    for seed in 0..50 {
+        let draw = Swarm { given, profile }.draw(Stage::Swarm, seed);
+        assert!(draw.spec.fifo());
+        assert!(!draw.kinds.contains(&FaultKind::Duplicate));
+        assert!(!draw.kinds.contains(&FaultKind::Reorder));
+    }
+}
+
+#[test]
+fn services_get_faults_only_if_they_are_used_and_the_kinds_allow_it() {
+    let builtin = || RunSpec::builder("lin-kv").builtin("lin-kv-proxy").sim(true);
+    for (given, services, is_expected) in [
+        (builtin(), vec!["lin-kv"], true),
+        (builtin().node_count(1), vec!["lin-kv", "lin-tso"], true),
+        (builtin().nemesis([FaultKind::Loss]), vec!["lin-kv"], true),
+        (
+            builtin().nemesis([FaultKind::Partition]),
+            vec!["lin-kv"],
+            false,
+        ),
+        (builtin(), vec![], false),
+    ] {
+        let given = &given.build();
+        let profile = &Profile {
+            services: services.into_iter().map(String::from).collect(),
+            ..profile(200)
+        };
+
+        let mut count = 0;
+        for seed in 0..20 {
+            let draw = Swarm { given, profile }.draw(Stage::Swarm, seed);
+            let schedule = Plan::new(&draw.spec).unwrap().schedule_toml();
+            assert_eq!(
+                schedule.contains("\"lin-kv\""),
+                draw.has_service_fault,
+                "{schedule}"
+            );
+            count += usize::from(draw.has_service_fault);
+        }
+        assert_eq!(count > 0, is_expected, "{given:?}");
+        assert!(count < 20);
+    }
+}
+
 /// A drawn schedule is stored as a file, which must reproduce the run.
 #[test]
 fn drawn_schedules_equal_their_files() {
