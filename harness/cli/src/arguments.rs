@@ -26,7 +26,7 @@ pub(crate) fn default_store() -> String {
 pub(crate) struct TestArguments {
     #[command(flatten)]
     pub flags: TestFlags,
-    /// Run up to N seeds, and stop at the first run that is not valid
+    /// Run up to N seeds, and stop when a run is not valid
     #[arg(long, value_name = "N", default_value = "1", help_heading = SWEEPS)]
     #[arg(allow_negative_numbers = true, value_parser = parse::count)]
     #[arg(conflicts_with_all = [STRESS_COUNT, STRESS_DURATION])]

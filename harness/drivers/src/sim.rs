@@ -254,8 +254,11 @@ impl<'a> Simulation<'a> {
                 Output::Kill { node, .. } | Output::Terminate { node } => self.kill(now, node),
                 Output::Pause { node } => self.nodes[node].paused = true,
                 Output::Resume { node } => self.resume(now, node),
-                // In-process nodes have no clock faults, buffered output or sockets.
-                Output::SetClock { .. } | Output::CloseStdin { .. } | Output::Socket { .. } => {}
+                // In-process nodes have no clock or disk faults, buffered output or sockets.
+                Output::SetClock { .. }
+                | Output::FailDiskCall { .. }
+                | Output::CloseStdin { .. }
+                | Output::Socket { .. } => {}
                 Output::Finished => return,
             }
             self.check_limits(now);

@@ -1,12 +1,12 @@
 //! The system under test: the nodes, the network between them, and the faults on both.
 
 use swelkie_network::Endpoint;
-use swelkie_protocol::{CrashPoint, Time};
+use swelkie_protocol::Time;
 
 use crate::context::Context;
 use crate::lifecycle::Fleet;
 use crate::messaging::Packet;
-use crate::nemesis::{Nemesis, Network, Target};
+use crate::nemesis::{DiskPoint, Nemesis, Network, Target};
 use crate::sockets::Transport;
 use crate::stage::Stage;
 
@@ -63,17 +63,16 @@ impl Cluster {
         nemesis.observe_log(now, node, line, &mut target, &cx.directory);
     }
 
-    /// Shows the nemesis a crash point that `node` has reached in a call on `file`.
+    /// Shows the nemesis a crash point that `node` has reached.
     pub(crate) fn observe_crash_point(
         &mut self,
         now: Time,
         node: usize,
-        point: CrashPoint,
-        file: &str,
+        point: DiskPoint,
         cx: &Context,
     ) {
         let (nemesis, mut target) = self.split();
-        nemesis.observe_crash_point(now, node, point, file, &mut target, &cx.directory);
+        nemesis.observe_crash_point(now, node, point, &mut target, &cx.directory);
     }
 
     /// Returns `true` if a fault or the harness may have affected a request to `node` since `since`.

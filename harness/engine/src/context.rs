@@ -6,7 +6,7 @@
 use swelkie_network::{Endpoint, Role};
 use swelkie_protocol::{Body, Time};
 
-use crate::io::Output;
+use crate::io::{Exit, Output};
 use crate::journal::Journal;
 use crate::messaging::{Directory, DropReason, Packet, Payload, Traffic};
 use crate::stage::EndReason;
@@ -40,6 +40,14 @@ pub(crate) enum Effect {
     NodeLost { node: usize },
     /// The node started during a pause fault, and was paused at once.
     StartedPaused { node: usize },
+    /// The node has given up on a disk error. It is held down until the nemesis releases it.
+    GaveUp {
+        node: usize,
+        /// The index of the activation that caused the error.
+        fault: usize,
+        /// The exit status, or `None` if the node has refused to initialize instead of exiting.
+        exit: Option<Exit>,
+    },
 }
 
 /// The records of a run, and the effects that have yet to be applied.

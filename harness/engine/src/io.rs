@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use bytes::Bytes;
-use swelkie_protocol::{Body, CrashPoint, NodeId, socket};
+use swelkie_protocol::{Body, CallPhase, CrashPoint, DiskError, FailedCall, NodeId, socket};
 
 /// An event that a driver reports to the engine.
 ///
@@ -145,9 +145,30 @@ pub enum Input {
         node: usize,
         /// The kind of crash point. Never [`CrashPoint::Any`] or [`CrashPoint::Call`].
         point: CrashPoint,
+        /// The phase of a disk call. An unsynced send has always completed.
+        phase: CallPhase,
         /// The file of a disk call, relative to the data directory and escaped for display. Empty
         /// for the directory itself.
         file: String,
+    },
+    /// A disk call has failed because of an [`Output::FailDiskCall`]. The program has not seen the
+    /// error yet.
+    DiskCallFailed {
+        /// The node's index.
+        node: usize,
+        /// The `fault` of the command.
+        fault: usize,
+        /// The call and its error.
+        call: FailedCall,
+    },
+    /// The node's process has ended, and the writes that a failed sync did not store have vanished.
+    FailedWritesLost {
+        /// The node's index.
+        node: usize,
+        /// The `fault` of the [`Output::FailDiskCall`] for the sync.
+        fault: usize,
+        /// A description of the loss that is escaped for display.
+        loss: String,
     },
     /// A power failure has undone some of the node's unsynced changes.
     ChangesUndone {
@@ -264,6 +285,8 @@ impl Input {
             | Input::NeverIdle
             | Input::Socket { .. }
             | Input::CrashPoint { .. }
+            | Input::DiskCallFailed { .. }
+            | Input::FailedWritesLost { .. }
             | Input::ChangesUndone { .. }
             | Input::DataStored { .. }
             | Input::Interrupt { .. } => None,
@@ -334,6 +357,16 @@ pub enum Output {
         /// The fraction by which all of the node's clocks run fast, or slow if it is negative.
         /// Greater than -1.
         drift: f64,
+    },
+    /// Make the write or sync fail whose start was the node's latest [`Input::CrashPoint`], and then
+    /// report [`Input::DiskCallFailed`]. Do nothing if the call cannot fail in this way.
+    FailDiskCall {
+        /// The node's index.
+        node: usize,
+        /// An opaque identifier of the responsible fault.
+        fault: usize,
+        /// The way in which the call fails.
+        error: DiskError,
     },
     /// Close the node's stdin, so that it exits and flushes any buffered output.
     CloseStdin {

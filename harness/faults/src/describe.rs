@@ -112,6 +112,7 @@ fn process_parameters(fault: ProcessFault) -> Option<String> {
             behind,
             drift,
         } => Some(clock_skew(ahead, behind, Drift(drift))),
+        ProcessFault::DiskError(errors) => Some(format!("{errors} on")),
     }
 }
 

@@ -11,6 +11,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use swelkie_network::{Latency, LinkFault};
 
+use crate::disk_errors::DiskErrors;
 use crate::keyword::Keyword;
 
 /// The `kind` of a fault in a schedule file.
@@ -49,6 +50,8 @@ pub enum FaultKind {
     Power,
     /// Skews the clocks of nodes.
     Clock,
+    /// Makes writes and syncs in the data directories of nodes fail.
+    DiskError,
 }
 
 /// The effect of a fault, without its targets.
@@ -82,6 +85,8 @@ pub enum ProcessFault {
         /// The rate at which all clocks gain time: 0.01 is 1% fast, and -0.01 is 1% slow.
         drift: f64,
     },
+    /// Makes writes and syncs fail. A node that exits on such an error restarts when the fault ends.
+    DiskError(DiskErrors),
 }
 
 /// The way in which a fault ends a node's process.
@@ -103,7 +108,7 @@ impl ProcessFault {
             ProcessFault::Kill | ProcessFault::Restart => Some(Termination::Forced),
             ProcessFault::Stop => Some(Termination::Graceful),
             ProcessFault::Power => Some(Termination::PowerLoss),
-            ProcessFault::Pause | ProcessFault::Clock { .. } => None,
+            ProcessFault::Pause | ProcessFault::Clock { .. } | ProcessFault::DiskError(_) => None,
         }
     }
 
@@ -116,7 +121,8 @@ impl ProcessFault {
             | ProcessFault::Stop
             | ProcessFault::Pause
             | ProcessFault::Power
-            | ProcessFault::Clock { .. } => false,
+            | ProcessFault::Clock { .. }
+            | ProcessFault::DiskError(_) => false,
         }
     }
 
@@ -128,7 +134,7 @@ impl ProcessFault {
     /// Returns `true` if the fault works only on programs that run in simulation.
     fn requires_simulation(self) -> bool {
         match self {
-            ProcessFault::Power | ProcessFault::Clock { .. } => true,
+            ProcessFault::Power | ProcessFault::Clock { .. } | ProcessFault::DiskError(_) => true,
             ProcessFault::Kill
             | ProcessFault::Stop
             | ProcessFault::Pause
@@ -257,10 +263,15 @@ const DEFAULT_CLOCK: ProcessFault = ProcessFault::Clock {
     behind: Duration::ZERO,
     drift: 0.0,
 };
+const DEFAULT_DISK_ERRORS: ProcessFault = ProcessFault::DiskError(DiskErrors {
+    error: None,
+    call: None,
+    probability: DEFAULT_PROBABILITY,
+});
 
 impl FaultKind {
     /// All kinds, in documentation order.
-    pub const ALL: [FaultKind; 15] = [
+    pub const ALL: [FaultKind; 16] = [
         FaultKind::Partition,
         FaultKind::OneWay,
         FaultKind::Hold,
@@ -276,6 +287,7 @@ impl FaultKind {
         FaultKind::Restart,
         FaultKind::Power,
         FaultKind::Clock,
+        FaultKind::DiskError,
     ];
 
     /// Returns the name, description, default effect and schedule keys of this kind.
@@ -370,6 +382,12 @@ impl FaultKind {
                 DEFAULT_CLOCK,
             )
             .optional(&CLOCK_KEYS),
+            FaultKind::DiskError => KindSpec::process(
+                "disk-error",
+                "Make writes and syncs fail, or cut writes short (simulated programs only).",
+                DEFAULT_DISK_ERRORS,
+            )
+            .optional(&["error", "call", "probability"]),
         }
     }
 
@@ -523,6 +541,7 @@ impl FaultEffect {
             FaultEffect::Process(ProcessFault::Restart) => FaultKind::Restart,
             FaultEffect::Process(ProcessFault::Power) => FaultKind::Power,
             FaultEffect::Process(ProcessFault::Clock { .. }) => FaultKind::Clock,
+            FaultEffect::Process(ProcessFault::DiskError(_)) => FaultKind::DiskError,
         }
     }
 }

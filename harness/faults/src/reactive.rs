@@ -4,7 +4,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use swelkie_protocol::CrashPoint;
+use swelkie_protocol::{CallPhase, CrashPoint};
 
 use crate::dynamic::{DynamicTargets, Members, Reference};
 use crate::pattern::{LogPattern, Pattern};
@@ -105,7 +105,7 @@ pub struct Trigger {
 impl Trigger {
     /// Returns `true` if only a simulated program can start the fault, by reaching a crash point.
     pub(crate) fn requires_simulation(&self) -> bool {
-        matches!(self.event, Event::Disk(_)) && self.within.is_none()
+        matches!(self.event, Event::Disk(..)) && self.within.is_none()
     }
 }
 
@@ -118,8 +118,8 @@ pub enum Event {
     Delivered(Pattern),
     /// A node writes a matching line to stderr.
     Log(LogPattern),
-    /// A simulated program reaches a crash point of this kind.
-    Disk(CrashPoint),
+    /// A simulated program reaches a crash point of this kind. The phase applies only to calls.
+    Disk(CrashPoint, CallPhase),
 }
 
 impl Event {
@@ -128,7 +128,7 @@ impl Event {
     pub fn pattern(&self) -> Option<&Pattern> {
         match self {
             Event::Sent(pattern) | Event::Delivered(pattern) => Some(pattern),
-            Event::Log(_) | Event::Disk(_) => None,
+            Event::Log(_) | Event::Disk(..) => None,
         }
     }
 }
@@ -140,7 +140,8 @@ impl fmt::Display for Event {
             Event::Sent(pattern) => write!(f, "sent {pattern}"),
             Event::Delivered(pattern) => write!(f, "delivered {pattern}"),
             Event::Log(pattern) => write!(f, "log /{}/", pattern.as_str()),
-            Event::Disk(point) => write!(f, "disk {point}"),
+            Event::Disk(point, CallPhase::Started) => write!(f, "disk {point}"),
+            Event::Disk(point, CallPhase::Completed) => write!(f, "completed disk {point}"),
         }
     }
 }

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::num::{NonZeroU32, NonZeroU64};
 
 use swelkie_network::{EndpointSet, LinkFault, Links};
+use swelkie_protocol::CallPhase;
 use swelkie_protocol::units::{ByteRate, HumanDuration, Percentage};
 
 use crate::action::Action;
@@ -289,7 +290,7 @@ fn set_link_parameters(table: &mut FaultTable, fault: &LinkFault) {
     }
 }
 
-/// Sets the keys for the parameters of `fault`. Only a clock fault has any.
+/// Sets the keys for the parameters of `fault`.
 fn set_process_parameters(table: &mut FaultTable, fault: ProcessFault) {
     match fault {
         ProcessFault::Kill
@@ -310,6 +311,11 @@ fn set_process_parameters(table: &mut FaultTable, fault: ProcessFault) {
                 table.behind = Some(HumanDuration(behind));
             }
             table.drift = Some(Drift(drift));
+        }
+        ProcessFault::DiskError(errors) => {
+            table.error = errors.error;
+            table.call = errors.call;
+            table.probability = Some(Percentage(errors.probability));
         }
     }
 }
@@ -349,7 +355,10 @@ fn trigger_table(trigger: &Trigger, cluster: &Participants) -> Spanned<TriggerTa
     match &trigger.event {
         Event::Sent(pattern) => table.sent = Some(pattern.clone()),
         Event::Delivered(pattern) => table.delivered = Some(pattern.clone()),
-        Event::Disk(point) => table.disk = Some(*point),
+        Event::Disk(point, phase) => {
+            table.disk = Some(*point);
+            table.completed = (*phase == CallPhase::Completed).then(|| true.into());
+        }
         Event::Log(pattern) => table.log = Some(pattern.as_str().to_owned().into()),
     }
     table.into()

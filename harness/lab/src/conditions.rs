@@ -116,7 +116,9 @@ impl Conditions {
         match effect {
             ProcessFault::Kill | ProcessFault::Stop | ProcessFault::Power | ProcessFault::Pause => {
             }
-            ProcessFault::Restart | ProcessFault::Clock { .. } => return false,
+            ProcessFault::Restart | ProcessFault::Clock { .. } | ProcessFault::DiskError(_) => {
+                return false;
+            }
         }
 
         let end_time = fault.duration.map(|duration| fault.at + duration);

@@ -5,7 +5,7 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// A kind of crash point. A crash during a call lands before the call takes effect.
+/// A kind of crash point. Each kind of call is a crash point in both of its [phases](CallPhase).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum CrashPoint {
@@ -27,6 +27,15 @@ pub enum CrashPoint {
     Sync,
     /// The node has just sent a message while some of its changes are unsynced.
     UnsyncedSend,
+}
+
+/// The moment of a disk call at which a crash lands.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CallPhase {
+    /// The call has started, but has not taken effect.
+    Started,
+    /// The call has succeeded, but the program has not seen its result.
+    Completed,
 }
 
 impl CrashPoint {

@@ -11,6 +11,7 @@
 
 mod crash_point;
 pub mod diagnostic;
+mod disk_error;
 pub mod envelope;
 pub mod hierarchy;
 pub mod json;
@@ -22,7 +23,8 @@ pub mod text;
 mod time;
 pub mod units;
 
-pub use crash_point::CrashPoint;
+pub use crash_point::{CallPhase, CrashPoint};
+pub use disk_error::{DiskError, FailedCall, FallibleCall};
 pub use labels::{Priority, Sensitivity};
 pub use message::{Body, ErrorCode, Header, Message, NodeId, Peer};
 pub use rng::{Rng, Seed};

@@ -56,7 +56,7 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use swelkie_protocol::{CrashPoint, Rng, Time};
+use swelkie_protocol::{CallPhase, CrashPoint, DiskError, FailedCall, Rng, Time};
 
 pub use system::{Tracer, wait_for_tracer};
 
@@ -157,20 +157,51 @@ pub struct DiskSettings {
     pub sync_latency_ns: u64,
     /// The source of the duration of each call.
     pub rng: Rng,
-    /// `true` to track unsynced changes, for [`Tracer::lose_power`] and [`Tracer::has_unsynced`].
-    /// Must be the same for all incarnations of a node.
+    /// `true` to track unsynced changes, for [`Tracer::lose_power`], [`Tracer::has_unsynced`] and
+    /// [`Tracer::discard_failed_writes`]. Must be the same for all incarnations of a node.
     pub tracks_unsynced: bool,
     /// `true` if the caller has emptied the directory for this incarnation.
     pub is_wiped: bool,
 }
 
-/// A call that changes or syncs a data directory.
+/// An event in a data directory, at which [`Tracer::run`] has returned.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct DiskCall {
-    /// The kind of call.
-    pub kind: CrashPoint,
-    /// The file, relative to the data directory and escaped for display.
-    pub file: String,
+pub enum DiskEvent {
+    /// A call that changes or syncs the directory has reached a
+    /// [watched phase](Tracer::halt_at_disk_calls).
+    Call {
+        /// The kind of call.
+        kind: CrashPoint,
+        /// The phase that the call has reached.
+        phase: CallPhase,
+        /// The file, relative to the data directory and escaped for display.
+        file: String,
+    },
+    /// A call has failed [on request](Tracer::fail_disk_call).
+    Failure {
+        /// The [`DiskFailure::tag`] of the request.
+        tag: usize,
+        /// The call and its error.
+        call: FailedCall,
+    },
+}
+
+/// A request to make a disk call fail.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DiskFailure {
+    /// The way in which the call fails.
+    pub error: DiskError,
+    /// Any number, with which the tracer reports the consequences.
+    pub tag: usize,
+}
+
+/// Writes to one file that have vanished because their sync had failed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LostWrites {
+    /// The [`DiskFailure::tag`] of the sync.
+    pub tag: usize,
+    /// A description that is escaped for display.
+    pub description: String,
 }
 
 /// A use of a data directory whose durability the tracer cannot determine.
@@ -186,6 +217,9 @@ pub enum UnmodeledStorage {
     ForeignCalls,
     /// The node has synced a file descriptor that the tracer may not inspect.
     UnidentifiedSync,
+    /// This large file, escaped for display, has changed by other means than a write or a writable
+    /// mapping, so the tracer does not know whether the change was synced.
+    UnobservedChange(String),
     /// The tracer failed to read the directory.
     Unreadable(io::ErrorKind),
 }
@@ -199,6 +233,12 @@ impl fmt::Display for UnmodeledStorage {
             }
             Self::ForeignCalls => f.write_str("it made 32-bit system calls"),
             Self::UnidentifiedSync => f.write_str("it synced a file that cannot be inspected"),
+            Self::UnobservedChange(file) => {
+                write!(
+                    f,
+                    "{file} was changed in a way that the simulator does not observe"
+                )
+            }
             Self::Unreadable(error) => write!(f, "its data directory cannot be read ({error})"),
         }
     }
@@ -239,7 +279,7 @@ pub struct Stop {
 pub enum Halt {
     /// The node has exited, or has nothing to do until a later time or more input, or has
     /// [halted after output](Tracee::halt_after_output) or
-    /// [at a disk call](Tracer::halt_at_disk_calls).
+    /// [at a disk call](Tracer::take_disk_events).
     Idle,
     /// The node has computed for seconds in a loop that no external event could end.
     InfiniteLoop,

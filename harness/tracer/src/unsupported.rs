@@ -7,11 +7,11 @@ use std::os::fd::OwnedFd;
 use std::path::Path;
 use std::process::Command;
 
-use swelkie_protocol::Rng;
+use swelkie_protocol::{CallPhase, Rng};
 
 use crate::{
-    ClosedStreams, DebugSettings, DiskCall, Exit, Nondeterminism, Refusals, Stop, Tracee,
-    UnmodeledStorage,
+    ClosedStreams, DebugSettings, DiskEvent, DiskFailure, Exit, LostWrites, Nondeterminism,
+    Refusals, Stop, Tracee, UnmodeledStorage,
 };
 
 /// Does nothing on this platform.
@@ -87,10 +87,16 @@ impl Tracer {
     pub fn continue_stopped(&mut self, _: usize) -> bool {
         match self.0 {}
     }
-    pub fn halt_at_disk_calls(&mut self, _: usize, _: bool) {
+    pub fn halt_at_disk_calls(&mut self, _: usize, _: &'static [CallPhase]) {
         match self.0 {}
     }
-    pub fn take_disk_call(&mut self, _: usize) -> Option<DiskCall> {
+    pub fn fail_disk_call(&mut self, _: usize, _: DiskFailure) {
+        match self.0 {}
+    }
+    pub fn discard_failed_writes(&mut self, _: &Path, _: &mut Rng) -> io::Result<Vec<LostWrites>> {
+        match self.0 {}
+    }
+    pub fn take_disk_events(&mut self, _: usize) -> Vec<DiskEvent> {
         match self.0 {}
     }
     pub fn has_unsynced(&self, _: &Path) -> bool {

@@ -40,6 +40,9 @@ impl<'a> Reset<'a> {
     /// Describes the event as a predicate of the node: `was killed by kill-1 at 2.000 s`.
     fn describe(self) -> String {
         match self {
+            Reset::Restart(Some(fault)) if !fault.scope.action.terminates() => {
+                format!("gave up on an error of {}", short(&fault.name))
+            }
             Reset::Restart(Some(FaultRecord {
                 name,
                 start: Some(time),

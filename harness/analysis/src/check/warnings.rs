@@ -6,7 +6,7 @@ use std::time::Duration;
 use rustc_hash::FxHashSet;
 use swelkie_checkers::{Nanos, Outcome, Phase, Validity, Verdict};
 use swelkie_engine::{EndReason, FaultRecord, FinishedRun, LateConvergence, Suspension};
-use swelkie_faults::Origin;
+use swelkie_faults::{FaultKind, Origin};
 use swelkie_network::Role;
 use swelkie_protocol::text::counted;
 use swelkie_protocol::units::short_duration;
@@ -36,6 +36,7 @@ pub(super) fn of_run(
 
     let mut warnings: Vec<Warning> = [
         ineffective_link_faults(run, &faults),
+        ineffective_disk_errors(&faults),
         unstarted_faults(&faults),
         harness_stalls(&run.suspensions),
         live_latency.and_then(|latency| distorted_latency(run, latency)),
@@ -94,6 +95,25 @@ fn ineffective_link_faults(run: &FinishedRun, faults: &[&FaultRecord]) -> Option
     let text =
         format!("this run's link faults affected no messages, so they tested nothing: {hint}");
     Some(Warning::new(WarningKind::IneffectiveFaults, text))
+}
+
+/// Warns if the `disk-error` faults tested nothing.
+fn ineffective_disk_errors(faults: &[&FaultRecord]) -> Option<Warning> {
+    let disk_faults: Vec<_> = faults
+        .iter()
+        .filter(|fault| fault.scope.action == FaultKind::DiskError && fault.start.is_some())
+        .collect();
+
+    let is_any_required = disk_faults.iter().any(|fault| !fault.optional);
+    let had_effect = disk_faults.iter().any(|fault| fault.affected > 0);
+    if !is_any_required || had_effect {
+        return None;
+    }
+
+    let text = "this run's disk-error faults made no call fail, so they tested nothing: they affect \
+                only writes and syncs in a node's data directory, $SWELKIE_DATA";
+    let warning = Warning::new(WarningKind::IneffectiveFaults, text.to_owned());
+    Some(warning.about(FaultKind::DiskError.name()))
 }
 
 /// The kinds of link on which the nodes of a run sent messages.

@@ -658,7 +658,10 @@ fn process_faults(files: &RunFiles) -> impl Iterator<Item = Activation<'_>> {
 
 fn nothing_after_a_kill(files: &RunFiles) -> Result<(), String> {
     for fault in process_faults(files) {
-        if matches!(fault.kind, ProcessFault::Pause | ProcessFault::Clock { .. }) {
+        if matches!(
+            fault.kind,
+            ProcessFault::Pause | ProcessFault::Clock { .. } | ProcessFault::DiskError(_)
+        ) {
             continue;
         }
         for node in &fault.nodes {
@@ -684,7 +687,7 @@ fn stopped_nodes_are_inactive(files: &RunFiles) -> Result<(), String> {
     for fault in process_faults(files) {
         if matches!(
             fault.kind,
-            ProcessFault::Restart | ProcessFault::Clock { .. }
+            ProcessFault::Restart | ProcessFault::Clock { .. } | ProcessFault::DiskError(_)
         ) {
             continue;
         }

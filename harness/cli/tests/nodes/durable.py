@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A single-node g-set that stores its elements in the way that its argument names.
 
-`sqlite`, `replace` and `mmap` are correct. `no-dir-sync` does not sync its rename, `in-place`
+`sqlite`, `replace`, `mmap` and `remap` are correct. `no-dir-sync` does not sync its rename, `in-place`
 empties its file before it writes, and `ack-first` replies before it stores.
 """
 import json
@@ -35,6 +35,10 @@ elif MODE == "mmap":
     os.ftruncate(fd, 1 << 16)
     mapping = mmap.mmap(fd, 0)
     elements = json.loads(mapping[:].rstrip(b"\0") or "[]")
+elif MODE == "remap":
+    fd = os.open("state", os.O_RDWR | os.O_CREAT)
+    os.ftruncate(fd, 1 << 20)
+    elements = json.loads(os.pread(fd, 1 << 16, 0).rstrip(b"\0") or "[]")
 else:
     elements = json.loads(open("state").read() or "[]") if os.path.exists("state") else []
 
@@ -46,6 +50,11 @@ def store():
     elif MODE == "mmap":
         mapping[: len(text)] = text
         mapping.flush()
+    elif MODE == "remap":
+        # The file is large, and is no longer mapped when it is synced.
+        with mmap.mmap(fd, 0) as temporary:
+            temporary[: len(text)] = text
+        os.fsync(fd)
     else:
         with open("state" if MODE == "in-place" else "state.tmp", "wb", buffering=0) as file:
             file.write(text)

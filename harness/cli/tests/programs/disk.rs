@@ -86,7 +86,7 @@ fn only_data_directory_calls_take_time() {
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn correct_storage_survives() {
-    for mode in ["sqlite", "replace", "mmap"] {
+    for mode in ["sqlite", "replace", "mmap", "remap"] {
         assert_survives(mode, 0..test_size(1, 2));
     }
 }
@@ -116,6 +116,22 @@ fn kill_lands_before_the_named_call() {
         let report = durable(mode).schedule(&crash_at("kill", point)).report();
         assert_eq!(report.validity, validity, "{mode}, {point}");
         let note = format!("started when n0 was about to {note}");
+        assert_eq!(fault_notes(&report.faults[0]), [note]);
+    }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn kill_lands_after_a_completed_call() {
+    for (point, validity) in [
+        ("truncate", Validity::Invalid),
+        ("write", Validity::Valid),
+        ("sync", Validity::Valid),
+    ] {
+        let schedule = crash_at("kill", point).replace(" }", ", completed = true }");
+        let report = durable("in-place").schedule(&schedule).report();
+        assert_eq!(report.validity, validity, "{point}");
+        let note = format!("started when n0 completed a call to {point} state");
         assert_eq!(fault_notes(&report.faults[0]), [note]);
     }
 }
@@ -262,6 +278,7 @@ fn misuse_is_rejected() {
         "on = { disk = 'fsync' }",
         "on = { disk = 'sync', to = 'n0' }",
         "on = { sent = {}, within = '1s' }",
+        "on = { sent = {}, completed = true }",
         "until = { disk = 'sync', within = '1s' }",
     ] {
         let schedule = format!("[[fault]]\nkind = 'kill'\ntargets = 'n0'\n{keys}\n");

@@ -5,6 +5,7 @@ mod buggy_raft;
 mod causes;
 mod client_programs;
 mod disk;
+mod disk_errors;
 mod gdb;
 mod glomers;
 mod hierarchy;

@@ -352,8 +352,8 @@ impl<'a, C: Core> Driver<'a, C> {
             Output::Terminate { node } => self.signal(node, Signal::Terminate)?,
             Output::Pause { node } => self.signal(node, Signal::Stop)?,
             Output::Resume { node } => self.signal(node, Signal::Continue)?,
-            // Live processes use the system clock, which cannot be skewed, and real sockets.
-            Output::SetClock { .. } | Output::Socket { .. } => {}
+            // Live processes use the real clock, disks and sockets, which no fault affects.
+            Output::SetClock { .. } | Output::FailDiskCall { .. } | Output::Socket { .. } => {}
             Output::Finished => self.finished = true,
         }
         Ok(())

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use swelkie_engine::{Engine, Exit, Input};
-use swelkie_protocol::Time;
+use swelkie_protocol::{CallPhase, Time};
 use swelkie_tracer::{Halt, Tracer};
 
 use super::limits::TcpWatch;
@@ -171,8 +171,8 @@ impl<'a> Driver<'a> {
             .take()
             .expect("a runnable node has a process");
         let tracer_index = process.tracer_index;
-        let watches_disk = self.engine.watches_disk(node);
-        self.tracer.halt_at_disk_calls(tracer_index, watches_disk);
+        let phases = self.watched_phases(node);
+        self.tracer.halt_at_disk_calls(tracer_index, phases);
 
         process.woken = false;
         let halt = self.run_process(&process)?;
@@ -188,16 +188,29 @@ impl<'a> Driver<'a> {
         let has_sent = self.report_output(&mut process);
 
         if let Some(exit) = exit {
+            self.discard_failed_writes(node)?;
             self.report_exit(process, exit);
         } else {
             self.report_stream_state(&mut process);
-            if watches_disk {
-                self.report_crash_points(&process, has_sent);
+            if has_sent && !phases.is_empty() {
+                self.report_unsynced_send(node);
             }
+            self.report_disk_events(&process);
             self.nodes[node].process = Some(process);
         }
         self.report_halt(node, halt);
         Ok(())
+    }
+
+    /// Returns the phases of the node's disk calls that the engine currently needs to see.
+    fn watched_phases(&self, node: usize) -> &'static [CallPhase] {
+        if !self.engine.watches_disk(node) {
+            &[]
+        } else if self.engine.watches_completed_calls() {
+            &[CallPhase::Started, CallPhase::Completed]
+        } else {
+            &[CallPhase::Started]
+        }
     }
 
     /// Lets the tracer run a process, and advances the time as far as the tracer has.

@@ -14,6 +14,8 @@ pub(super) struct TracedNode {
     pub(super) clock_skew: ClockSkew,
     /// The source of the outcomes of power failures.
     pub(super) power_rng: Rng,
+    /// The source of the fate of writes whose sync has failed.
+    pub(super) failed_sync_rng: Rng,
     /// The largest number of refused system calls that an incarnation has coped with.
     pub(super) tolerated_refusals: u64,
     /// `true` if the tracer has throttled the node because it never became idle.
@@ -24,6 +26,7 @@ impl TracedNode {
     pub(super) fn new(files: NodeFiles, run_seed: Seed) -> TracedNode {
         TracedNode {
             power_rng: run_seed.child("power").fork(files.name.as_str()),
+            failed_sync_rng: run_seed.child("failed-sync").fork(files.name.as_str()),
             files,
             process: None,
             paused: false,

@@ -5,9 +5,9 @@ use std::io::Write as _;
 use std::time::Duration;
 
 use swelkie_engine::{Exit, Input};
-use swelkie_protocol::{CrashPoint, Time};
+use swelkie_protocol::{CallPhase, CrashPoint, Time};
 use swelkie_store::regular_file;
-use swelkie_tracer::{OutputChunk, Stream};
+use swelkie_tracer::{DiskEvent, OutputChunk, Stream};
 
 use super::driver::Driver;
 use super::node::{IncompleteLine, TracedProcess};
@@ -100,22 +100,34 @@ impl Driver<'_> {
         process.reported_closed = closed;
     }
 
-    /// Reports the crash points at which a process has stopped. `has_sent` is `true` if it has just
-    /// written a line to stdout.
-    pub(super) fn report_crash_points(&mut self, process: &TracedProcess, has_sent: bool) {
-        let node = process.id.node;
-        if has_sent && self.tracer.has_unsynced(&self.nodes[node].files.data_dir) {
+    /// Reports a crash point if a node that has just written a line to stdout has unsynced changes.
+    pub(super) fn report_unsynced_send(&mut self, node: usize) {
+        if self.tracer.has_unsynced(&self.nodes[node].files.data_dir) {
             self.report(Input::CrashPoint {
                 node,
                 point: CrashPoint::UnsyncedSend,
+                phase: CallPhase::Completed,
                 file: String::new(),
             });
         }
-        if let Some(call) = self.tracer.take_disk_call(process.tracer_index) {
-            self.report(Input::CrashPoint {
-                node,
-                point: call.kind,
-                file: call.file,
+    }
+
+    /// Reports the disk calls at which a process has halted.
+    pub(super) fn report_disk_events(&mut self, process: &TracedProcess) {
+        let node = process.id.node;
+        for event in self.tracer.take_disk_events(process.tracer_index) {
+            self.report(match event {
+                DiskEvent::Call { kind, phase, file } => Input::CrashPoint {
+                    node,
+                    point: kind,
+                    phase,
+                    file,
+                },
+                DiskEvent::Failure { tag, call } => Input::DiskCallFailed {
+                    node,
+                    fault: tag,
+                    call,
+                },
             });
         }
     }

@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime};
 use rand::Rng as _;
 use swelkie_engine::{ASSERTION_MARKERS, Exit, Input, Output};
 use swelkie_protocol::{Body, NodeId, Seed, Time};
-use swelkie_tracer::{DiskSettings, RandomSource, Tracee, Watch};
+use swelkie_tracer::{DiskFailure, DiskSettings, RandomSource, Tracee, Watch};
 
 use super::driver::Driver;
 use super::node::{ClockSkew, TracedProcess};
@@ -69,6 +69,12 @@ impl Driver<'_> {
                     drift_ppm,
                 };
                 self.apply_clock_skew(node);
+            }
+            Output::FailDiskCall { node, fault, error } => {
+                if let Some(process) = &self.nodes[node].process {
+                    let failure = DiskFailure { error, tag: fault };
+                    self.tracer.fail_disk_call(process.tracer_index, failure);
+                }
             }
             Output::CloseStdin { node } => self.close_stdin(node),
             Output::Terminate { node } => self.terminate(node),
@@ -263,6 +269,7 @@ impl Driver<'_> {
         let process = self.nodes[node].process.take();
         if let Some(process) = &process {
             self.tracer.kill(process.tracer_index);
+            self.discard_failed_writes(node)?;
         }
         if power_loss {
             self.lose_power(node)?;
@@ -273,6 +280,25 @@ impl Driver<'_> {
             process.signaled = true;
             self.report_output(&mut process);
             self.report_exit(process, Exit::Signal(libc::SIGKILL));
+        }
+        Ok(())
+    }
+
+    /// Decides the fate of the writes whose sync has failed, after the node's process has ended.
+    pub(super) fn discard_failed_writes(&mut self, node: usize) -> Result<(), Error> {
+        let state = &mut self.nodes[node];
+        let data_dir = &state.files.data_dir;
+        let losses = self
+            .tracer
+            .discard_failed_writes(data_dir, &mut state.failed_sync_rng)
+            .map_err(|error| Error::with_path("failed to undo writes in", data_dir, error))?;
+
+        for loss in losses {
+            self.report(Input::FailedWritesLost {
+                node,
+                fault: loss.tag,
+                loss: loss.description,
+            });
         }
         Ok(())
     }

@@ -83,7 +83,7 @@ impl Driver<'_> {
     fn let_exit(&mut self, process: &mut TracedProcess, ticks_left: &mut u32) {
         let index = process.tracer_index;
         self.tracer.close_stdin(index);
-        self.tracer.halt_at_disk_calls(index, false);
+        self.tracer.halt_at_disk_calls(index, &[]);
 
         let deadline = self.now + self.settings.shutdown_timeout;
         loop {

@@ -34,7 +34,7 @@ impl Driver<'_> {
 
     /// Dumps the processes of the node with this index in the tracer.
     fn dump_node(&mut self, index: usize) -> Vec<StackDump> {
-        self.tracer.halt_at_disk_calls(index, false);
+        self.tracer.halt_at_disk_calls(index, &[]);
 
         let mut dumps = Vec::new();
         for pid in self.tracer.processes(index).into_iter().rev() {

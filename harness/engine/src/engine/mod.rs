@@ -1,8 +1,10 @@
 //! The [`Engine`]: its interface to the driver, and its event loop.
 //!
 //! The engine only connects its parts. [`routing`] carries messages between them, [`segments`] does
-//! the same for sockets, and [`stages`] decides which of them runs the clients.
+//! the same for sockets, [`disk`] passes on the events of simulated disks, and [`stages`] decides
+//! which part runs the clients.
 
+mod disk;
 mod routing;
 mod segments;
 mod stages;
@@ -23,7 +25,7 @@ use crate::io::{Input, Output};
 use crate::journal::{Activity, Journal};
 use crate::lifecycle::{Fleet, stdio};
 use crate::messaging::Directory;
-use crate::nemesis::{Nemesis, Network, Selections};
+use crate::nemesis::{DiskPoint, Nemesis, Network, Selections};
 use crate::outcome::{Progress, Suspension};
 use crate::sockets::{SocketUsage, Transport};
 use crate::stage::{EndReason, Stage};
@@ -229,9 +231,17 @@ impl Engine {
                 incarnation,
                 command,
             } => self.on_socket_command(now, node, incarnation, command),
-            Input::CrashPoint { node, point, file } => {
-                self.cluster
-                    .observe_crash_point(now, node, point, &file, &self.cx);
+            Input::CrashPoint {
+                node,
+                point: kind,
+                phase,
+                ref file,
+            } => self.on_crash_point(now, node, DiskPoint { kind, phase, file }),
+            Input::DiskCallFailed { node, fault, call } => {
+                self.on_failed_disk_call(now, node, fault, call);
+            }
+            Input::FailedWritesLost { node, fault, loss } => {
+                self.cluster.nemesis.note_lost_writes(fault, node, loss);
             }
             Input::ChangesUndone { node, undone } => {
                 self.cluster.nemesis.note_undone(node, &undone);
@@ -301,6 +311,11 @@ impl Engine {
                 too_long: true,
                 ..
             } => stdio::report_long_line(now, node, &prefix, len, cx),
+            // A node that is exiting on a disk error need not end its streams in good order.
+            Input::DiscardedLine { .. }
+            | Input::StdoutClosed { .. }
+            | Input::StdinClosed { .. }
+                if fleet.may_give_up(now, node) => {}
             Input::DiscardedLine { prefix, len, .. } => {
                 stdio::report_truncated_line(now, node, &prefix, len, cx);
             }
@@ -364,6 +379,7 @@ impl Engine {
                 Effect::NodeUp { node } => self.operations.on_node_up(now, node),
                 Effect::NodeLost { node } => self.operations.on_node_lost(node),
                 Effect::StartedPaused { node } => self.cluster.nemesis.note_paused(node),
+                Effect::GaveUp { node, fault, exit } => self.on_gave_up(now, node, fault, exit),
             }
         }
     }
@@ -492,12 +508,6 @@ impl Engine {
         self.cluster.nemesis.interests().unsynced_changes
     }
 
-    /// Returns `true` if a simulation must currently report the crash points of `node`.
-    #[must_use]
-    pub fn watches_disk(&self, node: usize) -> bool {
-        self.cluster.nemesis.watches_disk(node)
-    }
-
     /// Returns a snapshot of the run at time `now`.
     #[must_use]
     pub fn progress(&self, now: Time) -> Progress {
@@ -531,7 +541,12 @@ fn new_cluster(config: &Config, directory: &Directory, services: &[&str]) -> Clu
         services: services.iter().map(|&name| name.into()).collect(),
         time_limit: config.time_limit,
     };
-    let mut nemesis = Nemesis::new(&config.schedule, participants, config.options.wipe);
+    let mut nemesis = Nemesis::new(
+        &config.schedule,
+        participants,
+        config.options.wipe,
+        config.seed,
+    );
     nemesis.apply_permanent(&config.network.permanent_faults, &mut network);
 
     Cluster {

@@ -241,6 +241,25 @@ impl Journal {
         line: &[u8],
         kind: LineKind,
     ) {
+        self.record_limited(process, origin, || {
+            let text = String::from_utf8_lossy(line).into_owned();
+            match kind {
+                LineKind::Log => Activity::Log { text },
+                LineKind::Assertion | LineKind::FailedAssertion => Activity::Assertion {
+                    text,
+                    failed: kind == LineKind::FailedAssertion,
+                },
+            }
+        });
+    }
+
+    /// Records an event of the process with this index, unless its log exceeds a size limit.
+    pub(crate) fn record_limited(
+        &mut self,
+        process: usize,
+        origin: &Origin,
+        activity: impl FnOnce() -> Activity,
+    ) {
         if !self.records_logs(process) {
             return;
         }
@@ -255,15 +274,7 @@ impl Journal {
             return;
         }
 
-        let text = String::from_utf8_lossy(line).into_owned();
-        let activity = match kind {
-            LineKind::Log => Activity::Log { text },
-            LineKind::Assertion | LineKind::FailedAssertion => Activity::Assertion {
-                text,
-                failed: kind == LineKind::FailedAssertion,
-            },
-        };
-        self.record_activity(origin, activity);
+        self.record_activity(origin, activity());
         self.logs[process].bytes += self.events.total() - size_before;
     }
 

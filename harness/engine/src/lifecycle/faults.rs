@@ -166,8 +166,13 @@ impl Fleet {
 
     /// Pauses a node until the matching call of [`Fleet::end_pause`]. A node that is down is paused
     /// when it starts.
-    pub(crate) fn start_pause(&mut self, node: usize, cx: &mut Context) {
-        self.nodes[node].pauses += 1;
+    pub(crate) fn start_pause(&mut self, now: Time, node: usize, cx: &mut Context) {
+        let state = &mut self.nodes[node];
+        if state.pauses == 0 {
+            state.paused_since = now;
+        }
+        state.pauses += 1;
+
         if self.is_alive(node) && !self.is_paused(node) {
             self.pause(node, cx);
         }
@@ -188,7 +193,9 @@ impl Fleet {
         }
 
         state.is_paused = false;
+        let paused = state.paused_since;
         cx.output(Output::Resume { node });
+        self.extend_shutdown_period(now, node, paused);
         self.control.postpone(node, now + self.init_timeout);
         cx.emit(Effect::DeliverQueued { node });
     }

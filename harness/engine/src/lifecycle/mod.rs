@@ -5,8 +5,10 @@
 //! - [`startup`] takes a node from its spawn until it is up, and handles exits and crashes.
 //! - [`stdio`] checks what a node writes, and what it does with its pipes.
 //! - [`faults`] kills and pauses nodes on behalf of the nemesis.
+//! - [`disk_errors`] tells an exit on a disk error from a crash.
 
 mod control;
+mod disk_errors;
 mod faults;
 mod startup;
 mod state;

@@ -157,6 +157,11 @@ impl Fleet {
         let node = packet.src.index();
         let body = &packet.payload.body;
         match self.nodes[node].status {
+            NodeStatus::Init | NodeStatus::Topology
+                if kind == "error" && self.may_give_up(now, node) =>
+            {
+                self.on_refusal_on_disk_error(node, cx);
+            }
             NodeStatus::Init if kind == "init_ok" => self.on_init_ok(now, node, cx),
             NodeStatus::Init => {
                 self.reject_reply(now, packet, "init", ViolationKind::InitRejected, cx);
@@ -260,8 +265,8 @@ impl Fleet {
         let is_restarting = state.status.is_starting() && !self.is_first_startup;
         let may_await_peers = is_restarting && state.has_peer_sockets;
         let may_await_service = is_restarting && cx.uses_service(node);
-        if state.is_paused {
-            // A paused node cannot reply. Its timeout restarts when it resumes.
+        if state.is_paused || self.is_delayed_by_disk_error(now, node) {
+            // The node cannot reply until the fault is over, and then gets the full timeout.
             self.control.postpone(node, now + self.init_timeout);
         } else if (may_await_peers || may_await_service) && now < last_fault + self.init_timeout {
             self.control.postpone(node, last_fault + self.init_timeout);
@@ -355,6 +360,7 @@ impl Fleet {
         cx: &mut Context,
     ) {
         cx.emit(Effect::DropQueued { node });
+        let is_on_disk_error = self.is_exit_on_disk_error(now, node, exit);
         let state = &mut self.nodes[node];
         state.is_paused = false;
         state.is_stopping = false;
@@ -370,6 +376,7 @@ impl Fleet {
             }
             // The node had already failed, and the engine killed it.
             NodeStatus::Crashed => {}
+            _ if is_on_disk_error => return self.on_exit_on_disk_error(node, exit, cx),
             // The engine closed stdin after `init` timed out, so this exit is not a crash.
             NodeStatus::Init if state.stdin != Stdin::Open => self.time_out(now, node, cx),
             NodeStatus::Spawning | NodeStatus::Init | NodeStatus::Topology | NodeStatus::Up => {

@@ -14,6 +14,7 @@ use std::collections::VecDeque;
 
 use swelkie_protocol::Time;
 
+use super::disk_errors::LatestDiskError;
 use crate::messaging::Packet;
 
 /// A stage in a node's life cycle.
@@ -31,7 +32,7 @@ pub(super) enum NodeStatus {
     Up,
     /// Killed by the engine, but the exit has not been reported yet.
     Dying,
-    /// Killed by the engine, or not yet started.
+    /// Killed by the engine, exited on a disk error, or not yet started.
     #[default]
     Down,
     /// Exited unexpectedly or failed to start. A crashed node is never restarted.
@@ -91,6 +92,8 @@ pub(super) struct NodeState {
     pub pauses: u32,
     /// `true` if the process is currently paused.
     pub is_paused: bool,
+    /// The time at which the oldest of the active pauses started.
+    pub paused_since: Time,
     /// Number of active process faults on the node. Link faults are not counted.
     pub active_faults: u32,
     /// The last time that a process fault started or ended, or the node restarted.
@@ -102,6 +105,7 @@ pub(super) struct NodeState {
     pub was_wiped: bool,
     /// `true` if the driver has reported that the node stores data.
     pub has_stored_data: bool,
+    pub disk_error: Option<LatestDiskError>,
 
     /// `true` if the node has ever connected to a peer, or listened for one.
     pub has_peer_sockets: bool,
@@ -122,6 +126,7 @@ impl NodeState {
             self.incarnation += 1;
         }
         self.was_spawned = true;
+        self.disk_error = None;
 
         self.was_wiped |= self.needs_wipe;
         std::mem::take(&mut self.needs_wipe)

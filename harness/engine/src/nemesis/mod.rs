@@ -11,6 +11,7 @@
 //! | `targets` | resolves dynamic names |
 //! | `matching` | selects the messages for `match`, `skip` and `count` |
 //! | `processes` | kills, pauses and skews nodes |
+//! | `disk_errors` | makes disk calls fail |
 //! | `record` | the stored outcome of an activation |
 //!
 //! The final heal ends the activations that are still active. Ending an activation undoes only its
@@ -22,6 +23,7 @@
 //!   n0        up   |······· down ······| restarts
 //! ```
 
+mod disk_errors;
 mod execution;
 mod matching;
 mod processes;
@@ -34,16 +36,18 @@ use std::time::Duration;
 
 use swelkie_faults::{Action, Fault, Participants, Schedule};
 use swelkie_network::{Endpoint, EndpointSet, FaultId, LinkFault, Links};
-use swelkie_protocol::Time;
+use swelkie_protocol::{Seed, Time};
 
 use crate::lifecycle::Fleet;
 use crate::messaging::Payload;
+use disk_errors::FailingDisks;
 use targets::Senders;
 use triggers::{Interests, Occurrence, Watch};
 
 pub use matching::MessageTypes;
 pub(crate) use matching::Selections;
 pub use record::{FaultNote, FaultRecord, NoEffectReason};
+pub(crate) use triggers::DiskPoint;
 pub use triggers::UnfiredFault;
 
 /// The network, whose link faults consult the nemesis about each message.
@@ -133,6 +137,10 @@ pub(crate) struct Nemesis {
     senders: Senders,
     /// The nodes that have made a disk call, if the schedule has a `disk` trigger.
     disk_users: BTreeSet<usize>,
+    /// The active `disk-error` faults, by the index of the activation.
+    failing_disks: BTreeMap<usize, FailingDisks>,
+    /// The seed of the run.
+    seed: Seed,
     /// The targets of the latest activation of each fault that has dynamic targets, by name.
     targets: BTreeMap<String, EndpointSet>,
     message_types: MessageTypes,
@@ -157,6 +165,7 @@ impl Nemesis {
         schedule: &Schedule,
         cluster: Participants,
         wipes_by_default: bool,
+        seed: Seed,
     ) -> Nemesis {
         // Each fault has a record from the beginning, so that it is reported if it never starts.
         let faults = &schedule.faults;
@@ -182,6 +191,8 @@ impl Nemesis {
             interests: Interests::new(schedule, senders.has_groups()),
             senders,
             disk_users: BTreeSet::new(),
+            failing_disks: BTreeMap::new(),
+            seed,
             targets: BTreeMap::new(),
             message_types: MessageTypes::default(),
             // `start_clock` sets both limits. Until then, no trigger can fire.

@@ -31,6 +31,9 @@ impl Nemesis {
         } else {
             fleet.add_fault(now, nodes);
         }
+        if let ProcessFault::DiskError(errors) = fault {
+            self.start_disk_errors(index, nodes, errors);
+        }
 
         for &node in nodes {
             match fault {
@@ -45,11 +48,13 @@ impl Nemesis {
                 ProcessFault::Restart => {
                     self.note_no_effect(index, node, NoEffectReason::AlreadyDown);
                 }
-                ProcessFault::Pause => self.start_pause(index, node, fleet, cx),
+                ProcessFault::Pause => self.start_pause(now, index, node, fleet, cx),
                 ProcessFault::Clock { .. } => {
                     self.mark_affected(index, node);
                     self.set_clock(node, cx);
                 }
+                // A node is affected only once one of its calls fails.
+                ProcessFault::DiskError(_) => {}
             }
         }
     }
@@ -65,6 +70,9 @@ impl Nemesis {
         cx: &mut Context,
     ) {
         fleet.remove_fault(now, nodes);
+        if let ProcessFault::DiskError(_) = fault {
+            self.end_disk_errors(index, fleet, cx);
+        }
 
         for &node in nodes {
             match fault {
@@ -76,7 +84,7 @@ impl Nemesis {
                     self.note_if_never_paused(index, node);
                 }
                 ProcessFault::Clock { .. } => self.set_clock(node, cx),
-                ProcessFault::Restart => {}
+                ProcessFault::Restart | ProcessFault::DiskError(_) => {}
             }
         }
     }
@@ -99,7 +107,14 @@ impl Nemesis {
         }
     }
 
-    fn start_pause(&mut self, index: usize, node: usize, fleet: &mut Fleet, cx: &mut Context) {
+    fn start_pause(
+        &mut self,
+        now: Time,
+        index: usize,
+        node: usize,
+        fleet: &mut Fleet,
+        cx: &mut Context,
+    ) {
         // A node that is down is affected only if it restarts before the pause ends.
         if fleet.is_alive(node) {
             if fleet.is_paused(node) {
@@ -108,7 +123,7 @@ impl Nemesis {
                 self.mark_affected(index, node);
             }
         }
-        fleet.start_pause(node, cx);
+        fleet.start_pause(now, node, cx);
     }
 
     /// Records that a node started during a pause fault and was paused immediately.
@@ -197,7 +212,7 @@ impl Nemesis {
             .max_by_key(|&index| self.activations[index].record.start)
     }
 
-    fn mark_affected(&mut self, index: usize, node: usize) {
+    pub(super) fn mark_affected(&mut self, index: usize, node: usize) {
         let record = &mut self.activations[index].record;
         record.affected_nodes.insert(node);
         record.affected = record.affected_nodes.len() as u64;

@@ -5,8 +5,10 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use swelkie_faults::{Origin, Scope};
-use swelkie_protocol::Time;
 use swelkie_protocol::text::counted;
+use swelkie_protocol::{FailedCall, Time};
+
+use crate::io::Exit;
 
 /// The outcome of one activation of a scheduled fault, or of a fault that never started.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -91,18 +93,27 @@ impl FaultRecord {
         self.notes.iter().any(|note| note.spares(node))
     }
 
-    /// Returns the time at which the fault terminated `node` or undid its disk writes, if it did.
+    /// Returns the time at which the fault terminated `node`, undid its disk writes or made it give
+    /// up, if it did.
     #[must_use]
     pub fn took_down(&self, node: &str) -> Option<Time> {
         if self.scope.terminates(node) && !self.spared(node) {
             self.start
         } else {
-            None
+            self.made_give_up(node)
         }
     }
 
-    /// Describes the changes that a power failure undid on `node`, such as `rename of a to b was
-    /// undone`.
+    /// Returns the time at which `node` gave up on a disk error of this fault, if it did.
+    #[must_use]
+    pub fn made_give_up(&self, node: &str) -> Option<Time> {
+        self.notes.iter().find_map(|note| match note {
+            FaultNote::GaveUp { node: on, time, .. } if on == node => Some(*time),
+            _ => None,
+        })
+    }
+
+    /// Describes the changes that the fault undid on `node`, such as `rename of a to b was undone`.
     pub fn undone(&self, node: &str) -> impl Iterator<Item = String> {
         self.notes.iter().filter_map(move |note| match note {
             FaultNote::Undone { node: on, change } if on == node => Some(change.clone()),
@@ -138,7 +149,7 @@ pub enum FaultNote {
         /// The state that the target was in.
         reason: NoEffectReason,
     },
-    /// A power failure undid an unsynced change.
+    /// A power failure undid an unsynced change, or writes vanished after their sync had failed.
     Undone {
         /// The name of the node.
         node: String,
@@ -151,6 +162,29 @@ pub enum FaultNote {
         node: String,
         /// The number of changes that are not listed.
         count: u64,
+    },
+    /// A `disk-error` fault made a call fail.
+    CallFailed {
+        /// The name of the node.
+        node: String,
+        /// The call and its error.
+        #[serde(flatten)]
+        call: FailedCall,
+    },
+    /// More calls failed than the [`FaultNote::CallFailed`] notes list.
+    MoreFailed {
+        /// The number of calls that are not listed.
+        count: u64,
+    },
+    /// A node stopped because of a disk error, which is not a crash.
+    GaveUp {
+        /// The name of the node.
+        node: String,
+        /// The time at which the node stopped.
+        #[serde(rename = "time_ns")]
+        time: Time,
+        /// The exit status, or `None` if the node replied to `init` or `topology` with an error.
+        status: Option<Exit>,
     },
 }
 
@@ -172,6 +206,14 @@ impl fmt::Display for FaultNote {
             FaultNote::MoreUndone { node, count } => {
                 write!(f, "on {node}, {}", more_undone(*count))
             }
+            FaultNote::CallFailed { node, call } => write!(f, "on {node}, {call}"),
+            FaultNote::MoreFailed { count } => {
+                f.write_str(&counted(*count, "more call failed", "more calls failed"))
+            }
+            FaultNote::GaveUp { node, time, status } => match status {
+                Some(status) => write!(f, "{node} gave up at {time}, and {status}"),
+                None => write!(f, "{node} gave up at {time}, and refused to initialize"),
+            },
         }
     }
 }

@@ -4,10 +4,10 @@
 //! A trigger that fires only queues a step for the current instant. The engine executes the step
 //! when it has finished with the event, and before it delivers another message.
 
-use swelkie_faults::{Event, Members, Schedule, Trigger};
+use swelkie_faults::{Event, FaultKind, Members, Schedule, Trigger};
 use swelkie_network::Endpoint;
 use swelkie_protocol::text::{counted, excerpt};
-use swelkie_protocol::{CrashPoint, Time};
+use swelkie_protocol::{CallPhase, CrashPoint, Time};
 
 use super::matching::Fields;
 use super::{FaultNote, Nemesis, Step, Target};
@@ -55,13 +55,46 @@ impl Occurrence {
     }
 }
 
+/// A crash point that a node has reached.
+#[derive(Clone, Copy)]
+pub(crate) struct DiskPoint<'a> {
+    pub kind: CrashPoint,
+    pub phase: CallPhase,
+    /// The file of a call, relative to the data directory. Empty for the directory itself.
+    pub file: &'a str,
+}
+
+impl DiskPoint<'_> {
+    /// Returns `true` if a trigger for this `kind` and `phase` fires at this point.
+    fn matches(self, kind: CrashPoint, phase: CallPhase) -> bool {
+        let is_call = self.kind != CrashPoint::UnsyncedSend;
+        kind.includes(self.kind) && (phase == self.phase || !is_call)
+    }
+
+    /// Describes what the node did, as a verb phrase.
+    fn describe(self) -> String {
+        let DiskPoint { kind, phase, file } = self;
+        let file = if file.is_empty() {
+            "its directory"
+        } else {
+            file
+        };
+        match (kind, phase) {
+            (CrashPoint::UnsyncedSend, _) => {
+                "sent a message while it had unsynced changes".to_owned()
+            }
+            (_, CallPhase::Started) => format!("was about to {kind} {file}"),
+            (_, CallPhase::Completed) => format!("completed a call to {kind} {file}"),
+        }
+    }
+}
+
 /// Something that happened in the run. The counterpart of [`Event`].
 enum Observation<'a> {
     Sent(&'a Fields<'a>),
     Delivered(&'a Fields<'a>),
     Log(&'a str),
-    /// A crash point and its file.
-    Disk(CrashPoint, &'a str),
+    Disk(DiskPoint<'a>),
 }
 
 impl Observation<'_> {
@@ -72,7 +105,7 @@ impl Observation<'_> {
                 fields.matches(pattern)
             }
             (Observation::Log(line), Event::Log(pattern)) => pattern.is_match(line),
-            (Observation::Disk(point, _), Event::Disk(kind)) => kind.includes(*point),
+            (Observation::Disk(point), Event::Disk(kind, phase)) => point.matches(*kind, *phase),
             _ => false,
         }
     }
@@ -91,11 +124,7 @@ impl Observation<'_> {
                 format!("{receiver} received {} from {sender}", noun(fields))
             }
             Observation::Log(line) => format!("{sender} logged `{}`", excerpt(line, 80)),
-            Observation::Disk(CrashPoint::UnsyncedSend, _) => {
-                format!("{sender} sent a message while it had unsynced changes")
-            }
-            Observation::Disk(point, "") => format!("{sender} was about to {point} its directory"),
-            Observation::Disk(point, file) => format!("{sender} was about to {point} {file}"),
+            Observation::Disk(point) => format!("{sender} {}", point.describe()),
         }
     }
 }
@@ -134,7 +163,7 @@ pub(crate) struct Interests {
     crash_points: bool,
     /// `true` if the schedule has a `log` trigger.
     pub logs: bool,
-    /// `true` if the schedule has a power failure or waits for an unsynced send.
+    /// `true` if the schedule has a power failure or a disk error, or waits for an unsynced send.
     pub unsynced_changes: bool,
     /// `true` if a node's output can start or end a fault.
     pub output: bool,
@@ -147,7 +176,8 @@ impl Interests {
             ..Interests::default()
         };
         for fault in &schedule.faults {
-            interests.unsynced_changes |= fault.action.is_power_failure();
+            interests.unsynced_changes |=
+                fault.action.is_power_failure() || fault.scope.action == FaultKind::DiskError;
             if let Some(filter) = &fault.reactive.filter {
                 interests.bodies = true;
                 interests.output |= filter.count.is_some();
@@ -160,7 +190,7 @@ impl Interests {
     }
 
     fn add(&mut self, event: &Event) {
-        if let Event::Disk(kind) = event {
+        if let Event::Disk(kind, _) = event {
             self.crash_points = true;
             self.unsynced_changes |= kind.includes(CrashPoint::UnsyncedSend);
             return;
@@ -185,8 +215,10 @@ impl Nemesis {
 
     /// Returns `true` if the nemesis must currently see the crash points of `node`.
     pub(crate) fn watches_disk(&self, node: usize) -> bool {
-        // Client programs follow the nodes, and have no crash points.
-        if !self.interests.crash_points || node >= self.cluster.nodes.len() {
+        if self.has_failing_disk(node) {
+            return true;
+        }
+        if !self.interests.crash_points {
             return false;
         }
 
@@ -195,7 +227,13 @@ impl Nemesis {
             || self
                 .watches
                 .iter()
-                .any(|watch| matches!(self.trigger(watch).event, Event::Disk(_)))
+                .any(|watch| matches!(self.trigger(watch).event, Event::Disk(..)))
+    }
+
+    /// Returns `true` if a trigger is waiting for the completion of a disk call.
+    pub(crate) fn watches_completed_calls(&self) -> bool {
+        let mut events = self.watches.iter().map(|watch| &self.trigger(watch).event);
+        events.any(|event| matches!(event, Event::Disk(_, CallPhase::Completed)))
     }
 
     /// Returns `true` if the watch's trigger allows a node that has made a disk call.
@@ -205,18 +243,17 @@ impl Nemesis {
             .any(|&node| self.has_endpoints(now, watch, Occurrence::on(node)))
     }
 
-    /// Handles a crash point that `node` has reached in a call on `file`.
+    /// Handles a crash point that `node` has reached.
     pub(crate) fn observe_crash_point(
         &mut self,
         now: Time,
         node: usize,
-        point: CrashPoint,
-        file: &str,
+        point: DiskPoint,
         target: &mut Target,
         directory: &Directory,
     ) {
         self.disk_users.insert(node);
-        let observation = Observation::Disk(point, file);
+        let observation = Observation::Disk(point);
         self.evaluate(now, &observation, Occurrence::on(node), target, directory);
     }
 

@@ -21,9 +21,10 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use swelkie_network::{Latency, LinkFault};
-use swelkie_protocol::CrashPoint;
 use swelkie_protocol::units::{ByteRate, HumanDuration, Percentage};
+use swelkie_protocol::{CrashPoint, DiskError, FallibleCall};
 
+use crate::disk_errors::DiskErrors;
 use crate::kinds::{FaultKind, ProcessFault};
 use schema::{
     add_rules_per_kind, require_one_event, require_unique_items, suggest_dynamic_names,
@@ -156,7 +157,8 @@ pub struct FaultTable {
     /// The number of matching messages, over all links, after which the fault ends. A hold with
     /// `for` or `until` keeps that many messages until then.
     pub count: Option<NonZeroU64>,
-    /// The probability that a message is affected. 100% by default with `match` or `count`.
+    /// The probability that a message or a disk call is affected. 100% by default with `match` or
+    /// `count`, and for `disk-error`.
     pub probability: Option<Percentage>,
     /// The additional delay of an affected message.
     pub delay: Option<Latency>,
@@ -170,6 +172,10 @@ pub struct FaultTable {
     pub behind: Option<HumanDuration>,
     /// The rate at which clocks gain time, or lose time if it is negative. Zero by default.
     pub drift: Option<Drift>,
+    /// The way in which disk calls fail. By default, each failing call gets a random error.
+    pub error: Option<DiskError>,
+    /// Limits disk errors to writes or to syncs.
+    pub call: Option<FallibleCall>,
     /// Selects nodes, or their links: by name, by group, or with a keyword for a random choice.
     /// `sender`, `receiver`, `busiest` and the name of another fault are resolved at the start.
     #[schemars(transform = suggest_keywords, transform = suggest_dynamic_names)]
@@ -210,6 +216,8 @@ pub struct TriggerTable {
     pub log: Option<Spanned<String>>,
     /// Fires when a simulated program reaches a crash point of this kind.
     pub disk: Option<CrashPoint>,
+    /// If true, `disk` fires just after a call has succeeded, instead of before it takes effect.
+    pub completed: Option<Spanned<bool>>,
     /// Limits the event to these senders, or to the stderr or the disks of these nodes.
     pub from: Option<Spanned<NameList>>,
     /// Limits the event to these recipients.
@@ -225,7 +233,7 @@ pub struct TriggerTable {
 
 /// The `[random]` table.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields, expecting = "a table")]
+#[serde(deny_unknown_fields, rename_all = "kebab-case", expecting = "a table")]
 pub struct RandomTable {
     /// The kinds of fault. Each kind starts and ends independently of the others.
     #[schemars(transform = require_unique_items)]
@@ -252,6 +260,8 @@ pub struct RandomTable {
     pub bandwidth: Option<Spanned<ByteRate>>,
     /// The parameters of `clock` faults.
     pub clock: Option<Spanned<ClockTable>>,
+    /// The parameters of `disk-error` faults.
+    pub disk_error: Option<Spanned<DiskErrorTable>>,
 }
 
 /// The parameters of message reordering.
@@ -300,6 +310,29 @@ impl From<ClockTable> for ProcessFault {
     }
 }
 
+/// The parameters of a disk-error fault.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[serde(expecting = r#"a table such as { error = "eio", probability = "20%" }"#)]
+pub struct DiskErrorTable {
+    /// The way in which calls fail. By default, each failing call gets a random error.
+    pub error: Option<DiskError>,
+    /// Limits the errors to writes or to syncs.
+    pub call: Option<FallibleCall>,
+    /// The probability that a call fails. 100% by default.
+    pub probability: Option<Percentage>,
+}
+
+impl From<DiskErrorTable> for ProcessFault {
+    fn from(table: DiskErrorTable) -> ProcessFault {
+        ProcessFault::DiskError(DiskErrors {
+            error: table.error,
+            call: table.call,
+            probability: table.probability.map_or(1.0, |probability| probability.0),
+        })
+    }
+}
+
 impl FaultTable {
     /// Creates a table with only `kind`, `at` and the keys of `selection`.
     #[must_use]
@@ -324,6 +357,8 @@ impl FaultTable {
             ahead: None,
             behind: None,
             drift: None,
+            error: None,
+            call: None,
             targets: selector.targets,
             between: selector.between,
             from: selector.from,

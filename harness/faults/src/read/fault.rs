@@ -5,11 +5,12 @@ use std::time::Duration;
 use swelkie_network::LinkFault;
 use swelkie_protocol::diagnostic::{Diagnostic, Span};
 use swelkie_protocol::text::alternatives;
+use swelkie_protocol::{CallPhase, DiskError, FallibleCall};
 
 use super::selection;
 use crate::diagnostics::{error_at, require_positive};
 use crate::entries::{FaultEntry, TriggerEntry};
-use crate::format::{ClockTable, FaultTable, Selection, Spanned, TriggerTable};
+use crate::format::{ClockTable, DiskErrorTable, FaultTable, Selection, Spanned, TriggerTable};
 use crate::kinds::{CLOCK_KEYS, FaultEffect, FaultKind, ProcessFault};
 use crate::pattern::LogPattern;
 use crate::plan::MAX_FAULTS;
@@ -156,6 +157,15 @@ fn read_effect(table: &FaultTable) -> Result<FaultEffect, Diagnostic> {
         FaultKind::Restart => ProcessFault::Restart.into(),
         FaultKind::Power => ProcessFault::Power.into(),
         FaultKind::Clock => read_clock(table)?.into(),
+        FaultKind::DiskError => {
+            let parameters = DiskErrorTable {
+                error: table.error,
+                call: table.call,
+                probability: table.probability,
+            };
+            check_disk_errors(&parameters, table.kind.span())?;
+            ProcessFault::from(parameters).into()
+        }
     };
     Ok(effect)
 }
@@ -185,13 +195,22 @@ fn read_clock(table: &FaultTable) -> Result<ProcessFault, Diagnostic> {
     }))
 }
 
+/// Rejects the parameters at `span` if no call could fail with them.
+pub(super) fn check_disk_errors(table: &DiskErrorTable, span: Span) -> Result<(), Diagnostic> {
+    if table.error == Some(DiskError::ShortWrite) && table.call == Some(FallibleCall::Sync) {
+        return Err(error_at(span, "a sync cannot fail with `short-write`")
+            .with_help("use `eio` or `enospc`, or remove `call`"));
+    }
+    Ok(())
+}
+
 /// Validates the value of `on` or `until`, and applies its defaults.
 fn read_trigger(table: Spanned<TriggerTable>) -> Result<TriggerEntry, Diagnostic> {
     let event = read_event(table.get_ref(), table.span())?;
     let table = table.into_inner();
 
     let times = read_times(&table)?;
-    let accepts_within = matches!(event, Event::Disk(_)) && times <= 1;
+    let accepts_within = matches!(event, Event::Disk(..)) && times <= 1;
     if let Some(within) = &table.within
         && !accepts_within
     {
@@ -213,6 +232,11 @@ fn read_trigger(table: Spanned<TriggerTable>) -> Result<TriggerEntry, Diagnostic
 
 /// Returns the only event of the trigger at `span`.
 fn read_event(table: &TriggerTable, span: Span) -> Result<Event, Diagnostic> {
+    if let (Some(completed), None) = (&table.completed, table.disk) {
+        return Err(error_at(completed.span(), "`completed` requires `disk`")
+            .with_label("only a disk call can complete"));
+    }
+
     match (&table.sent, &table.delivered, &table.log, table.disk) {
         (Some(pattern), None, None, None) => Ok(Event::Sent(pattern.clone())),
         (None, Some(pattern), None, None) => Ok(Event::Delivered(pattern.clone())),
@@ -231,7 +255,11 @@ fn read_event(table: &TriggerTable, span: Span) -> Result<Event, Diagnostic> {
                 return Err(error_at(to.span(), "`to` cannot be used with `disk`")
                     .with_help("use `from` to select the nodes whose disks are watched"));
             }
-            Ok(Event::Disk(point))
+            let phase = match &table.completed {
+                Some(completed) if *completed.get_ref() => CallPhase::Completed,
+                _ => CallPhase::Started,
+            };
+            Ok(Event::Disk(point, phase))
         }
         _ => Err(error_at(span, "a trigger needs exactly one event")
             .with_label("expected `sent`, `delivered`, `log` or `disk`")),

@@ -4,6 +4,7 @@ use swelkie_network::LinkFault;
 use swelkie_protocol::diagnostic::Diagnostic;
 use swelkie_protocol::text::alternatives;
 
+use super::fault::check_disk_errors;
 use crate::diagnostics::{error_at, require_positive};
 use crate::entries::RandomFaults;
 use crate::format::{OneOrMany, RandomTable, Spanned};
@@ -30,6 +31,9 @@ pub(super) fn read(table: RandomTable) -> Result<RandomFaults, Diagnostic> {
         random.targets = Some(read_targets(targets, &random.kinds)?);
     }
 
+    if let Some(errors) = &table.disk_error {
+        check_disk_errors(errors.get_ref(), errors.span())?;
+    }
     for effect in configured_effects(table) {
         let kind = effect.get_ref().kind();
         if !random.kinds.contains(&kind) {
@@ -100,6 +104,7 @@ fn configured_effects(table: RandomTable) -> impl Iterator<Item = Spanned<FaultE
         to_effect(table.slow, LinkFault::Delay),
         to_effect(table.bandwidth, |rate| LinkFault::Bandwidth(rate.0)),
         to_effect(table.clock, ProcessFault::from),
+        to_effect(table.disk_error, ProcessFault::from),
     ];
     effects.into_iter().flatten()
 }

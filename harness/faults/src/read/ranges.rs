@@ -54,6 +54,7 @@ fn check_process_fault(fault: ProcessFault) -> Result<(), Diagnostic> {
         | ProcessFault::Pause
         | ProcessFault::Restart
         | ProcessFault::Power => Ok(()),
+        ProcessFault::DiskError(errors) => check_probability(errors.probability),
         ProcessFault::Clock { drift, .. } if Drift(drift).is_in_range() => Ok(()),
         ProcessFault::Clock { drift, .. } => {
             Err(out_of_range("drift", drift, "above -1 and up to 1"))

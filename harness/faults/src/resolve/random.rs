@@ -21,7 +21,7 @@ use rand::RngExt as _;
 use swelkie_network::Links;
 use swelkie_protocol::diagnostic::Diagnostic;
 use swelkie_protocol::units::exact_duration;
-use swelkie_protocol::{CrashPoint, Rng, Seed};
+use swelkie_protocol::{CallPhase, CrashPoint, Rng, Seed};
 
 use super::Resolver;
 use crate::action::Action;
@@ -224,14 +224,17 @@ fn draw_crash_point(
         // After a power loss, it also matters what the node sent before it synced.
         ProcessFault::Kill | ProcessFault::Restart => CrashPoint::Call,
         ProcessFault::Power => CrashPoint::Any,
-        ProcessFault::Stop | ProcessFault::Pause | ProcessFault::Clock { .. } => return None,
+        ProcessFault::Stop
+        | ProcessFault::Pause
+        | ProcessFault::Clock { .. }
+        | ProcessFault::DiskError(_) => return None,
     };
     if slack.is_zero() || !rng.random_ratio(3, 4) {
         return None;
     }
 
     Some(Trigger {
-        event: Event::Disk(point),
+        event: Event::Disk(point, CallPhase::Started),
         from: Some(Members {
             fixed: cluster.node_set(nodes),
             dynamic: Vec::new(),

@@ -100,7 +100,7 @@ impl Resolver<'_> {
                 (Some(Reference::Receiver), Some(Event::Log(_))) => {
                     "a log line has only a `sender`"
                 }
-                (Some(Reference::Receiver), Some(Event::Disk(_))) => {
+                (Some(Reference::Receiver), Some(Event::Disk(..))) => {
                     "a crash point has only a `sender`"
                 }
                 (Some(Reference::Fault(fault)), _) if unstarted == Some(fault) => {

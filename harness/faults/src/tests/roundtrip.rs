@@ -200,6 +200,9 @@ pub(super) fn any_fault() -> impl Strategy<Value = String> {
                 "forever = true\n".to_owned()
             }
             FaultKind::Clock => format!("ahead = \"{at}ns\"\ndrift = \"{percent}\"\n"),
+            FaultKind::DiskError if forever => {
+                format!("error = 'enospc'\ncall = 'sync'\nprobability = '{percent}'\n")
+            }
             _ => String::new(),
         };
         if kind == FaultKind::Restart {

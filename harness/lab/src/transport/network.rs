@@ -359,8 +359,8 @@ impl NetworkTransport {
                 self.end_kill(members, node);
             }
             // A restart does not affect a node that is already down, and the lab does not model
-            // clock skew.
-            ProcessFault::Restart | ProcessFault::Clock { .. } => {}
+            // clocks or disks.
+            ProcessFault::Restart | ProcessFault::Clock { .. } | ProcessFault::DiskError(_) => {}
         }
     }
 
@@ -391,7 +391,9 @@ impl NetworkTransport {
                             self.end_kill(members, node);
                         }
                         ProcessFault::Pause => self.end_pause(members, node),
-                        ProcessFault::Restart | ProcessFault::Clock { .. } => {}
+                        ProcessFault::Restart
+                        | ProcessFault::Clock { .. }
+                        | ProcessFault::DiskError(_) => {}
                     }
                 }
             }

@@ -43,6 +43,7 @@ enum StepKind {
     Assertion = 9,
     FailedAssertion = 10,
     Omission = 11,
+    DiskError = 12,
 }
 
 /// An event of a message or of an operation.
@@ -391,6 +392,7 @@ fn describe_activity(activity: &Activity) -> (StepKind, String) {
         Activity::Log { text } => (StepKind::Log, shorten(text)),
         Activity::Assertion { text, failed: true } => (StepKind::FailedAssertion, shorten(text)),
         Activity::Assertion { text, .. } => (StepKind::Assertion, shorten(text)),
+        Activity::DiskError(call) => (StepKind::DiskError, call.to_string()),
         Activity::LogsOmitted => {
             let text = "from now on, its log lines are omitted because of a size limit";
             (StepKind::Omission, text.to_owned())

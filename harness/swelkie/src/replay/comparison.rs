@@ -176,7 +176,7 @@ impl Scope {
             EventKind::Process(event) => match event.activity {
                 Activity::Start | Activity::Exit { .. } => true,
                 Activity::Assertion { failed, .. } => failed,
-                Activity::Log { .. } | Activity::LogsOmitted => false,
+                Activity::Log { .. } | Activity::DiskError(_) | Activity::LogsOmitted => false,
             },
             EventKind::Send(_)
             | EventKind::Deliver(_)

@@ -130,7 +130,7 @@ fn format_stderr(event: &ProcessEvent) -> Option<String> {
         Activity::LogsOmitted => Some(format!(
             "from now on, the log of {node} is omitted because of its size"
         )),
-        Activity::Start | Activity::Exit { .. } => None,
+        Activity::Start | Activity::Exit { .. } | Activity::DiskError(_) => None,
     }
 }
 

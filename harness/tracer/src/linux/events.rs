@@ -185,6 +185,11 @@ impl Tracer {
         if node.halt_after_output && call.is_write() && node.pipes.has_output() {
             return self.halt_after_output(id);
         }
+        // The caller must see the end of a disk call before the program does.
+        if node.pending_halt.is_some() {
+            self.make_next(id, Resume::Run);
+            return Flow::Descheduled;
+        }
         self.continue_thread(id)
     }
 
@@ -204,7 +209,7 @@ impl Tracer {
             Continuation::RetryLock if matches!(-result as i32, libc::EAGAIN | libc::EACCES) => {
                 return Some((Wait::Retry(Resume::Restart), clock.after(RETRY_INTERVAL)));
             }
-            Continuation::Disk(effect) => return self.finish_disk_call(call, effect, result),
+            Continuation::Disk(handling) => return self.finish_disk_call(call, handling, result),
             Continuation::RegisterTimer if result == 0 => calls::register_timer(self, call),
             Continuation::Hostname if result == 0 => calls::write_hostname(call),
             Continuation::FillFile(text) if result >= 0 => {

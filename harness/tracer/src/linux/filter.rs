@@ -34,6 +34,15 @@ fn compile() -> Result<BpfProgram, BackendError> {
         .collect::<Result<_, _>>()?;
     rules.insert(libc::SYS_ioctl, sets_inode_flags);
 
+    let mask = (libc::MAP_SHARED | libc::MAP_ANONYMOUS) as u64;
+    let maps_file = SeccompCondition::new(
+        3,
+        SeccompCmpArgLen::Dword,
+        SeccompCmpOp::MaskedEq(mask),
+        libc::MAP_SHARED as u64,
+    )?;
+    rules.insert(libc::SYS_mmap, vec![SeccompRule::new(vec![maps_file])?]);
+
     let on_mismatch = SeccompAction::Allow;
     let on_match = SeccompAction::Trace(0);
     let filter = SeccompFilter::new(rules, on_mismatch, on_match, TargetArch::x86_64)?;

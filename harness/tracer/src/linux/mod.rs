@@ -40,11 +40,11 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use swelkie_protocol::Rng;
+use swelkie_protocol::{CallPhase, Rng};
 
 use crate::{
-    ClosedStreams, DiskCall, DiskSettings, Exit, Nondeterminism, OutputChunk, Refusals, Tracee,
-    UnmodeledStorage,
+    ClosedStreams, DiskEvent, DiskSettings, Exit, LostWrites, Nondeterminism, OutputChunk,
+    Refusals, Tracee, UnmodeledStorage,
 };
 use affinity::PinnedCpu;
 use call::ThreadId;
@@ -330,15 +330,16 @@ impl Tracer {
         self.nodes[node].clock.set_skew(now, offset_ns, drift_ppm);
     }
 
-    /// Sets whether [`Tracer::run`] returns when the node begins a call that changes or syncs its
-    /// data directory, before the call takes effect.
-    pub fn halt_at_disk_calls(&mut self, node: usize, halt: bool) {
-        self.nodes[node].halt_at_disk_calls = halt;
+    /// Sets the `phases` of the calls that change or sync a node's data directory at which
+    /// [`Tracer::run`] returns.
+    pub fn halt_at_disk_calls(&mut self, node: usize, phases: &'static [CallPhase]) {
+        self.nodes[node].disk_watch.phases = phases;
     }
 
-    /// Takes the disk call at which a node has [halted](Tracer::halt_at_disk_calls).
-    pub fn take_disk_call(&mut self, node: usize) -> Option<DiskCall> {
-        self.nodes[node].disk_call.take()
+    /// Takes the events at which a node has halted, in order. A node halts at the
+    /// [watched calls](Tracer::halt_at_disk_calls), and after a [failed one](Tracer::fail_disk_call).
+    pub fn take_disk_events(&mut self, node: usize) -> Vec<DiskEvent> {
+        std::mem::take(&mut self.nodes[node].disk_watch.events)
     }
 
     /// Returns `true` if a data directory is [tracked](DiskSettings::tracks_unsynced) and has
@@ -360,6 +361,23 @@ impl Tracer {
     #[must_use]
     pub fn file_outside(&self, directory: &Path) -> Option<String> {
         self.disks.get(directory)?.outside_file()
+    }
+
+    /// Lets the writes to a [tracked](DiskSettings::tracks_unsynced) data directory vanish whose
+    /// sync has [failed](Tracer::fail_disk_call), and which have not been repeated since. `rng`
+    /// decides for each file, and the writes that remain are durable. The node must be down.
+    ///
+    /// # Errors
+    /// Returns an error if a file cannot be read or written.
+    pub fn discard_failed_writes(
+        &mut self,
+        directory: &Path,
+        rng: &mut Rng,
+    ) -> io::Result<Vec<LostWrites>> {
+        match self.disks.get_mut(directory) {
+            Some(disk) => disk.discard_failed_writes(rng),
+            None => Ok(Vec::new()),
+        }
     }
 
     /// Completes a power failure by writing what survives it to a

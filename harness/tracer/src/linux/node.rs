@@ -5,7 +5,7 @@ use std::path::Path;
 
 use crate::system::call::ThreadId;
 use crate::system::clock::Clock;
-use crate::system::disk::DataDir;
+use crate::system::disk::{DataDir, DiskWatch};
 use crate::system::explore::Explorer;
 use crate::system::output::OutputMeter;
 use crate::system::pipes::Pipes;
@@ -13,7 +13,7 @@ use crate::system::refusals::RefusalLog;
 use crate::system::space;
 use crate::system::sys::Tid;
 use crate::system::timers::{TimerAction, Timers};
-use crate::{DiskCall, Exit, Halt, RandomSource, Stream, Tracee, Watch};
+use crate::{DiskEvent, Exit, Halt, RandomSource, Stream, Tracee, Watch};
 
 /// The machine on which one incarnation of a node runs.
 pub(crate) struct VirtualHost {
@@ -43,9 +43,7 @@ pub(crate) struct VirtualHost {
     /// The reason to return to the tracer's caller as soon as the running thread stops.
     pub(crate) pending_halt: Option<Halt>,
     pub(crate) halt_after_output: bool,
-    pub(crate) halt_at_disk_calls: bool,
-    /// The disk call at which the node has halted.
-    pub(crate) disk_call: Option<DiskCall>,
+    pub(crate) disk_watch: DiskWatch,
     pub(crate) data_dir: Option<DataDir>,
 
     pub(crate) pipes: Pipes,
@@ -106,8 +104,7 @@ impl VirtualHost {
 
             pending_halt: None,
             halt_after_output: tracee.halt_after_output,
-            halt_at_disk_calls: false,
-            disk_call: None,
+            disk_watch: DiskWatch::default(),
             data_dir: tracee.disk.map(DataDir::new),
 
             pipes: Pipes::new(tracee.stdin, tracee.stdout, tracee.stderr, watched_texts),
@@ -169,6 +166,12 @@ impl VirtualHost {
         } else {
             patch.attempts_left -= 1;
         }
+    }
+
+    /// Makes the tracer return to its caller with `event`, once the running thread has stopped.
+    pub(crate) fn halt_at(&mut self, event: DiskEvent) {
+        self.disk_watch.events.push(event);
+        self.pending_halt = Some(Halt::Idle);
     }
 
     /// Returns the data directory if its unsynced changes are tracked.

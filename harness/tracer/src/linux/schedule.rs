@@ -371,10 +371,7 @@ impl Tracer {
         match resume {
             Resume::Run | Resume::AfterOutput => {}
             Resume::Event(event) => return self.handle_stop(id, event),
-            Resume::Disk(effect) => {
-                let afterward = self.execute_disk_call(id, effect);
-                return self.resume(id, afterward);
-            }
+            Resume::Disk(call) => return self.execute_disk_call(id, call),
             Resume::Return(result) => {
                 // The thread has been stopped since these registers were saved.
                 let mut registers = thread.current_call().registers;

@@ -16,7 +16,7 @@ use std::rc::Rc;
 
 use crate::system::call::{Call, ThreadId};
 use crate::system::clock::{Deadline, MILLISECOND};
-use crate::system::disk::DiskEffect;
+use crate::system::disk::{DelayedCall, Handling};
 use crate::system::spin_loop::SpinLoop;
 use crate::system::sys::{self, Registers, StopReason, Tid};
 
@@ -261,7 +261,7 @@ pub(crate) enum Resume {
     /// Skips the system call, which returns this value.
     Return(i64),
     /// Lets a disk call take effect.
-    Disk(DiskEffect),
+    Disk(DelayedCall),
     /// Executes the system call again.
     Restart,
     /// Fails the system call with `ERESTARTSYS`, so that the kernel decides whether to restart it.
@@ -289,7 +289,7 @@ pub(crate) enum Wait {
     },
     Child,
     /// The latency of a disk call. A signal does not interrupt it.
-    Disk(DiskEffect),
+    Disk(DelayedCall),
     /// A memory write by another thread, which may end a spin loop.
     Memory,
     /// An event of which the tracer is not notified. The thread retries at its deadline.
@@ -385,7 +385,7 @@ pub(crate) enum Continuation {
     /// Writes these contents to the new memfd.
     FillFile(String),
     /// Records the effect of a disk call.
-    Disk(DiskEffect),
+    Disk(Handling),
     /// Replaces the hostname in the result of `uname`.
     Hostname,
     /// Blocks the thread if no child has changed state.

@@ -55,7 +55,7 @@ impl Tracer {
 
         // Emulate the result that each kind of call has on a timeout.
         let resume = match wait {
-            Wait::Disk(effect) => Resume::Disk(effect),
+            Wait::Disk(call) => Resume::Disk(call),
             Wait::Time => Resume::Return(0),
             Wait::Futex => {
                 self.futexes.remove(id);

@@ -465,7 +465,7 @@ fn describe_restarts(outages: &[&Outage]) -> String {
     )
 }
 
-/// Returns a sentence for each power failure that undid changes on the disk of `node`.
+/// Returns a sentence for each fault that undid changes on the disk of `node`.
 fn describe_undone_changes(outages: &[&Outage], node: &str) -> impl Iterator<Item = String> {
     let faults = outages.iter().flat_map(|outage| &outage.faults);
     faults.filter_map(move |fault| {
@@ -473,10 +473,12 @@ fn describe_undone_changes(outages: &[&Outage], node: &str) -> impl Iterator<Ite
         if changes.is_empty() {
             return None;
         }
-        Some(format!(
-            "In the power failure {}, {}",
-            short(&fault.name),
-            changes.join("; ")
-        ))
+        let name = short(&fault.name);
+        let changes = changes.join("; ");
+        Some(if fault.scope.terminates(node) {
+            format!("In the power failure {name}, {changes}")
+        } else {
+            format!("Because of {name}, {changes}")
+        })
     })
 }

@@ -2,6 +2,7 @@
 
 use swelkie_checkers::{History, Nanos};
 use swelkie_engine::FaultRecord;
+use swelkie_faults::FaultKind;
 use swelkie_protocol::Time;
 use swelkie_protocol::text::short;
 use swelkie_protocol::units::timestamp;
@@ -13,6 +14,8 @@ pub(super) struct Outage<'a> {
     pub node: usize,
     /// The faults that took the node down or undid its disk writes, earliest first.
     pub faults: Vec<&'a FaultRecord>,
+    /// The time at which the first of the `faults` took the node down.
+    killed: Option<Nanos>,
     /// The start of the next incarnation, or `None` if the node stayed down.
     pub restart: Option<Nanos>,
 }
@@ -20,7 +23,7 @@ pub(super) struct Outage<'a> {
 impl Outage<'_> {
     /// Returns the time at which a fault took the node down, or `None` if the node exited itself.
     pub(super) fn killed(&self) -> Option<Nanos> {
-        self.faults.first()?.start.map(Time::nanos)
+        self.killed
     }
 
     /// Formats the outage: `was killed by kill-1 at 2.422 s, and restarted at 3.100 s`.
@@ -28,7 +31,12 @@ impl Outage<'_> {
         let start = match self.killed() {
             Some(time) => {
                 let fault = short(&self.faults[0].name);
-                format!("was killed by {fault} at {}", timestamp(time))
+                let time = timestamp(time);
+                if self.faults[0].scope.action == FaultKind::DiskError {
+                    format!("gave up on an error of {fault} at {time}")
+                } else {
+                    format!("was killed by {fault} at {time}")
+                }
             }
             None => "exited".to_owned(),
         };
@@ -66,9 +74,14 @@ impl<'a> Outages<'a> {
                 // The first outage has no lower bound, because a fault can take a node down before
                 // its first `init` is delivered.
                 let lower_bound = (index > 0).then_some(start);
+                let kills = kills_between(faults, name.as_str(), lower_bound, restart);
+                let killed = kills
+                    .first()
+                    .and_then(|fault| fault.took_down(name.as_str()));
                 outages.push(Outage {
                     node,
-                    faults: kills_between(faults, name.as_str(), lower_bound, restart),
+                    faults: kills,
+                    killed: killed.map(Time::nanos),
                     restart,
                 });
             }
@@ -123,6 +136,6 @@ fn kills_between<'a>(
             })
         })
         .collect();
-    kills.sort_by_key(|fault| fault.start);
+    kills.sort_by_key(|fault| fault.took_down(node));
     kills
 }

@@ -30,7 +30,8 @@ fn keys(kind: FaultKind) -> &'static str {
         | FaultKind::Stop
         | FaultKind::Pause
         | FaultKind::Restart
-        | FaultKind::Power => r#"targets = ["n1"]"#,
+        | FaultKind::Power
+        | FaultKind::DiskError => r#"targets = ["n1"]"#,
         FaultKind::Clock => "targets = [\"n1\"]\nahead = \"5s\"",
     }
 }

@@ -14,6 +14,7 @@ const NOTE_LABELS = {
   [EVENT.log]: "log",
   [EVENT.assertion]: "assert",
   [EVENT.omission]: "note",
+  [EVENT.diskError]: "disk",
 };
 
 /**

@@ -3,7 +3,7 @@
 //
 // An event is identified by its index in that order. Its `subject` is a message row, an operation
 // or a note, depending on its kind. A note is an event with text: a log line, an assertion, the
-// start or end of a fault, or the start or exit of a process.
+// start or end of a fault, a disk error, or the start or exit of a process.
 
 /** The kinds of event. The codes are those of `StepKind` in `events.rs`. */
 export const EVENT = {
@@ -20,6 +20,7 @@ export const EVENT = {
   assertion: 9,
   failedAssertion: 10,
   omission: 11,
+  diskError: 12,
 };
 
 /** A duration that is too short to see at the precision of displayed times. */

@@ -72,7 +72,8 @@ function downtimes(run, endpoint, faults) {
     if (uptime.toEvent === undefined || (uptime.to >= run.end && !crash)) return;
 
     const next = uptimes[i + 1];
-    const fault = terminating.findLast(({ from }) => from >= uptime.from && from <= uptime.to);
+    const gaveUp = ({ type, node, time_ns: time }) => type === "gave-up" && node === name && time === uptime.to;
+    const fault = faults.find(({ notes = [] }) => notes.some(gaveUp)) ?? terminating.findLast(({ from }) => from >= uptime.from && from <= uptime.to);
     intervals.push({
       endpoint,
       from: uptime.to,

@@ -165,7 +165,10 @@ impl<'a> Focus<'a> {
                 // Of two reports that disagree, only the second is known to have failed.
                 is_same_step && (*failed || self.is_conflicting_report(text, report))
             }),
-            Activity::Start | Activity::Log { .. } | Activity::LogsOmitted => false,
+            Activity::Start
+            | Activity::Log { .. }
+            | Activity::DiskError(_)
+            | Activity::LogsOmitted => false,
         }
     }
 
@@ -268,7 +271,10 @@ fn is_exit_or_restart(entry: &Entry) -> bool {
     match process.activity {
         Activity::Start => process.incarnation > 0,
         Activity::Exit { .. } => true,
-        Activity::Log { .. } | Activity::Assertion { .. } | Activity::LogsOmitted => false,
+        Activity::Log { .. }
+        | Activity::Assertion { .. }
+        | Activity::DiskError(_)
+        | Activity::LogsOmitted => false,
     }
 }
 

@@ -175,6 +175,7 @@ impl Line {
                 BAD,
                 format!("FAILED {}", log_line(text, detail)),
             ),
+            Activity::DiskError(call) => Line::new(node, "disk", HINT, safe(&call.to_string())),
             Activity::LogsOmitted => {
                 let text = "from now on, its log lines are omitted because of a size limit";
                 Line::new(node, "note", HINT, text.to_owned())

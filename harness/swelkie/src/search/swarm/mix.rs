@@ -6,8 +6,8 @@
 use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 use swelkie_faults::FaultKind::{
-    self, Bandwidth, Clock, Duplicate, Hold, Kill, Latency, Loss, OneWay, Partition, Pause, Power,
-    Reorder, Restart, Slow, Stop,
+    self, Bandwidth, Clock, DiskError, Duplicate, Hold, Kill, Latency, Loss, OneWay, Partition,
+    Pause, Power, Reorder, Restart, Slow, Stop,
 };
 use swelkie_protocol::Rng;
 
@@ -46,13 +46,14 @@ const LONG_OUTAGES: [(FaultKind, f64); 6] = [
 ];
 
 /// The faults that degrade a whole run, with the probability of each.
-const CONDITIONS: [(FaultKind, f64); 6] = [
+const CONDITIONS: [(FaultKind, f64); 7] = [
     (Reorder, 0.3),
     (Clock, 0.2),
     (Loss, 0.15),
     (Duplicate, 0.15),
     (Latency, 0.3),
     (Bandwidth, 0.3),
+    (DiskError, 0.8),
 ];
 
 /// The probability that a run has one long outage, instead of series and reactions.
@@ -61,6 +62,8 @@ const LONG_OUTAGE_CHANCE: f64 = 0.06;
 const OUTAGE_CHANCES: [f64; 2] = [0.9, 0.2];
 /// The probability of a series of crashes.
 const CRASH_CHANCE: f64 = 0.45;
+/// The probability that crashes follow the disk errors of a run.
+const DISK_ERROR_CRASH_CHANCE: f64 = 0.85;
 /// The probabilities of a first and of a second reaction.
 const REACTION_CHANCES: [f64; 2] = [0.75, 0.2];
 
@@ -75,6 +78,8 @@ pub(super) struct Mix {
     pub reactions: Vec<FaultKind>,
     /// Faults that are active throughout the run.
     pub conditions: Vec<FaultKind>,
+    /// A crash that follows disk errors. Only a restart shows what a node has failed to store.
+    pub after_disk_errors: Option<FaultKind>,
 }
 
 impl Mix {
@@ -118,6 +123,9 @@ impl Mix {
             mix.conditions
                 .extend(chooser.choose(chance, &[(kind, 1.0)]));
         }
+        if mix.conditions.contains(&DiskError) {
+            mix.after_disk_errors = chooser.choose(DISK_ERROR_CRASH_CHANCE, &CRASHES);
+        }
         mix
     }
 
@@ -134,6 +142,7 @@ impl Mix {
             || self.series.contains(&kind)
             || self.reactions.contains(&kind)
             || self.conditions.contains(&kind)
+            || self.after_disk_errors == Some(kind)
     }
 }
 

@@ -13,6 +13,7 @@
 //! latency) therefore stay far below the time scale, link faults spare clients, clock rates stay
 //! within 5%, and no fault wipes a disk.
 
+mod disk;
 mod mix;
 mod random;
 mod schedule;
@@ -56,7 +57,7 @@ pub const DRAWN_OPTIONS: [Key; 11] = [
 /// A new kind also needs a weight in one of the tables in `mix.rs`.
 fn is_opt_in(kind: FaultKind) -> bool {
     match kind {
-        FaultKind::Stop | FaultKind::Latency | FaultKind::Bandwidth => true,
+        FaultKind::Stop | FaultKind::Latency | FaultKind::Bandwidth | FaultKind::DiskError => true,
         FaultKind::Partition
         | FaultKind::OneWay
         | FaultKind::Hold

@@ -17,6 +17,7 @@ use swelkie_network::Latency;
 use swelkie_protocol::units::{ByteRate, HumanDuration, Percentage};
 use swelkie_protocol::{CrashPoint, Rng};
 
+use super::disk::DiskFaults;
 use super::mix::Mix;
 use super::random::{log_uniform, pick, pick_weighted, round_time};
 use crate::search::profile::Profile;
@@ -179,16 +180,29 @@ impl<'a> ScheduleBuilder<'a> {
             if kind == FaultKind::Clock {
                 self.add_clock_drift();
                 self.add_clock_steps();
-            } else {
+            } else if kind != FaultKind::DiskError {
                 self.add_condition(kind);
             }
         }
+        self.add_disk_faults(mix);
         self.finish()
     }
 
     /// Includes a fault that was drawn elsewhere.
     pub(super) fn include(&mut self, fault: FaultTable) {
         self.faults.push(fault);
+    }
+
+    /// Adds the disk errors of `mix`, and crashes in the middle of snapshots and compactions.
+    fn add_disk_faults(&mut self, mix: &Mix) {
+        let disk = DiskFaults {
+            rng: self.rng,
+            nodes: self.run.nodes,
+            scale: self.run.scale,
+            end: self.end,
+            has_disk: self.run.has_disk,
+        };
+        self.faults.extend(disk.draw(mix));
     }
 
     fn finish(self) -> ScheduleSpec {
@@ -523,7 +537,8 @@ impl<'a> ScheduleBuilder<'a> {
             | FaultKind::Stop
             | FaultKind::Pause
             | FaultKind::Restart
-            | FaultKind::Power => {}
+            | FaultKind::Power
+            | FaultKind::DiskError => {}
         }
     }
 

@@ -147,6 +147,7 @@ const DISK_ONLY: &[c_long] = &[
     libc::SYS_renameat,
     libc::SYS_renameat2,
     libc::SYS_ioctl,
+    libc::SYS_mmap,
 ];
 
 /// The only `ioctl` requests that are intercepted: `FS_IOC_SETFLAGS`, `FS_IOC_SETVERSION` and

@@ -1,6 +1,7 @@
 //! The contents of a file in memory. Holes take no space, because databases map huge sparse files.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 const BLOCK: u64 = 4096;
 
@@ -26,8 +27,10 @@ impl Contents {
         self.length = length;
     }
 
-    /// Writes `bytes` at `offset`, and extends the file if necessary.
-    pub(super) fn write(&mut self, mut offset: u64, mut bytes: &[u8]) {
+    /// Writes `bytes` at `offset`, and extends the file if necessary. Returns `true` if they
+    /// differ from the previous bytes, which are zeros beyond the end.
+    pub(super) fn write(&mut self, mut offset: u64, mut bytes: &[u8]) -> bool {
+        let mut has_changed = false;
         while !bytes.is_empty() {
             let start = (offset % BLOCK) as usize;
             let (part, rest) = bytes.split_at(bytes.len().min(BLOCK as usize - start));
@@ -35,12 +38,39 @@ impl Contents {
                 .blocks
                 .entry(offset - start as u64)
                 .or_insert_with(|| vec![0; BLOCK as usize]);
-            block[start..start + part.len()].copy_from_slice(part);
+            let target = &mut block[start..start + part.len()];
+            if target != part {
+                target.copy_from_slice(part);
+                has_changed = true;
+            }
 
             offset += part.len() as u64;
             bytes = rest;
             self.length = self.length.max(offset);
         }
+        has_changed
+    }
+
+    /// Replaces `range` with zeros. Returns `true` if it contained anything else.
+    pub(super) fn erase(&mut self, range: Range<u64>) -> bool {
+        let mut has_changed = false;
+        for (&offset, block) in self.blocks.range_mut(block_offsets(&range)) {
+            let part = &mut block[within_block(&range, offset)];
+            has_changed |= part.iter().any(|&byte| byte != 0);
+            part.fill(0);
+        }
+        has_changed
+    }
+
+    /// Returns the bytes in `range`. Those beyond the end are zeros.
+    pub(super) fn read(&self, range: Range<u64>) -> Vec<u8> {
+        let mut bytes = vec![0; (range.end - range.start) as usize];
+        for (&offset, block) in self.blocks.range(block_offsets(&range)) {
+            let part = &block[within_block(&range, offset)];
+            let start = offset.saturating_sub(range.start) as usize;
+            bytes[start..start + part.len()].copy_from_slice(part);
+        }
+        bytes
     }
 
     /// Returns the offsets and bytes of the blocks that differ from those of `older`.
@@ -59,4 +89,14 @@ impl Contents {
             (offset, &block[..used as usize])
         })
     }
+}
+
+/// Returns a range that contains the offsets of the blocks that overlap `range`.
+fn block_offsets(range: &Range<u64>) -> Range<u64> {
+    range.start - range.start % BLOCK..range.end
+}
+
+/// Returns the part of `range` that is in the block at `offset`, relative to that block.
+fn within_block(range: &Range<u64>, offset: u64) -> Range<usize> {
+    range.start.saturating_sub(offset) as usize..(range.end - offset).min(BLOCK) as usize
 }

@@ -2,12 +2,13 @@
 
 use std::path::PathBuf;
 
-use swelkie_protocol::CrashPoint;
+use swelkie_protocol::{CallPhase, CrashPoint};
 
-use crate::UnmodeledStorage;
+use crate::system::call::ThreadId;
+use crate::{DiskEvent, DiskFailure, UnmodeledStorage};
 
 /// The way in which the tracer handles a call on a file.
-#[derive(Clone)]
+#[derive(Clone, PartialEq, Eq)]
 pub(crate) enum Handling {
     /// The call takes virtual time, and is a crash point.
     Delay(DelayedCall),
@@ -16,12 +17,48 @@ pub(crate) enum Handling {
 }
 
 /// A call that takes virtual time.
-#[derive(Clone)]
+#[derive(Clone, PartialEq, Eq)]
 pub(crate) struct DelayedCall {
     pub(crate) kind: CrashPoint,
     /// The affected file, relative to the data directory.
     pub(crate) path: PathBuf,
     pub(crate) effect: DiskEffect,
+    /// The failure that the tracer's caller has requested.
+    pub(crate) failure: Option<DiskFailure>,
+    /// The way in which the arguments were changed for a short write.
+    pub(crate) cut: Option<Cut>,
+}
+
+impl DelayedCall {
+    pub(crate) fn new(kind: CrashPoint, path: PathBuf, effect: DiskEffect) -> DelayedCall {
+        DelayedCall {
+            kind,
+            path,
+            effect,
+            failure: None,
+            cut: None,
+        }
+    }
+}
+
+/// The change of a write's arguments that makes the write short.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Cut {
+    /// The number of bytes that the write may transfer.
+    pub(crate) limit: u64,
+    /// The address and the original value of an `iov_len`, which must be restored after the call.
+    pub(crate) patched: Option<(u64, u64)>,
+}
+
+/// The interest of the tracer's caller in the disk calls of a node.
+#[derive(Default)]
+pub(crate) struct DiskWatch {
+    /// The phases at which the node halts.
+    pub(crate) phases: &'static [CallPhase],
+    /// The events that the caller has not taken yet.
+    pub(crate) events: Vec<DiskEvent>,
+    /// The thread that has most recently started a call.
+    pub(crate) latest_caller: Option<ThreadId>,
 }
 
 /// The effect of a call on the data directory. Paths lead to the tracee's files through procfs.
@@ -35,6 +72,8 @@ pub(crate) enum DiskEffect {
     Open(OpenKind),
     /// Sets the length of a file.
     Resize(PathBuf),
+    /// Like `Resize`, but may also replace a part of the file with zeros.
+    Erase(PathBuf),
     /// Changes a file, and makes it durable in the same step.
     DurableChange(PathBuf),
     /// Writes to a file descriptor, and then syncs it if `syncs` is set.

@@ -2,14 +2,15 @@
 //!
 //! Programs use the host's file system. [`Disk`] mirrors their changes in a [`Model`], from which
 //! it rebuilds the directory after a power failure. It finds the effect of a directory operation by
-//! listing the directory, and that of a sync by reading the whole file. Whatever a program has
-//! synced therefore survives, regardless of the system calls that wrote it.
+//! listing the directory, and that of a sync as [`syncs`] describes. Whatever a program has synced
+//! survives, regardless of the system calls that wrote it.
 
 mod contents;
 mod data_dir;
 mod effect;
 mod model;
 mod outside;
+mod syncs;
 mod tree;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -31,7 +32,7 @@ use outside::OutsideFiles;
 use tree::{Inode, read_contents};
 
 pub(crate) use data_dir::DataDir;
-pub(crate) use effect::{DelayedCall, DiskEffect, Handling, OpenKind};
+pub(crate) use effect::{Cut, DelayedCall, DiskEffect, DiskWatch, Handling, OpenKind};
 pub(crate) use model::display;
 pub(crate) use tree::open;
 
@@ -46,6 +47,10 @@ pub(crate) struct Disk {
     named: BTreeMap<Inode, NamedFile>,
     /// The most recent files that were created with `O_TMPFILE` and have no name yet.
     unnamed: VecDeque<UnnamedFile>,
+    /// The files that can change without a write. An inode may have been reused since.
+    untracked: BTreeSet<Inode>,
+    /// The files whose latest sync relied on the recorded writes.
+    unverified: BTreeSet<FileId>,
     /// The first change that the model could not record.
     unmodeled: Option<UnmodeledStorage>,
     pub(crate) outside: OutsideFiles,
@@ -76,10 +81,13 @@ impl Disk {
             model: Model::default(),
             named: BTreeMap::new(),
             unnamed: VecDeque::new(),
+            untracked: BTreeSet::new(),
+            unverified: BTreeSet::new(),
             unmodeled: None,
             outside: OutsideFiles::default(),
         };
-        disk.record_sync_all()?;
+        disk.record_entries()?;
+        disk.model.commit();
         Ok(disk)
     }
 
@@ -112,8 +120,14 @@ impl Disk {
         }
         // Rebuilding the directory would separate such a file from its other names.
         let linked = self.named.values().filter(|file| file.outside_links > 0);
-        let path = linked.map(|file| &file.path).min()?;
-        Some(UnmodeledStorage::OutsideLink(display(path)))
+        if let Some(path) = linked.map(|file| &file.path).min() {
+            return Some(UnmodeledStorage::OutsideLink(display(path)));
+        }
+
+        match self.find_unobserved_change() {
+            Ok(path) => Some(UnmodeledStorage::UnobservedChange(display(path?))),
+            Err(error) => Some(UnmodeledStorage::Unreadable(error.kind())),
+        }
     }
 
     /// Returns a file that the node has written or created outside the directory, escaped for
@@ -160,34 +174,6 @@ impl Disk {
             handle,
             synced: Contents::default(),
         });
-        Ok(())
-    }
-
-    /// Records a sync of a file in the directory. Without one, only commits the journal.
-    pub(crate) fn record_sync(&mut self, file: Option<&File>) -> io::Result<()> {
-        self.record_entries()?;
-        if let Some(file) = file {
-            let inode = Inode::of(&file.metadata()?);
-            if let Some(named) = self.named.get(&inode) {
-                self.model.sync(named.id, read_contents(file)?);
-            } else if let Some(unnamed) = self.unnamed.iter_mut().find(|file| file.inode == inode) {
-                unnamed.synced = read_contents(file)?;
-            }
-        }
-        self.model.commit();
-        Ok(())
-    }
-
-    /// Records a sync of the whole file system.
-    pub(crate) fn record_sync_all(&mut self) -> io::Result<()> {
-        for file in &mut self.unnamed {
-            file.synced = read_contents(&file.handle)?;
-        }
-
-        self.model = Model::default();
-        self.named.clear();
-        self.record_entries()?;
-        self.model.commit();
         Ok(())
     }
 

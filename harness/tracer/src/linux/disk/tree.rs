@@ -96,18 +96,44 @@ pub(crate) fn open(path: &Path) -> io::Result<File> {
     }
 }
 
+/// Opens a node's file for reading and writing.
+pub(super) fn open_writable(path: &Path) -> io::Result<File> {
+    let bits = libc::S_IRUSR | libc::S_IWUSR;
+    with_permission(path, &path.metadata()?, bits, || {
+        File::options().read(true).write(true).open(path)
+    })
+}
+
 pub(super) fn read_contents(file: &File) -> io::Result<Contents> {
     let mut contents = Contents::default();
-    let length = file.metadata()?.len();
-    while contents.len() < length
-        && let Some(data) = sys::next_data(file, contents.len())
-    {
-        let mut bytes = vec![0; (data.end - data.start) as usize];
-        file.read_exact_at(&mut bytes, data.start)?;
-        contents.write(data.start, &bytes);
-    }
-    contents.set_len(length);
+    refresh_contents(file, &mut contents)?;
     Ok(contents)
+}
+
+/// Makes `contents` equal to those of `file`, without reading its holes. Returns `true` if they
+/// differed.
+pub(super) fn refresh_contents(file: &File, contents: &mut Contents) -> io::Result<bool> {
+    /// The size of one read, which fits in the CPU's cache.
+    const CHUNK: u64 = 128 << 10;
+
+    let length = file.metadata()?.len();
+    let mut has_changed = contents.len() != length;
+    contents.set_len(length);
+
+    let mut buffer = vec![0; CHUNK.min(length) as usize];
+    let mut position = 0;
+    while position < length {
+        let data = sys::next_data(file, position).unwrap_or(length..length);
+        has_changed |= contents.erase(position..data.start);
+
+        for offset in data.clone().step_by(CHUNK as usize) {
+            let chunk = &mut buffer[..CHUNK.min(data.end - offset) as usize];
+            file.read_exact_at(chunk, offset)?;
+            has_changed |= contents.write(offset, chunk);
+        }
+        position = data.end;
+    }
+    Ok(has_changed)
 }
 
 /// Returns the entry for the file at `path`, whose contents are `target`.

@@ -167,6 +167,8 @@ impl Classifier<'_> {
         let shifts = mode & (libc::FALLOC_FL_COLLAPSE_RANGE | libc::FALLOC_FL_INSERT_RANGE) != 0;
         if shifts || self.is_synchronous(fd) {
             self.resize(fd, DiskEffect::DurableChange)
+        } else if mode & (libc::FALLOC_FL_PUNCH_HOLE | libc::FALLOC_FL_ZERO_RANGE) != 0 {
+            self.resize(fd, DiskEffect::Erase)
         } else {
             self.resize(fd, DiskEffect::Resize)
         }
@@ -194,11 +196,9 @@ impl Classifier<'_> {
         if !file.is_file() && !file.is_dir() {
             return None;
         }
-        Some(DelayedCall {
-            kind: CrashPoint::Sync,
-            path: self.locate_fd(fd, &file)?,
-            effect: DiskEffect::Sync(vec![proc::fd_path(self.call.tid, fd)]),
-        })
+        let path = self.locate_fd(fd, &file)?;
+        let effect = DiskEffect::Sync(vec![proc::fd_path(self.call.tid, fd)]);
+        Some(DelayedCall::new(CrashPoint::Sync, path, effect))
     }
 
     /// Classifies an `msync`, whose range may span the mappings of several files.
@@ -281,7 +281,7 @@ fn has_flag(flags: i32, flag: i32) -> bool {
 }
 
 fn delay(kind: CrashPoint, path: PathBuf, effect: DiskEffect) -> Handling {
-    Handling::Delay(DelayedCall { kind, path, effect })
+    Handling::Delay(DelayedCall::new(kind, path, effect))
 }
 
 /// Returns a path through procfs for the path in argument `index`.

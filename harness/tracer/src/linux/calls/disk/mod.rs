@@ -8,16 +8,19 @@
 //! skipped, since the host does not lose power.
 
 mod classify;
+mod failure;
 
 use std::io;
 use std::path::Path;
 
+use swelkie_protocol::CallPhase;
+
 use crate::system::call::{Call, ThreadId};
 use crate::system::clock::Deadline;
 use crate::system::disk::{self, DelayedCall, Disk, DiskEffect, Handling, OpenKind};
-use crate::system::thread::{CallAction, Continuation, Resume, Wait};
+use crate::system::thread::{CallAction, Continuation, Flow, Resume, Wait};
 use crate::system::{Tracer, proc};
-use crate::{DiskCall, Halt, UnmodeledStorage};
+use crate::{DiskEvent, UnmodeledStorage};
 use classify::Classifier;
 
 pub(super) use classify::ATTRIBUTE_CALLS;
@@ -47,7 +50,7 @@ pub(super) fn fsync(tracer: &mut Tracer, call: &Call) -> CallAction {
         // The call fails, unless the process hides its file descriptors from the tracer.
         None => {
             let effect = DiskEffect::Unmodeled(UnmodeledStorage::UnidentifiedSync);
-            CallAction::Then(Continuation::Disk(effect))
+            CallAction::Then(Continuation::Disk(Handling::Observe(effect)))
         }
     }
 }
@@ -84,100 +87,162 @@ impl Tracer {
 
     fn disk_handling<'a>(&mut self, call: &'a Call) -> Option<&'a Handling> {
         call.disk_handling
-            .get_or_init(|| self.classifier(call)?.classify())
+            .get_or_init(|| {
+                self.observe_mapping(call);
+                self.classifier(call)?.classify()
+            })
             .as_ref()
+    }
+
+    /// Records that a file can change through memory, if `call` shows that. Such a call is not a
+    /// change in itself, so it must not affect scheduling.
+    fn observe_mapping(&mut self, call: &Call) {
+        // The filter lets only shared mappings of files through.
+        if call.number() == libc::SYS_mmap
+            && call.int_argument(2) & libc::PROT_WRITE != 0
+            && let Some(disk) = self.tracked_disk(call.node)
+            && let Some(file) = call.fd_metadata(call.int_argument(4))
+        {
+            disk.record_untracked(&file);
+        }
     }
 
     /// Returns the action for a call that affects the data directory, and `None` for other calls.
     fn begin_disk_call(&mut self, call: &Call) -> Option<CallAction> {
         Some(match self.disk_handling(call)?.clone() {
             Handling::Delay(delayed) => {
-                let (wait, deadline) = self.wait_for_disk(call.node, delayed);
+                let (wait, deadline) = self.wait_for_disk(call, delayed);
                 CallAction::Wait(wait, deadline)
             }
-            Handling::Observe(effect) => CallAction::Then(Continuation::Disk(effect)),
+            observed @ Handling::Observe(_) => CallAction::Then(Continuation::Disk(observed)),
         })
     }
 
-    fn wait_for_disk(&mut self, node: usize, call: DelayedCall) -> (Wait, Deadline) {
-        let node = &mut self.nodes[node];
-        if node.halt_at_disk_calls {
-            node.disk_call = Some(DiskCall {
-                kind: call.kind,
-                file: disk::display(&call.path),
-            });
-            node.pending_halt = Some(Halt::Idle);
-        }
+    fn wait_for_disk(&mut self, call: &Call, delayed: DelayedCall) -> (Wait, Deadline) {
+        self.observe_phase(call.node, &delayed, CallPhase::Started);
 
+        let node = &mut self.nodes[call.node];
+        node.disk_watch.latest_caller = Some(call.thread);
         let data_dir = node.data_dir.as_mut().expect("the call was classified");
-        let deadline = node.clock.after(data_dir.draw_latency(call.kind));
-        (Wait::Disk(call.effect), deadline)
+        let deadline = node.clock.after(data_dir.draw_latency(delayed.kind));
+        (Wait::Disk(delayed), deadline)
     }
 
-    /// Lets a call take effect after its latency. Returns the way in which its thread resumes.
-    pub(crate) fn execute_disk_call(&mut self, id: ThreadId, effect: DiskEffect) -> Resume {
-        let node = self.threads[id].node;
-        match effect {
-            DiskEffect::Sync(paths) => {
-                for path in paths {
-                    self.sync_file(node, &path);
-                }
-                self.resume_after_sync(id)
-            }
-            DiskEffect::SyncAll => {
-                self.with_disk(node, Disk::record_sync_all);
-                self.resume_after_sync(id)
-            }
-            change => {
-                self.prepare_change(id, change);
-                Resume::Run
-            }
+    /// Halts the node if the tracer's caller watches the `phase` that a call has reached.
+    fn observe_phase(&mut self, node: usize, delayed: &DelayedCall, phase: CallPhase) {
+        let node = &mut self.nodes[node];
+        if node.disk_watch.phases.contains(&phase) {
+            node.halt_at(DiskEvent::Call {
+                kind: delayed.kind,
+                phase,
+                file: disk::display(&delayed.path),
+            });
         }
     }
 
-    /// Returns the way in which a thread resumes after the tracer has emulated its sync.
-    fn resume_after_sync(&self, id: ThreadId) -> Resume {
-        if self.threads[id].current_call().is_sync() {
+    /// Lets a call take effect or fail after its latency.
+    pub(crate) fn execute_disk_call(&mut self, id: ThreadId, delayed: DelayedCall) -> Flow {
+        if let Some(errno) = self.inject_error(id, &delayed) {
+            return self.resume_unless_halting(id, Resume::fail(errno));
+        }
+
+        let call = self.threads[id].current_call();
+        let node = call.node;
+        // The sync at the end of a synchronous write keeps the result of that write.
+        let after_sync = if call.is_sync() {
             Resume::Return(0)
         } else {
-            // A synchronous write, which already has its result.
             Resume::Run
+        };
+
+        match &delayed.effect {
+            // A mapping may have become writable only through `mprotect`.
+            DiskEffect::Sync(paths) if call.number() == libc::SYS_msync => {
+                for path in paths {
+                    self.sync_untracked_file(node, path);
+                }
+            }
+            DiskEffect::Sync(paths) => {
+                for path in paths {
+                    self.sync_file(node, path);
+                }
+            }
+            DiskEffect::SyncAll => self.with_disk(node, Disk::record_sync_all),
+            _ => {
+                self.prepare_change(id, delayed);
+                return self.resume(id, Resume::Run);
+            }
         }
+        self.observe_phase(node, &delayed, CallPhase::Completed);
+        self.resume_unless_halting(id, after_sync)
+    }
+
+    /// Resumes a thread now, or else first after the tracer's caller has seen the node's events.
+    fn resume_unless_halting(&mut self, id: ThreadId, resume: Resume) -> Flow {
+        if self.nodes[self.threads[id].node].pending_halt.is_none() {
+            return self.resume(id, resume);
+        }
+        self.make_next(id, resume);
+        Flow::Descheduled
     }
 
     /// Prepares for the kernel to execute a thread's `change` of the data directory.
-    fn prepare_change(&mut self, id: ThreadId, change: DiskEffect) {
+    fn prepare_change(&mut self, id: ThreadId, mut change: DelayedCall) {
+        change.cut = self.cut_write(id, &change);
+
         let thread = &mut self.threads[id];
         let host = &mut self.nodes[thread.node];
         let may_change_paths = matches!(
-            change,
+            change.effect,
             DiskEffect::Entries | DiskEffect::OutsideEntry(_) | DiskEffect::Open(_)
         );
         if may_change_paths {
             host.forget_paths();
         }
 
-        // A stop at the call's exit is needed only to record the change, or to delay the sync of a
-        // synchronous write.
-        let syncs = matches!(change, DiskEffect::Write { syncs: true, .. });
-        if syncs || host.tracked_directory().is_some() {
-            thread.continuation = Some(Continuation::Disk(change));
+        // A stop at the call's exit is slow, and often unnecessary.
+        let needs_exit = host.tracked_directory().is_some()
+            || host.disk_watch.phases.contains(&CallPhase::Completed)
+            || change.cut.is_some()
+            || matches!(change.effect, DiskEffect::Write { syncs: true, .. });
+        if needs_exit {
+            thread.continuation = Some(Continuation::Disk(Handling::Delay(change)));
         }
     }
 
-    /// Records the effect of a call that has returned `result`. Returns the wait for the sync of a
-    /// synchronous write.
+    /// Finishes a call that has returned `result`. Returns the wait for the sync of a synchronous
+    /// write.
     pub(crate) fn finish_disk_call(
         &mut self,
         call: &Call,
-        effect: DiskEffect,
+        handling: Handling,
         result: i64,
     ) -> Option<(Wait, Deadline)> {
-        // A call that failed has no effect.
-        let Ok(result) = u64::try_from(result) else {
-            return None;
+        let effect = match handling {
+            Handling::Observe(effect) => effect,
+            Handling::Delay(delayed) => {
+                if let Some(cut) = delayed.cut {
+                    self.finish_cut(call, &delayed, cut, result);
+                }
+                if result >= 0 {
+                    self.observe_phase(call.node, &delayed, CallPhase::Completed);
+                }
+                delayed.effect
+            }
         };
 
+        // A call that failed has no effect.
+        self.record_effect(call, effect, u64::try_from(result).ok()?)
+    }
+
+    /// Records the effect of a call that has succeeded with `result`. Returns the wait for the sync
+    /// of a synchronous write.
+    fn record_effect(
+        &mut self,
+        call: &Call,
+        effect: DiskEffect,
+        result: u64,
+    ) -> Option<(Wait, Deadline)> {
         match effect {
             DiskEffect::Entries => {
                 self.nodes[call.node].forget_paths();
@@ -195,12 +260,18 @@ impl Tracer {
                 disk.record_resize(&path.metadata()?);
                 Ok(())
             }),
-            DiskEffect::DurableChange(path) => self.sync_file(call.node, &path),
+            DiskEffect::Erase(path) => self.with_disk(call.node, |disk| {
+                let file = path.metadata()?;
+                disk.record_untracked(&file);
+                disk.record_resize(&file);
+                Ok(())
+            }),
+            DiskEffect::DurableChange(path) => self.sync_untracked_file(call.node, &path),
             DiskEffect::Write { fd, syncs } if result > 0 => {
                 self.record_write(call, fd, result);
                 if syncs {
                     let sync = self.classifier(call)?.sync_of_fd(fd)?;
-                    return Some(self.wait_for_disk(call.node, sync));
+                    return Some(self.wait_for_disk(call, sync));
                 }
             }
             DiskEffect::Unmodeled(storage) => self.record_unmodeled(call.node, storage),
@@ -211,6 +282,15 @@ impl Tracer {
 
     fn sync_file(&mut self, node: usize, path: &Path) {
         self.with_disk(node, |disk| disk.record_sync(Some(&disk::open(path)?)));
+    }
+
+    /// Like [`Tracer::sync_file`], for a file that has changed without a write.
+    fn sync_untracked_file(&mut self, node: usize, path: &Path) {
+        self.with_disk(node, |disk| {
+            disk.record_untracked(&path.metadata()?);
+            Ok(())
+        });
+        self.sync_file(node, path);
     }
 
     fn record_write(&mut self, call: &Call, fd: i32, written: u64) {

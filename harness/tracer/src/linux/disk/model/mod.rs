@@ -11,16 +11,21 @@
 //! sync persists only those of the synced file. The guide lists the resulting persistence
 //! properties in the terms of Pillai et al., "All File Systems Are Not Created Equal" (OSDI 2014).
 
+mod describe;
+pub(super) mod failed;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
-use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
 use rand::RngExt as _;
 use swelkie_protocol::Rng;
-use swelkie_protocol::text::{counted, excerpt};
 
 use super::contents::Contents;
+use describe::describe_lost_writes;
+use failed::{FailedWrite, FailedWrites};
+
+pub(crate) use describe::{describe_lost_bytes, display};
 
 /// The number of bytes that a disk overwrites atomically.
 const SECTOR: u64 = 512;
@@ -89,7 +94,7 @@ struct EntryChange {
 pub(super) type Entries = BTreeMap<PathBuf, Entry>;
 
 /// A change to the contents of a file.
-pub(super) enum Change {
+pub(crate) enum Change {
     Write { offset: u64, bytes: Vec<u8> },
     Resize(u64),
 }
@@ -122,7 +127,9 @@ impl Change {
 
     fn apply(&self, contents: &mut Contents) {
         match self {
-            Change::Write { offset, bytes } => contents.write(*offset, bytes),
+            Change::Write { offset, bytes } => {
+                contents.write(*offset, bytes);
+            }
             Change::Resize(length) => contents.set_len(*length),
         }
     }
@@ -148,6 +155,8 @@ struct File {
     buffered: Vec<Sequenced<Change>>,
     /// `true` if a change did not fit in the buffer. Later changes must then not survive either.
     overflowed: bool,
+    /// The writes that are part of `durable`, although their sync has failed.
+    failed: FailedWrites,
 }
 
 /// The durable and the unsynced state of one directory tree.
@@ -211,6 +220,7 @@ impl Model {
             durable: contents,
             buffered: Vec::new(),
             overflowed: false,
+            failed: FailedWrites::default(),
         };
         self.files.insert(id, file);
         id
@@ -250,6 +260,7 @@ impl Model {
     pub(super) fn change(&mut self, id: FileId, change: Change) {
         let sequence = self.next_sequence();
         let file = self.files.get_mut(&id).expect("the file has a name");
+        file.failed.supersede(&change);
         file.overflowed |= self.buffered_bytes + change.memory() > MAX_BUFFERED_BYTES;
         if file.overflowed {
             return;
@@ -266,14 +277,60 @@ impl Model {
         }
     }
 
-    /// Records a sync of a file that has a name. The caller supplies the `contents`, because they
-    /// include stores to memory mappings, which are not recorded as changes.
-    pub(super) fn sync(&mut self, id: FileId, contents: Contents) {
+    /// Records a sync of a file that has a name. Returns `false` if some of its changes were not
+    /// buffered, in which case the caller must correct the [durable contents](Model::durable_mut).
+    pub(super) fn sync(&mut self, id: FileId) -> bool {
         self.flush(id, u64::MAX);
-        let file = self.files.get_mut(&id).expect("the file has a name");
-        file.durable = contents;
-        file.overflowed = false;
         self.commit();
+        !std::mem::take(&mut self.file_mut(id).overflowed)
+    }
+
+    /// Records a failed sync of a file that has a name. Its writes count as durable, unless the
+    /// caller [takes](Model::take_failed_writes) and undoes them.
+    pub(super) fn fail_sync(&mut self, id: FileId, tag: usize) {
+        // The journal may commit at any time. Afterward, all buffered changes are writes.
+        self.commit();
+
+        let file = self.file_mut(id);
+        for change in &file.buffered {
+            if let Change::Write { offset, bytes } = &change.item {
+                file.failed.insert(*offset, bytes, &file.durable, tag);
+            }
+        }
+        self.flush(id, u64::MAX);
+    }
+
+    /// Takes the writes to a file whose sync has failed, by ascending offset.
+    pub(super) fn take_failed_writes(&mut self, id: FileId) -> Vec<FailedWrite> {
+        self.file_mut(id).failed.take()
+    }
+
+    /// Applies the `changes` that undo failed writes. No buffered write overlaps those.
+    pub(super) fn undo_failed_writes(&mut self, id: FileId, changes: &[Change]) {
+        // A buffered truncation would otherwise be applied after these changes.
+        self.commit();
+        for change in changes {
+            change.apply(self.durable_mut(id));
+        }
+    }
+
+    /// Returns the contents of a file that survive every power failure.
+    pub(super) fn durable_mut(&mut self, id: FileId) -> &mut Contents {
+        &mut self.file_mut(id).durable
+    }
+
+    /// Returns the contents of a file after all recorded changes, unless some were not buffered.
+    pub(super) fn visible_contents(&self, id: FileId) -> Option<Contents> {
+        let file = self.files.get(&id).filter(|file| !file.overflowed)?;
+        let mut contents = file.durable.clone();
+        for change in &file.buffered {
+            change.item.apply(&mut contents);
+        }
+        Some(contents)
+    }
+
+    fn file_mut(&mut self, id: FileId) -> &mut File {
+        self.files.get_mut(&id).expect("the file has a name")
     }
 
     /// Makes all directory operations, truncations, attributes and timestamps durable.
@@ -425,18 +482,6 @@ impl File {
     }
 }
 
-/// Describes the `lost` changes to the file `name`. Returns `None` if they wrote no bytes.
-fn describe_lost_writes(lost: &[Sequenced<Change>], name: &str) -> Option<String> {
-    let lost_bytes: usize = lost.iter().map(|change| change.item.written_bytes()).sum();
-    if lost_bytes == 0 {
-        return None;
-    }
-
-    let bytes = counted(lost_bytes as u64, "byte", "bytes");
-    let verb = if lost_bytes == 1 { "was" } else { "were" };
-    Some(format!("{bytes} written to {name} {verb} lost"))
-}
-
 /// Draws the number of bytes that survive of a write of `len` bytes at `offset`. An append can end
 /// anywhere, but an overwrite only between sectors.
 fn draw_torn_len(offset: u64, len: usize, file_len: u64, rng: &mut Rng) -> usize {
@@ -445,33 +490,6 @@ fn draw_torn_len(offset: u64, len: usize, file_len: u64, rng: &mut Rng) -> usize
         end -= end % SECTOR;
     }
     end.saturating_sub(offset) as usize
-}
-
-impl Record {
-    /// Names the operation. Returns `None` if it concerns a file that is not among `names`.
-    fn describe(&self, names: &BTreeMap<FileId, &Path>) -> Option<String> {
-        match self {
-            Record::Entries(difference) => Some(describe_operation(difference)),
-            Record::Resize(id) => Some(format!("truncation of {}", display(names.get(id)?))),
-        }
-    }
-}
-
-impl EntryChange {
-    /// Returns `true` if the entry now refers to a file to which it did not refer before.
-    fn links(&self) -> bool {
-        self.new
-            .as_ref()
-            .is_some_and(|entry| Some(&entry.target) != self.old_target.as_ref())
-    }
-
-    fn name(&self) -> String {
-        if self.path.as_os_str().is_empty() {
-            "the data directory".to_owned()
-        } else {
-            display(&self.path)
-        }
-    }
 }
 
 /// Returns one name for each file in `entries`.
@@ -483,29 +501,6 @@ fn file_names(entries: &Entries) -> BTreeMap<FileId, &Path> {
             _ => None,
         });
     names.collect()
-}
-
-/// Names the directory operation that caused `difference`, which is not empty.
-fn describe_operation(difference: &[EntryChange]) -> String {
-    let removed = difference.iter().find(|change| change.new.is_none());
-    let mut linked = difference.iter().filter(|change| change.links());
-
-    match (removed, linked.next()) {
-        (Some(from), Some(to)) => format!("rename of {} to {}", from.name(), to.name()),
-        (Some(removed), None) => format!("removal of {}", removed.name()),
-        (None, Some(first)) => match linked.next() {
-            Some(second) if first.old_target.is_some() && second.old_target.is_some() => {
-                format!("exchange of {} and {}", first.name(), second.name())
-            }
-            _ => format!("creation of {}", first.name()),
-        },
-        (None, None) => format!("change of the attributes of {}", difference[0].name()),
-    }
-}
-
-/// Shortens and escapes a path, which the node controls.
-pub(crate) fn display(path: &Path) -> String {
-    excerpt(path.as_os_str().as_bytes(), 60)
 }
 
 #[cfg(test)]

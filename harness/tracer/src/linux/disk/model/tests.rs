@@ -74,9 +74,7 @@ impl Machine {
             Remove(name) => self.edit(|entries| drop(entries.remove(Path::new(NAMES[name])))),
             Sync(name) => {
                 let (id, bytes) = self.open(name);
-                let mut contents = Contents::default();
-                contents.write(0, &bytes);
-                self.model.sync(id, contents);
+                self.model.sync(id);
                 self.versions.insert(id, vec![bytes]);
                 self.earlier_entries.clear();
             }

@@ -1,0 +1,112 @@
+#!/usr/bin/env python3
+"""A single-node g-set with a log. Its argument names its reaction to a disk error.
+
+  exit, abort   stops
+  refuse        replies to `init` with an error
+  wait          repeats a write until it succeeds
+  ignore        carries on, and acknowledges the element
+  segfault      crashes in its error handling
+  crash-later   waits, and crashes for another reason 8 s after its start
+
+With `calls`, it instead tries every call that writes, and logs the results as JSON on `add`.
+"""
+import errno
+import json
+import os
+import signal
+import sys
+import time
+
+MODE = sys.argv[1]
+STARTED = time.monotonic()
+DATA = b"0123456789"
+
+
+def on_error():
+    if MODE == "exit":
+        sys.stdout.write('{"src":')
+        sys.exit(1)
+    if MODE == "abort":
+        os.abort()
+    if MODE == "segfault":
+        signal.raise_signal(signal.SIGSEGV)
+    time.sleep(0.1)
+
+
+def store(record):
+    data = json.dumps(record).encode() + b"\n"
+    while data:
+        try:
+            data = data[os.write(log, data) :]
+        except OSError:
+            if MODE == "refuse":
+                raise
+            on_error()
+    try:
+        os.fsync(log)
+    except OSError:
+        on_error()
+
+
+def recover():
+    lines = open("log", "rb").read().split(b"\0")[0].split(b"\n")[:-1]
+    os.ftruncate(log, sum(len(line) + 1 for line in lines))
+    return [element for line in lines for element in json.loads(line)]
+
+
+def pipe_with_data():
+    reader, writer = os.pipe()
+    os.write(writer, DATA)
+    return reader
+
+
+def try_calls():
+    source = os.open("source", os.O_RDONLY)
+    buffers = [DATA[:3], b"", DATA[3:]]
+    calls = {
+        "write": lambda fd: os.write(fd, DATA),
+        "pwrite": lambda fd: os.pwrite(fd, DATA, 0),
+        "writev": lambda fd: os.writev(fd, buffers),
+        "pwritev": lambda fd: os.pwritev(fd, buffers, 0),
+        "pwritev2": lambda fd: os.pwritev(fd, buffers, 0, os.RWF_DSYNC),
+        "sendfile": lambda fd: os.sendfile(fd, source, 0, 1 << 30),
+        "copy_file_range": lambda fd: os.copy_file_range(source, fd, 1 << 30, 0),
+        "splice": lambda fd: os.splice(pipe_with_data(), fd, len(DATA)),
+    }
+    results = {}
+    for name, call in calls.items():
+        try:
+            written = call(os.open(name, os.O_WRONLY | os.O_CREAT))
+            results[name] = "short" if 0 < written < len(DATA) else "complete"
+        except OSError as error:
+            written = 0
+            results[name] = errno.errorcode[error.errno]
+        assert open(name, "rb").read() == DATA[:written], name
+    print(json.dumps(results), file=sys.stderr, flush=True)
+
+
+log = os.open("log", os.O_WRONLY | os.O_CREAT | os.O_APPEND)
+elements = recover()
+if MODE == "calls":
+    with open("source", "wb") as file:
+        file.write(DATA)
+
+for line in sys.stdin:
+    assert MODE != "crash-later" or time.monotonic() < STARTED + 8
+    msg = json.loads(line)
+    body = msg["body"]
+    reply = {"type": body["type"] + "_ok", "in_reply_to": body["msg_id"]}
+    if body["type"] == "init":
+        try:
+            store([])
+        except OSError:
+            reply.update(type="error", code=13)
+    elif body["type"] == "add":
+        if MODE == "calls" and not elements:
+            try_calls()
+        elif MODE != "calls":
+            store([body["element"]])
+        elements.append(body["element"])
+    elif body["type"] == "read":
+        reply["value"] = elements
+    print(json.dumps({"src": msg["dest"], "dest": msg["src"], "body": reply}), flush=True)

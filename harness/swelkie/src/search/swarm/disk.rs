@@ -1,0 +1,257 @@
+//! Draws the faults that aim at a node's use of its disk. All times are in seconds.
+//!
+//! Snapshots, compactions and log rotations are rare, so a short profiling run does not see them,
+//! and a crash at the next disk call almost never lands in one. Unlike appends, however, they
+//! create, rename, truncate and remove files. A trigger for such a call waits for the next of these
+//! sequences, and has no effect on a node that never makes the call.
+
+use std::ops::Range;
+
+use rand::RngExt as _;
+use rand::seq::IndexedRandom as _;
+use swelkie_faults::FaultKind;
+use swelkie_faults::format::{FaultTable, NameList, Selection, TriggerTable};
+use swelkie_protocol::units::{HumanDuration, Percentage};
+use swelkie_protocol::{CrashPoint, DiskError, FallibleCall, Rng};
+
+use super::mix::Mix;
+use super::random::{log_uniform, pick, round_time};
+
+/// The calls that mark the steps of a snapshot, a compaction or a log rotation.
+const MAINTENANCE_CALLS: [CrashPoint; 4] = [
+    CrashPoint::Create,
+    CrashPoint::Rename,
+    CrashPoint::Truncate,
+    CrashPoint::Remove,
+];
+
+/// The probability that a run with crashes also aims some at the [`MAINTENANCE_CALLS`].
+const MAINTENANCE_CRASH_CHANCE: f64 = 0.7;
+/// The number of matching calls that pass before a fault starts.
+const SKIPPED_CALLS: Range<u64> = 0..3;
+
+/// The number of `disk-error` faults in a run.
+const ERROR_FAULTS: Range<f64> = 2.0..16.0;
+/// The share of the calls that fail during a period of errors.
+const ERROR_PROBABILITIES: [f64; 3] = [0.1, 0.3, 1.0];
+
+// The durations of faults, in time scales.
+const CRASH_SCALES: Range<f64> = 0.01..2.0;
+const ERROR_SCALES: Range<f64> = 0.1..4.0;
+
+/// The name of the node that has made the triggering call.
+const CALLER: &str = "sender";
+/// The name of the group of all nodes.
+const ALL_NODES: &str = "nodes";
+
+/// The run that faults are drawn for.
+pub(super) struct DiskFaults<'a> {
+    pub rng: &'a mut Rng,
+    pub nodes: &'a [String],
+    /// The time scale.
+    pub scale: f64,
+    /// The time from which no fault is armed.
+    pub end: f64,
+    /// `true` if the nodes use a simulated disk.
+    pub has_disk: bool,
+}
+
+impl DiskFaults<'_> {
+    /// Returns the faults for a run with this `mix`.
+    pub(super) fn draw(mut self, mix: &Mix) -> Vec<FaultTable> {
+        let mut faults = Vec::new();
+
+        let mut crashes = mix.kinds();
+        crashes.retain(|kind| kind.terminates());
+        if self.has_disk
+            && let Some(&kind) = crashes.choose(self.rng)
+            && self.rng.random_bool(MAINTENANCE_CRASH_CHANCE)
+        {
+            faults.extend(self.maintenance_crashes(kind));
+        }
+
+        if mix.conditions.contains(&FaultKind::DiskError) {
+            for (index, mut error) in self.disk_errors().into_iter().enumerate() {
+                let name = format!("disk-error-{}", index + 1);
+                error.name = Some(name.clone().into());
+                faults.push(error);
+                faults.extend(
+                    mix.after_disk_errors
+                        .map(|kind| self.crash_after(&name, kind)),
+                );
+            }
+        }
+        faults
+    }
+
+    /// Draws up to two crashes before and up to two after each of the [`MAINTENANCE_CALLS`].
+    fn maintenance_crashes(&mut self, kind: FaultKind) -> Vec<FaultTable> {
+        let mut faults = Vec::new();
+        for point in MAINTENANCE_CALLS {
+            for is_completed in [false, true] {
+                // A crash at one step keeps the node from reaching the next, so some get none.
+                for _ in 0..pick(self.rng, &[0, 0, 1, 2]) {
+                    let trigger = TriggerTable {
+                        completed: is_completed.then(|| true.into()),
+                        ..self.trigger(point)
+                    };
+                    let mut fault = self.fault(kind, CALLER, CRASH_SCALES);
+                    fault.on = Some(trigger.into());
+                    faults.push(fault);
+                }
+            }
+        }
+        faults
+    }
+
+    /// Draws `disk-error` faults that share their kind of call and their error.
+    fn disk_errors(&mut self) -> Vec<FaultTable> {
+        let call = pick(self.rng, &[FallibleCall::Write, FallibleCall::Sync]);
+        let error = pick(self.rng, call.errors());
+        let count = log_uniform(self.rng, ERROR_FAULTS.start, ERROR_FAULTS.end) as usize;
+
+        let mut faults = Vec::new();
+        for _ in 0..count {
+            faults.push(if self.has_disk && self.rng.random() {
+                self.single_error(call, error)
+            } else {
+                self.error_period(call, error)
+            });
+        }
+        faults
+    }
+
+    /// Draws a fault that makes one call fail: any call, or one that follows a maintenance call.
+    fn single_error(&mut self, call: FallibleCall, error: DiskError) -> FaultTable {
+        let failing = match call {
+            FallibleCall::Write => CrashPoint::Write,
+            FallibleCall::Sync => CrashPoint::Sync,
+        };
+        let start = if self.rng.random() {
+            failing
+        } else {
+            pick(self.rng, &MAINTENANCE_CALLS)
+        };
+
+        // The call that starts a fault is affected by it, and the call that ends a fault is not.
+        let until = TriggerTable {
+            disk: Some(failing),
+            from: Some(NameList::from(CALLER).into()),
+            skip: (start != failing).then_some(1),
+            ..TriggerTable::default()
+        };
+        FaultTable {
+            on: Some(self.trigger(start).into()),
+            until: Some(until.into()),
+            error: Some(error),
+            call: Some(call),
+            ..self.fault(FaultKind::DiskError, CALLER, ERROR_SCALES)
+        }
+    }
+
+    /// Draws a period in which calls of one node fail. A full disk, for example, stays full.
+    fn error_period(&mut self, call: FallibleCall, error: DiskError) -> FaultTable {
+        let node = pick(self.rng, self.nodes);
+        FaultTable {
+            probability: Some(Percentage(pick(self.rng, &ERROR_PROBABILITIES))),
+            error: Some(error),
+            call: Some(call),
+            // For nodes that have not been seen to use a disk, the run warns if no call fails.
+            optional: Some(self.has_disk),
+            ..self.fault(FaultKind::DiskError, &node, ERROR_SCALES)
+        }
+    }
+
+    /// Draws a crash that follows the fault `name`, before later writes can repair its damage. A
+    /// crash of all nodes also keeps the others from repairing it.
+    fn crash_after(&mut self, name: &str, kind: FaultKind) -> FaultTable {
+        let target = pick(self.rng, &[name, name, ALL_NODES]);
+        let delay = self.time(CRASH_SCALES);
+        FaultTable {
+            after: Some(name.to_owned().into()),
+            at: Some(delay.into()),
+            ..self.fault(kind, target, CRASH_SCALES)
+        }
+    }
+
+    fn trigger(&mut self, point: CrashPoint) -> TriggerTable {
+        TriggerTable {
+            disk: Some(point),
+            skip: Some(self.rng.random_range(SKIPPED_CALLS)),
+            ..TriggerTable::default()
+        }
+    }
+
+    /// Draws an optional fault that is armed at a random time, and lasts for some time `scales`.
+    fn fault(&mut self, kind: FaultKind, target: &str, scales: Range<f64>) -> FaultTable {
+        let at = self.end * self.rng.random::<f64>();
+        let duration = self.time(scales);
+
+        let mut fault = FaultTable::new(kind, round_time(at), Selection::targets([target]));
+        fault.optional = Some(true);
+        if !kind.is_instantaneous() {
+            fault.duration = Some(duration.into());
+        }
+        fault
+    }
+
+    /// Draws a time from a range of time scales.
+    fn time(&mut self, scales: Range<f64>) -> HumanDuration {
+        let seconds = self.scale * log_uniform(self.rng, scales.start, scales.end);
+        HumanDuration(round_time(seconds))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use swelkie_protocol::Seed;
+
+    use super::*;
+
+    fn draw(mix: &Mix, has_disk: bool) -> Vec<FaultTable> {
+        let mut faults = Vec::new();
+        for seed in 0..20 {
+            let disk = DiskFaults {
+                rng: &mut Seed(seed).rng(),
+                nodes: &["n0".to_owned()],
+                scale: 0.2,
+                end: 10.0,
+                has_disk,
+            };
+            faults.extend(disk.draw(mix));
+        }
+        faults
+    }
+
+    #[test]
+    fn crashes_cover_both_phases_of_each_maintenance_call() {
+        let mut points = BTreeSet::new();
+        let mix = Mix {
+            series: vec![FaultKind::Partition, FaultKind::Kill],
+            ..Mix::default()
+        };
+        for fault in draw(&mix, true) {
+            assert_eq!(*fault.kind.get_ref(), FaultKind::Kill);
+            let on = fault.on.as_ref().unwrap().get_ref();
+            points.insert((on.disk.unwrap().to_string(), on.completed.is_some()));
+        }
+        assert_eq!(points.len(), 2 * MAINTENANCE_CALLS.len());
+    }
+
+    #[test]
+    fn nodes_without_a_disk_get_only_disk_errors_that_warn() {
+        let mix = Mix {
+            series: vec![FaultKind::Kill],
+            conditions: vec![FaultKind::DiskError],
+            ..Mix::default()
+        };
+        let faults = draw(&mix, false);
+        assert!(!faults.is_empty());
+        for fault in faults {
+            assert_eq!(*fault.kind.get_ref(), FaultKind::DiskError);
+            assert_eq!(fault.optional, Some(false));
+        }
+    }
+}

@@ -1,0 +1,191 @@
+//! Makes writes and syncs fail on request.
+
+use rand::RngExt as _;
+use swelkie_protocol::{DiskError, FailedCall, FallibleCall};
+
+use crate::system::call::{Call, ThreadId};
+use crate::system::disk::{self, Cut, DelayedCall, DiskEffect};
+use crate::system::thread::{ThreadState, Wait};
+use crate::system::{Tracer, proc, sys};
+use crate::{DiskEvent, DiskFailure};
+
+impl Tracer {
+    /// Makes the write or sync at whose start a node has [halted](Tracer::halt_at_disk_calls) fail,
+    /// after its usual latency. A write that fails with an error transfers nothing.
+    ///
+    /// The request is ignored for `sync`, which has no result, for the sync that ends a write with
+    /// `O_SYNC`, and for a write that cannot be any shorter.
+    pub fn fail_disk_call(&mut self, node: usize, failure: DiskFailure) {
+        if let Some(id) = self.nodes[node].disk_watch.latest_caller
+            && let Some(thread) = self.threads.get_mut(id)
+            && let ThreadState::Waiting(Wait::Disk(delayed), _) = &mut thread.state
+        {
+            delayed.failure = Some(failure);
+        }
+    }
+
+    /// Records the failure of a call that must return an error instead of taking effect. Returns the
+    /// `errno`, or `None` if the call takes effect.
+    pub(super) fn inject_error(&mut self, id: ThreadId, delayed: &DelayedCall) -> Option<i32> {
+        let failure = delayed.failure?;
+        let errno = match failure.error {
+            DiskError::Eio => libc::EIO,
+            DiskError::Enospc => libc::ENOSPC,
+            DiskError::ShortWrite => return None,
+        };
+
+        let call = self.threads[id].current_call();
+        let node = call.node;
+        match &delayed.effect {
+            DiskEffect::Write { .. } => {}
+            DiskEffect::Sync(paths) if call.is_sync() => self.with_disk(node, |disk| {
+                for path in paths {
+                    disk.record_failed_sync(Some(&path.metadata()?), failure.tag);
+                }
+                Ok(())
+            }),
+            DiskEffect::SyncAll if call.number() == libc::SYS_syncfs => {
+                if let Some(disk) = self.tracked_disk(node) {
+                    disk.record_failed_sync(None, failure.tag);
+                }
+            }
+            _ => return None,
+        }
+
+        let written = 0;
+        self.report_failure(node, delayed, written);
+        Some(errno)
+    }
+
+    /// Changes the arguments of a write that must be short. Returns `None` for any other call.
+    pub(super) fn cut_write(&mut self, id: ThreadId, delayed: &DelayedCall) -> Option<Cut> {
+        /// The alignment that every device accepts for `O_DIRECT`.
+        const DIRECT_ALIGNMENT: u64 = 4096;
+
+        let (DiskError::ShortWrite, &DiskEffect::Write { fd, .. }) =
+            (delayed.failure?.error, &delayed.effect)
+        else {
+            return None;
+        };
+        let call = self.threads[id].current_call();
+        let length = WriteLength::of(call)?;
+
+        // A write of no bytes would look like the end of the file to some programs.
+        let is_direct = proc::has_flag(call.tid, fd, libc::O_DIRECT);
+        let unit = if is_direct { DIRECT_ALIGNMENT } else { 1 };
+        let units = 1..length.total() / unit;
+        if units.is_empty() {
+            return None;
+        }
+
+        let data_dir = self.nodes[call.node].data_dir.as_mut()?;
+        length.limit(call, unit * data_dir.settings.rng.random_range(units))
+    }
+
+    /// Undoes the `cut` of a write that has returned `result`, and reports the short write.
+    pub(super) fn finish_cut(&mut self, call: &Call, delayed: &DelayedCall, cut: Cut, result: i64) {
+        if let Some((address, length)) = cut.patched {
+            call.write(address, &length.to_le_bytes());
+        }
+        // A copy may have run out of input before it reached the limit.
+        if u64::try_from(result) == Ok(cut.limit) {
+            self.report_failure(call.node, delayed, cut.limit);
+        }
+    }
+
+    fn report_failure(&mut self, node: usize, delayed: &DelayedCall, written: u64) {
+        let DiskFailure { error, tag } = delayed.failure.expect("a failure was requested");
+        let call = FailedCall {
+            call: FallibleCall::at(delayed.kind).expect("only writes and syncs fail"),
+            file: disk::display(&delayed.path),
+            error,
+            written,
+        };
+        self.nodes[node].halt_at(DiskEvent::Failure { tag, call });
+    }
+}
+
+/// The place in which a call specifies how many bytes it writes.
+enum WriteLength {
+    /// The argument at `index`. The call can transfer at most `bytes`.
+    Argument { index: usize, bytes: u64 },
+    /// The `iov_len` fields of the array in the second argument.
+    Buffers(Vec<u64>),
+}
+
+impl WriteLength {
+    /// Returns `None` if the arguments of the write are invalid.
+    fn of(call: &Call) -> Option<WriteLength> {
+        match call.number() {
+            libc::SYS_write | libc::SYS_pwrite64 => Some(WriteLength::Argument {
+                index: 2,
+                bytes: call.argument(2),
+            }),
+            libc::SYS_sendfile => WriteLength::of_copy(call, call.int_argument(1), 3),
+            libc::SYS_copy_file_range | libc::SYS_splice => {
+                WriteLength::of_copy(call, call.int_argument(0), 4)
+            }
+            // `writev`, `pwritev` and `pwritev2`.
+            _ => {
+                let count = call.argument(2).min(libc::UIO_MAXIOV as u64) as usize;
+                let lengths = (0..count).map(|index| call.read_u64(length_address(call, index)));
+                lengths.collect::<Option<_>>().map(WriteLength::Buffers)
+            }
+        }
+    }
+
+    /// Returns the length of a copy from `source`, which is in the argument at `index`. Programs
+    /// often ask for far more bytes than the source has.
+    fn of_copy(call: &Call, source: i32, index: usize) -> Option<WriteLength> {
+        let source = call.fd_metadata(source)?;
+        let available = if source.is_file() {
+            source.len()
+        } else {
+            libc::PIPE_BUF as u64
+        };
+        let bytes = call.argument(index).min(available);
+        Some(WriteLength::Argument { index, bytes })
+    }
+
+    fn total(&self) -> u64 {
+        match self {
+            WriteLength::Argument { bytes, .. } => *bytes,
+            WriteLength::Buffers(lengths) => lengths.iter().copied().fold(0, u64::saturating_add),
+        }
+    }
+
+    /// Makes `call` write at most `limit` bytes, which is less than the total. Returns `None` if the
+    /// array of buffers is in read-only memory.
+    fn limit(&self, call: &Call, limit: u64) -> Option<Cut> {
+        let mut registers = call.registers;
+        let mut patched = None;
+        match self {
+            WriteLength::Argument { index, .. } => registers.set_argument(*index, limit),
+            WriteLength::Buffers(lengths) => {
+                let mut last = 0;
+                let mut remaining = limit;
+                while lengths[last] < remaining {
+                    remaining -= lengths[last];
+                    last += 1;
+                }
+
+                // No other thread runs before the length is restored.
+                let address = length_address(call, last);
+                if !sys::write(call.tid, address, &remaining.to_le_bytes()) {
+                    return None;
+                }
+                patched = Some((address, lengths[last]));
+                registers.set_argument(2, last as u64 + 1);
+            }
+        }
+
+        sys::set_registers(call.tid, &registers);
+        Some(Cut { limit, patched })
+    }
+}
+
+/// Returns the address of the `iov_len` at `index` in the array of a call such as `writev`.
+fn length_address(call: &Call, index: usize) -> u64 {
+    let offset = index * size_of::<libc::iovec>() + std::mem::offset_of!(libc::iovec, iov_len);
+    call.argument(1).wrapping_add(offset as u64)
+}
