@@ -58,7 +58,7 @@ use std::sync::Arc;
 
 use swelkie_protocol::{CallPhase, CrashPoint, DiskError, FailedCall, Rng, Time};
 
-pub use system::{Tracer, wait_for_tracer};
+pub use system::{Tracer, spawn};
 
 /// `true` on the platform that the tracer supports, x86-64 Linux.
 pub const IS_SUPPORTED: bool = cfg!(all(target_os = "linux", target_arch = "x86_64"));
@@ -66,7 +66,7 @@ pub const IS_SUPPORTED: bool = cfg!(all(target_os = "linux", target_arch = "x86_
 /// A random number generator that fills a buffer with bytes.
 pub type RandomSource = Box<dyn FnMut(&mut [u8])>;
 
-/// The main process of a node, which is blocked before `execve` by [`wait_for_tracer`].
+/// The main process of a node, which is blocked before `execve` by [`spawn`].
 pub struct Tracee {
     /// A pidfd for the process.
     pub pidfd: OwnedFd,

@@ -14,11 +14,16 @@ use crate::{
     Refusals, Stop, Tracee, UnmodeledStorage,
 };
 
-/// Does nothing on this platform.
-pub fn wait_for_tracer(
-    _: &mut Command,
-    _: impl FnMut(OwnedFd) -> io::Result<()> + Send + Sync + 'static,
-) {
+/// Starts nothing on this platform.
+///
+/// # Errors
+/// Always returns `Unsupported`.
+pub fn spawn(
+    _: &Command,
+    _: &[OwnedFd; 3],
+    _: &mut dyn FnMut(OwnedFd) -> io::Result<()>,
+) -> io::Result<i32> {
+    Err(io::ErrorKind::Unsupported.into())
 }
 
 /// An uninhabited stand-in for the tracer. [`Tracer::new`] always returns `Unsupported`.

@@ -35,16 +35,15 @@ fn spawn(program: &Path) -> Tracee {
     let (stdout, stdout_writer) = std::io::pipe().unwrap();
     let (stderr, stderr_writer) = std::io::pipe().unwrap();
     let (mut pid_reader, mut pid_writer) = std::io::pipe().unwrap();
-    let mut command = Command::new(program);
-    command
-        .stdin(stdin)
-        .stdout(stdout_writer)
-        .stderr(stderr_writer);
-    swelkie_tracer::wait_for_tracer(&mut command, move |_| {
-        pid_writer.write_all(&std::process::id().to_le_bytes())
-    });
+    let command = Command::new(program);
+    let stdio = [stdin.into(), stdout_writer.into(), stderr_writer.into()];
     // `spawn` blocks until `execve`, so it needs its own thread.
-    std::thread::spawn(move || drop(command.spawn().unwrap()));
+    std::thread::spawn(move || {
+        swelkie_tracer::spawn(&command, &stdio, &mut |_pidfd| {
+            pid_writer.write_all(&std::process::id().to_le_bytes())
+        })
+        .unwrap();
+    });
     let mut pid_bytes = [0; 4];
     pid_reader.read_exact(&mut pid_bytes).unwrap();
     let pid = Pid::from_raw(i32::from_le_bytes(pid_bytes)).unwrap();

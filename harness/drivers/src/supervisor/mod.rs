@@ -113,7 +113,7 @@ impl Supervisor {
     ///
     /// The supervisor removes `temp_dir` after the last process has exited. If `traced_run_dir` is
     /// set, each program waits for the tracer before `execve` (see
-    /// [`swelkie_tracer::wait_for_tracer`]) and runs in namespaces that look the same in every run.
+    /// [`swelkie_tracer::spawn`]) and runs in namespaces that look the same in every run.
     ///
     /// # Errors
     /// Returns an error if the process cannot be spawned, or if the linker has dropped the

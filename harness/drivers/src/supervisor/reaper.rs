@@ -15,7 +15,7 @@ use std::io;
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 use rustc_hash::FxHashMap;
 use rustix::event::{PollFd, PollFlags};
@@ -176,7 +176,7 @@ impl Reaper {
             sandbox.translate_paths(&mut spawn)?;
         }
 
-        let [stdin, stdout, stderr] = fds.try_into().expect("a node has three standard streams");
+        let stdio: [OwnedFd; 3] = fds.try_into().expect("a node has three standard streams");
         let mut command = Command::new(&spawn.program);
         command
             .args(&spawn.args)
@@ -184,17 +184,18 @@ impl Reaper {
             .env(NODE, &spawn.name)
             .env(INCARNATION, spawn.incarnation_id.incarnation.to_string())
             .envs(spawn.env.iter().map(|(name, value)| (name, value)))
-            .current_dir(&spawn.cwd)
-            .process_group(0)
-            .stdin(Stdio::from(stdin))
-            .stdout(Stdio::from(stdout))
-            .stderr(Stdio::from(stderr));
-        if let Some(sandbox) = &self.sandbox {
-            sandbox.wait_for_tracer(&mut command, spawn.incarnation_id, self.channel.fd())?;
-        }
+            .current_dir(&spawn.cwd);
 
-        let child = spawn_with_retry(&mut command)?;
-        let pid = child.id().cast_signed();
+        let pid = if let Some(sandbox) = &self.sandbox {
+            let socket = self.channel.fd();
+            retry_while_busy(|| sandbox.spawn(&command, &stdio, spawn.incarnation_id, socket))?
+        } else {
+            let [stdin, stdout, stderr] = stdio;
+            command.stdin(stdin).stdout(stdout).stderr(stderr);
+            command.process_group(0);
+            retry_while_busy(|| command.spawn())?.id().cast_signed()
+        };
+
         self.main_processes.insert(pid, spawn.incarnation_id);
         self.running.push(pid);
         self.names.push((spawn.incarnation_id, spawn.name));
@@ -333,18 +334,18 @@ impl Reaper {
     }
 }
 
-/// Spawns a process, retrying on `ETXTBSY`. That error occurs briefly after an executable is
+/// Calls `spawn`, retrying on `ETXTBSY`. That error occurs briefly after an executable is
 /// written, if a concurrently forked process has inherited the writable file descriptor.
-fn spawn_with_retry(command: &mut Command) -> io::Result<std::process::Child> {
+fn retry_while_busy<T>(mut spawn: impl FnMut() -> io::Result<T>) -> io::Result<T> {
     for _ in 0..MAX_SPAWN_RETRIES {
-        match command.spawn() {
+        match spawn() {
             Err(error) if error.kind() == io::ErrorKind::ExecutableFileBusy => {
                 std::thread::sleep(SWEEP_INTERVAL);
             }
             result => return result,
         }
     }
-    command.spawn()
+    spawn()
 }
 
 /// Returns the processes of an incarnation that are not zombies.

@@ -69,16 +69,18 @@ impl Sandbox {
         Ok(())
     }
 
-    /// Makes the child report itself on `socket`, and then wait for the tracer before `execve`.
-    pub(super) fn wait_for_tracer(
+    /// Starts a child with the standard streams `stdio`. The child reports itself on `socket`, and
+    /// then waits for the tracer before `execve`. Returns its PID.
+    pub(super) fn spawn(
         &self,
-        command: &mut Command,
+        command: &Command,
+        stdio: &[OwnedFd; 3],
         incarnation_id: IncarnationId,
         socket: BorrowedFd,
-    ) -> io::Result<()> {
+    ) -> io::Result<i32> {
         let mut channel: Channel<ProcessEvent, SupervisorRequest> =
             Channel::new(socket.try_clone_to_owned()?)?;
-        swelkie_tracer::wait_for_tracer(command, move |pidfd: OwnedFd| {
+        swelkie_tracer::spawn(command, stdio, &mut |pidfd| {
             let event = ProcessEvent::Spawned {
                 incarnation_id,
                 pid: std::process::id().cast_signed(),
@@ -95,8 +97,7 @@ impl Sandbox {
                 channel.flush()?;
             }
             Ok(())
-        });
-        Ok(())
+        })
     }
 }
 

@@ -43,13 +43,16 @@ impl<'a> Driver<'a> {
             .map(|files| TracedNode::new(files, settings.seed))
             .collect();
 
+        // The tracer pins this thread to a CPU. It comes first so that the supervisor inherits that
+        // CPU, because waking a process on another one is expensive.
+        let tracer =
+            Tracer::new().map_err(|error| Error::new("failed to start the tracer", error))?;
+
         let run_dir = shared_dir
             .parent()
             .expect("the shared directory is in the run directory");
         let supervisor = Supervisor::start(settings.temp_dir(), Some(run_dir))
             .map_err(|error| Error::new("failed to start the node supervisor", error))?;
-        let tracer =
-            Tracer::new().map_err(|error| Error::new("failed to start the tracer", error))?;
 
         Ok(Driver {
             engine,

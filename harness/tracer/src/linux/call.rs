@@ -2,8 +2,11 @@
 
 use std::cell::OnceCell;
 use std::fs::{File, Metadata};
+use std::mem::offset_of;
 use std::os::fd::OwnedFd;
 use std::rc::Rc;
+
+use libc::pollfd;
 
 use crate::system::clock::SECOND;
 use crate::system::disk::Handling;
@@ -14,6 +17,7 @@ use crate::system::sys::{self, Registers, Tid};
 pub(crate) type ThreadId = u64;
 
 /// A system call at which a thread is stopped.
+#[derive(Clone)]
 pub(crate) struct Call {
     pub(crate) thread: ThreadId,
     pub(crate) tid: Tid,
@@ -24,6 +28,8 @@ pub(crate) struct Call {
     pub(crate) pidfd: Rc<OwnedFd>,
     /// The effect on the data directory, which is expensive to determine.
     pub(crate) disk_handling: OnceCell<Option<Handling>>,
+    /// The result of [`Call::pollfds`].
+    pub(crate) pollfds: OnceCell<Option<Rc<[pollfd]>>>,
 }
 
 impl Call {
@@ -92,6 +98,46 @@ impl Call {
             Some(duplicate) => File::from(duplicate).metadata().ok(),
             None => proc::fd_metadata(self.tid, fd),
         }
+    }
+
+    /// Returns `true` if an open file has a file status flag, such as `O_NONBLOCK`.
+    pub(crate) fn fd_has_flag(&self, fd: i32, flag: i32) -> bool {
+        match sys::duplicate_fd(&self.pidfd, fd) {
+            Some(duplicate) => sys::has_flag(&duplicate, flag),
+            None => proc::has_flag(self.tid, fd, flag),
+        }
+    }
+
+    /// Returns the offset of an open file.
+    pub(crate) fn fd_position(&self, fd: i32) -> Option<u64> {
+        match sys::duplicate_fd(&self.pidfd, fd) {
+            Some(duplicate) => rustix::fs::tell(duplicate).ok(),
+            None => proc::fd_position(self.tid, fd),
+        }
+    }
+
+    /// Returns the entries of a `poll` or `ppoll` as they were when this method was first called,
+    /// or `None` if they are not mapped.
+    pub(crate) fn pollfds(&self) -> Option<&[pollfd]> {
+        self.pollfds.get_or_init(|| self.read_pollfds()).as_deref()
+    }
+
+    fn read_pollfds(&self) -> Option<Rc<[pollfd]>> {
+        /// Bounds the memory that a bad count makes the tracer allocate.
+        const MAX_ENTRIES: u64 = 1 << 16;
+
+        let count = self.argument(1).min(MAX_ENTRIES) as usize;
+        let mut bytes = vec![0; count * size_of::<pollfd>()];
+        if !sys::read(self.tid, self.argument(0), &mut bytes) {
+            return None;
+        }
+
+        let entries = bytes.chunks_exact(size_of::<pollfd>()).map(|entry| pollfd {
+            fd: i32::from_le_bytes(field(entry, offset_of!(pollfd, fd))),
+            events: i16::from_le_bytes(field(entry, offset_of!(pollfd, events))),
+            revents: i16::from_le_bytes(field(entry, offset_of!(pollfd, revents))),
+        });
+        Some(entries.collect())
     }
 
     /// Reads `N` bytes of the thread's memory. Returns `None` if they are not mapped.

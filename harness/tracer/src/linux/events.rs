@@ -5,6 +5,7 @@ use crate::system::call::{Call, ThreadId};
 use crate::system::calls::{self, CloneArguments};
 use crate::system::clock::{Deadline, NEVER};
 use crate::system::futexes::{FutexKey, MATCH_ANY};
+use crate::system::standard_fds::StandardFds;
 use crate::system::sys::{self, ERESTARTSYS, StopReason, Tid, Until};
 use crate::system::thread::{
     CallAction, Continuation, Flow, RETRY_INTERVAL, Resume, Thread, ThreadState, Wait,
@@ -47,7 +48,10 @@ impl Tracer {
     /// Dispatches a ptrace stop of the running thread.
     pub(super) fn handle_stop(&mut self, id: ThreadId, event: StopReason) -> Flow {
         match event {
-            StopReason::SyscallEntry => self.handle_syscall_entry(self.threads.read_call(id)),
+            StopReason::SyscallEntry => {
+                let call = self.read_call(id);
+                self.handle_syscall_entry(call)
+            }
             StopReason::SyscallExit => self.handle_syscall_exit(id),
             StopReason::Clone => {
                 self.adopt_child(id);
@@ -268,6 +272,10 @@ impl Tracer {
         } else {
             self.add_process(child).ok()?;
             self.nodes[node].refusals.observe_start(child);
+            if arguments.has_flag(libc::CLONE_FILES) {
+                // The child can close its parent's file descriptors.
+                self.process_mut(process).standard_fds = StandardFds::default();
+            }
             child
         };
         let child_space = if arguments.has_flag(libc::CLONE_VM) {
@@ -325,6 +333,7 @@ impl Tracer {
             .retain(|other, thread| other == id || thread.process != process);
         self.resume_vfork_parent(process);
         self.process_mut(process).reset_after_exec();
+        self.process_mut(process).standard_fds = StandardFds::inspect(tid, &self.nodes[node].pipes);
 
         let host = &mut self.nodes[node];
         host.timers.disarm_process(process);
@@ -513,8 +522,9 @@ impl Tracer {
 /// `None` if the call is a split write that has more chunks to write.
 fn prepare_return(thread: &mut Thread, call: &Call, continuation: &Continuation) -> Option<i64> {
     // The handler may have rewritten the arguments, which the program expects to be preserved.
-    let mut registers = sys::registers(thread.tid);
-    let result = registers.result();
+    let original = sys::registers(thread.tid);
+    let result = original.result();
+    let mut registers = original;
     registers.set_arguments(call.registers.arguments());
 
     // After its last chunk, a split write returns the total of all chunks.
@@ -527,6 +537,8 @@ fn prepare_return(thread: &mut Thread, call: &Call, continuation: &Continuation)
         registers.set_result(total);
     }
 
-    sys::set_registers(thread.tid, &registers);
+    if registers != original {
+        sys::set_registers(thread.tid, &registers);
+    }
     Some(result)
 }

@@ -9,6 +9,7 @@
 //! the instruction runs again.
 
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use libc::{c_int, c_void, siginfo_t};
 use nix::errno::Errno;
@@ -19,6 +20,11 @@ use crate::system::sys;
 /// The action for SIGSEGV that [`handle_fault`] has replaced, such as Rust's report of a stack
 /// overflow.
 static PREVIOUS_ACTION: OnceLock<libc::sigaction> = OnceLock::new();
+
+thread_local! {
+    /// The argument of this thread's last call of [`set_enabled`], which the handler calls too.
+    static LAST_SETTING: AtomicBool = const { AtomicBool::new(false) };
+}
 
 /// The faulting setting of the calling thread. Dropping it disables faulting.
 pub(crate) struct Faulting(());
@@ -43,9 +49,11 @@ impl Faulting {
         Faulting(())
     }
 
-    /// Enables or disables faulting. This is cheap if the setting does not change.
+    /// Enables or disables faulting. This is free if the setting does not change.
     pub(crate) fn set(&self, enabled: bool) {
-        set_enabled(enabled);
+        if LAST_SETTING.with(|last| last.load(Ordering::Relaxed)) != enabled {
+            set_enabled(enabled);
+        }
     }
 }
 
@@ -56,6 +64,8 @@ impl Drop for Faulting {
 }
 
 fn set_enabled(enabled: bool) {
+    LAST_SETTING.with(|last| last.store(enabled, Ordering::Relaxed));
+
     let setting = if enabled {
         libc::PR_TSC_SIGSEGV
     } else {
@@ -120,6 +130,7 @@ mod tests {
         assert_ne!(unsafe { std::arch::x86_64::_rdtsc() }, 0);
         assert!(!is_enabled());
         faulting.set(true);
+        assert!(is_enabled());
         assert_eq!(sys::cpuid(0, 0), vendor);
     }
 

@@ -1,87 +1,160 @@
 //! The seccomp filter that sends the system calls in [`calls::intercepted`] to the tracer. All
 //! other calls run at full speed.
+//!
+//! The filter is a binary search over the call number. Whenever a process installs a filter, the
+//! kernel compiles it, and evaluates it for every number to find the calls that are always allowed.
+//! With a list of comparisons, this takes longer than loading a small program.
 
 use std::collections::BTreeMap;
-use std::fs::File;
-use std::io::{self, Read};
 use std::mem::offset_of;
-use std::os::fd::{AsFd, OwnedFd};
-use std::process::Command;
+use std::sync::LazyLock;
 
-use libc::{BPF_ABS, BPF_JEQ, BPF_JGE, BPF_JMP, BPF_LD, BPF_RET, BPF_W, seccomp_data};
-use nix::sys::personality::{self, Persona};
-use seccompiler::{
-    BackendError, BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition,
-    SeccompFilter, SeccompRule, TargetArch, sock_filter,
-};
+use libc::{BPF_ABS, BPF_ALU, BPF_AND, BPF_JEQ, BPF_JGE, BPF_JMP, BPF_LD, BPF_RET, BPF_W};
+use libc::{c_long, seccomp_data, sock_filter};
 
-use crate::system::{calls, sys};
+use crate::system::{calls, standard_fds};
 
-/// Compiles the seccomp filter, which stops a thread at each call that the tracer intercepts.
-fn compile() -> Result<BpfProgram, BackendError> {
-    // A call matches if any of its rules does, or if it has none.
+/// `AUDIT_ARCH_X86_64`. Every call of another architecture, such as i386, is traced, so that the
+/// tracer can report it.
+const NATIVE_ARCH: u32 = 0xc000_003e;
+/// The first number of the x32 calls, which are traced for the same reason.
+const FIRST_FOREIGN_NUMBER: u32 = 0x4000_0000;
+
+const ALLOW: sock_filter = instruction(BPF_RET, libc::SECCOMP_RET_ALLOW);
+const TRACE: sock_filter = instruction(BPF_RET, libc::SECCOMP_RET_TRACE);
+
+/// The uses of a system call at which a thread stops.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Rule {
+    Never,
+    Always,
+    /// The uses in which `arguments[index] & mask` is one of `values`.
+    IfArgument {
+        index: usize,
+        mask: u32,
+        values: &'static [u32],
+    },
+}
+
+impl Rule {
+    /// Returns the rule for the uses in which the argument at `index` is one of `values`.
+    fn if_one_of(index: usize, values: &'static [u32]) -> Rule {
+        Rule::IfArgument {
+            index,
+            mask: u32::MAX,
+            values,
+        }
+    }
+}
+
+/// Returns the rules of the intercepted calls by number.
+fn rules() -> BTreeMap<c_long, Rule> {
     let mut rules: BTreeMap<_, _> = calls::intercepted()
-        .map(|number| (number, Vec::new()))
+        .map(|number| (number, Rule::Always))
         .collect();
 
-    // Of these frequent calls, only some uses are intercepted. The number is the argument's index.
-    let is_sigsegv = argument_equals(0, libc::SIGSEGV as u32)?;
-    rules.insert(libc::SYS_rt_sigaction, vec![is_sigsegv]);
+    // Of these frequent calls, only some uses are intercepted.
+    let is_sigsegv = Rule::if_one_of(0, &[libc::SIGSEGV as u32]);
+    rules.insert(libc::SYS_rt_sigaction, is_sigsegv);
 
-    let sets_inode_flags = calls::INODE_FLAG_REQUESTS
-        .into_iter()
-        .map(|request| argument_equals(1, request))
-        .collect::<Result<_, _>>()?;
+    let sets_inode_flags = Rule::if_one_of(1, &calls::INODE_FLAG_REQUESTS);
     rules.insert(libc::SYS_ioctl, sets_inode_flags);
 
-    let mask = (libc::MAP_SHARED | libc::MAP_ANONYMOUS) as u64;
-    let maps_file = SeccompCondition::new(
-        3,
-        SeccompCmpArgLen::Dword,
-        SeccompCmpOp::MaskedEq(mask),
-        libc::MAP_SHARED as u64,
-    )?;
-    rules.insert(libc::SYS_mmap, vec![SeccompRule::new(vec![maps_file])?]);
+    let maps_shared_file = Rule::IfArgument {
+        index: 3,
+        mask: (libc::MAP_SHARED | libc::MAP_ANONYMOUS) as u32,
+        values: &[libc::MAP_SHARED as u32],
+    };
+    rules.insert(libc::SYS_mmap, maps_shared_file);
 
-    let on_mismatch = SeccompAction::Allow;
-    let on_match = SeccompAction::Trace(0);
-    let filter = SeccompFilter::new(rules, on_mismatch, on_match, TargetArch::x86_64)?;
-
-    // The compiled filter would kill a process that makes 32-bit calls, so those are caught first.
-    let mut program = trace_32_bit_calls();
-    program.extend(BpfProgram::try_from(filter)?);
-    Ok(program)
+    for (number, index) in standard_fds::CLOSING_CALLS {
+        rules.insert(number, Rule::if_one_of(index, &standard_fds::FDS));
+    }
+    rules
 }
 
-/// Returns a rule that compares the low 32 bits of an argument.
-fn argument_equals(index: u8, value: u32) -> Result<SeccompRule, BackendError> {
-    let condition = SeccompCondition::new(
-        index,
-        SeccompCmpArgLen::Dword,
-        SeccompCmpOp::Eq,
-        value.into(),
-    )?;
-    SeccompRule::new(vec![condition])
+/// Consecutive call numbers with the same rule. They end where the next interval starts.
+#[derive(Clone, Copy)]
+struct Interval {
+    start: u32,
+    rule: Rule,
 }
 
-/// Returns a prologue that traces every i386 and x32 call, so that the tracer can report them.
-///
-/// seccompiler cannot express this: its programs kill on a foreign architecture, and its rules
-/// match single call numbers only.
-fn trace_32_bit_calls() -> BpfProgram {
-    const AUDIT_ARCH_X86_64: u32 = 0xc000_003e;
-    const X32_SYSCALL_BIT: u32 = 0x4000_0000;
+/// Divides all call numbers into intervals, in ascending order.
+fn intervals() -> Vec<Interval> {
+    let rules = rules();
+    let (&last, _) = rules.last_key_value().expect("calls are intercepted");
 
-    vec![
+    let mut intervals: Vec<Interval> = (0..=last + 1)
+        .map(|number| Interval {
+            start: number as u32,
+            rule: rules.get(&number).copied().unwrap_or(Rule::Never),
+        })
+        .collect();
+    intervals.dedup_by_key(|interval| interval.rule);
+    intervals.push(Interval {
+        start: FIRST_FOREIGN_NUMBER,
+        rule: Rule::Always,
+    });
+    intervals
+}
+
+/// Returns the filter as a classic BPF program. See seccomp(2).
+pub(crate) fn program() -> &'static [sock_filter] {
+    static PROGRAM: LazyLock<Vec<sock_filter>> = LazyLock::new(compile);
+    &PROGRAM
+}
+
+fn compile() -> Vec<sock_filter> {
+    let mut program = vec![
         load(offset_of!(seccomp_data, arch)),
-        skip_unless(BPF_JEQ, AUDIT_ARCH_X86_64, 2),
+        skip_if(BPF_JEQ, NATIVE_ARCH, 1),
+        TRACE,
         load(offset_of!(seccomp_data, nr)),
-        skip_unless(BPF_JGE, X32_SYSCALL_BIT, 1),
-        instruction(BPF_RET, libc::SECCOMP_RET_TRACE),
-    ]
+    ];
+    program.extend(compile_search(&intervals()));
+    program
 }
 
-fn instruction(code: u32, operand: u32) -> sock_filter {
+/// Returns code that applies the rule of the interval that contains the loaded call number.
+fn compile_search(intervals: &[Interval]) -> Vec<sock_filter> {
+    if let [interval] = intervals {
+        return compile_rule(interval.rule);
+    }
+
+    let (lower, upper) = intervals.split_at(intervals.len() / 2);
+    let lower_code = compile_search(lower);
+
+    let mut code = vec![skip_if(BPF_JGE, upper[0].start, lower_code.len())];
+    code.extend(lower_code);
+    code.extend(compile_search(upper));
+    code
+}
+
+fn compile_rule(rule: Rule) -> Vec<sock_filter> {
+    match rule {
+        Rule::Never => vec![ALLOW],
+        Rule::Always => vec![TRACE],
+        Rule::IfArgument {
+            index,
+            mask,
+            values,
+        } => {
+            // The arguments are little-endian, so the low half comes first.
+            let offset = offset_of!(seccomp_data, args) + index * size_of::<u64>();
+            let mut code = vec![load(offset), instruction(BPF_ALU | BPF_AND, mask)];
+
+            // A match skips the remaining comparisons and `ALLOW`.
+            for (position, &value) in values.iter().enumerate() {
+                code.push(skip_if(BPF_JEQ, value, values.len() - position));
+            }
+            code.extend([ALLOW, TRACE]);
+            code
+        }
+    }
+}
+
+const fn instruction(code: u32, operand: u32) -> sock_filter {
     sock_filter {
         code: code as u16,
         jt: 0,
@@ -95,41 +168,96 @@ fn load(offset: usize) -> sock_filter {
     instruction(BPF_LD | BPF_W | BPF_ABS, offset as u32)
 }
 
-/// Skips `count` instructions unless the comparison of the loaded word with `value` is true.
-fn skip_unless(comparison: u32, value: u32, count: u8) -> sock_filter {
+/// Skips `count` instructions if the comparison of the loaded word with `value` is true.
+fn skip_if(comparison: u32, value: u32, count: usize) -> sock_filter {
     sock_filter {
-        jf: count,
+        jt: count
+            .try_into()
+            .expect("a jump skips at most 255 instructions"),
         ..instruction(BPF_JMP | comparison, value)
     }
 }
 
-/// Disables address randomization and installs the filter. Runs between `fork` and `exec`, so it
-/// must not allocate.
-fn confine(filter: &BpfProgram) -> io::Result<()> {
-    // A container may deny this. The tracer detects random addresses and reports them.
-    _ = personality::set(Persona::ADDR_NO_RANDOMIZE);
-    seccompiler::apply_filter(filter).map_err(|error| match error {
-        seccompiler::Error::Prctl(error) | seccompiler::Error::Seccomp(error) => error,
-        _ => io::ErrorKind::InvalidInput.into(),
-    })
-}
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-/// Makes the child of `command` block before `execve` until
-/// [`Tracer::attach`](crate::Tracer::attach) has attached to it. The child then disables ASLR and
-/// installs the seccomp filter.
-///
-/// `send_pidfd` is called in the child with a pidfd for the child, which the caller must pass to
-/// the tracer in a [`Tracee`](crate::Tracee). The process that spawns `command` must be
-/// single-threaded.
-pub fn wait_for_tracer(
-    command: &mut Command,
-    mut send_pidfd: impl FnMut(OwnedFd) -> io::Result<()> + Send + Sync + 'static,
-) {
-    let filter = compile().expect("the filter's rules are valid");
-    sys::pre_exec(command, move || {
-        send_pidfd(sys::pidfd(std::process::id().cast_signed())?)?;
-        let stdin = io::stdin().as_fd().try_clone_to_owned()?;
-        File::from(stdin).read_exact(&mut [0])?;
-        confine(&filter)
-    });
+    const AUDIT_ARCH_I386: u32 = 0x4000_0003;
+
+    /// Interprets `program` for one call. Returns `true` if the call is traced.
+    fn is_traced(program: &[sock_filter], arch: u32, number: u32, arguments: [u64; 6]) -> bool {
+        // The 32-bit words of `struct seccomp_data`, with an instruction pointer of zero.
+        let mut data = vec![number, arch, 0, 0];
+        for argument in arguments {
+            data.extend([argument as u32, (argument >> 32) as u32]);
+        }
+
+        let mut loaded = 0;
+        let mut position = 0;
+        loop {
+            let current = program[position];
+            let is_taken = match u32::from(current.code) {
+                BPF_RET => {
+                    assert!(current == TRACE || current == ALLOW);
+                    return current == TRACE;
+                }
+                code if code == BPF_LD | BPF_W | BPF_ABS => {
+                    loaded = data[current.k as usize / 4];
+                    false
+                }
+                code if code == BPF_ALU | BPF_AND => {
+                    loaded &= current.k;
+                    false
+                }
+                code if code == BPF_JMP | BPF_JEQ => loaded == current.k,
+                code if code == BPF_JMP | BPF_JGE => loaded >= current.k,
+                code => panic!("unexpected opcode {code:#x}"),
+            };
+            position += 1 + usize::from(if is_taken { current.jt } else { current.jf });
+        }
+    }
+
+    /// The specification of the filter for native calls, as a linear search.
+    fn should_trace(number: u32, arguments: [u64; 6]) -> bool {
+        match c_long::from(number) {
+            libc::SYS_rt_sigaction => arguments[0] as i32 == libc::SIGSEGV,
+            libc::SYS_ioctl => calls::INODE_FLAG_REQUESTS.contains(&(arguments[1] as u32)),
+            libc::SYS_mmap => {
+                let flags = arguments[3] as i32;
+                flags & libc::MAP_SHARED != 0 && flags & libc::MAP_ANONYMOUS == 0
+            }
+            libc::SYS_close | libc::SYS_close_range => arguments[0] as u32 <= 2,
+            libc::SYS_dup2 | libc::SYS_dup3 => arguments[1] as u32 <= 2,
+            0x4000_0000.. => true,
+            number => calls::intercepted().any(|intercepted| intercepted == number),
+        }
+    }
+
+    #[test]
+    fn agrees_with_linear_search_for_every_call() {
+        let mut argument_lists = vec![[0; 6]];
+        let anonymous = (libc::MAP_SHARED | libc::MAP_ANONYMOUS) as u32;
+        let values = [1, 2, 3, libc::SIGSEGV as u32, anonymous];
+        for value in values.into_iter().chain(calls::INODE_FLAG_REQUESTS) {
+            let value = u64::from(value);
+            argument_lists.push([value, 0, 0, 0, 0, 0]);
+            argument_lists.push([0, value, 0, 0, 0, 0]);
+            argument_lists.push([0, 0, 0, value, 0, 0]);
+            argument_lists.push([value << 32; 6]);
+            argument_lists.push([value | 1 << 32; 6]);
+        }
+
+        let program = program();
+        let extremes = [0x3fff_ffff, 0x4000_0000, 0x4000_0001, u32::MAX];
+        for number in (0..1024).chain(extremes) {
+            for &arguments in &argument_lists {
+                assert_eq!(
+                    is_traced(program, NATIVE_ARCH, number, arguments),
+                    should_trace(number, arguments),
+                    "call {number} with {arguments:x?}"
+                );
+                assert!(is_traced(program, AUDIT_ARCH_I386, number, arguments));
+            }
+        }
+    }
 }

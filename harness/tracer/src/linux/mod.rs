@@ -25,7 +25,9 @@ mod refusals;
 mod schedule;
 mod sockets;
 mod space;
+mod spawn;
 mod spin_loop;
+mod standard_fds;
 mod sys;
 mod thread;
 mod timers;
@@ -55,12 +57,13 @@ use futexes::Futexes;
 use node::VirtualHost;
 use pipes::Pipes;
 use space::SignalAction;
+use standard_fds::StandardFds;
 use sys::{SharedPage, StopReason, Tid, Until, Watchdog};
 use thread::{Resume, Thread, ThreadState, Threads, Wait};
 use timers::PosixTimer;
 use watchdog::Stagnation;
 
-pub use filter::wait_for_tracer;
+pub use spawn::spawn;
 
 /// A traced process.
 struct Process {
@@ -69,6 +72,7 @@ struct Process {
     timers: FxHashMap<i32, PosixTimer>,
     /// The action for SIGSEGV, if the program has installed a handler.
     segv_handler: Option<SignalAction>,
+    standard_fds: StandardFds,
 }
 
 impl Process {
@@ -430,6 +434,7 @@ impl Tracer {
             pidfd: Rc::new(sys::pidfd(process)?),
             timers: FxHashMap::default(),
             segv_handler: None,
+            standard_fds: StandardFds::default(),
         };
         self.processes.insert(process, state);
         Ok(())

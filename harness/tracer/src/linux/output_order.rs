@@ -36,9 +36,26 @@ pub(crate) struct OutputOrder {
 }
 
 impl OutputOrder {
-    /// Records that the node is about to write to `stream`, and has `written` so much before.
-    pub(crate) fn start_write(&mut self, written: Sizes, stream: Stream) {
-        self.cover(written);
+    /// Records that the node is about to write to `stream`. `measure` returns the number of bytes
+    /// that the node has written to a stream before, which takes a system call.
+    pub(crate) fn start_write(&mut self, stream: Stream, measure: impl Fn(Stream) -> usize) {
+        // Unless the other stream has grown, this write continues the output beyond `covered`.
+        match stream {
+            Stream::Stdout => {
+                let stderr = measure(Stream::Stderr);
+                if stderr > self.covered.stderr {
+                    let stdout = measure(Stream::Stdout);
+                    self.cover(Sizes { stdout, stderr });
+                }
+            }
+            Stream::Stderr => {
+                let stdout = measure(Stream::Stdout);
+                if stdout > self.covered.stdout {
+                    let stderr = measure(Stream::Stderr);
+                    self.cover(Sizes { stdout, stderr });
+                }
+            }
+        }
         self.first_stream = Some(stream);
     }
 

@@ -77,7 +77,7 @@ impl RefusalLog {
         // Another program may take over. A helper that reads a pipe of its own does not.
         if is_stdin_read(call)
             && let Some(file) = call.fd_metadata(libc::STDIN_FILENO)
-            && pipes.is_stdin(&file)
+            && pipes.is_pipe_of(libc::STDIN_FILENO, &file)
         {
             self.resolve(|refusal| refusal.successors.contains(&call.process));
         }

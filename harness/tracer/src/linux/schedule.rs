@@ -11,7 +11,7 @@ use std::ops::ControlFlow;
 use swelkie_protocol::Time;
 
 use crate::system::Tracer;
-use crate::system::call::ThreadId;
+use crate::system::call::{Call, ThreadId};
 use crate::system::explore::{Explorer, Stall};
 use crate::system::spin_loop::SpinLoop;
 use crate::system::sys::{self, ERESTARTSYS, StopReason, Tid, Until, WaitStatus};
@@ -267,7 +267,7 @@ impl Tracer {
             return ControlFlow::Continue(Flow::Running);
         }
 
-        let call = (event == StopReason::SyscallEntry).then(|| self.threads.read_call(id));
+        let call = (event == StopReason::SyscallEntry).then(|| self.read_call(id));
         if let Some(call) = &call
             && self.ignores(call)
         {
@@ -371,6 +371,10 @@ impl Tracer {
         match resume {
             Resume::Run | Resume::AfterOutput => {}
             Resume::Event(event) => return self.handle_stop(id, event),
+            Resume::Reenter => {
+                let call = self.blocked_call(id);
+                return self.handle_syscall_entry(call);
+            }
             Resume::Disk(call) => return self.execute_disk_call(id, call),
             Resume::Return(result) => {
                 // The thread has been stopped since these registers were saved.
@@ -395,6 +399,17 @@ impl Tracer {
             self.continue_to_syscall_exit(id)
         } else {
             self.continue_thread(id)
+        }
+    }
+
+    /// Returns the call at whose entry a thread has been blocked.
+    fn blocked_call(&mut self, id: ThreadId) -> Call {
+        // What the tracer has read about the call is still valid, unless other threads have run.
+        let thread = &self.threads[id];
+        if self.threads.of_node(thread.node).count() == 1 {
+            thread.current_call().clone()
+        } else {
+            self.read_call(id)
         }
     }
 
@@ -475,7 +490,11 @@ impl Tracer {
         for _ in 0..count {
             match self.step_thread(id) {
                 // An ignored call must not end the stall early, so step over it.
-                Err(StopReason::SyscallEntry) if self.ignores(&self.threads.read_call(id)) => {
+                Err(StopReason::SyscallEntry) => {
+                    let call = self.read_call(id);
+                    if !self.ignores(&call) {
+                        return Err(StopReason::SyscallEntry);
+                    }
                     self.step_thread(id)?;
                 }
                 result => result?,

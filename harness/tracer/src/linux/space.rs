@@ -1,6 +1,7 @@
 //! Prepares the address space of a new program: installs the virtual clock, the emulated CPU and
 //! deterministic random bytes.
 
+use std::collections::VecDeque;
 use std::fs::{self, File};
 use std::io;
 use std::rc::Rc;
@@ -172,37 +173,57 @@ struct AuxiliaryEntry {
 ///   argc │ argv… │ NULL │ envp… │ NULL │ type │ value │ … │ AT_NULL
 /// ```
 fn read_auxv(tid: Tid, stack: u64) -> io::Result<AuxiliaryVector> {
-    const WORD: u64 = 8;
+    let mut words = StackWords::new(tid, stack);
 
     // Skip `argc`, the arguments and their NULL, and then the environment and its NULL.
-    let argc = read_word(tid, stack)?;
-    let mut address = stack + (argc + 2) * WORD;
-    while read_word(tid, address)? != 0 {
-        address += WORD;
-    }
-    address += WORD;
+    words.read()?;
+    while words.read()? != 0 {}
+    while words.read()? != 0 {}
 
     let mut entries = AuxiliaryVector::default();
     loop {
-        let kind = read_word(tid, address)?;
+        let kind = words.read()?;
         if kind == libc::AT_NULL {
             return Ok(entries);
         }
         let entry = AuxiliaryEntry {
-            value: read_word(tid, address + WORD)?,
-            value_address: address + WORD,
+            value_address: words.address,
+            value: words.read()?,
         };
         entries.insert(kind, entry);
-        address += 2 * WORD;
     }
 }
 
-fn read_word(tid: Tid, address: u64) -> io::Result<u64> {
-    let mut bytes = [0; 8];
-    if !sys::read(tid, address, &mut bytes) {
-        return Err(exited_error());
+/// A reader of consecutive words on the stack of a thread, which fetches a page at a time.
+struct StackWords {
+    tid: Tid,
+    /// The address of the next word.
+    address: u64,
+    /// The fetched words from `address` on.
+    fetched: VecDeque<u64>,
+}
+
+impl StackWords {
+    fn new(tid: Tid, address: u64) -> StackWords {
+        StackWords {
+            tid,
+            address,
+            fetched: VecDeque::new(),
+        }
     }
-    Ok(u64::from_le_bytes(bytes))
+
+    fn read(&mut self) -> io::Result<u64> {
+        if self.fetched.is_empty() {
+            let mut bytes = vec![0; (sys::PAGE_SIZE - self.address % sys::PAGE_SIZE) as usize];
+            if sys::read(self.tid, self.address, &mut bytes) {
+                let (words, _) = bytes.as_chunks();
+                self.fetched = words.iter().copied().map(u64::from_le_bytes).collect();
+            }
+        }
+
+        self.address += size_of::<u64>() as u64;
+        self.fetched.pop_front().ok_or_else(exited_error)
+    }
 }
 
 /// Injects system calls into a stopped thread. Restores its code and registers when dropped.

@@ -13,8 +13,6 @@ use std::io::{self, IoSlice, IoSliceMut};
 use std::mem::{offset_of, size_of};
 use std::os::fd::{AsRawFd, OwnedFd};
 use std::os::unix::fs::FileExt;
-use std::os::unix::process::CommandExt;
-use std::process::Command;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use libc::{c_int, c_long, pid_t};
@@ -24,7 +22,7 @@ use nix::sys::ptrace::{self, AddressType, Options, regset};
 use nix::sys::uio::{self, RemoteIoVec};
 use nix::unistd::Pid;
 use rustix::event::{PollFd, PollFlags, poll};
-use rustix::fs::{OFlags, SeekFrom};
+use rustix::fs::SeekFrom;
 use rustix::net::sockopt::{self, Timeout};
 use rustix::process::{PidfdFlags, PidfdGetfdFlags};
 use rustix::time::{Itimerspec, TimerfdTimerFlags, Timespec};
@@ -424,11 +422,19 @@ fn open_memory(tid: Tid) -> io::Result<File> {
     File::options().read(true).write(true).open(path)
 }
 
-/// Writes to a thread's memory with `PTRACE_POKEDATA`, which also works on read-only pages.
+/// Writes to a thread's memory, even if it is read-only.
 pub(crate) fn patch(tid: Tid, address: u64, bytes: &[u8]) {
     const WORD: usize = size_of::<c_long>();
 
-    // The request writes whole words, so the bytes around the patch must be read first.
+    // For more than a few words, procfs is faster. The kernel may be configured to refuse this.
+    if bytes.len() > 8 * WORD
+        && let Ok(memory) = open_memory(tid)
+        && memory.write_all_at(bytes, address).is_ok()
+    {
+        return;
+    }
+
+    // `PTRACE_POKEDATA` writes whole words, so the bytes around the patch must be read first.
     let offset = address as usize % WORD;
     let start = address - offset as u64;
     let mut region = vec![0; (offset + bytes.len()).next_multiple_of(WORD)];
@@ -469,9 +475,9 @@ pub(crate) fn poll_ready<'a>(interests: impl Iterator<Item = (&'a OwnedFd, i16)>
     polled.iter().map(|fd| fd.revents().bits()).collect()
 }
 
-/// Returns `true` if a file descriptor has `O_NONBLOCK` set.
-pub(crate) fn is_nonblocking(fd: &OwnedFd) -> bool {
-    rustix::fs::fcntl_getfl(fd).is_ok_and(|flags| flags.contains(OFlags::NONBLOCK))
+/// Returns `true` if a file descriptor has a file status flag, such as `O_NONBLOCK`.
+pub(crate) fn has_flag(fd: &OwnedFd, flag: c_int) -> bool {
+    rustix::fs::fcntl_getfl(fd).is_ok_and(|flags| flags.bits().cast_signed() & flag != 0)
 }
 
 /// Returns `SO_RCVTIMEO` in nanoseconds, if the file descriptor is a socket with such a timeout.
@@ -739,12 +745,20 @@ pub(crate) fn vdso() -> &'static [u8] {
     }
 }
 
-/// Registers `action` to run in the child of `command`, between `fork` and `execve`.
-pub(crate) fn pre_exec(
-    command: &mut Command,
-    action: impl FnMut() -> io::Result<()> + Send + Sync + 'static,
-) {
-    // SAFETY: `wait_for_tracer` requires a single-threaded parent, so the child cannot inherit a
-    // lock held by another thread.
-    unsafe { command.pre_exec(action) };
+/// Installs a seccomp filter in the calling thread, which can then no longer gain privileges.
+pub(crate) fn install_filter(filter: &[libc::sock_filter]) -> io::Result<()> {
+    const NO_FLAGS: c_long = 0;
+
+    let program = libc::sock_fprog {
+        len: filter.len().try_into().expect("the filter is short"),
+        filter: filter.as_ptr().cast_mut(),
+    };
+    nix::sys::prctl::set_no_new_privs()?;
+
+    let operation = libc::SECCOMP_SET_MODE_FILTER;
+    // SAFETY: `program` describes a live slice, which the kernel only reads.
+    let result =
+        unsafe { libc::syscall(libc::SYS_seccomp, operation, NO_FLAGS, &raw const program) };
+    Errno::result(result)?;
+    Ok(())
 }

@@ -213,6 +213,7 @@ impl Threads {
             registers: sys::registers(thread.tid),
             pidfd: Rc::clone(&thread.pidfd),
             disk_handling: OnceCell::new(),
+            pollfds: OnceCell::new(),
         }
     }
 }
@@ -262,6 +263,8 @@ pub(crate) enum Resume {
     Return(i64),
     /// Lets a disk call take effect.
     Disk(DelayedCall),
+    /// Runs the handler of the system call again, because a file descriptor has become ready.
+    Reenter,
     /// Executes the system call again.
     Restart,
     /// Fails the system call with `ERESTARTSYS`, so that the kernel decides whether to restart it.
@@ -297,7 +300,7 @@ pub(crate) enum Wait {
 }
 
 /// A file descriptor of a thread, and the `POLL*` events for which the thread waits on it.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Interest {
     pub(crate) fd: i32,
     pub(crate) events: i16,
@@ -322,20 +325,18 @@ impl Interest {
 /// The file descriptors on which a thread waits, and the buffers to clear on a timeout.
 pub(crate) struct PolledFiles {
     pub(crate) interests: Vec<Interest>,
-    /// The tracer's duplicate for each interest. `None` if `pidfd_getfd` is denied or a file
-    /// descriptor is invalid.
-    pub(crate) duplicates: Option<Vec<OwnedFd>>,
+    pub(crate) probe: Probe,
     pub(crate) results: ReadinessBuffers,
 }
 
-impl PolledFiles {
-    /// Returns `revents` for each interest without blocking, or `None` if there are no duplicates.
-    pub(crate) fn poll(&self) -> Option<Vec<u16>> {
-        let events = self.interests.iter().map(|interest| interest.events);
-        Some(sys::poll_ready(
-            self.duplicates.as_ref()?.iter().zip(events),
-        ))
-    }
+/// The means by which the tracer finds out whether the file descriptors of a thread are ready.
+pub(crate) enum Probe {
+    /// The tracer's end of the stdin of this node, which is the only interest.
+    Stdin { node: usize },
+    /// The tracer's duplicate for each interest.
+    Duplicates(Vec<OwnedFd>),
+    /// None, because `pidfd_getfd` is denied or a file descriptor is invalid.
+    Unavailable,
 }
 
 /// The buffers in which a system call reports ready file descriptors.

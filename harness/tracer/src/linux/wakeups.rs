@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::mem::offset_of;
 
-use crate::system::call::ThreadId;
-use crate::system::sys::{self, StopReason, Tid};
+use crate::system::call::{Call, ThreadId};
+use crate::system::sys::{self, Tid};
 use crate::system::thread::{Continuation, ReadinessBuffers, Resume, ThreadState, Wait};
 use crate::system::timers::TimerAction;
 use crate::system::{Tracer, calls, proc};
@@ -66,7 +66,7 @@ impl Tracer {
                 Resume::fail(libc::EAGAIN)
             }
             Wait::Files(files) => {
-                clear_results(thread.tid, &files.results);
+                clear_results(thread.current_call(), &files.results);
                 calls::write_remaining_time(thread.current_call(), 0);
                 Resume::Return(0)
             }
@@ -166,27 +166,29 @@ impl Tracer {
         }
 
         for &id in &ready {
-            self.make_ready(id, Resume::Event(StopReason::SyscallEntry));
+            self.make_ready(id, Resume::Reenter);
         }
         !ready.is_empty()
     }
 }
 
 /// Clears the result buffers of a `poll` or `select` that has timed out.
-fn clear_results(tid: Tid, results: &ReadinessBuffers) {
+fn clear_results(call: &Call, results: &ReadinessBuffers) {
     match *results {
         ReadinessBuffers::None | ReadinessBuffers::Read => {}
-        ReadinessBuffers::Poll { address, count } => {
-            for index in 0..count {
+        ReadinessBuffers::Poll { address, .. } => {
+            let entries = call.pollfds().unwrap_or_default();
+            let stale = (0..).zip(entries).filter(|(_, entry)| entry.revents != 0);
+            for (index, _) in stale {
                 let offset = index * size_of::<libc::pollfd>() + offset_of!(libc::pollfd, revents);
-                sys::write(tid, address + offset as u64, &0_i16.to_le_bytes());
+                call.write(address + offset as u64, &0_i16.to_le_bytes());
             }
         }
         ReadinessBuffers::Select { sets, count } => {
             // The kernel writes whole 64-bit words.
             let empty_set = vec![0; count.div_ceil(64) * 8];
             for address in sets.into_iter().flatten() {
-                sys::write(tid, address, &empty_set);
+                call.write(address, &empty_set);
             }
         }
     }

@@ -145,6 +145,7 @@ impl Tracer {
         // Moving data may unblock a thread that waits for a pipe, so the observation starts over.
         let pipes = &mut self.nodes[node].pipes;
         let has_transferred = pipes.drain() || pipes.flush_stdin();
+        pipes.invalidate();
         if has_transferred {
             *observation = Observation::default();
         }

@@ -355,12 +355,44 @@ static void instructions(void) {
     expect(signal(SIGSEGV, SIG_DFL) == record_signal, "the SIGSEGV handler was reset");
 }
 
+// Replaces stdin with a readable pipe, by means of the given call. The original stdin is empty.
+static int replace_stdin(const char *call) {
+    int fds[2];
+    pipe(fds);
+    write(fds[1], "x", 1);
+    if (!strcmp(call, "dup2")) dup2(fds[0], 0);
+    if (!strcmp(call, "dup3")) dup3(fds[0], 0, 0);
+    if (!strcmp(call, "close")) close(0), dup(fds[0]);
+    if (!strcmp(call, "close_range") && syscall(SYS_close_range, 0, 0, 0) == 0) dup(fds[0]);
+    return poll(&(struct pollfd){0, POLLIN}, 1, 1000) != 1;
+}
+
+static void replaced_stdin(void) {
+    char *calls[] = {"dup2", "dup3", "close", "close_range"};
+    for (unsigned i = 0; i < sizeof calls / sizeof *calls; i++) {
+        pid_t child;
+        int status;
+        posix_spawn(&child, "/proc/self/exe", 0, 0, (char *[]){"calls", "replace", calls[i], 0}, environ);
+        waitpid(child, &status, 0);
+        expect(status == 0, calls[i]);
+    }
+}
+
+static void stale_events(void) {
+    int fds[2];
+    pipe(fds);
+    struct pollfd entries[] = {{fds[0], POLLIN, 0}, {fds[0], POLLIN, POLLIN}};
+    expect(poll(entries, 2, 1) == 0 && !entries[1].revents, "a timeout did not clear revents");
+}
+
 int main(int count, char **arguments) {
+    if (count > 2) return replace_stdin(arguments[2]);
     if (count > 1) { printf("exec from a non-leader thread\n"); return 9; }
     struct { const char *name; void (*run)(void); } cases[] = {
         {"sleeping", sleeping}, {"polling", polling}, {"descriptors", descriptors}, {"conditions", conditions},
         {"mutexes", mutexes}, {"children", children}, {"signals", signals}, {"pipes", pipes}, {"locks", locks},
         {"clocks", clocks}, {"spinning", spinning}, {"sockets", sockets}, {"instructions", instructions},
+        {"replaced stdin", replaced_stdin}, {"stale events", stale_events},
     };
     for (unsigned i = 0; i < sizeof cases / sizeof *cases; i++) {
         name = cases[i].name;

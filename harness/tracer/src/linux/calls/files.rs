@@ -6,7 +6,7 @@ use crate::Stream;
 use crate::system::call::Call;
 use crate::system::clock::NEVER;
 use crate::system::node::PendingPatch;
-use crate::system::thread::{CallAction, Continuation, Interest, ReadinessBuffers, Wait};
+use crate::system::thread::{CallAction, Continuation, Interest, Probe, ReadinessBuffers, Wait};
 use crate::system::{Tracer, machine, proc, sys, vdso};
 
 /// Runs a read natively if data is available or the file is nonblocking. Otherwise blocks the
@@ -18,10 +18,13 @@ pub(super) fn wait_until_readable(tracer: &mut Tracer, call: &Call) -> CallActio
         return CallAction::Native;
     }
 
-    let duplicate = files.duplicates.as_ref().map(|duplicates| &duplicates[0]);
+    let duplicate = match &files.probe {
+        Probe::Duplicates(duplicates) => duplicates.first(),
+        Probe::Stdin { .. } | Probe::Unavailable => None,
+    };
     let is_nonblocking = match duplicate {
-        Some(duplicate) => sys::is_nonblocking(duplicate),
-        None => proc::has_flag(call.process, fd, libc::O_NONBLOCK),
+        Some(duplicate) => sys::has_flag(duplicate, libc::O_NONBLOCK),
+        None => call.fd_has_flag(fd, libc::O_NONBLOCK),
     };
     if is_nonblocking {
         return CallAction::Native;
@@ -105,7 +108,7 @@ pub(super) fn write(tracer: &mut Tracer, call: &Call) -> CallAction {
 
     let may_block = buffer.length > disk::SMALL_WRITE.into()
         && proc::is_pipe_or_socket(call.process, fd)
-        && !proc::has_flag(call.process, fd, libc::O_NONBLOCK);
+        && !call.fd_has_flag(fd, libc::O_NONBLOCK);
     if may_block {
         write_chunk(tracer, call, fd, buffer)
     } else {
@@ -176,6 +179,9 @@ fn write_output(tracer: &mut Tracer, call: &Call, buffers: &[Buffer]) -> CallAct
     node.charge_output(stream, bytes, newlines);
     node.pipes.prepare_for_write(stream, bytes);
 
+    if tracer.is_standard_pipe(call, call.int_argument(0)) {
+        return CallAction::Native;
+    }
     // The node may have redirected the stream to a file.
     disk::delay(tracer, call)
 }

@@ -17,9 +17,9 @@ mod timer;
 
 use libc::c_long;
 
-use crate::system::Tracer;
 use crate::system::call::Call;
 use crate::system::thread::CallAction;
+use crate::system::{Tracer, standard_fds};
 
 pub(crate) use process::{CloneArguments, found_child, write_hostname};
 pub(crate) use sleep::{reports_remaining_time, write_remaining_time};
@@ -161,6 +161,7 @@ pub(crate) fn intercepted() -> impl Iterator<Item = c_long> {
         .map(|&(number, _)| number)
         .chain(DISK_ONLY.iter().copied())
         .chain(disk::ATTRIBUTE_CALLS)
+        .chain(standard_fds::CLOSING_CALLS.map(|(number, _)| number))
 }
 
 fn is_disk_only(number: c_long) -> bool {
@@ -172,6 +173,7 @@ pub(crate) fn handler(number: c_long) -> Option<Handler> {
     match HANDLERS.iter().find(|entry| entry.0 == number) {
         Some(&(_, handler)) => Some(handler),
         None if is_disk_only(number) => Some(disk::delay),
+        None if standard_fds::is_closing_call(number) => Some(|_, _| CallAction::Native),
         None => None,
     }
 }

@@ -6,11 +6,11 @@ use libc::pollfd;
 
 use super::sleep::reports_remaining_time;
 use crate::system::Tracer;
-use crate::system::call::{Call, TimeFormat, field};
+use crate::system::call::{Call, TimeFormat};
 use crate::system::clock::MILLISECOND;
 use crate::system::sys::{self, StopReason, Tid, Until};
 use crate::system::thread::{
-    CallAction, Continuation, Interest, PolledFiles, ReadinessBuffers, Wait,
+    CallAction, Continuation, Interest, PolledFiles, Probe, ReadinessBuffers, Wait,
 };
 
 pub(super) fn poll(tracer: &mut Tracer, call: &Call) -> CallAction {
@@ -66,27 +66,24 @@ fn timeout_from_pointer(call: &Call, argument: usize, format: TimeFormat) -> Opt
 
 /// Handles `poll` and `ppoll`. `timeout` is in nanoseconds, and `None` waits forever.
 fn poll_with_timeout(tracer: &mut Tracer, call: &Call, timeout: Option<u64>) -> CallAction {
-    /// Bounds the memory that a bad count makes the tracer allocate.
-    const MAX_ENTRIES: usize = 1 << 16;
-
-    let address = call.argument(0);
-    let count = call.argument(1) as usize;
-    let mut entries = vec![0; count.min(MAX_ENTRIES) * size_of::<pollfd>()];
     // The kernel reports a bad pointer as `EFAULT`, without blocking.
-    if !sys::read(call.tid, address, &mut entries) {
+    let Some(entries) = call.pollfds() else {
         return CallAction::Native;
-    }
+    };
 
     // The kernel ignores entries with a negative file descriptor.
     let interests = entries
-        .chunks_exact(size_of::<pollfd>())
+        .iter()
+        .filter(|entry| entry.fd >= 0)
         .map(|entry| Interest {
-            fd: i32::from_le_bytes(field(entry, offset_of!(pollfd, fd))),
-            events: i16::from_le_bytes(field(entry, offset_of!(pollfd, events))),
+            fd: entry.fd,
+            events: entry.events,
         })
-        .filter(|interest| interest.fd >= 0)
         .collect();
-    let results = ReadinessBuffers::Poll { address, count };
+    let results = ReadinessBuffers::Poll {
+        address: call.argument(0),
+        count: entries.len(),
+    };
     wait_until_ready(tracer, call, interests, results, timeout)
 }
 
@@ -147,7 +144,7 @@ fn wait_until_ready(
 
     let files = tracer.polled_files(call, interests, results);
     let deadline = tracer.nodes[call.node].clock.after_timeout(timeout);
-    if reports_remaining_time(call) && complete_single_poll(call, &files) {
+    if reports_remaining_time(call) && complete_single_poll(tracer, call, &files) {
         CallAction::Return(1)
     } else if !tracer.is_ready(call.tid, &files) {
         CallAction::Wait(Wait::Files(files), deadline)
@@ -161,12 +158,12 @@ fn wait_until_ready(
 
 /// Stores the result of a `ppoll` on one file descriptor that is ready, and returns `true`. The
 /// kernel would overwrite the timeout, and restoring the timeout would take another ptrace stop.
-fn complete_single_poll(call: &Call, files: &PolledFiles) -> bool {
+fn complete_single_poll(tracer: &Tracer, call: &Call, files: &PolledFiles) -> bool {
     let ReadinessBuffers::Poll { address, count: 1 } = files.results else {
         return false;
     };
     let has_signal_mask = call.pointer_argument(3).is_some();
-    let Some(&[revents]) = files.poll().as_deref() else {
+    let Some(&[revents]) = tracer.poll_events(files).as_deref() else {
         return false;
     };
     if revents == 0 || has_signal_mask {
@@ -178,33 +175,54 @@ fn complete_single_poll(call: &Call, files: &PolledFiles) -> bool {
 }
 
 impl Tracer {
-    /// Duplicates the file descriptors that a thread is about to wait for, so the tracer can poll
-    /// them.
+    /// Prepares to poll the file descriptors that a thread is about to wait for.
     pub(super) fn polled_files(
         &self,
         call: &Call,
         interests: Vec<Interest>,
         results: ReadinessBuffers,
     ) -> PolledFiles {
-        let duplicates = if self.pidfd_getfd_denied {
-            None
-        } else {
-            interests
-                .iter()
-                .map(|interest| sys::duplicate_fd(&call.pidfd, interest.fd))
-                .collect()
-        };
         PolledFiles {
+            probe: self.probe(call, &interests),
             interests,
-            duplicates,
             results,
+        }
+    }
+
+    fn probe(&self, call: &Call, interests: &[Interest]) -> Probe {
+        if self.pidfd_getfd_denied {
+            return Probe::Unavailable;
+        }
+
+        let is_stdin = interests == [Interest::readable(libc::STDIN_FILENO)]
+            && self.is_standard_pipe(call, libc::STDIN_FILENO);
+        if is_stdin && self.nodes[call.node].pipes.is_stdin_open() {
+            return Probe::Stdin { node: call.node };
+        }
+
+        let duplicates: Option<Vec<_>> = interests
+            .iter()
+            .map(|interest| sys::duplicate_fd(&call.pidfd, interest.fd))
+            .collect();
+        duplicates.map_or(Probe::Unavailable, Probe::Duplicates)
+    }
+
+    /// Returns `revents` for each interest without blocking, or `None` if there is no probe.
+    fn poll_events(&self, files: &PolledFiles) -> Option<Vec<u16>> {
+        match &files.probe {
+            Probe::Stdin { node } => Some(vec![self.nodes[*node].pipes.stdin_events().bits()]),
+            Probe::Duplicates(duplicates) => {
+                let events = files.interests.iter().map(|interest| interest.events);
+                Some(sys::poll_ready(duplicates.iter().zip(events)))
+            }
+            Probe::Unavailable => None,
         }
     }
 
     /// Returns `true` if any of the file descriptors is ready or invalid. The thread must be
     /// stopped at system call entry.
     pub(crate) fn is_ready(&self, tid: Tid, files: &PolledFiles) -> bool {
-        match files.poll() {
+        match self.poll_events(files) {
             Some(results) => results.iter().any(|&revents| revents != 0),
             None if self.pidfd_getfd_denied => inject_poll(tid, &files.interests),
             None => true,

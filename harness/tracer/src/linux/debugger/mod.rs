@@ -84,6 +84,7 @@ impl Tracer {
 
     /// Resumes a stopped thread, and delivers `signal` to it.
     pub(super) fn resume_thread(&mut self, id: ThreadId, until: Until, signal: Option<i32>) {
+        self.nodes[self.threads[id].node].pipes.invalidate();
         match &mut self.debugger {
             Some(debugger) => debugger.resume(&self.threads, id, until, signal),
             None => sys::resume_with_signal(self.threads[id].tid, until, signal),
@@ -95,6 +96,7 @@ impl Tracer {
     /// # Errors
     /// Returns the stop reason if the thread stops for any reason other than the single step.
     pub(super) fn step_thread(&mut self, id: ThreadId) -> Result<(), StopReason> {
+        self.nodes[self.threads[id].node].pipes.invalidate();
         match &mut self.debugger {
             Some(debugger) => debugger.step(&self.threads, id),
             None => sys::step(self.threads[id].tid),

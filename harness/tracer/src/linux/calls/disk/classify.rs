@@ -104,7 +104,7 @@ impl Classifier<'_> {
 
     fn is_synchronous(&self, fd: i32) -> bool {
         // `O_SYNC` includes the bit of `O_DSYNC`.
-        self.dir.has_sync_writers && proc::has_flag(self.call.tid, fd, libc::O_DSYNC)
+        self.dir.has_sync_writers && self.call.fd_has_flag(fd, libc::O_DSYNC)
     }
 
     /// Classifies an `open`, which takes time only if it creates a file or empties one.

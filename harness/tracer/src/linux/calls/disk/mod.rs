@@ -19,7 +19,7 @@ use crate::system::call::{Call, ThreadId};
 use crate::system::clock::Deadline;
 use crate::system::disk::{self, DelayedCall, Disk, DiskEffect, Handling, OpenKind};
 use crate::system::thread::{CallAction, Continuation, Flow, Resume, Wait};
-use crate::system::{Tracer, proc};
+use crate::system::{Tracer, proc, standard_fds};
 use crate::{DiskEvent, UnmodeledStorage};
 use classify::Classifier;
 
@@ -63,13 +63,15 @@ pub(super) fn sync(tracer: &mut Tracer, call: &Call) -> CallAction {
 
 impl Tracer {
     /// Returns `true` if a call is intercepted only in case it affects the data directory, and does
-    /// not. It must then run as if it had not been intercepted, without any effect on scheduling.
+    /// not, or if it only closes a standard stream. It must then run as if it had not been
+    /// intercepted, without any effect on scheduling.
     pub(crate) fn ignores(&mut self, call: &Call) -> bool {
         let is_disk_only = match call.number() {
             libc::SYS_write => {
                 let is_small = call.argument(2) as u32 <= SMALL_WRITE;
                 is_small && !call.is_output() && !self.nodes[call.node].schedules_all_writes
             }
+            number if standard_fds::is_closing_call(number) => return true,
             number => super::is_disk_only(number),
         };
         is_disk_only && self.disk_handling(call).is_none()
@@ -379,7 +381,7 @@ fn end_of_write(call: &Call, fd: i32, written: u64, length: u64) -> u64 {
             if offset != CURRENT_POSITION =>
         {
             // Linux ignores the offset if the file was opened for appending.
-            if proc::has_flag(call.tid, fd, libc::O_APPEND) {
+            if call.fd_has_flag(fd, libc::O_APPEND) {
                 length
             } else {
                 offset + written
@@ -389,6 +391,6 @@ fn end_of_write(call: &Call, fd: i32, written: u64, length: u64) -> u64 {
         libc::SYS_copy_file_range | libc::SYS_splice if offset != 0 => {
             call.read_u64(offset).unwrap_or(length)
         }
-        _ => proc::fd_position(call.tid, fd).unwrap_or(length),
+        _ => call.fd_position(fd).unwrap_or(length),
     }
 }

@@ -1,0 +1,158 @@
+//! Starts a program that waits for the tracer.
+//!
+//! The child has work to do before `execve`, for which [`Command`] would use `fork`. Copying the
+//! parent's address space and discarding it again takes longer than loading a small program. As in
+//! `posix_spawn`, the child therefore shares the memory of its suspended parent.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::ffi::{CString, OsStr, OsString};
+use std::io;
+use std::os::fd::OwnedFd;
+use std::os::unix::ffi::OsStrExt as _;
+use std::process::Command;
+
+use nix::sched::{self, CloneFlags};
+use nix::sys::personality::{self, Persona};
+use rustix::io::retry_on_intr;
+
+use crate::system::{filter, sys};
+
+/// The size of the child's stack in bytes, not counting the arguments, which `execvpe` may copy.
+const STACK_SIZE: usize = 256 << 10;
+
+/// Starts the program of `command` in its own process group, and returns its PID. Only the
+/// arguments, the changes to the environment and the working directory of `command` apply. `stdio`
+/// holds the child's stdin, stdout and stderr, whose numbers must be greater than 2.
+///
+/// `send_pidfd` is called in the child with a pidfd for the child, which must reach the tracer in a
+/// [`Tracee`](crate::Tracee). The child then blocks until
+/// [`Tracer::attach`](crate::Tracer::attach) has attached to it, disables ASLR and installs the
+/// seccomp filter. This function returns once the child has loaded its program.
+///
+/// The child shares the caller's memory, but has its own copies of the file descriptors.
+/// `send_pidfd` must therefore neither keep a descriptor nor drop one of the caller's.
+///
+/// # Errors
+/// Returns the error of `send_pidfd`, or of the system call that failed.
+pub fn spawn(
+    command: &Command,
+    stdio: &[OwnedFd; 3],
+    send_pidfd: &mut dyn FnMut(OwnedFd) -> io::Result<()>,
+) -> io::Result<i32> {
+    let mut child = Child {
+        command,
+        arguments: StringArray::new(arguments(command))?,
+        environment: StringArray::new(environment(command))?,
+        filter: filter::program(),
+        stdio,
+        send_pidfd,
+    };
+    let mut stack = vec![0; STACK_SIZE + size_of_val(&child.arguments.pointers[..])];
+
+    let mut failure = None;
+    let run_child = Box::new(|| {
+        let Err(error) = child.exec();
+        failure = Some(error);
+        libc::EXIT_FAILURE as isize
+    });
+    let flags = CloneFlags::CLONE_VM | CloneFlags::CLONE_VFORK;
+    // SAFETY: the child has a sufficient stack of its own. This thread is suspended until the child
+    // has called `execve` or exited, so the two never use its variables at the same time.
+    let pid = unsafe { sched::clone(run_child, &mut stack, flags, Some(libc::SIGCHLD)) }?.as_raw();
+
+    match failure {
+        None => Ok(pid),
+        Some(error) => {
+            sys::wait_for_thread(pid);
+            Err(error)
+        }
+    }
+}
+
+/// The state of the child, which the parent prepares and frees.
+struct Child<'a> {
+    command: &'a Command,
+    arguments: StringArray,
+    environment: StringArray,
+    filter: &'a [libc::sock_filter],
+    stdio: &'a [OwnedFd; 3],
+    send_pidfd: &'a mut dyn FnMut(OwnedFd) -> io::Result<()>,
+}
+
+impl Child<'_> {
+    /// Sets up the calling process, waits for the tracer, and loads the program.
+    fn exec(&mut self) -> io::Result<Infallible> {
+        let [stdin, stdout, stderr] = self.stdio;
+        rustix::stdio::dup2_stdin(stdin)?;
+        rustix::stdio::dup2_stdout(stdout)?;
+        rustix::stdio::dup2_stderr(stderr)?;
+        if let Some(directory) = self.command.get_current_dir() {
+            rustix::process::chdir(directory)?;
+        }
+        rustix::process::setpgid(None, None)?;
+        // Rust programs ignore SIGPIPE, and `execve` would preserve that.
+        // SAFETY: the default action runs no code, and the parent has its own signal actions.
+        unsafe { libc::signal(libc::SIGPIPE, libc::SIG_DFL) };
+
+        (self.send_pidfd)(sys::pidfd(std::process::id().cast_signed())?)?;
+        if retry_on_intr(|| rustix::io::read(stdin, &mut [0_u8]))? == 0 {
+            return Err(io::ErrorKind::UnexpectedEof.into());
+        }
+
+        // A container may deny this. The tracer detects random addresses and reports them.
+        _ = personality::set(Persona::ADDR_NO_RANDOMIZE);
+        sys::install_filter(self.filter)?;
+
+        // SAFETY: both arrays end with a null pointer, and their other elements are C strings.
+        unsafe {
+            libc::execvpe(
+                self.arguments.strings[0].as_ptr(),
+                self.arguments.pointers.as_ptr(),
+                self.environment.pointers.as_ptr(),
+            );
+        }
+        Err(io::Error::last_os_error())
+    }
+}
+
+/// Returns the program and the arguments of `command`.
+fn arguments(command: &Command) -> impl Iterator<Item = &OsStr> {
+    std::iter::once(command.get_program()).chain(command.get_args())
+}
+
+/// Returns the variables of this process with the changes of `command`, as sorted `NAME=value`.
+fn environment(command: &Command) -> impl Iterator<Item = OsString> {
+    let mut variables: BTreeMap<OsString, OsString> = std::env::vars_os().collect();
+    for (name, value) in command.get_envs() {
+        match value {
+            Some(value) => variables.insert(name.to_owned(), value.to_owned()),
+            None => variables.remove(name),
+        };
+    }
+
+    variables.into_iter().map(|(mut entry, value)| {
+        entry.push("=");
+        entry.push(value);
+        entry
+    })
+}
+
+/// A null-terminated array of C strings.
+struct StringArray {
+    strings: Vec<CString>,
+    pointers: Vec<*const libc::c_char>,
+}
+
+impl StringArray {
+    /// Returns `InvalidInput` if an item contains a NUL byte.
+    fn new(items: impl Iterator<Item = impl AsRef<OsStr>>) -> io::Result<StringArray> {
+        let strings: Vec<CString> = items
+            .map(|item| CString::new(item.as_ref().as_bytes()))
+            .collect::<Result<_, _>>()?;
+
+        let mut pointers: Vec<_> = strings.iter().map(|string| string.as_ptr()).collect();
+        pointers.push(std::ptr::null());
+        Ok(StringArray { strings, pointers })
+    }
+}
