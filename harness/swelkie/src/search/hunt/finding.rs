@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 use swelkie_spec::RunSpec;
@@ -25,6 +25,8 @@ use crate::suite::lock;
 
 /// The number of times that a live finding is repeated, to measure how often it reproduces.
 const LIVE_REPETITIONS: usize = 5;
+/// The wall time that the test for reordering gets, even if shrinking has used up the budget.
+const MIN_ORDER_EXPERIMENT_TIME: Duration = Duration::from_secs(5);
 
 /// A cause of failure that a hunt found, with its minimized run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -147,7 +149,7 @@ impl Investigator<'_> {
             report,
             found_after: lead.found_after,
             needs_hazard,
-            needs_reordering: self.needs_reordering(&lead.failure, &shrunk.minimized),
+            needs_reordering: self.needs_reordering(&lead.failure, &shrunk.minimized, budget),
             symptoms: lead.symptoms.clone(),
             reproduction,
         }))
@@ -170,12 +172,21 @@ impl Investigator<'_> {
         Ok(Shrunk::find(original, &shrinker, file))
     }
 
-    fn needs_reordering(&self, failure: &Failure, failing: &FailingRun) -> bool {
+    /// Tests whether a minimized run needs reordering, in a quarter of the `budget` for shrinking.
+    #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
+    fn needs_reordering(&self, failure: &Failure, failing: &FailingRun, budget: Duration) -> bool {
+        let start = Instant::now();
+        let limit = (budget / 4).max(MIN_ORDER_EXPERIMENT_TIME);
+        let mut watcher = StopWatcher(|| {
+            let is_over = self.observer.stop().is_some() || start.elapsed() >= limit;
+            is_over.then_some(libc::SIGTERM)
+        });
+
         let experiment = OrderExperiment {
             failure,
             failing,
             harness: self.harness,
-            watcher: &mut StopWatcher(|| self.observer.stop()),
+            watcher: &mut watcher,
         };
         experiment.needs_reordering()
     }
