@@ -37,6 +37,7 @@ impl RunSpec {
         home,
         fifo,
         explore,
+        host_network,
         strict,
         no_store,
         no_report,

@@ -293,6 +293,10 @@ options! {
     /// drop messages
     Fifo("fifo") => fifo: bool = SWITCH;
 
+    /// With --sim, give programs real sockets on this machine instead of simulated ones; no fault
+    /// affects them, and the run is not reproducible
+    HostNetwork("host-network") => host_network: bool = SWITCH;
+
     /// Inject random faults of these kinds, separated by commas
     Nemesis("nemesis") => nemesis: Vec<FaultKind> = List(FAULT_KIND, Shorthand::Commas);
 

@@ -120,4 +120,10 @@ impl Harness {
 }
 
 /// The options that a live run does not accept.
-pub const SIMULATION_OPTIONS: [Key; 4] = [Key::Sim, Key::Explore, Key::DiskLatency, Key::StartDate];
+pub const SIMULATION_OPTIONS: [Key; 5] = [
+    Key::Sim,
+    Key::Explore,
+    Key::DiskLatency,
+    Key::StartDate,
+    Key::HostNetwork,
+];

@@ -8,6 +8,9 @@
 //! or return random bytes (see `linux/calls/`). All other system calls run natively. Only x86-64
 //! Linux is supported; on other platforms, [`Tracer::new`] returns an error.
 //!
+//! The tracer also emulates the IPv4 sockets of a node. The caller carries their traffic, with
+//! [`Tracer::take_socket_commands`] and [`Tracer::handle_socket_event`].
+//!
 //! [`Tracer::debug`] lets gdb debug one node without changing the run.
 //!
 //! # Contract
@@ -56,7 +59,8 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use swelkie_protocol::{CallPhase, CrashPoint, DiskError, FailedCall, Rng, Time};
+use swelkie_protocol::socket::Command;
+use swelkie_protocol::{CallPhase, CrashPoint, DiskError, FailedCall, NodeId, Rng, Time};
 
 pub use system::{Tracer, spawn};
 
@@ -88,8 +92,11 @@ pub struct Tracee {
     pub log_syscalls: bool,
     /// The node's disk. Without one, no call on a file takes time.
     pub disk: Option<DiskSettings>,
-    /// `true` to return from [`Tracer::run`] after every write to stdout or stderr, before the
-    /// program executes another instruction. The caller should then take the output.
+    /// The node's place on the simulated network. Without one, the node uses the host's network.
+    pub network: Option<NetworkSettings>,
+    /// `true` to return from [`Tracer::run`] after every write to stdout or stderr, and every
+    /// [send](is_send) to another node, before the program executes another instruction. The caller
+    /// should then take the output.
     pub halt_after_output: bool,
     /// The output, other than stdout, whose time the caller needs to know.
     pub watch: Option<Watch>,
@@ -162,6 +169,26 @@ pub struct DiskSettings {
     pub tracks_unsynced: bool,
     /// `true` if the caller has emptied the directory for this incarnation.
     pub is_wiped: bool,
+}
+
+/// The place of a node on the simulated network.
+#[derive(Clone, Debug)]
+pub struct NetworkSettings {
+    /// The index that determines the node's [address](swelkie_protocol::socket::node_ip). If it is
+    /// beyond `nodes`, the program can reach only itself.
+    pub index: usize,
+    /// The node's host name.
+    pub name: NodeId,
+    /// The names of the nodes on the network, by index.
+    pub nodes: Arc<[NodeId]>,
+    /// A random number that selects the first ephemeral port.
+    pub port_seed: u64,
+}
+
+/// Returns `true` if `command` passes data to another node.
+#[must_use]
+pub fn is_send(command: &Command) -> bool {
+    matches!(command, Command::Send { .. } | Command::SendDatagram { .. })
 }
 
 /// An event in a data directory, at which [`Tracer::run`] has returned.
@@ -244,7 +271,7 @@ impl fmt::Display for UnmodeledStorage {
     }
 }
 
-/// The system calls of one incarnation that the tracer has failed with `ENOSYS`.
+/// The system calls of one incarnation that the tracer has failed as on a system without them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Refusals {
     /// The number of refused calls.
@@ -252,8 +279,17 @@ pub struct Refusals {
     /// The number of refused calls after which the node has shown that it can continue, for example
     /// by sending a message.
     pub tolerated: u64,
-    /// The name of the last refused call after which the node has not shown that.
-    pub unresolved: Option<&'static str>,
+    /// The last refused call after which the node has not shown that.
+    pub unresolved: Option<RefusedCall>,
+}
+
+/// A system call that the tracer has refused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RefusedCall {
+    /// The name of the call, with the argument that was refused if others are not.
+    pub name: &'static str,
+    /// The error with which the call failed.
+    pub errno: i32,
 }
 
 /// The standard streams of a node whose other end no process has open anymore.
@@ -295,6 +331,16 @@ pub enum Halt {
     NoFallback {
         /// The name of the system call.
         call: &'static str,
+    },
+    /// A thread has asked for a feature of sockets that is not modeled.
+    Unmodeled {
+        /// The name of the system call, with the argument that asks for the feature.
+        call: &'static str,
+    },
+    /// The tracer failed to create the file descriptor of a simulated socket.
+    SocketSetupFailed {
+        /// The error of the system call that failed.
+        errno: i32,
     },
     /// The tracer failed to install the virtual clock in a new program.
     SetupFailed {

@@ -7,7 +7,7 @@ use std::os::fd::OwnedFd;
 use std::path::Path;
 use std::process::Command;
 
-use swelkie_protocol::{CallPhase, Rng};
+use swelkie_protocol::{CallPhase, Rng, socket};
 
 use crate::{
     ClosedStreams, DebugSettings, DiskEvent, DiskFailure, Exit, LostWrites, Nondeterminism,
@@ -114,6 +114,12 @@ impl Tracer {
         match self.0 {}
     }
     pub fn refusals(&self, _: usize) -> Refusals {
+        match self.0 {}
+    }
+    pub fn handle_socket_event(&mut self, _: usize, _: socket::Event) {
+        match self.0 {}
+    }
+    pub fn take_socket_commands(&mut self, _: usize) -> Vec<socket::Command> {
         match self.0 {}
     }
     pub fn uses_sockets(&self) -> bool {

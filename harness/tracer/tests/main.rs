@@ -68,6 +68,7 @@ fn spawn(program: &Path) -> Tracee {
         explore: None,
         log_syscalls: false,
         disk: None,
+        network: None,
         halt_after_output: false,
         watch: None,
     }

@@ -143,7 +143,7 @@ prop_compose! {
         nemesis in list(select(FaultKind::ALL.to_vec())),
         (nemesis_interval, disk_latency) in (maybe(duration()), maybe(duration())),
         faults in maybe(prop_oneof![path(), Just("-".into())].prop_map(|path| InputFile::new(path).into())),
-        (fifo, explore) in (switch(), switch()),
+        (fifo, explore, host_network) in (switch(), switch(), switch()),
         start in maybe(40_000_000_000_000_000..7_000_000_000_000_000_000_u64),
         seed in any::<u64>(),
     ) -> RunSpec {
@@ -151,7 +151,7 @@ prop_compose! {
             start_date: start.map(|nanos| SystemTime::UNIX_EPOCH + Duration::from_nanos(nanos)),
             seed: Some(Seed(seed)),
             latency, latency_sd, latency_dist, latency_alpha, client_latency, nemesis,
-            nemesis_interval, disk_latency, faults, fifo, explore,
+            nemesis_interval, disk_latency, faults, fifo, explore, host_network,
             ..RunSpec::default()
         }
     }

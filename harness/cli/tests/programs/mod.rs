@@ -17,6 +17,7 @@ mod recipes;
 mod registers;
 mod replay;
 mod simulator_limits;
+mod sockets;
 mod stacks;
 mod storms;
 mod timeline;

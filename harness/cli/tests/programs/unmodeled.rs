@@ -30,25 +30,29 @@ fn echo(args: &[&str]) -> Run {
     simulated("echo", "unmodeled.py", args)
 }
 
+fn on_host_network(args: &[&str]) -> Run {
+    echo(args).with(|options| options.host_network = Some(true))
+}
+
 fn with_power_failures(args: &[&str]) -> Report {
     let run = simulated("g-set", "mechanisms.py", args);
     run.schedule(POWER_FAILURES).report()
 }
 
 #[track_caller]
-fn assert_valid(report: &Report) {
+pub(super) fn assert_valid(report: &Report) {
     assert_eq!(report.validity, Validity::Valid, "{}", report_json(report));
 }
 
 #[track_caller]
-fn assert_invalid(report: &Report, kind: &str) {
+pub(super) fn assert_invalid(report: &Report, kind: &str) {
     let has_kind = report.anomalies.iter().any(|anomaly| anomaly.kind == kind);
     let is_invalid = report.validity == Validity::Invalid;
     assert!(is_invalid && has_kind, "{}", report_json(report));
 }
 
 #[track_caller]
-fn assert_limit(report: &Report, reason: &str) {
+pub(super) fn assert_limit(report: &Report, reason: &str) {
     let has_limit = report
         .anomalies
         .iter()
@@ -168,19 +172,22 @@ fn file_size_limit_does_not_affect_the_tracer() {
 
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
-fn stalled_tcp_connection_is_unknown() {
-    assert_limit(&echo(&["tcp", "TCP_CORK"]).report(), "loopback TCP");
+fn stalled_tcp_connection_on_the_host_network_is_unknown() {
+    assert_limit(
+        &on_host_network(&["tcp", "TCP_CORK"]).report(),
+        "loopback TCP",
+    );
 
     // On a slow machine, the acknowledgment for which Nagle's algorithm waits may arrive in time.
-    let report = echo(&["tcp", "TCP_NAGLE"]).report();
+    let report = on_host_network(&["tcp", "TCP_NAGLE"]).report();
     assert_ne!(report.validity, Validity::Invalid);
 }
 
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
-fn tcp_without_a_stall_works() {
-    assert_valid(&echo(&["tcp", "TCP_NODELAY"]).report());
-    assert_valid(&echo(&["peers"]).nodes(2).report());
+fn tcp_on_the_host_network_works_without_a_stall() {
+    assert_valid(&on_host_network(&["tcp", "TCP_NODELAY"]).report());
+    assert_valid(&on_host_network(&["peers"]).nodes(2).report());
 }
 
 #[test]

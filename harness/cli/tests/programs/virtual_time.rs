@@ -118,7 +118,7 @@ fn programs_see_a_fixed_machine() {
     };
     let (virtual_time, log) = run(1);
     assert!(
-        log.contains("localhost, 4 processors\nMemTotal: 8388608 kB\n0.00 "),
+        log.contains("n0, 4 processors\nMemTotal: 8388608 kB\n0.00 "),
         "{log}"
     );
     assert!(log == run(1).1 && log != run(2).1, "{log}");
@@ -356,8 +356,12 @@ fn tracer_features_require_sim_and_bin() {
     insta::assert_snapshot!(errors.join("\n"));
 }
 
+/// The numbers of `unshare`, `mount`, `pidfd_getfd`, `process_vm_readv` and `process_vm_writev`,
+/// which Docker denies.
+pub(super) const DOCKER: &str = "272 165 438 310 311";
+
 /// Returns a command that runs `swelkie` with the given system call numbers denied.
-fn with_denied_syscalls(calls: &str, directory: &Path) -> Command {
+pub(super) fn with_denied_syscalls(calls: &str, directory: &Path) -> Command {
     let wrapper = prepare("deny_syscalls.c", directory).expect("a C compiler");
     let mut command = Command::new(&wrapper[0]);
     command
@@ -373,8 +377,6 @@ fn with_denied_syscalls(calls: &str, directory: &Path) -> Command {
     ignore = "needs Perl, and the tracer"
 )]
 fn restricted_container_is_deterministic_with_warning() {
-    // unshare, mount, pidfd_getfd, process_vm_readv and process_vm_writev, as denied by Docker.
-    const DOCKER: &str = "272 165 438 310 311";
     let directory = tempfile::tempdir().unwrap();
     let node = nodes_directory().join("ticking/node.pl");
     let run =
@@ -434,6 +436,7 @@ fn external_connection_warns_of_nondeterminism() {
         "-w",
         "echo",
         "--sim",
+        "--host-network",
         "--no-store",
         "--node-count",
         "1",

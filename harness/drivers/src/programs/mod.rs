@@ -55,6 +55,8 @@ pub struct ProgramSettings {
     pub trace: Option<Trace>,
     /// `true` to preempt the threads of traced programs at random points, in order to find races.
     pub explore: bool,
+    /// `true` to give traced programs real sockets instead of simulated ones.
+    pub host_network: bool,
     /// `true` to log the intercepted system calls of traced programs to `nodes/<name>.calls.log`.
     pub log_syscalls: bool,
     /// The traced node that gdb debugs, if any.
@@ -92,6 +94,7 @@ impl ProgramSettings {
             temporary: false,
             trace: None,
             explore: false,
+            host_network: false,
             log_syscalls: false,
             debugged: None,
             disk_latency: Duration::ZERO,

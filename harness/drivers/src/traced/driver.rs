@@ -1,9 +1,10 @@
 //! The main loop, which decides which node runs next and when the time advances.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use swelkie_engine::{Engine, Exit, Input};
-use swelkie_protocol::{CallPhase, Time};
+use swelkie_protocol::{CallPhase, NodeId, Time};
 use swelkie_tracer::{Halt, Tracer};
 
 use super::limits::TcpWatch;
@@ -19,6 +20,8 @@ pub(super) struct Driver<'a> {
     pub(super) tracer: Tracer,
     pub(super) supervisor: Supervisor,
     pub(super) nodes: Vec<TracedNode>,
+    /// The names of the nodes on the simulated network, which excludes client programs.
+    pub(super) hosts: Arc<[NodeId]>,
     pub(super) shared_dir: PathBuf,
     pub(super) now: Time,
     /// The number of loop iterations since virtual time last advanced.
@@ -43,6 +46,12 @@ impl<'a> Driver<'a> {
             .map(|files| TracedNode::new(files, settings.seed))
             .collect();
 
+        let node_count = engine.directory().layout().nodes as usize;
+        let hosts = settings.nodes[..node_count]
+            .iter()
+            .map(|node| node.name.clone())
+            .collect();
+
         // The tracer pins this thread to a CPU. It comes first so that the supervisor inherits that
         // CPU, because waking a process on another one is expensive.
         let tracer =
@@ -61,6 +70,7 @@ impl<'a> Driver<'a> {
             tracer,
             supervisor,
             nodes,
+            hosts,
             shared_dir,
             now: Time::ZERO,
             steps: 0,

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use swelkie_engine::{Exit, Input};
 use swelkie_protocol::Time;
-use swelkie_tracer::Halt;
+use swelkie_tracer::{Halt, RefusedCall};
 
 use super::driver::Driver;
 use super::node::TracedProcess;
@@ -67,9 +67,10 @@ impl Driver<'_> {
         if has_fallback || was_asked_to_exit {
             return;
         }
-        if let (Some(exit), Some(call)) = (exit, refusals.unresolved) {
+        if let (Some(exit), Some(RefusedCall { name, errno })) = (exit, refusals.unresolved) {
+            let error = errno_name(errno);
             let reason = format!(
-                "it {exit} right after the simulator refused its `{call}` call with ENOSYS"
+                "it {exit} right after the simulator refused its `{name}` call with {error}"
             );
             self.report_limit(process.id.node, reason);
         }
@@ -104,6 +105,15 @@ impl Driver<'_> {
             Halt::NoFallback { call } => {
                 let reason =
                     format!("it relies on `{call}`, which the simulator refuses with ENOSYS");
+                self.report_limit(node, reason);
+            }
+            Halt::Unmodeled { call } => {
+                let reason = format!("it called `{call}`, which the simulator does not model");
+                self.report_limit(node, reason);
+            }
+            Halt::SocketSetupFailed { errno } => {
+                let cause = io::Error::from_raw_os_error(errno);
+                let reason = format!("the simulator cannot set up another socket: {cause}");
                 self.report_limit(node, reason);
             }
             Halt::SetupFailed { errno } => {
@@ -187,5 +197,18 @@ impl Driver<'_> {
             let process = node.process.as_ref();
             process.is_some_and(|process| process.tracer_index == tracer_index)
         })
+    }
+}
+
+/// Returns the name of an error with which the tracer refuses calls.
+fn errno_name(errno: i32) -> &'static str {
+    match errno {
+        libc::ENOSYS => "ENOSYS",
+        libc::EAFNOSUPPORT => "EAFNOSUPPORT",
+        libc::EPROTONOSUPPORT => "EPROTONOSUPPORT",
+        libc::ENOPROTOOPT => "ENOPROTOOPT",
+        libc::EOPNOTSUPP => "EOPNOTSUPP",
+        libc::EINVAL => "EINVAL",
+        _ => "an error",
     }
 }

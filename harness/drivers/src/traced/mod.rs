@@ -18,6 +18,7 @@ mod node;
 mod output;
 mod processes;
 mod shutdown;
+mod sockets;
 mod stacks;
 
 use std::collections::BTreeMap;

@@ -19,7 +19,7 @@ const INCOMPLETE_LINE_TIMEOUT: Duration = Duration::from_millis(200);
 
 impl Driver<'_> {
     /// Passes a process's new output to the engine, in the order in which it was written, and
-    /// writes its logs. Returns `true` if the process has completed a line on stdout.
+    /// writes its logs. Returns `true` if the process has sent a line on stdout or data on a socket.
     pub(super) fn report_output(&mut self, process: &mut TracedProcess) -> bool {
         self.report_antithesis_records(process);
         self.write_syscall_log(process);
@@ -27,6 +27,7 @@ impl Driver<'_> {
         let chunks = self.tracer.take_output(process.tracer_index);
         self.write_stderr_log(process.id.node, &chunks);
 
+        let has_sent_data = self.report_socket_commands(process);
         let mut has_sent = false;
         for chunk in chunks {
             match chunk.stream {
@@ -41,7 +42,7 @@ impl Driver<'_> {
                 }
             }
         }
-        has_sent
+        has_sent || has_sent_data
     }
 
     /// Reports the lines that `output` completes on stdout. Returns `true` if there were any.
@@ -100,7 +101,7 @@ impl Driver<'_> {
         process.reported_closed = closed;
     }
 
-    /// Reports a crash point if a node that has just written a line to stdout has unsynced changes.
+    /// Reports a crash point if a node that has just sent a line or data has unsynced changes.
     pub(super) fn report_unsynced_send(&mut self, node: usize) {
         if self.tracer.has_unsynced(&self.nodes[node].files.data_dir) {
             self.report(Input::CrashPoint {

@@ -80,7 +80,8 @@ impl Driver<'_> {
             Output::Terminate { node } => self.terminate(node),
             Output::Pause { node } => self.nodes[node].paused = true,
             Output::Resume { node } => self.resume(node),
-            Output::Socket { .. } | Output::Finished => {}
+            Output::Socket { node, event } => self.deliver_socket_event(node, event),
+            Output::Finished => {}
         }
         Ok(())
     }
@@ -216,6 +217,7 @@ impl Driver<'_> {
                 .then(|| random_source(seed, "explore")),
             log_syscalls: self.settings.log_syscalls,
             disk: Some(disk),
+            network: self.network_settings(id.node, seed),
             halt_after_output: self.engine.reacts_to_output(),
             watch: Some(watch),
         })

@@ -224,6 +224,11 @@ fn check_simulation_options(spec: &RunSpec) -> Result<(), UsageError> {
             Key::StartDate,
             "only simulated programs have a virtual date",
         )
+    } else if spec.host_network() {
+        (
+            Key::HostNetwork,
+            "only simulated programs have a virtual network to turn off",
+        )
     } else {
         return Ok(());
     };

@@ -162,6 +162,7 @@ fn program_settings(
     Ok(ProgramSettings {
         trace,
         explore: spec.explore(),
+        host_network: spec.host_network(),
         log_syscalls: resolved.harness.log_syscalls,
         debugged: resolved.debugged.clone(),
         disk_latency: spec.disk_latency(),

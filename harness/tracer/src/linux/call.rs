@@ -8,6 +8,7 @@ use std::rc::Rc;
 
 use libc::pollfd;
 
+use crate::system::calls::OpenSocket;
 use crate::system::clock::SECOND;
 use crate::system::disk::Handling;
 use crate::system::proc;
@@ -30,6 +31,8 @@ pub(crate) struct Call {
     pub(crate) disk_handling: OnceCell<Option<Handling>>,
     /// The result of [`Call::pollfds`].
     pub(crate) pollfds: OnceCell<Option<Rc<[pollfd]>>>,
+    /// The simulated socket in the arguments, which takes a system call to determine.
+    pub(crate) socket: OnceCell<Option<OpenSocket>>,
 }
 
 impl Call {
@@ -222,7 +225,7 @@ impl TimeFormat {
     }
 
     /// Returns a time in nanoseconds. Negative fields count as zero, and a large time saturates.
-    fn decode(self, bytes: [u8; TimeFormat::SIZE]) -> u64 {
+    pub(crate) fn decode(self, bytes: [u8; TimeFormat::SIZE]) -> u64 {
         let seconds = i64::from_le_bytes(field(&bytes, 0)).max(0).cast_unsigned();
         let fraction = i64::from_le_bytes(field(&bytes, 8)).max(0).cast_unsigned();
         seconds

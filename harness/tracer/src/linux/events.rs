@@ -91,13 +91,14 @@ impl Tracer {
         if !call.is_output() {
             node.clock.charge_work(1);
         }
-        let Some(handler) = calls::handler(call.number()) else {
+        let Some(handler) = self.handler(&call) else {
             // The only intercepted calls without a handler are i386 and x32 calls.
             self.record_nondeterminism(Nondeterminism::ForeignCalls);
             self.record_unmodeled(call.node, UnmodeledStorage::ForeignCalls);
             return self.continue_thread(id);
         };
 
+        let node = &mut self.nodes[call.node];
         if let Some(log) = &mut node.syscall_log {
             log.push(call.describe());
         }
@@ -123,6 +124,10 @@ impl Tracer {
             CallAction::Native if node.halt_after_output && call.is_write() => {
                 CallAction::Then(Continuation::HaltAfterOutput)
             }
+            CallAction::Native => match self.encode_abstract_names(call) {
+                Some(names) => CallAction::Then(Continuation::DecodeNames(names)),
+                None => CallAction::Native,
+            },
             action => action,
         }
     }
@@ -141,7 +146,16 @@ impl Tracer {
                 sys::set_registers(thread.tid, &registers);
                 self.continue_to_syscall_exit(id)
             }
+            CallAction::Return(result) if self.nodes[thread.node].must_report_send() => {
+                thread.set_result(result);
+                self.halt_after_output(id)
+            }
             CallAction::Return(result) => self.resume(id, Resume::Return(result)),
+            CallAction::Suspend(wait, transfer) => {
+                thread.transfer = Some(transfer);
+                thread.state = ThreadState::Waiting(wait, transfer.deadline);
+                Flow::Descheduled
+            }
             CallAction::Wait(wait, deadline) => {
                 thread.state = ThreadState::Waiting(wait, deadline);
                 Flow::Descheduled
@@ -215,7 +229,12 @@ impl Tracer {
             }
             Continuation::Disk(handling) => return self.finish_disk_call(call, handling, result),
             Continuation::RegisterTimer if result == 0 => calls::register_timer(self, call),
-            Continuation::Hostname if result == 0 => calls::write_hostname(call),
+            Continuation::Hostname if result == 0 => {
+                calls::write_hostname(call, self.nodes[call.node].hostname());
+            }
+            Continuation::DecodeNames(names) => self.abstract_names.decode(call, names, result),
+            Continuation::AwaitKilled => calls::await_killed(self, call),
+            Continuation::FileSystemUsage if result == 0 => calls::write_file_system_usage(call),
             Continuation::FillFile(text) if result >= 0 => {
                 self.fill_emulated_file(call.tid, result as i32, &text);
             }

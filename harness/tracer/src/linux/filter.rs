@@ -57,8 +57,8 @@ fn rules() -> BTreeMap<c_long, Rule> {
     let is_sigsegv = Rule::if_one_of(0, &[libc::SIGSEGV as u32]);
     rules.insert(libc::SYS_rt_sigaction, is_sigsegv);
 
-    let sets_inode_flags = Rule::if_one_of(1, &calls::INODE_FLAG_REQUESTS);
-    rules.insert(libc::SYS_ioctl, sets_inode_flags);
+    let is_known_request = Rule::if_one_of(1, &calls::IOCTL_REQUESTS);
+    rules.insert(libc::SYS_ioctl, is_known_request);
 
     let maps_shared_file = Rule::IfArgument {
         index: 3,
@@ -221,7 +221,7 @@ mod tests {
     fn should_trace(number: u32, arguments: [u64; 6]) -> bool {
         match c_long::from(number) {
             libc::SYS_rt_sigaction => arguments[0] as i32 == libc::SIGSEGV,
-            libc::SYS_ioctl => calls::INODE_FLAG_REQUESTS.contains(&(arguments[1] as u32)),
+            libc::SYS_ioctl => calls::IOCTL_REQUESTS.contains(&(arguments[1] as u32)),
             libc::SYS_mmap => {
                 let flags = arguments[3] as i32;
                 flags & libc::MAP_SHARED != 0 && flags & libc::MAP_ANONYMOUS == 0
@@ -238,7 +238,10 @@ mod tests {
         let mut argument_lists = vec![[0; 6]];
         let anonymous = (libc::MAP_SHARED | libc::MAP_ANONYMOUS) as u32;
         let values = [1, 2, 3, libc::SIGSEGV as u32, anonymous];
-        for value in values.into_iter().chain(calls::INODE_FLAG_REQUESTS) {
+        for value in values
+            .into_iter()
+            .chain(calls::IOCTL_REQUESTS.iter().copied())
+        {
             let value = u64::from(value);
             argument_lists.push([value, 0, 0, 0, 0, 0]);
             argument_lists.push([0, value, 0, 0, 0, 0]);

@@ -13,8 +13,10 @@ mod explore;
 mod faulting;
 mod filter;
 mod futexes;
+mod inject;
 mod job_control;
 mod machine;
+mod network;
 mod node;
 mod output;
 mod output_order;
@@ -31,6 +33,7 @@ mod standard_fds;
 mod sys;
 mod thread;
 mod timers;
+mod usage;
 mod vdso;
 mod wakeups;
 mod watchdog;
@@ -50,6 +53,7 @@ use crate::{
 };
 use affinity::PinnedCpu;
 use call::ThreadId;
+use calls::AbstractNames;
 use debugger::Debugger;
 use disk::Disk;
 use faulting::Faulting;
@@ -108,6 +112,7 @@ pub struct Tracer {
     /// `true` if `pidfd_getfd` is unavailable, so the tracer cannot poll tracees' file descriptors.
     pidfd_getfd_denied: bool,
     uses_sockets: bool,
+    abstract_names: AbstractNames,
     emulates_cpuid: bool,
     cpu: PinnedCpu,
     faulting: Faulting,
@@ -137,6 +142,7 @@ impl Tracer {
             stagnation: Stagnation::default(),
             pidfd_getfd_denied: false,
             uses_sockets: false,
+            abstract_names: AbstractNames::new(),
             emulates_cpuid: cpuid::is_supported(),
             cpu: PinnedCpu::acquire(),
             faulting: Faulting::new(),
@@ -308,7 +314,12 @@ impl Tracer {
             self.threads.mark_exiting(process);
         }
         self.reap_exiting(node);
-        self.nodes[node].pipes.drain();
+
+        let host = &mut self.nodes[node];
+        host.pipes.drain();
+        if let Some(network) = &mut host.network {
+            network.close_all();
+        }
     }
 
     /// Returns the time at which a node next becomes runnable, or `None` if it only waits for

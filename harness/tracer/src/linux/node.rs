@@ -3,10 +3,14 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::path::Path;
 
+use swelkie_protocol::socket::Command;
+
 use crate::system::call::ThreadId;
 use crate::system::clock::Clock;
 use crate::system::disk::{DataDir, DiskWatch};
 use crate::system::explore::Explorer;
+use crate::system::machine;
+use crate::system::network::Network;
 use crate::system::output::OutputMeter;
 use crate::system::pipes::Pipes;
 use crate::system::refusals::RefusalLog;
@@ -46,6 +50,8 @@ pub(crate) struct VirtualHost {
     pub(crate) disk_watch: DiskWatch,
     pub(crate) data_dir: Option<DataDir>,
 
+    /// `None` if the node uses the host's network.
+    pub(crate) network: Option<Network>,
     pub(crate) pipes: Pipes,
     stdout_meter: OutputMeter,
     stderr_meter: OutputMeter,
@@ -107,6 +113,7 @@ impl VirtualHost {
             disk_watch: DiskWatch::default(),
             data_dir: tracee.disk.map(DataDir::new),
 
+            network: tracee.network.map(Network::new),
             pipes: Pipes::new(tracee.stdin, tracee.stdout, tracee.stderr, watched_texts),
             stdout_meter: OutputMeter::default(),
             stderr_meter: OutputMeter::default(),
@@ -172,6 +179,29 @@ impl VirtualHost {
     pub(crate) fn halt_at(&mut self, event: DiskEvent) {
         self.disk_watch.events.push(event);
         self.pending_halt = Some(Halt::Idle);
+    }
+
+    /// Returns the network of a node that is known not to use the host's.
+    pub(crate) fn simulated_network(&mut self) -> &mut Network {
+        self.network.as_mut().expect("the network is simulated")
+    }
+
+    pub(crate) fn hostname(&self) -> &str {
+        self.network
+            .as_ref()
+            .map_or(machine::HOSTNAME, Network::hostname)
+    }
+
+    /// Returns the commands for the network that the tracer's caller has not taken.
+    pub(crate) fn socket_commands(&self) -> &[Command] {
+        self.network
+            .as_ref()
+            .map_or(&[], |network| network.stack.commands())
+    }
+
+    /// Returns `true` if the node has sent data to another node, and must halt after output.
+    pub(crate) fn must_report_send(&self) -> bool {
+        self.halt_after_output && self.socket_commands().iter().any(crate::is_send)
     }
 
     /// Returns the data directory if its unsynced changes are tracked.

@@ -271,6 +271,23 @@ pub(crate) fn fd_metadata(tid: Tid, fd: i32) -> Option<fs::Metadata> {
     fs::metadata(fd_path(tid, fd)).ok()
 }
 
+/// Returns the inode of a thread's file descriptor, if it is a socket.
+pub(crate) fn socket_inode(tid: Tid, fd: i32) -> Option<u64> {
+    inode_if_socket(&fd_path(tid, fd))
+}
+
+/// Iterates over the inodes of the sockets that a thread has open.
+pub(crate) fn socket_inodes(tid: Tid) -> impl Iterator<Item = u64> {
+    let entries = fs::read_dir(format!("/proc/{tid}/fd"));
+    let entries = entries.into_iter().flatten().flatten();
+    entries.filter_map(|entry| inode_if_socket(&entry.path()))
+}
+
+fn inode_if_socket(fd_path: &Path) -> Option<u64> {
+    let file = fs::metadata(fd_path).ok()?;
+    file.file_type().is_socket().then(|| file.ino())
+}
+
 /// Returns `true` if a file descriptor refers to `/dev/random` or `/dev/urandom`.
 pub(crate) fn is_random_device(process: Tid, fd: i32) -> bool {
     const RANDOM: libc::dev_t = libc::makedev(1, 8);

@@ -1,4 +1,4 @@
-//! System calls that the tracer refuses with `ENOSYS`, and whether the node copes with that.
+//! System calls that the tracer refuses, mostly with `ENOSYS`, and whether the node copes with that.
 //!
 //! Many runtimes probe for such a call at startup and fall back on another one. A refusal explains
 //! a later exit only until the node shows that it has moved on. Logging an error or running a
@@ -6,13 +6,14 @@
 
 use std::collections::BTreeSet;
 
+use rustix::io::Errno;
 use swelkie_protocol::envelope::Envelope;
 
 use crate::system::call::{Call, ThreadId};
 use crate::system::calls::CloneArguments;
 use crate::system::pipes::Pipes;
 use crate::system::sys::Tid;
-use crate::{Exit, Refusals};
+use crate::{Exit, Refusals, RefusedCall};
 
 /// The maximum length in bytes of a line that is recognized as a message.
 const MAX_LINE_LEN: usize = 1 << 20;
@@ -29,7 +30,7 @@ pub(crate) struct RefusalLog {
 }
 
 struct Refusal {
-    name: &'static str,
+    call: RefusedCall,
     process: Tid,
     thread: ThreadId,
     /// The processes that have been created, or have called `execve`, since the refusal.
@@ -43,7 +44,7 @@ impl RefusalLog {
         Refusals {
             count: self.count,
             tolerated: self.tolerated,
-            unresolved: self.unresolved.last().map(|refusal| refusal.name),
+            unresolved: self.unresolved.last().map(|refusal| refusal.call),
         }
     }
 
@@ -51,11 +52,20 @@ impl RefusalLog {
         !self.unresolved.is_empty()
     }
 
-    pub(crate) fn record(&mut self, process: Tid, thread: ThreadId, name: &'static str) {
+    pub(crate) fn record(
+        &mut self,
+        process: Tid,
+        thread: ThreadId,
+        name: &'static str,
+        error: Errno,
+    ) {
         self.count += 1;
         self.unresolved.retain(|earlier| earlier.process != process);
         self.unresolved.push(Refusal {
-            name,
+            call: RefusedCall {
+                name,
+                errno: error.raw_os_error(),
+            },
             process,
             thread,
             successors: BTreeSet::new(),
@@ -124,13 +134,14 @@ impl RefusalLog {
     }
 }
 
-/// Returns `true` if `call` waits for input or starts a thread.
+/// Returns `true` if `call` waits for input, starts a thread, or falls back on IPv4.
 fn resumes_work(call: &Call) -> bool {
     match call.number() {
         libc::SYS_clone | libc::SYS_clone3 => {
             CloneArguments::read(call.tid, &call.registers).has_flag(libc::CLONE_THREAD)
         }
         libc::SYS_epoll_wait | libc::SYS_epoll_pwait | libc::SYS_epoll_pwait2 => true,
+        libc::SYS_socket => call.int_argument(0) == libc::AF_INET,
         _ => is_stdin_read(call),
     }
 }
@@ -156,10 +167,14 @@ mod tests {
     const WRAPPER: Tid = 10;
     const NODE: Tid = 11;
     const HELPER: Tid = 12;
+    const IO_SETUP: RefusedCall = RefusedCall {
+        name: "io_setup",
+        errno: libc::ENOSYS,
+    };
 
     fn refused() -> RefusalLog {
         let mut log = RefusalLog::default();
-        log.record(NODE, 1, "io_setup");
+        log.record(NODE, 1, "io_setup", Errno::NOSYS);
         log
     }
 
@@ -172,7 +187,7 @@ mod tests {
             r#"{"src": "n0", "dest": "c0", "body": {"type": "error", "code": 13}}"#,
         ] {
             log.observe_stdout(format!("{line}\n").as_bytes());
-            assert_eq!(log.refusals().unresolved, Some("io_setup"), "{line}");
+            assert_eq!(log.refusals().unresolved, Some(IO_SETUP), "{line}");
         }
 
         log.observe_stdout(br#"{"src": "n0", "dest": "c0", "#);
@@ -186,11 +201,11 @@ mod tests {
         let mut log = refused();
         log.observe_exit(NODE, Exit::Code(1));
         log.observe_start(HELPER);
-        log.record(HELPER, 2, "io_uring_setup");
+        log.record(HELPER, 2, "io_uring_setup", Errno::NOSYS);
         log.observe_exit(HELPER, Exit::Code(0));
         log.observe_exit(WRAPPER, Exit::Code(1));
 
-        assert_eq!(log.refusals().unresolved, Some("io_setup"));
+        assert_eq!(log.refusals().unresolved, Some(IO_SETUP));
         assert_eq!(log.refusals().tolerated, 0);
     }
 

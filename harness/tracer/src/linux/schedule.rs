@@ -6,6 +6,7 @@
 //!        └──────── no thread is ready: check for signals and ready file descriptors ◄─────────┘
 //! ```
 
+use std::cell::OnceCell;
 use std::ops::ControlFlow;
 
 use swelkie_protocol::Time;
@@ -120,6 +121,7 @@ impl Tracer {
     fn skippable_wakeup(&self, node: usize, until: u64) -> Option<u64> {
         let host = &self.nodes[node];
         let needs_caller = host.pipes.has_timed_output()
+            || !host.socket_commands().is_empty()
             || host.exit.is_some()
             || host.opened_watched_file
             || self.uses_sockets;
@@ -376,12 +378,7 @@ impl Tracer {
                 return self.handle_syscall_entry(call);
             }
             Resume::Disk(call) => return self.execute_disk_call(id, call),
-            Resume::Return(result) => {
-                // The thread has been stopped since these registers were saved.
-                let mut registers = thread.current_call().registers;
-                registers.skip_syscall(result);
-                sys::set_registers(thread.tid, &registers);
-            }
+            Resume::Return(result) => thread.set_result(result),
             Resume::Restart => {
                 let mut registers = sys::registers(thread.tid);
                 registers.rewind_syscall(thread.current_call().number());
@@ -407,7 +404,11 @@ impl Tracer {
         // What the tracer has read about the call is still valid, unless other threads have run.
         let thread = &self.threads[id];
         if self.threads.of_node(thread.node).count() == 1 {
-            thread.current_call().clone()
+            // A thread that has exited since may have closed the socket.
+            Call {
+                socket: OnceCell::new(),
+                ..thread.current_call().clone()
+            }
         } else {
             self.read_call(id)
         }

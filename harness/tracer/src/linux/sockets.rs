@@ -1,4 +1,4 @@
-//! Sockets, which are not simulated.
+//! Real sockets: Unix sockets, and all sockets of a node on the host's network.
 //!
 //! Data on a loopback socket normally arrives before the call that sent it returns, so virtual time
 //! does not matter. TCP also holds data back until a timer expires: for Nagle's algorithm,
@@ -50,8 +50,8 @@ impl TcpSocket {
 }
 
 impl Tracer {
-    /// Returns `true` if any node has bound a socket or connected to a network address. From then
-    /// on, [`Tracer::run`] does not advance the time, and the caller should use
+    /// Returns `true` if any node has bound a real socket or connected one to a network address.
+    /// From then on, [`Tracer::run`] does not advance the time, and the caller should use
     /// [`Tracer::poll_files`] and [`Tracer::stalled_on_tcp`] before it does.
     #[must_use]
     pub fn uses_sockets(&self) -> bool {

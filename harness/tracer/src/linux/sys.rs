@@ -480,6 +480,11 @@ pub(crate) fn has_flag(fd: &OwnedFd, flag: c_int) -> bool {
     rustix::fs::fcntl_getfl(fd).is_ok_and(|flags| flags.bits().cast_signed() & flag != 0)
 }
 
+/// Returns `true` if a file descriptor is a socket.
+pub(crate) fn is_socket(fd: &OwnedFd) -> bool {
+    sockopt::socket_type(fd).is_ok()
+}
+
 /// Returns `SO_RCVTIMEO` in nanoseconds, if the file descriptor is a socket with such a timeout.
 pub(crate) fn receive_timeout(fd: &OwnedFd) -> Option<u64> {
     let timeout = sockopt::socket_timeout(fd, Timeout::Recv).ok()??;

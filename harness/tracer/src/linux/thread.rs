@@ -14,9 +14,13 @@ use std::ops::{Index, IndexMut};
 use std::os::fd::OwnedFd;
 use std::rc::Rc;
 
+use rustix::event::PollFlags;
+
 use crate::system::call::{Call, ThreadId};
+use crate::system::calls::{EncodedNames, OpenSocket};
 use crate::system::clock::{Deadline, MILLISECOND};
 use crate::system::disk::{DelayedCall, Handling};
+use crate::system::network::stack::{SocketId, Stack};
 use crate::system::spin_loop::SpinLoop;
 use crate::system::sys::{self, Registers, StopReason, Tid};
 
@@ -43,6 +47,8 @@ pub(crate) struct Thread {
     pub(crate) continuation: Option<Continuation>,
     /// The number of bytes written so far of a write that was split into chunks.
     pub(crate) written: u64,
+    /// The progress of `call`, if it has had to wait for a socket.
+    pub(crate) transfer: Option<Transfer>,
     /// The number of system calls in the current time slice.
     pub(crate) slice_syscalls: u32,
 
@@ -72,6 +78,7 @@ impl Thread {
             call: None,
             continuation: None,
             written: 0,
+            transfer: None,
             slice_syscalls: 0,
             preemptions: 0,
             cpu_time: 0,
@@ -94,11 +101,26 @@ impl Thread {
     pub(crate) fn enter_call(&mut self, call: Call) {
         self.call = Some(call);
         self.continuation = None;
+        self.transfer = None;
+    }
+
+    /// Returns `true` if the thread is in a call that has had to wait for this simulated socket.
+    pub(crate) fn is_using(&self, id: SocketId) -> bool {
+        let socket = self.transfer.and_then(|transfer| transfer.socket);
+        socket.is_some_and(|socket| socket.id == id)
     }
 
     /// Returns the system call of a thread that is stopped in one.
     pub(crate) fn current_call(&self) -> &Call {
         self.call.as_ref().expect("the thread is in a system call")
+    }
+
+    /// Makes the kernel skip the current system call, which then returns `result`.
+    pub(crate) fn set_result(&self, result: i64) {
+        // The thread has not run since these registers were saved, except for injected calls.
+        let mut registers = self.current_call().registers;
+        registers.skip_syscall(result);
+        sys::set_registers(self.tid, &registers);
     }
 
     /// Records the `result` of one chunk of a write of `length` bytes. Returns the result of the
@@ -214,6 +236,7 @@ impl Threads {
             pidfd: Rc::clone(&thread.pidfd),
             disk_handling: OnceCell::new(),
             pollfds: OnceCell::new(),
+            socket: OnceCell::new(),
         }
     }
 }
@@ -285,6 +308,7 @@ pub(crate) enum Wait {
     Time,
     Futex,
     Files(PolledFiles),
+    Socket(SocketWait),
     /// A signal that is not blocked.
     Signal {
         /// The signal mask during the wait, or `None` for the thread's own mask.
@@ -297,6 +321,40 @@ pub(crate) enum Wait {
     Memory,
     /// An event of which the tracer is not notified. The thread retries at its deadline.
     Retry(Resume),
+}
+
+/// A call on a socket that is waiting. Its handler runs again when the wait ends.
+#[derive(Clone, Copy)]
+pub(crate) struct Transfer {
+    /// The socket, if it is simulated.
+    pub(crate) socket: Option<OpenSocket>,
+    /// The number of bytes or messages that the call has transferred.
+    pub(crate) done: u64,
+    /// The end of the socket's timeout.
+    pub(crate) deadline: Deadline,
+}
+
+/// A wait until a simulated socket changes and then has one of some events.
+pub(crate) struct SocketWait {
+    id: SocketId,
+    events: PollFlags,
+    /// The socket's number of notifications at the start of the wait.
+    notifications: u64,
+}
+
+impl SocketWait {
+    pub(crate) fn new(id: SocketId, events: PollFlags, stack: &Stack) -> SocketWait {
+        SocketWait {
+            id,
+            events: events | PollFlags::ERR | PollFlags::HUP,
+            notifications: stack[id].notifications,
+        }
+    }
+
+    pub(crate) fn is_over(&self, stack: &Stack) -> bool {
+        stack[self.id].notifications != self.notifications
+            && stack.poll(self.id).intersects(self.events)
+    }
 }
 
 /// A file descriptor of a thread, and the `POLL*` events for which the thread waits on it.
@@ -320,10 +378,18 @@ impl Interest {
             events: libc::POLLOUT,
         }
     }
+
+    /// Returns the events that `poll` reports, which always include errors and hangups.
+    pub(crate) fn reported_events(self) -> PollFlags {
+        PollFlags::from_bits_retain(self.events.cast_unsigned()) | PollFlags::ERR | PollFlags::HUP
+    }
 }
 
 /// The file descriptors on which a thread waits, and the buffers to clear on a timeout.
 pub(crate) struct PolledFiles {
+    /// The simulated sockets, with the events of interest.
+    pub(crate) sockets: Vec<(SocketId, PollFlags)>,
+    /// All other files.
     pub(crate) interests: Vec<Interest>,
     pub(crate) probe: Probe,
     pub(crate) results: ReadinessBuffers,
@@ -367,6 +433,8 @@ pub(crate) enum CallAction {
     Return(i64),
     /// Blocks the thread until the event occurs or the deadline is reached.
     Wait(Wait, Deadline),
+    /// Blocks a call on a socket until the event occurs or its timeout ends.
+    Suspend(Wait, Transfer),
     /// Moves the thread to the back of the run queue. The call returns 0.
     Yield,
     /// Lets a thread group leader exit, which `waitpid` will not report.
@@ -387,6 +455,12 @@ pub(crate) enum Continuation {
     FillFile(String),
     /// Records the effect of a disk call.
     Disk(Handling),
+    /// Waits until the processes that were sent SIGKILL are dead.
+    AwaitKilled,
+    /// Decodes the abstract names of Unix sockets.
+    DecodeNames(EncodedNames),
+    /// Replaces the usage of the file system in the result of `statfs`.
+    FileSystemUsage,
     /// Replaces the hostname in the result of `uname`.
     Hostname,
     /// Blocks the thread if no child has changed state.

@@ -4,8 +4,12 @@ use std::collections::BTreeMap;
 use std::mem::offset_of;
 
 use crate::system::call::{Call, ThreadId};
+use crate::system::clock::NEVER;
+use crate::system::inject::Injector;
 use crate::system::sys::{self, Tid};
-use crate::system::thread::{Continuation, ReadinessBuffers, Resume, ThreadState, Wait};
+use crate::system::thread::{
+    BlockedThread, Continuation, ReadinessBuffers, Resume, ThreadState, Transfer, Wait,
+};
 use crate::system::timers::TimerAction;
 use crate::system::{Tracer, calls, proc};
 
@@ -53,6 +57,14 @@ impl Tracer {
             self.nodes[thread.node].clock.advance(TIMER_SLACK);
         }
 
+        if let Some(transfer) = thread.transfer.take() {
+            let error = match thread.current_call().number() {
+                libc::SYS_connect => libc::EINPROGRESS,
+                _ => libc::EAGAIN,
+            };
+            return self.make_ready(id, partial_result(transfer).unwrap_or(Resume::fail(error)));
+        }
+
         // Emulate the result that each kind of call has on a timeout.
         let resume = match wait {
             Wait::Disk(call) => Resume::Disk(call),
@@ -72,6 +84,7 @@ impl Tracer {
             }
             Wait::Child | Wait::Memory => Resume::Run,
             Wait::Retry(resume) => resume,
+            Wait::Socket(_) => unreachable!("only a transfer waits for a socket"),
         };
         self.make_ready(id, resume);
     }
@@ -85,9 +98,13 @@ impl Tracer {
         let has_continued = self.wake_continued(node);
         let signaled = self.signaled_threads(node);
         let has_signaled = !signaled.is_empty();
-        for (id, resume) in signaled {
+        for (id, mut resume) in signaled {
             self.futexes.remove(id);
             let thread = &mut self.threads[id];
+            if let Some(transfer) = thread.transfer.take() {
+                resume = interrupt_transfer(transfer, thread.current_call());
+            }
+
             // The interrupted call must report the virtual time that is left, not the real time.
             let reports_time = thread
                 .call
@@ -123,6 +140,8 @@ impl Tracer {
                 Wait::Retry(_) | Wait::Disk(_) => continue,
                 // The kernel executes the call, and the pending signal interrupts it.
                 Wait::Time | Wait::Futex | Wait::Files(_) | Wait::Memory => (None, Resume::Run),
+                // `wake_signaled` decides how a transfer ends.
+                Wait::Socket(_) => (None, Resume::Run),
             };
 
             let signals = proc::signals(thread.tid, mask);
@@ -150,14 +169,13 @@ impl Tracer {
         /// The resolution of a `timeval` in nanoseconds. A timeout of 0 would count as idling.
         const MIN_TIMEOUT: u64 = 1_000;
 
+        self.collect_closed_sockets(node);
+
         let host = &self.nodes[node];
         let mut ready = Vec::new();
         for blocked in self.threads.blocked(node) {
             let thread = blocked.thread;
-            if let Wait::Files(files) = blocked.wait
-                && !host.stopped.contains_key(&thread.process)
-                && self.is_ready(thread.tid, files)
-            {
+            if !host.stopped.contains_key(&thread.process) && self.has_ready_file(&blocked) {
                 // The call starts over, so its timeout must be the time that is left.
                 let remaining = host.clock.remaining(blocked.deadline).max(MIN_TIMEOUT);
                 calls::write_remaining_time(thread.current_call(), remaining);
@@ -170,6 +188,32 @@ impl Tracer {
         }
         !ready.is_empty()
     }
+
+    fn has_ready_file(&self, blocked: &BlockedThread) -> bool {
+        match (blocked.wait, &self.nodes[blocked.thread.node].network) {
+            (Wait::Files(files), _) => self.is_ready(blocked.thread.current_call(), files),
+            (Wait::Socket(wait), Some(network)) => wait.is_over(&network.stack),
+            _ => false,
+        }
+    }
+}
+
+/// Returns the result of a call on a socket that ends early, if it has transferred anything.
+fn partial_result(transfer: Transfer) -> Option<Resume> {
+    (transfer.done > 0).then_some(Resume::Return(transfer.done.cast_signed()))
+}
+
+/// Ends a `call` on a socket because of a signal. The kernel must not execute it. See signal(7).
+fn interrupt_transfer(transfer: Transfer, call: &Call) -> Resume {
+    if let Some(result) = partial_result(transfer) {
+        return result;
+    }
+    // A call with a timeout is never restarted.
+    if transfer.deadline != NEVER {
+        return Resume::fail(libc::EINTR);
+    }
+    Injector::new(call).skip_call();
+    Resume::Interrupted
 }
 
 /// Clears the result buffers of a `poll` or `select` that has timed out.

@@ -2,19 +2,21 @@
 //! be deterministic.
 
 use super::disk;
+use super::sockets::host;
 use crate::Stream;
 use crate::system::call::Call;
 use crate::system::clock::NEVER;
-use crate::system::node::PendingPatch;
+use crate::system::network::Network;
+use crate::system::node::{PendingPatch, VirtualHost};
 use crate::system::thread::{CallAction, Continuation, Interest, Probe, ReadinessBuffers, Wait};
-use crate::system::{Tracer, machine, proc, sys, vdso};
+use crate::system::{Tracer, machine, proc, sys, usage, vdso};
 
 /// Runs a read natively if data is available or the file is nonblocking. Otherwise blocks the
 /// thread.
 pub(super) fn wait_until_readable(tracer: &mut Tracer, call: &Call) -> CallAction {
     let fd = call.int_argument(0);
     let files = tracer.polled_files(call, vec![Interest::readable(fd)], ReadinessBuffers::Read);
-    if tracer.is_ready(call.tid, &files) {
+    if tracer.is_ready(call, &files) {
         return CallAction::Native;
     }
 
@@ -30,7 +32,11 @@ pub(super) fn wait_until_readable(tracer: &mut Tracer, call: &Call) -> CallActio
         return CallAction::Native;
     }
 
-    let timeout = duplicate.and_then(sys::receive_timeout);
+    let timeout = match duplicate {
+        Some(duplicate) => sys::receive_timeout(duplicate),
+        None if tracer.is_standard_pipe(call, fd) => None,
+        None => host::receive_timeout(call),
+    };
     let deadline = tracer.nodes[call.node].clock.after_timeout(timeout);
     CallAction::Wait(Wait::Files(files), deadline)
 }
@@ -54,6 +60,11 @@ pub(super) fn recvmsg(tracer: &mut Tracer, call: &Call) -> CallAction {
 fn receive(tracer: &mut Tracer, call: &Call, flags: i32) -> CallAction {
     if flags & libc::MSG_DONTWAIT != 0 {
         return CallAction::Native;
+    }
+
+    let waits_for_all = flags & (libc::MSG_WAITALL | libc::MSG_PEEK) == libc::MSG_WAITALL;
+    if waits_for_all && call.number() != libc::SYS_recvmmsg && host::may_block(call) {
+        return host::receive_all(tracer, call);
     }
     wait_until_readable(tracer, call)
 }
@@ -109,17 +120,19 @@ pub(super) fn write(tracer: &mut Tracer, call: &Call) -> CallAction {
     let may_block = buffer.length > disk::SMALL_WRITE.into()
         && proc::is_pipe_or_socket(call.process, fd)
         && !call.fd_has_flag(fd, libc::O_NONBLOCK);
-    if may_block {
-        write_chunk(tracer, call, fd, buffer)
-    } else {
+    if !may_block {
         disk::delay(tracer, call)
+    } else if host::may_block(call) {
+        host::send(tracer, call)
+    } else {
+        write_chunk(tracer, call, fd, buffer)
     }
 }
 
-/// Writes the next part of a large buffer to a pipe or socket, once that cannot block.
+/// Writes the next part of a large buffer to a pipe, once that cannot block.
 fn write_chunk(tracer: &mut Tracer, call: &Call, fd: i32, buffer: Buffer) -> CallAction {
     let files = tracer.polled_files(call, vec![Interest::writable(fd)], ReadinessBuffers::None);
-    if !tracer.is_ready(call.tid, &files) {
+    if !tracer.is_ready(call, &files) {
         return CallAction::Wait(Wait::Files(files), NEVER);
     }
 
@@ -136,7 +149,12 @@ pub(super) fn writev(tracer: &mut Tracer, call: &Call) -> CallAction {
     const IOVEC_SIZE: u64 = size_of::<libc::iovec>() as u64;
 
     if !call.is_output() {
-        return disk::delay(tracer, call);
+        let handler = if host::may_block(call) {
+            host::send
+        } else {
+            disk::delay
+        };
+        return handler(tracer, call);
     }
 
     let count = call.argument(2).min(libc::UIO_MAXIOV as u64);
@@ -210,12 +228,21 @@ fn handle_open(tracer: &mut Tracer, call: &Call, path_address: u64, flags: i32) 
         node.opened_random_device = true;
     } else if path.contains(vdso::LIBSTDCXX) {
         node.libstdcxx_patch = Some(PendingPatch::new(call.process));
-    } else if let Some(text) = machine::emulated_file(&path, &node.clock, &mut node.random) {
+    } else if let Some(text) = emulated_file(node, call, &path) {
         return open_emulated_file(call, path_address, flags, text);
-    } else if machine::is_hidden(&path) {
+    } else if machine::is_hidden(&path) || (node.network.is_some() && Network::hides(&path)) {
         return CallAction::fail(libc::ENOENT);
     }
     disk::delay(tracer, call)
+}
+
+/// Returns the contents of `path` if the file is emulated.
+fn emulated_file(node: &mut VirtualHost, call: &Call, path: &str) -> Option<String> {
+    node.network
+        .as_ref()
+        .and_then(|network| network.emulated_file(path))
+        .or_else(|| machine::emulated_file(path, &node.clock, &mut node.random))
+        .or_else(|| usage::emulated_file(path, call.process, call.tid))
 }
 
 /// Substitutes a memfd with the contents `text` for the file that a call opens.
@@ -230,6 +257,20 @@ fn open_emulated_file(call: &Call, path_address: u64, flags: i32, text: String) 
     registers.set_syscall_number(libc::SYS_memfd_create);
     registers.set_arguments([path_address, memfd_flags.into(), 0, 0, 0, 0]);
     CallAction::Rewrite(registers, Continuation::FillFile(text))
+}
+
+/// Handles `statfs` and `fstatfs`.
+pub(super) fn statfs(_: &mut Tracer, _: &Call) -> CallAction {
+    CallAction::Then(Continuation::FileSystemUsage)
+}
+
+/// Overwrites the usage of the file system in the result of `statfs`.
+pub(crate) fn write_file_system_usage(call: &Call) {
+    let address = call.argument(1);
+    if let Some(mut result) = call.read::<{ size_of::<libc::statfs>() }>(address) {
+        usage::hide_in_statfs(&mut result);
+        call.write(address, &result);
+    }
 }
 
 pub(super) fn getrandom(tracer: &mut Tracer, call: &Call) -> CallAction {

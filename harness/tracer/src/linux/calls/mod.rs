@@ -15,14 +15,18 @@ mod sockets;
 mod time;
 mod timer;
 
+use std::sync::LazyLock;
+
 use libc::c_long;
 
 use crate::system::call::Call;
 use crate::system::thread::CallAction;
 use crate::system::{Tracer, standard_fds};
 
-pub(crate) use process::{CloneArguments, found_child, write_hostname};
+pub(crate) use files::write_file_system_usage;
+pub(crate) use process::{CloneArguments, await_killed, found_child, write_hostname};
 pub(crate) use sleep::{reports_remaining_time, write_remaining_time};
+pub(crate) use sockets::{AbstractNames, EncodedNames, OpenSocket};
 pub(crate) use timer::register_timer;
 
 /// A function that decides how a thread continues from the entry of a system call.
@@ -62,15 +66,17 @@ const HANDLERS: &[(c_long, Handler)] = &[
     (libc::SYS_open, files::open),
     (libc::SYS_openat, files::openat),
     (libc::SYS_getrandom, files::getrandom),
-    // Sockets
+    (libc::SYS_statfs, files::statfs),
+    (libc::SYS_fstatfs, files::statfs),
+    // Sockets that are not simulated
     (libc::SYS_recvfrom, files::recvfrom),
     (libc::SYS_recvmsg, files::recvmsg),
     (libc::SYS_recvmmsg, files::recvfrom),
     (libc::SYS_accept, files::wait_until_readable),
     (libc::SYS_accept4, files::wait_until_readable),
-    (libc::SYS_bind, sockets::bind),
-    (libc::SYS_listen, sockets::listen),
-    (libc::SYS_connect, sockets::connect),
+    (libc::SYS_bind, sockets::host::bind),
+    (libc::SYS_listen, sockets::host::listen),
+    (libc::SYS_connect, sockets::host::connect),
     // The disk
     (libc::SYS_fsync, disk::fsync),
     (libc::SYS_fdatasync, disk::fsync),
@@ -150,9 +156,17 @@ const DISK_ONLY: &[c_long] = &[
     libc::SYS_mmap,
 ];
 
-/// The only `ioctl` requests that are intercepted: `FS_IOC_SETFLAGS`, `FS_IOC_SETVERSION` and
-/// `FS_IOC_FSSETXATTR`. An inode flag can make every write to a file synchronous.
-pub(crate) const INODE_FLAG_REQUESTS: [u32; 3] = [0x4008_6602, 0x4008_7602, 0x401c_5820];
+/// The `ioctl` requests `FS_IOC_SETFLAGS`, `FS_IOC_SETVERSION` and `FS_IOC_FSSETXATTR`. An inode
+/// flag can make every write to a file synchronous.
+const INODE_FLAG_REQUESTS: [u32; 3] = [0x4008_6602, 0x4008_7602, 0x401c_5820];
+
+/// The only `ioctl` requests that are intercepted.
+pub(crate) static IOCTL_REQUESTS: LazyLock<Vec<u32>> = LazyLock::new(|| {
+    INODE_FLAG_REQUESTS
+        .into_iter()
+        .chain(sockets::ioctl_requests())
+        .collect()
+});
 
 /// Iterates over the numbers of all intercepted system calls.
 pub(crate) fn intercepted() -> impl Iterator<Item = c_long> {
@@ -162,18 +176,38 @@ pub(crate) fn intercepted() -> impl Iterator<Item = c_long> {
         .chain(DISK_ONLY.iter().copied())
         .chain(disk::ATTRIBUTE_CALLS)
         .chain(standard_fds::CLOSING_CALLS.map(|(number, _)| number))
+        .chain(sockets::SOCKET_ONLY.iter().copied())
 }
 
 fn is_disk_only(number: c_long) -> bool {
     DISK_ONLY.contains(&number) || disk::ATTRIBUTE_CALLS.contains(&number)
 }
 
-/// Returns the handler of a system call, or `None` if it has none, as for an i386 or x32 call.
-pub(crate) fn handler(number: c_long) -> Option<Handler> {
-    match HANDLERS.iter().find(|entry| entry.0 == number) {
-        Some(&(_, handler)) => Some(handler),
-        None if is_disk_only(number) => Some(disk::delay),
-        None if standard_fds::is_closing_call(number) => Some(|_, _| CallAction::Native),
-        None => None,
+/// Returns `true` if a call needs no handling, unless it has a
+/// [socket handler](Tracer::socket_handler).
+fn is_only_observed(call: &Call) -> bool {
+    sockets::is_socket_only(call) || standard_fds::is_closing_call(call.number())
+}
+
+impl Tracer {
+    /// Returns the handler of a system call, or `None` if it has none, as for an i386 or x32 call.
+    pub(crate) fn handler(&self, call: &Call) -> Option<Handler> {
+        if let Some(handler) = self.socket_handler(call) {
+            return Some(handler);
+        }
+        match HANDLERS.iter().find(|entry| entry.0 == call.number()) {
+            Some(&(_, handler)) => Some(handler),
+            None if is_only_observed(call) => Some(sockets::run_natively),
+            None if is_disk_only(call.number()) => Some(disk::delay),
+            None => None,
+        }
+    }
+
+    /// Returns `true` if a call is intercepted only in case it concerns a socket or the data
+    /// directory, and does not, or if it only closes a standard stream. It must then run as if it
+    /// had not been intercepted, without any effect on scheduling.
+    pub(crate) fn ignores(&mut self, call: &Call) -> bool {
+        self.socket_handler(call).is_none()
+            && (is_only_observed(call) || self.is_ignored_by_disk(call))
     }
 }

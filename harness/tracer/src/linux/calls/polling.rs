@@ -3,12 +3,16 @@
 use std::mem::offset_of;
 
 use libc::pollfd;
+use rustix::event::PollFlags;
 
 use super::sleep::reports_remaining_time;
 use crate::system::Tracer;
 use crate::system::call::{Call, TimeFormat};
 use crate::system::clock::MILLISECOND;
-use crate::system::sys::{self, StopReason, Tid, Until};
+use crate::system::inject::{Injector, SCRATCH_LEN};
+use crate::system::network::stack::SocketId;
+use crate::system::network::with_synonyms;
+use crate::system::sys::{self, Tid};
 use crate::system::thread::{
     CallAction, Continuation, Interest, PolledFiles, Probe, ReadinessBuffers, Wait,
 };
@@ -71,20 +75,52 @@ fn poll_with_timeout(tracer: &mut Tracer, call: &Call, timeout: Option<u64>) -> 
         return CallAction::Native;
     };
 
-    // The kernel ignores entries with a negative file descriptor.
-    let interests = entries
+    let mut interests: Vec<Interest> = entries
         .iter()
-        .filter(|entry| entry.fd >= 0)
         .map(|entry| Interest {
             fd: entry.fd,
             events: entry.events,
         })
         .collect();
+    if let Some(count) = complete_socket_poll(tracer, call, &interests) {
+        return CallAction::Return(count);
+    }
+
+    // The kernel ignores entries with a negative file descriptor.
+    interests.retain(|interest| interest.fd >= 0);
     let results = ReadinessBuffers::Poll {
         address: call.argument(0),
         count: entries.len(),
     };
     wait_until_ready(tracer, call, interests, results, timeout)
+}
+
+/// Stores the result of a `poll` whose entries are all simulated sockets, if any is ready, and
+/// returns the number of ready ones. Placeholders cannot show every combination of events.
+fn complete_socket_poll(tracer: &mut Tracer, call: &Call, interests: &[Interest]) -> Option<i64> {
+    tracer.collect_closed_sockets(call.node);
+    let network = tracer.nodes[call.node].network.as_ref()?;
+
+    let mut results = Vec::new();
+    for interest in interests {
+        let events = network
+            .stack
+            .poll(network.socket_at(call.tid, interest.fd)?);
+        results.push(with_synonyms(events) & interest.reported_events());
+    }
+    let count = results.iter().filter(|events| !events.is_empty()).count();
+    if count == 0 {
+        return None;
+    }
+
+    for (index, events) in results.iter().enumerate() {
+        let offset = index * size_of::<pollfd>() + offset_of!(pollfd, revents);
+        call.write(
+            call.argument(0) + offset as u64,
+            &events.bits().to_le_bytes(),
+        );
+    }
+    Some(count as i64)
 }
 
 /// Handles `select` and `pselect6`. `timeout` is in nanoseconds, and `None` waits forever.
@@ -136,6 +172,8 @@ fn wait_until_ready(
     results: ReadinessBuffers,
     timeout: Option<u64>,
 ) -> CallAction {
+    tracer.collect_closed_sockets(call.node);
+
     // A nonblocking poll must take time, or a loop around it would hold up the clock.
     if timeout == Some(0) {
         tracer.handle_idle(call.node);
@@ -146,7 +184,7 @@ fn wait_until_ready(
     let deadline = tracer.nodes[call.node].clock.after_timeout(timeout);
     if reports_remaining_time(call) && complete_single_poll(tracer, call, &files) {
         CallAction::Return(1)
-    } else if !tracer.is_ready(call.tid, &files) {
+    } else if !tracer.is_ready(call, &files) {
         CallAction::Wait(Wait::Files(files), deadline)
     } else if reports_remaining_time(call) {
         // The kernel computes the remaining time from the real clock, so it must be replaced.
@@ -179,10 +217,12 @@ impl Tracer {
     pub(super) fn polled_files(
         &self,
         call: &Call,
-        interests: Vec<Interest>,
+        mut interests: Vec<Interest>,
         results: ReadinessBuffers,
     ) -> PolledFiles {
+        let sockets = self.take_sockets(call, &mut interests, &results);
         PolledFiles {
+            sockets,
             probe: self.probe(call, &interests),
             interests,
             results,
@@ -219,59 +259,72 @@ impl Tracer {
         }
     }
 
+    /// Removes the simulated sockets from the `interests` of a `poll` or `select`, and returns them.
+    /// The tracer must not duplicate them, because that would keep them open.
+    fn take_sockets(
+        &self,
+        call: &Call,
+        interests: &mut Vec<Interest>,
+        results: &ReadinessBuffers,
+    ) -> Vec<(SocketId, PollFlags)> {
+        let mut sockets = Vec::new();
+        let (Some(network), ReadinessBuffers::Poll { .. } | ReadinessBuffers::Select { .. }) =
+            (&self.nodes[call.node].network, results)
+        else {
+            return sockets;
+        };
+
+        let is_select = matches!(results, ReadinessBuffers::Select { .. });
+        interests.retain(|interest| {
+            let Some(id) = network.socket_at(call.tid, interest.fd) else {
+                return true;
+            };
+            // To `select`, a hangup is no exception.
+            if !is_select || interest.events != libc::POLLPRI {
+                sockets.push((id, interest.reported_events()));
+            }
+            false
+        });
+        sockets
+    }
+
     /// Returns `true` if any of the file descriptors is ready or invalid. The thread must be
     /// stopped at system call entry.
-    pub(crate) fn is_ready(&self, tid: Tid, files: &PolledFiles) -> bool {
+    pub(crate) fn is_ready(&self, call: &Call, files: &PolledFiles) -> bool {
+        if let Some(network) = &self.nodes[call.node].network
+            && network.shows_any(&files.sockets)
+        {
+            return true;
+        }
         match self.poll_events(files) {
             Some(results) => results.iter().any(|&revents| revents != 0),
-            None if self.pidfd_getfd_denied => inject_poll(tid, &files.interests),
+            None if self.pidfd_getfd_denied => inject_poll(call, &files.interests),
             None => true,
         }
     }
 }
 
-/// Injects a nonblocking `poll` into a thread that is stopped at system call entry. This is the
+/// Injects a nonblocking poll into a thread that is stopped at the entry of `call`. This is the
 /// fallback for systems that deny `pidfd_getfd`.
 ///
-/// Returns `true` if a file descriptor is ready, or if the thread stops unexpectedly.
-fn inject_poll(tid: Tid, interests: &[Interest]) -> bool {
-    let original = sys::registers(tid);
-    let address = write_pollfds(tid, original.stack_pointer(), interests);
-
-    // Run `poll` in place of the original system call.
-    let mut poll = original;
-    poll.set_syscall_number(libc::SYS_poll);
-    let timeout = 0;
-    poll.set_arguments([address, interests.len() as u64, timeout, 0, 0, 0]);
-    sys::set_registers(tid, &poll);
-    sys::resume(tid, Until::SyscallExit);
-    let has_returned = sys::wait_for_thread(tid) == StopReason::SyscallExit;
-    let is_ready = sys::registers(tid).result() != 0;
-
-    // Return to the entry of the original system call.
-    let mut restart = original;
-    restart.rewind_syscall(original.syscall_number());
-    sys::set_registers(tid, &restart);
-    sys::resume(tid, Until::Event);
-    let has_restarted = sys::wait_for_thread(tid) == StopReason::SyscallEntry;
-
-    is_ready || !has_returned || !has_restarted
-}
-
-/// Writes an array of `struct pollfd` to the unused part of a thread's stack. Returns its address.
-fn write_pollfds(tid: Tid, stack_pointer: u64, interests: &[Interest]) -> u64 {
-    const STACK_ALIGNMENT: u64 = 16;
+/// Returns `true` if a file descriptor is ready, or if the poll fails.
+fn inject_poll(call: &Call, interests: &[Interest]) -> bool {
+    const NO_WAIT: [u8; TimeFormat::SIZE] = [0; TimeFormat::SIZE];
     const NO_RETURNED_EVENTS: i16 = 0;
+    const BATCH_LEN: usize = (SCRATCH_LEN as usize - NO_WAIT.len()) / size_of::<pollfd>();
 
-    let mut entries = Vec::new();
-    for interest in interests {
-        entries.extend(interest.fd.to_le_bytes());
-        entries.extend(interest.events.to_le_bytes());
-        entries.extend(NO_RETURNED_EVENTS.to_le_bytes());
-    }
-
-    let unaligned = stack_pointer - sys::RED_ZONE - entries.len() as u64;
-    let address = unaligned - unaligned % STACK_ALIGNMENT;
-    sys::write(tid, address, &entries);
-    address
+    let mut injector = Injector::new(call);
+    let is_ready = interests.chunks(BATCH_LEN).any(|batch| {
+        let mut arguments = NO_WAIT.to_vec();
+        for interest in batch {
+            arguments.extend(interest.fd.to_le_bytes());
+            arguments.extend(interest.events.to_le_bytes());
+            arguments.extend(NO_RETURNED_EVENTS.to_le_bytes());
+        }
+        let timeout = injector.stage(&arguments);
+        let entries = timeout + NO_WAIT.len() as u64;
+        injector.syscall(libc::SYS_ppoll, &[entries, batch.len() as u64, timeout]) != Ok(0)
+    });
+    injector.return_to_entry();
+    is_ready
 }

@@ -8,7 +8,7 @@ use crate::system::call::{Call, field};
 use crate::system::space::SignalAction;
 use crate::system::sys::{self, Registers, Tid};
 use crate::system::thread::{CallAction, Continuation};
-use crate::system::{Tracer, machine};
+use crate::system::{Tracer, proc};
 
 /// The arguments of `clone` and its relatives that the tracer needs.
 pub(crate) struct CloneArguments {
@@ -84,7 +84,23 @@ pub(super) fn clone(tracer: &mut Tracer, call: &Call) -> CallAction {
 /// Runs natively, and notes that blocked threads may have a pending signal.
 pub(super) fn kill(tracer: &mut Tracer, call: &Call) -> CallAction {
     tracer.nodes[call.node].signal_pending = true;
-    CallAction::Native
+    if call.number() == libc::SYS_kill && call.int_argument(1) == libc::SIGKILL {
+        CallAction::Then(Continuation::AwaitKilled)
+    } else {
+        CallAction::Native
+    }
+}
+
+/// Waits until the processes that a call has sent SIGKILL have closed their files. No other signal
+/// acts on a stopped thread, so their peers would otherwise see that after a real delay.
+pub(crate) fn await_killed(tracer: &Tracer, call: &Call) {
+    for thread in tracer.threads.of_node(call.node) {
+        let pending = proc::signals(thread.tid, None).process_pending;
+        let is_killed = pending & sys::signal_bit(libc::SIGKILL) != 0;
+        while is_killed && !proc::has_exited(thread.tid) {
+            std::thread::yield_now();
+        }
+    }
 }
 
 /// Records the SIGSEGV handler, so that it can be restored after an instruction is emulated.
@@ -200,11 +216,11 @@ pub(super) fn uname(_: &mut Tracer, _: &Call) -> CallAction {
 }
 
 /// Overwrites `nodename` in the result of `uname` with the emulated hostname.
-pub(crate) fn write_hostname(call: &Call) {
+pub(crate) fn write_hostname(call: &Call, hostname: &str) {
     const FIELD_LEN: usize = 65;
 
     let mut name = [0; FIELD_LEN];
-    name[..machine::HOSTNAME.len()].copy_from_slice(machine::HOSTNAME.as_bytes());
+    name[..hostname.len()].copy_from_slice(hostname.as_bytes());
     let offset = offset_of!(libc::utsname, nodename) as u64;
     call.write(call.argument(0) + offset, &name);
 }

@@ -1,5 +1,7 @@
 //! System calls that the tracer does not model. They fail as on a kernel that lacks them.
 
+use rustix::io::Errno;
+
 use crate::Halt;
 use crate::system::Tracer;
 use crate::system::call::Call;
@@ -8,7 +10,7 @@ use crate::system::thread::CallAction;
 /// Fails with `ENOSYS`. Most programs have a fallback.
 pub(super) fn refuse(tracer: &mut Tracer, call: &Call) -> CallAction {
     let refusals = &mut tracer.nodes[call.node].refusals;
-    refusals.record(call.process, call.thread, call.name());
+    refusals.record(call.process, call.thread, call.name(), Errno::NOSYS);
     CallAction::fail(libc::ENOSYS)
 }
 

@@ -19,7 +19,7 @@ use crate::system::call::{Call, ThreadId};
 use crate::system::clock::Deadline;
 use crate::system::disk::{self, DelayedCall, Disk, DiskEffect, Handling, OpenKind};
 use crate::system::thread::{CallAction, Continuation, Flow, Resume, Wait};
-use crate::system::{Tracer, proc, standard_fds};
+use crate::system::{Tracer, proc};
 use crate::{DiskEvent, UnmodeledStorage};
 use classify::Classifier;
 
@@ -63,15 +63,13 @@ pub(super) fn sync(tracer: &mut Tracer, call: &Call) -> CallAction {
 
 impl Tracer {
     /// Returns `true` if a call is intercepted only in case it affects the data directory, and does
-    /// not, or if it only closes a standard stream. It must then run as if it had not been
-    /// intercepted, without any effect on scheduling.
-    pub(crate) fn ignores(&mut self, call: &Call) -> bool {
+    /// not.
+    pub(super) fn is_ignored_by_disk(&mut self, call: &Call) -> bool {
         let is_disk_only = match call.number() {
             libc::SYS_write => {
                 let is_small = call.argument(2) as u32 <= SMALL_WRITE;
                 is_small && !call.is_output() && !self.nodes[call.node].schedules_all_writes
             }
-            number if standard_fds::is_closing_call(number) => return true,
             number => super::is_disk_only(number),
         };
         is_disk_only && self.disk_handling(call).is_none()

@@ -1,0 +1,150 @@
+#!/usr/bin/env python3
+"""An echo node that uses its sockets as the first argument says, and logs what it observes."""
+
+import errno
+import json
+import os
+import shutil
+import socket
+import sys
+import threading
+import time
+
+PORT = 7000
+# Several windows of data.
+PAYLOAD = bytes(range(256)) * 4096
+
+
+def log(*values):
+    print(*values, file=sys.stderr, flush=True)
+
+
+def outcome(function, *arguments):
+    """Returns the result of a call, or the name of its error."""
+    try:
+        return function(*arguments)
+    except socket.gaierror:
+        return "unknown host"
+    except OSError as error:
+        return errno.errorcode[error.errno]
+
+
+def in_background(function, *arguments):
+    threading.Thread(target=function, args=arguments, daemon=True).start()
+
+
+def serve(listener):
+    """Reads the first connection to its end, and answers whether it carried the payload."""
+    connection, (peer, _) = listener.accept()
+    received = connection.recv(len(PAYLOAD) + 1, socket.MSG_WAITALL)
+    connection.sendall(f"{peer} {received == PAYLOAD}".encode())
+    connection.close()
+
+
+def connect_to_n0():
+    while True:
+        try:
+            return socket.create_connection(("n0", PORT))
+        except ConnectionRefusedError:
+            time.sleep(0.1)
+
+
+def describe():
+    name = socket.gethostname()
+    log(name, socket.gethostbyname(name), socket.gethostbyaddr("10.0.0.100")[0])
+    log(socket.if_nameindex())
+    probe = socket.socket(type=socket.SOCK_DGRAM)
+    probe.connect(("192.0.2.1", 9))
+    log("own address", probe.getsockname()[0])
+
+    # Every node has the same port.
+    listener = socket.create_server(("", PORT))
+    for host in [name, "localhost"]:
+        log(host, socket.create_connection((host, PORT)).getsockname()[0])
+    listener.close()
+
+    log("IPv6", outcome(socket.socket, socket.AF_INET6))
+    log("outside", outcome(socket.create_connection, ("192.0.2.1", 80)))
+    log("lookup", outcome(socket.gethostbyname, "db.example.com"))
+
+
+def exchange():
+    udp = socket.socket(type=socket.SOCK_DGRAM)
+    udp.bind(("", PORT))
+    if socket.gethostname() == "n0":
+        private = socket.create_server(("localhost", PORT + 1))
+        serve(socket.create_server(("", PORT)))
+        data, sender = udp.recvfrom(9)
+        udp.sendto(data.upper(), sender)
+        private.accept()
+
+    connection = connect_to_n0()
+    log("sent", connection.send(PAYLOAD))
+    connection.shutdown(socket.SHUT_WR)
+    log(connection.recv(99, socket.MSG_WAITALL).decode())
+    log("localhost of n0", outcome(socket.create_connection, ("n0", PORT + 1)))
+
+    udp.sendto(b"ping", ("n0", PORT))
+    log(udp.recvfrom(9))
+    udp.connect(("n0", PORT + 1))
+    udp.send(b"ping")
+    log("closed UDP port", outcome(udp.recv, 9))
+
+
+def hold():
+    """Keeps a connection from n1 to n0 open, and logs how it ends."""
+    if socket.gethostname() == "n0":
+        listener = socket.create_server(("", PORT))
+        # Unless the argument says so, n0 leaves a byte unread.
+        connection = listener.accept()[0]
+        connection.recv(2 if "read" in sys.argv else 1, socket.MSG_WAITALL)
+        threading.Event().wait()
+
+    connection = connect_to_n0()
+    connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+    for option in [socket.TCP_KEEPIDLE, socket.TCP_KEEPINTVL, socket.TCP_KEEPCNT]:
+        connection.setsockopt(socket.IPPROTO_TCP, option, 1)
+    connection.send(b"ab")
+    log("ended with", outcome(connection.recv, 1))
+
+
+def usage():
+    # The amount of memory differs between the runs of a test.
+    ballast = b"x" * int(sys.argv[2])
+    log(open("/proc/self/statm").read().split())
+    log(open(f"/proc/{os.getpid()}/stat").read().split()[9:24])
+    log([line for line in open("/proc/thread-self/status") if "kB" in line or "switches" in line])
+    log("free GiB", shutil.disk_usage(".").free >> 30)
+    del ballast
+
+
+def abstract():
+    listener = socket.socket(socket.AF_UNIX)
+    listener.bind("\0" + sys.argv[2])
+
+
+def raw():
+    outcome(socket.socket, socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_ICMP)
+
+
+def ipv6():
+    socket.socket(socket.AF_INET6)
+
+
+def crash_after_ipv6():
+    outcome(ipv6)
+    socket.socket()
+    sys.exit(1)
+
+
+mode = globals()[sys.argv[1]]
+if mode in (exchange, hold):
+    in_background(mode)
+else:
+    mode()
+
+for line in sys.stdin:
+    message = json.loads(line)
+    body = message["body"]
+    body.update(type=body["type"] + "_ok", in_reply_to=body.pop("msg_id"))
+    print(json.dumps({"src": message["dest"], "dest": message["src"], "body": body}), flush=True)

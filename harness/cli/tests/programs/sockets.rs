@@ -1,0 +1,158 @@
+//! Tests of the sockets of simulated programs, from their system calls to the network.
+
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+use swelkie_checkers::Validity;
+use swelkie_engine::Rate;
+use swelkie_protocol::Seed;
+
+use super::unmodeled::{assert_invalid, assert_limit, assert_valid};
+use super::virtual_time::{DOCKER, with_denied_syscalls};
+use crate::common::{Run, nodes_directory, text, warning_text};
+
+fn simulated(script: &str, args: &[&str]) -> Run {
+    Run::script("echo", script, args).nodes(1).with(|options| {
+        options.sim = Some(true);
+        options.seed = Some(Seed(1));
+        options.rate = Some(Rate::PerSecond(5.0));
+        options.time_limit = Some(Duration::from_secs(4));
+    })
+}
+
+fn peers(args: &[&str]) -> Run {
+    simulated("socket_peers.py", args)
+}
+
+fn log(run: &Run, node: &str) -> String {
+    text(&run.bytes(&format!("nodes/{node}.stderr.log")))
+}
+
+/// Returns the log of the conformance program on the real loopback interface.
+fn native_log() -> String {
+    let mut program = Command::new(nodes_directory().join("socket_conformance.py"));
+    let output = program.stdin(Stdio::null()).output().unwrap();
+    let log = text(&output.stderr);
+    assert!(output.status.success(), "{log}");
+    log
+}
+
+#[track_caller]
+fn assert_same_lines(simulated: &str, native: &str) {
+    for (number, (simulated, native)) in (1..).zip(simulated.lines().zip(native.lines())) {
+        assert_eq!(
+            simulated, native,
+            "line {number} differs from the native log"
+        );
+    }
+    assert_eq!(simulated, native);
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn socket_calls_have_the_results_of_linux() {
+    let native = native_log();
+
+    let run = simulated("socket_conformance.py", &[]);
+    let report = run.report();
+    assert_same_lines(&log(&run, "n0"), &native);
+    assert_valid(&report);
+    let warnings = warning_text(&report);
+    assert!(!warnings.contains("real time"), "{warnings}");
+
+    // The same holds without namespaces and `pidfd_getfd`.
+    let directory = tempfile::tempdir().unwrap();
+    let output = with_denied_syscalls(DOCKER, directory.path())
+        .args("test -w echo --sim --node-count 1 --time-limit 1 --no-report --bin".split(' '))
+        .arg(nodes_directory().join("socket_conformance.py"))
+        .output()
+        .unwrap();
+    let log = std::fs::read(directory.path().join("store/latest/nodes/n0.stderr.log"));
+    assert_same_lines(&text(&log.unwrap()), &native);
+    assert!(output.status.success(), "{output:?}");
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn each_node_is_a_host_of_its_own() {
+    let run = peers(&["describe"]).nodes(2);
+    assert_valid(&run.report());
+    insta::assert_snapshot!(log(&run, "n1"), @r"
+    n1 10.0.0.101 n0
+    [(1, 'lo'), (2, 'eth0')]
+    own address 10.0.0.101
+    n1 10.0.0.101
+    localhost 127.0.0.1
+    IPv6 EAFNOSUPPORT
+    outside ENETUNREACH
+    lookup unknown host
+    ");
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn nodes_exchange_streams_and_datagrams_reproducibly() {
+    let run = peers(&["exchange"]).nodes(2);
+    assert_valid(&run.report());
+    insta::assert_snapshot!(log(&run, "n1"), @r"
+    sent 1048576
+    10.0.0.101 True
+    localhost of n0 ECONNREFUSED
+    (b'PING', ('10.0.0.100', 7000))
+    closed UDP port ECONNREFUSED
+    ");
+
+    let journal = run.bytes("messages.jsonl");
+    run.report();
+    assert!(run.bytes("messages.jsonl") == journal);
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn faults_end_connections_as_on_real_machines() {
+    for (kind, argument, expected) in [
+        ("kill", "read", "ended with b''\n"),
+        ("kill", "unread", "ended with ECONNRESET\n"),
+        ("power", "unread", "ended with ETIMEDOUT\n"),
+        ("pause", "read", ""),
+    ] {
+        let schedule =
+            format!("[[fault]]\nkind = '{kind}'\ntargets = ['n0']\nat = '500ms'\nfor = '3s'\n");
+        let run = peers(&["hold", argument]).nodes(2).schedule(&schedule);
+        assert_ne!(run.report().validity, Validity::Invalid);
+        assert_eq!(log(&run, "n1"), expected, "{kind} {argument}");
+    }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn real_usage_of_memory_and_disk_is_hidden() {
+    let [small, large] = ["1000", "30000000"].map(|bytes| {
+        let run = peers(&["usage", bytes]);
+        assert_valid(&run.report());
+        log(&run, "n0")
+    });
+    assert_eq!(small, large);
+    assert!(small.ends_with("free GiB 192\n"), "{small}");
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn abstract_socket_names_are_private_to_a_run() {
+    use std::os::linux::net::SocketAddrExt as _;
+    use std::os::unix::net::{SocketAddr, UnixListener};
+
+    let name = format!("swelkie-test-{}", std::process::id());
+    let address = SocketAddr::from_abstract_name(&name).unwrap();
+    let _taken = UnixListener::bind_addr(&address).unwrap();
+    assert_valid(&peers(&["abstract", &name]).report());
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn unmodeled_sockets_are_a_limit_of_the_simulator() {
+    assert_limit(&peers(&["raw"]).report(), "`socket(SOCK_RAW)`");
+    assert_limit(&peers(&["ipv6"]).report(), "`socket(AF_INET6)`");
+    assert_invalid(&peers(&["crash_after_ipv6"]).report(), "crashed");
+}

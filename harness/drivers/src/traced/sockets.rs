@@ -1,0 +1,54 @@
+//! Connects the sockets that the tracer emulates to the engine's network.
+
+use rand::Rng as _;
+use swelkie_engine::Input;
+use swelkie_protocol::Seed;
+use swelkie_protocol::socket::Event;
+use swelkie_tracer::NetworkSettings;
+
+use super::driver::Driver;
+use super::node::TracedProcess;
+
+impl Driver<'_> {
+    /// Returns the place on the network of the incarnation of `node` that has this `seed`, or
+    /// `None` if nodes use the host's network.
+    pub(super) fn network_settings(&self, node: usize, seed: Seed) -> Option<NetworkSettings> {
+        if self.settings.host_network {
+            return None;
+        }
+        Some(NetworkSettings {
+            index: node,
+            name: self.nodes[node].files.name.clone(),
+            nodes: self.hosts.clone(),
+            port_seed: seed.fork("ports").next_u64(),
+        })
+    }
+
+    /// Applies an event to the sockets of a node, even if the node is paused.
+    pub(super) fn deliver_socket_event(&mut self, node: usize, event: Event) {
+        let Some(mut process) = self.nodes[node].process.take() else {
+            return;
+        };
+        self.tracer.handle_socket_event(process.tracer_index, event);
+        process.woken = true;
+
+        // The node's kernel answers some events by itself.
+        self.report_socket_commands(&process);
+        self.nodes[node].process = Some(process);
+    }
+
+    /// Passes what a process has done with its sockets to the engine. Returns `true` if the process
+    /// has sent data to another node.
+    pub(super) fn report_socket_commands(&mut self, process: &TracedProcess) -> bool {
+        let commands = self.tracer.take_socket_commands(process.tracer_index);
+        let has_sent = commands.iter().any(swelkie_tracer::is_send);
+        for command in commands {
+            self.report(Input::Socket {
+                node: process.id.node,
+                incarnation: process.id.incarnation,
+                command,
+            });
+        }
+        has_sent
+    }
+}

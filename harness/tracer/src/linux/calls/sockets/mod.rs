@@ -1,0 +1,332 @@
+//! System calls on sockets. Those on [simulated](crate::system::network) sockets are emulated, and
+//! those on [real](host) ones run in the kernel.
+
+mod abstract_names;
+mod connection;
+mod control;
+pub(super) mod host;
+mod memory;
+mod splice;
+mod transfer;
+
+use libc::c_long;
+use rustix::event::PollFlags;
+use rustix::io::Errno;
+
+use super::Handler;
+use crate::Halt;
+use crate::system::Tracer;
+use crate::system::call::Call;
+use crate::system::clock::NEVER;
+use crate::system::inject::Injector;
+use crate::system::network::Network;
+use crate::system::network::stack::{OptionName, Socket, SocketId};
+use crate::system::thread::{CallAction, Resume, SocketWait, Transfer, Wait};
+
+pub(crate) use abstract_names::{AbstractNames, EncodedNames};
+pub(crate) use control::ioctl_requests;
+
+/// The system calls that are intercepted only because they may concern a socket.
+pub(super) const SOCKET_ONLY: &[c_long] = &[
+    libc::SYS_socket,
+    libc::SYS_shutdown,
+    libc::SYS_getsockname,
+    libc::SYS_getpeername,
+    libc::SYS_getsockopt,
+    libc::SYS_setsockopt,
+    libc::SYS_sendto,
+    libc::SYS_sendmsg,
+    libc::SYS_sendmmsg,
+    libc::SYS_preadv2,
+];
+
+/// The function that emulates a call on a simulated socket, and returns the call's result.
+type Emulation = fn(&mut SocketCall) -> Result<u64, Failure>;
+
+/// The reason why an emulated call has no result.
+enum Failure {
+    Error(Errno),
+    /// An error by which the simulator declines a feature that programs can usually do without.
+    Refused {
+        call: &'static str,
+        error: Errno,
+    },
+    /// The call, named here, needs a feature that is not modeled.
+    Unmodeled(&'static str),
+    /// The tracer could not set up a placeholder.
+    NoPlaceholder(Errno),
+    /// The thread must wait until the socket has one of these events.
+    Blocked(PollFlags),
+    /// The thread must wait until the pipe `fd` has these events.
+    BlockedOnPipe {
+        fd: i32,
+        events: PollFlags,
+    },
+}
+
+impl From<Errno> for Failure {
+    fn from(error: Errno) -> Failure {
+        Failure::Error(error)
+    }
+}
+
+/// Returns the emulation of a call, in case its file descriptor is a simulated socket.
+fn emulation(call: &Call) -> Option<Emulation> {
+    /// The offset with which `preadv2` and `pwritev2` act like `readv` and `writev`.
+    const NO_OFFSET: u64 = u64::MAX;
+
+    Some(match call.number() {
+        libc::SYS_bind => connection::bind,
+        libc::SYS_listen => connection::listen,
+        libc::SYS_accept | libc::SYS_accept4 => connection::accept,
+        libc::SYS_connect => connection::connect,
+        libc::SYS_shutdown => connection::shutdown,
+        libc::SYS_getsockname => connection::getsockname,
+        libc::SYS_getpeername => connection::getpeername,
+
+        libc::SYS_getsockopt => control::getsockopt,
+        libc::SYS_setsockopt => control::setsockopt,
+        libc::SYS_ioctl if control::is_socket_request(call) => control::ioctl,
+
+        libc::SYS_read | libc::SYS_readv | libc::SYS_recvfrom | libc::SYS_recvmsg => {
+            transfer::receive
+        }
+        libc::SYS_write | libc::SYS_writev | libc::SYS_sendto | libc::SYS_sendmsg => transfer::send,
+        libc::SYS_preadv2 if call.argument(3) == NO_OFFSET => transfer::receive,
+        libc::SYS_pwritev2 if call.argument(3) == NO_OFFSET => transfer::send,
+        libc::SYS_recvmmsg => transfer::recvmmsg,
+        libc::SYS_sendmmsg => transfer::sendmmsg,
+        libc::SYS_sendfile => splice::sendfile,
+        libc::SYS_splice => splice::splice,
+        libc::SYS_fcntl if call.int_argument(1) == libc::F_SETFL => control::set_status_flags,
+        _ => return None,
+    })
+}
+
+/// A simulated socket, and the file descriptor through which a call refers to it.
+#[derive(Clone, Copy)]
+pub(crate) struct OpenSocket {
+    pub(crate) id: SocketId,
+    pub(crate) fd: i32,
+}
+
+impl Tracer {
+    /// Returns the handler of a call that the socket layer must handle.
+    pub(crate) fn socket_handler(&self, call: &Call) -> Option<Handler> {
+        let is_simulated = self.nodes[call.node].network.is_some();
+        if self.resumed_socket(call).is_some() || self.simulated_socket(call).is_some() {
+            return Some(emulate);
+        }
+        match call.number() {
+            libc::SYS_socket if is_simulated && connection::is_simulated_family(call) => {
+                Some(create)
+            }
+            libc::SYS_ioctl if is_simulated && control::is_interface_request(call) => {
+                Some(control::query_interfaces)
+            }
+            libc::SYS_sendto | libc::SYS_sendmsg if host::may_block(call) => Some(host::send),
+            _ if is_simulated && is_socket_only(call) => {
+                let has_name = self.abstract_names.find(call).is_some();
+                has_name.then_some(run_natively)
+            }
+            _ => None,
+        }
+    }
+
+    /// Encodes the abstract names of a call that the kernel is about to execute, if it has any.
+    pub(crate) fn encode_abstract_names(&mut self, call: &Call) -> Option<EncodedNames> {
+        self.nodes[call.node].network.as_ref()?;
+        self.abstract_names.encode(call)
+    }
+
+    /// Returns the simulated socket that an emulated call names in its arguments.
+    fn simulated_socket(&self, call: &Call) -> Option<OpenSocket> {
+        *call.socket.get_or_init(|| {
+            let network = self.nodes[call.node].network.as_ref()?;
+            emulation(call)?;
+            let positions: &[usize] = match call.number() {
+                libc::SYS_sendfile => &[0, 1],
+                libc::SYS_splice => &[0, 2],
+                _ => &[0],
+            };
+            positions.iter().find_map(|&position| {
+                let fd = call.int_argument(position);
+                if self.is_standard_pipe(call, fd) {
+                    return None;
+                }
+                let id = network.socket_at(call.tid, fd)?;
+                Some(OpenSocket { id, fd })
+            })
+        })
+    }
+
+    /// Returns the socket on which a call has been blocked. Its file descriptor may be gone.
+    fn resumed_socket(&self, call: &Call) -> Option<OpenSocket> {
+        self.threads[call.thread].transfer?.socket
+    }
+}
+
+/// Returns `true` if a call that has no [handler](Tracer::socket_handler) is of no interest.
+pub(super) fn is_socket_only(call: &Call) -> bool {
+    match call.number() {
+        libc::SYS_ioctl => control::is_socket_request(call) || control::is_interface_request(call),
+        number => SOCKET_ONLY.contains(&number),
+    }
+}
+
+pub(super) fn run_natively(_: &mut Tracer, _: &Call) -> CallAction {
+    CallAction::Native
+}
+
+/// A call on a simulated socket, with the state that its emulation needs.
+struct SocketCall<'call, 'network> {
+    call: &'call Call,
+    injector: Injector<'call>,
+    network: &'network mut Network,
+    id: SocketId,
+    fd: i32,
+    /// `true` if the call has been blocked before.
+    is_resumed: bool,
+    /// The bytes or messages that the call has transferred, including before it was blocked.
+    done: u64,
+}
+
+impl SocketCall<'_, '_> {
+    fn socket(&mut self) -> &mut Socket {
+        &mut self.network.stack[self.id]
+    }
+
+    /// Returns the failure of a call with the `MSG_*` flags `flags` that cannot proceed until the
+    /// socket has `events`. Any `error` but `EAGAIN` is passed on.
+    fn wait_for(&mut self, events: PollFlags, flags: i32, error: Errno) -> Failure {
+        let is_blocking = !self.socket().is_nonblocking && flags & libc::MSG_DONTWAIT == 0;
+        if error == Errno::AGAIN && is_blocking {
+            Failure::Blocked(events)
+        } else {
+            Failure::Error(error)
+        }
+    }
+}
+
+/// Handles `socket` for the families that are simulated.
+fn create(tracer: &mut Tracer, call: &Call) -> CallAction {
+    tracer.collect_closed_sockets(call.node);
+    let mut injector = Injector::new(call);
+    let network = tracer.nodes[call.node].simulated_network();
+    let action = match connection::socket(call, &mut injector, network) {
+        Ok(fd) => CallAction::Return(fd.into()),
+        Err(failure) => tracer.fail_socket_call(call, failure),
+    };
+    injector.finish(action)
+}
+
+/// Emulates a call on a simulated socket. A call that has to wait is emulated again afterward.
+fn emulate(tracer: &mut Tracer, call: &Call) -> CallAction {
+    let previous = tracer.threads[call.thread].transfer;
+    let named = tracer.simulated_socket(call);
+    let socket = tracer.resumed_socket(call).or(named);
+    let (Some(socket), Some(emulation)) = (socket, emulation(call)) else {
+        // The thread was killed while it waited, so its registers are gone.
+        return CallAction::Native;
+    };
+
+    tracer.collect_closed_sockets(call.node);
+    if call.number() == libc::SYS_bind {
+        tracer.collect_detached_sockets(call.node);
+    }
+
+    let host = &mut tracer.nodes[call.node];
+    let mut socket_call = SocketCall {
+        call,
+        injector: Injector::new(call),
+        network: host.simulated_network(),
+        id: socket.id,
+        fd: socket.fd,
+        is_resumed: previous.is_some(),
+        done: previous.map_or(0, |transfer| transfer.done),
+    };
+    let result = emulation(&mut socket_call);
+    let SocketCall {
+        mut injector,
+        network,
+        done,
+        ..
+    } = socket_call;
+
+    network.raise_events();
+    if named.is_some_and(|named| named.id == socket.id) {
+        network.lower_events(socket.id, &mut injector, socket.fd);
+    }
+
+    let action = match result {
+        Ok(result) => CallAction::Return(result.cast_signed()),
+        Err(Failure::Blocked(events)) => {
+            let wait = SocketWait::new(socket.id, events, &network.stack);
+            tracer.block_on_socket(call, socket, Wait::Socket(wait), events, done)
+        }
+        Err(Failure::BlockedOnPipe { fd, events }) => {
+            let wait = host::wait_for_file(tracer, call, fd, events);
+            tracer.block_on_socket(call, socket, wait, events, done)
+        }
+        // An error is reported only if nothing was transferred before it.
+        Err(Failure::Error(_)) if done > 0 => CallAction::Return(done.cast_signed()),
+        Err(failure) => tracer.fail_socket_call(call, failure),
+    };
+    injector.finish(action)
+}
+
+impl Tracer {
+    /// Blocks a call that has transferred `done` units, and waits for `events`.
+    fn block_on_socket(
+        &mut self,
+        call: &Call,
+        socket: OpenSocket,
+        wait: Wait,
+        events: PollFlags,
+        done: u64,
+    ) -> CallAction {
+        let host = &mut self.nodes[call.node];
+        let deadline = match self.threads[call.thread].transfer {
+            Some(previous) => previous.deadline,
+            None => {
+                let option = if events == PollFlags::OUT {
+                    OptionName::SEND_TIMEOUT
+                } else {
+                    OptionName::RECEIVE_TIMEOUT
+                };
+                let timeout = host.simulated_network().stack[socket.id]
+                    .options
+                    .timeout(option);
+                host.clock.after_timeout(timeout)
+            }
+        };
+        let transfer = Transfer {
+            socket: Some(socket),
+            done,
+            deadline,
+        };
+        CallAction::Suspend(wait, transfer)
+    }
+
+    fn fail_socket_call(&mut self, call: &Call, failure: Failure) -> CallAction {
+        let host = &mut self.nodes[call.node];
+        let halt = match failure {
+            Failure::Error(error) => return CallAction::fail(error.raw_os_error()),
+            Failure::Refused { call: name, error } => {
+                host.refusals.record(call.process, call.thread, name, error);
+                return CallAction::fail(error.raw_os_error());
+            }
+            Failure::Unmodeled(call) => Halt::Unmodeled { call },
+            Failure::NoPlaceholder(error) => Halt::SocketSetupFailed {
+                errno: error.raw_os_error(),
+            },
+            Failure::Blocked(_) | Failure::BlockedOnPipe { .. } => {
+                unreachable!("a blocked call has not failed")
+            }
+        };
+
+        // The run ends, and the call never returns.
+        host.pending_halt = Some(halt);
+        CallAction::Wait(Wait::Retry(Resume::Run), NEVER)
+    }
+}

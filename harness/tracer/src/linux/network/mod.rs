@@ -1,0 +1,285 @@
+//! The simulated network of one node: its sockets, interfaces and host names.
+//!
+//! ```text
+//!   program ─► system call ─► Stack ◄─► commands and events ◄─► the tracer's caller
+//!      ▲                        │
+//!      └── poll, epoll ◄── Placeholder (one per open socket)
+//! ```
+//!
+//! The [`Stack`] holds all state and data, and the tracer emulates every call on its sockets. The
+//! file descriptors that programs hold are [placeholders](placeholder), which mirror readiness.
+
+pub(crate) mod interfaces;
+mod names;
+mod placeholder;
+pub(crate) mod stack;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rustc_hash::FxHashMap;
+use rustix::event::PollFlags;
+use rustix::io::Result;
+use swelkie_protocol::socket::{Command, Event};
+
+use crate::NetworkSettings;
+use crate::system::call::Call;
+use crate::system::inject::Injector;
+use crate::system::sys::Tid;
+use crate::system::{Tracer, proc};
+use placeholder::{Placeholder, Switchboard};
+use stack::{Socket, SocketId, Stack};
+
+/// The number of detached placeholders that may accumulate before the closed ones are searched.
+const MAX_NEW_DETACHED: usize = 64;
+
+pub(crate) struct Network {
+    pub(crate) stack: Stack,
+    /// `None` until the node creates its first socket.
+    switchboard: Option<Switchboard>,
+    /// The placeholders of the sockets that the program has created or accepted.
+    placeholders: BTreeMap<SocketId, Placeholder>,
+    /// The same sockets, by the inode of their placeholder.
+    inodes: FxHashMap<u64, SocketId>,
+    /// The sockets that have no file descriptor anymore, but on which a thread is still blocked.
+    closed: BTreeSet<SocketId>,
+    /// The number of placeholders that were detached since the last search for closed ones.
+    newly_detached: usize,
+    /// The sockets with detached placeholders whose peer must learn when they are closed.
+    watched: Vec<SocketId>,
+}
+
+impl Network {
+    pub(crate) fn new(settings: NetworkSettings) -> Network {
+        Network {
+            stack: Stack::new(settings),
+            switchboard: None,
+            placeholders: BTreeMap::new(),
+            inodes: FxHashMap::default(),
+            closed: BTreeSet::new(),
+            newly_detached: 0,
+            watched: Vec::new(),
+        }
+    }
+
+    pub(crate) fn hostname(&self) -> &str {
+        names::hostname(&self.stack.settings)
+    }
+
+    /// Returns the contents of `path` if it describes the network or its names.
+    pub(crate) fn emulated_file(&self, path: &str) -> Option<String> {
+        names::emulated_file(path, &self.stack.settings)
+            .or_else(|| interfaces::emulated_file(path, self.stack.ip()))
+    }
+
+    /// Returns `true` if `path` describes the host's network, and should appear not to exist unless
+    /// [`Network::emulated_file`] provides it.
+    pub(crate) fn hides(path: &str) -> bool {
+        const PREFIXES: [&str; 4] = [
+            "/proc/net/",
+            "/proc/self/net/",
+            "/proc/sys/net/ipv6",
+            "/sys/class/net",
+        ];
+        PREFIXES.iter().any(|prefix| path.starts_with(prefix))
+    }
+
+    /// Returns the simulated socket that thread `tid` has open as `fd`, if it is one.
+    pub(crate) fn socket_at(&self, tid: Tid, fd: i32) -> Option<SocketId> {
+        if self.inodes.is_empty() {
+            return None;
+        }
+        self.inodes.get(&proc::socket_inode(tid, fd)?).copied()
+    }
+
+    /// Returns `true` if the placeholder of any of the sockets has one of the events given for it.
+    pub(crate) fn shows_any(&self, interests: &[(SocketId, PollFlags)]) -> bool {
+        interests.iter().any(|(id, events)| {
+            let placeholder = self.placeholders.get(id);
+            placeholder
+                .is_some_and(|placeholder| with_synonyms(placeholder.events).intersects(*events))
+        })
+    }
+
+    /// Returns `true` if a socket has a placeholder that can no longer follow its readiness.
+    pub(crate) fn is_detached(&self, id: SocketId) -> bool {
+        let placeholder = self.placeholders.get(&id);
+        placeholder.is_some_and(Placeholder::is_detached)
+    }
+
+    /// Makes the new Unix socket `fd` of the calling thread the placeholder of socket `id`.
+    pub(crate) fn attach(
+        &mut self,
+        call: &Call,
+        injector: &mut Injector,
+        fd: i32,
+        id: SocketId,
+    ) -> Result<()> {
+        let switchboard = match &self.switchboard {
+            Some(switchboard) => switchboard,
+            None => self.switchboard.insert(Switchboard::new()?),
+        };
+        let placeholder = switchboard.connect(call, injector, fd, id)?;
+        self.inodes.insert(placeholder.inode, id);
+        if let Some(replaced) = self.placeholders.insert(id, placeholder) {
+            self.inodes.remove(&replaced.inode);
+        }
+        Ok(())
+    }
+
+    /// Makes the placeholders of the sockets that have become ready show that.
+    pub(crate) fn raise_events(&mut self) {
+        let count = self.placeholders.len();
+        for id in self.stack.take_notified() {
+            let (Some(placeholder), Some(switchboard)) =
+                (self.placeholders.get_mut(&id), &self.switchboard)
+            else {
+                continue;
+            };
+
+            let socket = &self.stack[id];
+            if !socket.has_hung_up() {
+                placeholder.raise(self.stack.poll(id), socket.arrivals);
+            } else if !placeholder.is_detached() {
+                placeholder.hang_up(socket.error.is_some(), switchboard, count);
+                self.newly_detached += 1;
+                self.watched.push(id);
+            }
+        }
+    }
+
+    /// Makes the placeholder that the calling thread has open as `fd` show which events socket `id`
+    /// no longer has.
+    pub(crate) fn lower_events(&mut self, id: SocketId, injector: &mut Injector, fd: i32) {
+        if let Some(placeholder) = self.placeholders.get_mut(&id) {
+            placeholder.lower(self.stack.poll(id), injector, fd);
+        }
+    }
+
+    /// Adds the sockets whose attached placeholders the program has closed to `closed`.
+    fn find_closed(&mut self) {
+        if let Some(switchboard) = &self.switchboard
+            && !self.placeholders.is_empty()
+        {
+            for id in switchboard.hung_up(self.placeholders.len()) {
+                self.forget_placeholder(id);
+            }
+        }
+    }
+
+    /// Returns `true` if it is time for [`Network::find_closed_detached`].
+    fn should_search_detached(&mut self) -> bool {
+        self.watched
+            .retain(|&id| self.stack.get(id).is_some_and(Socket::would_reset_peer));
+        self.newly_detached > MAX_NEW_DETACHED || !self.watched.is_empty()
+    }
+
+    /// Adds the sockets whose detached placeholders none of the `threads` has open to `closed`.
+    fn find_closed_detached(&mut self, threads: impl Iterator<Item = Tid>) {
+        self.newly_detached = 0;
+        let mut detached: BTreeMap<SocketId, u64> = self
+            .placeholders
+            .iter()
+            .filter(|(_, placeholder)| placeholder.is_detached())
+            .map(|(&id, placeholder)| (id, placeholder.inode))
+            .collect();
+        if detached.is_empty() {
+            return;
+        }
+
+        let open: BTreeSet<u64> = threads.flat_map(proc::socket_inodes).collect();
+        detached.retain(|_, inode| !open.contains(inode));
+        for id in detached.into_keys() {
+            self.forget_placeholder(id);
+        }
+    }
+
+    fn forget_placeholder(&mut self, id: SocketId) {
+        if let (Some(mut placeholder), Some(switchboard)) =
+            (self.placeholders.remove(&id), &self.switchboard)
+        {
+            switchboard.disconnect(&mut placeholder);
+            self.inodes.remove(&placeholder.inode);
+            self.closed.insert(id);
+        }
+    }
+
+    /// Closes all sockets of a node whose processes have exited.
+    pub(crate) fn close_all(&mut self) {
+        self.closed.extend(self.placeholders.keys());
+        self.placeholders.clear();
+        self.inodes.clear();
+        self.switchboard = None;
+        for id in std::mem::take(&mut self.closed) {
+            self.stack.close(id);
+        }
+    }
+}
+
+/// Adds the flags that mean the same as `POLLIN` and `POLLOUT` on a socket.
+pub(crate) fn with_synonyms(mut events: PollFlags) -> PollFlags {
+    events.set(PollFlags::RDNORM, events.contains(PollFlags::IN));
+    events.set(PollFlags::WRNORM, events.contains(PollFlags::OUT));
+    events
+}
+
+impl Tracer {
+    /// Applies an event of the network to the sockets of a node, which need not be running.
+    pub fn handle_socket_event(&mut self, node: usize, event: Event) {
+        if let Some(network) = &mut self.nodes[node].network {
+            network.stack.handle(event);
+            network.raise_events();
+        }
+    }
+
+    /// Returns what a node has done with its sockets since the previous call, in order.
+    pub fn take_socket_commands(&mut self, node: usize) -> Vec<Command> {
+        match &mut self.nodes[node].network {
+            Some(network) => network.stack.take_commands(),
+            None => Vec::new(),
+        }
+    }
+
+    /// Closes the sockets whose last file descriptor is gone. `close` is not intercepted, so this
+    /// must precede everything that can observe its effect.
+    pub(crate) fn collect_closed_sockets(&mut self, node: usize) {
+        let Some(network) = &mut self.nodes[node].network else {
+            return;
+        };
+        network.find_closed();
+        if network.should_search_detached() {
+            self.collect_detached_sockets(node);
+        } else {
+            self.close_unused_sockets(node);
+        }
+    }
+
+    /// Like [`Tracer::collect_closed_sockets`], but for the sockets whose connection has ended.
+    /// Finding these is slow, and closing them rarely does more than free memory and ports.
+    pub(crate) fn collect_detached_sockets(&mut self, node: usize) {
+        // The threads of a process share their files, but a leader that has exited has none.
+        let threads: BTreeMap<Tid, Tid> = self
+            .threads
+            .of_node(node)
+            .map(|thread| (thread.process, thread.tid))
+            .collect();
+        if let Some(network) = &mut self.nodes[node].network {
+            network.find_closed_detached(threads.into_values());
+        }
+        self.close_unused_sockets(node);
+    }
+
+    fn close_unused_sockets(&mut self, node: usize) {
+        let Some(network) = &mut self.nodes[node].network else {
+            return;
+        };
+        for id in std::mem::take(&mut network.closed) {
+            // As in Linux, a blocked call keeps its socket open.
+            if self.threads.of_node(node).any(|thread| thread.is_using(id)) {
+                network.closed.insert(id);
+            } else {
+                network.stack.close(id);
+            }
+        }
+        network.raise_events();
+    }
+}
