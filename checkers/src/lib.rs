@@ -66,6 +66,7 @@ pub mod catalog;
 pub mod counter;
 pub mod counterexample;
 pub mod coverage;
+mod crash;
 pub mod echo;
 mod history;
 mod index;
@@ -87,6 +88,7 @@ mod verdict;
 pub mod visibility;
 
 pub use canonical::{canonical, canonicalize};
+pub use crash::Crash;
 pub use history::{
     Cause, History, Nanos, NodeRecord, Operation, Outcome, Phase, ReadDiff, ReadTracker, Value,
 };

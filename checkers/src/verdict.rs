@@ -5,6 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize, Serializer};
 
 use crate::counterexample::Counterexample;
+use crate::crash::Crash;
 use crate::history::{History, Nanos};
 use crate::kinds::AnomalyKind;
 use crate::metrics::Metrics;
@@ -47,9 +48,9 @@ pub struct Anomaly {
     /// The name of the [node assertion](crate::node_assertions) that failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub assertion: Option<String>,
-    /// The name of the exception that ended the node's traceback, such as `KeyError`.
+    /// The identity of the node's crash, or of the panic that preceded its stall.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub exception: Option<String>,
+    pub crash: Option<Box<Crash>>,
     /// The evidence in structured form, for linearizability and transaction anomalies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub counterexample: Option<Box<Counterexample>>,
@@ -79,7 +80,7 @@ impl Anomaly {
             time: None,
             operations: Vec::new(),
             assertion: None,
-            exception: None,
+            crash: None,
             counterexample: None,
             omitted: None,
             inconclusive: false,

@@ -16,6 +16,7 @@ use swelkie_protocol::Body;
 use crate::progress::{Probe, ProbeKind};
 use crate::recorded::Schema;
 use crate::reply::{MalformedReply, ReplyFormat, ReplyValue};
+use crate::script::{AdoptError, require_null};
 use crate::workload::{GeneratorContext, Invocation, Reply, Workload};
 
 const ADD_OK: ReplyFormat = ReplyFormat {
@@ -74,6 +75,28 @@ impl Workload for Counter {
         }
         let delta = cx.rng.random_range(self.deltas.clone());
         Some(add(delta))
+    }
+
+    fn adopt(
+        &mut self,
+        f: &str,
+        value: &str,
+        _cx: &mut GeneratorContext,
+    ) -> Result<Invocation, AdoptError> {
+        if f == READ.f {
+            require_null(value)?;
+            return Ok(READ);
+        }
+        if f != ADD {
+            return Err(AdoptError::UnknownFunction(self.schema().operations()));
+        }
+
+        let can_decrease = *self.deltas.start() < 0;
+        match value.parse::<i32>() {
+            Ok(delta) if delta >= 0 || can_decrease => Ok(add(delta.into())),
+            Ok(_) => Err(AdoptError::invalid_value(value, "no negative number")),
+            Err(_) => Err(AdoptError::invalid_value(value, "a 32-bit integer")),
+        }
     }
 
     fn final_invocation(&self, _node: usize, step: usize) -> Option<Invocation> {

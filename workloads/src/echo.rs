@@ -11,6 +11,7 @@ use swelkie_protocol::Body;
 use crate::progress::{Probe, ProbeKind};
 use crate::recorded::Schema;
 use crate::reply::{MalformedReply, ReplyFormat, ReplyValue};
+use crate::script::AdoptError;
 use crate::workload::{GeneratorContext, Invocation, Reply, Workload};
 
 const ECHO_OK: ReplyFormat = ReplyFormat {
@@ -40,6 +41,21 @@ impl Workload for Echo {
 
     fn generate(&mut self, cx: &mut GeneratorContext) -> Option<Invocation> {
         Some(random_echo(cx))
+    }
+
+    fn adopt(
+        &mut self,
+        f: &str,
+        value: &str,
+        _cx: &mut GeneratorContext,
+    ) -> Result<Invocation, AdoptError> {
+        if f != "echo" {
+            return Err(AdoptError::UnknownFunction(self.schema().operations()));
+        }
+        Ok(Invocation {
+            f: "echo",
+            input: Value::Json(value.into()),
+        })
     }
 
     fn probes(&self, _history: &History) -> Vec<Probe> {

@@ -56,6 +56,7 @@ pub mod progress;
 pub mod recorded;
 pub mod registry;
 mod reply;
+mod script;
 mod set;
 mod steps;
 #[cfg(test)]
@@ -67,4 +68,5 @@ mod workload;
 
 pub use keys::KeyConfig;
 pub use reply::{MalformedReply, ReplyFields, ReplyValue};
+pub use script::AdoptError;
 pub use workload::{GeneratorContext, Invocation, Reply, Workload};

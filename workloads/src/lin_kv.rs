@@ -36,6 +36,7 @@ use crate::options::Options;
 use crate::progress::{self, Probe, ProbeKind};
 use crate::recorded::Schema;
 use crate::reply::{MalformedReply, ReplyFormat, ReplyValue};
+use crate::script::{AdoptError, natural};
 use crate::workload::{GeneratorContext, Invocation, Reply, Workload};
 
 const READ: &str = "read";
@@ -197,6 +198,21 @@ fn split_input(invocation: &Invocation) -> (&str, &str) {
     (key, argument)
 }
 
+/// Returns the largest value in the `input` of an operation, which is zero for a read. Returns
+/// `None` if the input is malformed.
+fn largest_value(f: &str, input: &str) -> Option<u64> {
+    let [key, argument] = tuple(input)?;
+    natural(key)?;
+    match f {
+        READ => (argument == "null").then_some(0),
+        WRITE => natural(argument),
+        _ => {
+            let [from, to] = tuple(argument)?;
+            Some(natural(from)?.max(natural(to)?))
+        }
+    }
+}
+
 fn key_of(operation: &Operation) -> Option<u64> {
     let Value::Json(text) = &operation.input else {
         return None;
@@ -245,6 +261,28 @@ impl Workload for LinKv {
 
         let last_observed = group.last_observed.clone();
         Some(self.update(key, last_observed, cx))
+    }
+
+    fn adopt(
+        &mut self,
+        f: &str,
+        value: &str,
+        _cx: &mut GeneratorContext,
+    ) -> Result<Invocation, AdoptError> {
+        let (f, shape) = match f {
+            READ => (READ, "[key, null], with a natural number"),
+            WRITE => (WRITE, "[key, value], with natural numbers"),
+            CAS => (CAS, "[key, [from, to]], with natural numbers"),
+            _ => return Err(AdoptError::UnknownFunction(self.schema().operations())),
+        };
+        let largest =
+            largest_value(f, value).ok_or_else(|| AdoptError::invalid_value(value, shape))?;
+
+        if let Some(last_unique) = &mut self.last_unique {
+            *last_unique = largest.max(*last_unique);
+        }
+        let input = Value::Json(value.into());
+        Ok(Invocation { f, input })
     }
 
     fn probes(&self, history: &History) -> Vec<Probe> {

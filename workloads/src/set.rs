@@ -24,6 +24,7 @@ use crate::options::Options;
 use crate::progress::{Probe, ProbeKind};
 use crate::recorded::Schema;
 use crate::reply::{MalformedReply, ReplyFormat, ReplyValue};
+use crate::script::{AdoptError, natural, require_null};
 use crate::workload::{GeneratorContext, Invocation, Reply, Workload};
 
 /// The names and reply formats in which the two set workloads differ.
@@ -106,6 +107,31 @@ impl Workload for SetWorkload {
             return Some(self.read());
         }
         Some(self.add(cx))
+    }
+
+    fn adopt(
+        &mut self,
+        f: &str,
+        value: &str,
+        cx: &mut GeneratorContext,
+    ) -> Result<Invocation, AdoptError> {
+        if self.labels.is_some() {
+            return Err(AdoptError::Unsupported);
+        }
+        if f == self.rules.read {
+            require_null(value)?;
+            return Ok(self.read());
+        }
+        if f != self.rules.add {
+            return Err(AdoptError::UnknownFunction(self.schema().operations()));
+        }
+
+        let Some(id) = natural(value).filter(|&id| id >= self.next_id) else {
+            let expected = "a natural number above those of the earlier operations";
+            return Err(AdoptError::invalid_value(value, expected));
+        };
+        self.next_id = id;
+        Ok(self.add(cx))
     }
 
     fn final_invocation(&self, _node: usize, step: usize) -> Option<Invocation> {

@@ -10,7 +10,7 @@
 //! every key is read once, with the keys distributed round-robin over the nodes. The progress
 //! phase retries the keys whose reads failed, and then writes and reads a new key.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rand::RngExt;
 use swelkie_checkers::catalog::MetricCatalog;
@@ -19,11 +19,13 @@ use swelkie_checkers::transactions::{self, DataType, Model};
 use swelkie_checkers::{History, Operation, Outcome, Phase, Value, ValueTable, Verdict, stats};
 use swelkie_protocol::Body;
 
+use crate::json::{items, tuple};
 use crate::keys::{KeyConfig, KeyPool, Write};
 use crate::options::Options;
 use crate::progress::{Probe, ProbeKind};
 use crate::recorded::Schema;
 use crate::reply::{MalformedReply, ReplyFormat, ReplyValue};
+use crate::script::{AdoptError, natural};
 use crate::steps;
 use crate::workload::{GeneratorContext, Invocation, Reply, Workload};
 
@@ -57,6 +59,8 @@ pub(crate) struct Transactions {
     nodes: usize,
     /// The number of writes that the progress phase has attempted.
     probe_writes: u64,
+    /// The keys of adopted transactions, which replace the pools, and the values written to each.
+    adopted: BTreeMap<u64, BTreeSet<u64>>,
 }
 
 /// Creates the `txn-list-append` workload.
@@ -99,6 +103,7 @@ impl Transactions {
             long_lived: (long_lived.count > 0).then(|| KeyPool::new(long_lived)),
             nodes: 1,
             probe_writes: 0,
+            adopted: BTreeMap::new(),
         }
     }
 
@@ -135,13 +140,34 @@ impl Transactions {
         format!(r#"["{}",{key},{value}]"#, self.data.write_name())
     }
 
+    /// Records the key and the value of a step. Returns `None` if the step is invalid.
+    fn adopt_step(&mut self, step: &str) -> Option<()> {
+        let [_, key, value] = tuple(step)?;
+        let key = natural(key)?;
+        if step == read_step(key) {
+            self.adopted.entry(key).or_default();
+            return Some(());
+        }
+
+        let value = natural(value)?;
+        let is_write = step == self.write_step(key, value);
+        (is_write && self.adopted.entry(key).or_default().insert(value)).then_some(())
+    }
+
     /// Returns a key that was never active.
     fn unused_key(&self) -> u64 {
+        if let Some(last) = self.adopted.keys().next_back() {
+            return last + 1;
+        }
         self.external_key(Lifetime::Short, self.short_lived.used())
     }
 
     /// Returns the key at `index` among all keys that were ever active, long-lived keys first.
     fn nth_key(&self, index: u64) -> Option<u64> {
+        if !self.adopted.is_empty() {
+            return self.adopted.keys().nth(index as usize).copied();
+        }
+
         let long_lived_count = self.long_lived.as_ref().map_or(0, KeyPool::used);
         if index < long_lived_count {
             return Some(self.external_key(Lifetime::Long, index));
@@ -168,6 +194,32 @@ impl Workload for Transactions {
         let count = cx.rng.random_range(1..=self.max_length);
         let steps: Vec<String> = (0..count).map(|_| self.generate_step(cx)).collect();
         Some(invocation(&steps))
+    }
+
+    fn adopt(
+        &mut self,
+        f: &str,
+        value: &str,
+        cx: &mut GeneratorContext,
+    ) -> Result<Invocation, AdoptError> {
+        if f != TXN {
+            return Err(AdoptError::UnknownFunction(self.schema().operations()));
+        }
+        self.nodes = cx.nodes;
+
+        let steps: Vec<&str> = items(value).into_iter().flatten().collect();
+        if steps.is_empty() {
+            return Err(AdoptError::invalid_value(value, "a list of steps"));
+        }
+        for step in steps {
+            self.adopt_step(step).ok_or_else(|| {
+                let expected = "reads of null and writes of values that are new to their keys, \
+                                with natural numbers";
+                AdoptError::invalid_value(value, expected)
+            })?;
+        }
+        let input = Value::Json(value.into());
+        Ok(Invocation { f: TXN, input })
     }
 
     fn final_invocation(&self, node: usize, step: usize) -> Option<Invocation> {

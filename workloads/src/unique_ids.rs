@@ -13,6 +13,7 @@ use swelkie_protocol::Body;
 use crate::progress::{Probe, ProbeKind};
 use crate::recorded::Schema;
 use crate::reply::{MalformedReply, ReplyFormat, ReplyValue};
+use crate::script::{AdoptError, require_null};
 use crate::workload::{GeneratorContext, Invocation, Reply, Workload};
 
 const GENERATE: Invocation = Invocation {
@@ -35,6 +36,19 @@ impl Workload for UniqueIds {
 
     fn generate(&mut self, _cx: &mut GeneratorContext) -> Option<Invocation> {
         Some(GENERATE)
+    }
+
+    fn adopt(
+        &mut self,
+        f: &str,
+        value: &str,
+        _cx: &mut GeneratorContext,
+    ) -> Result<Invocation, AdoptError> {
+        if f != GENERATE.f {
+            return Err(AdoptError::UnknownFunction(self.schema().operations()));
+        }
+        require_null(value)?;
+        Ok(GENERATE)
     }
 
     fn probes(&self, _history: &History) -> Vec<Probe> {

@@ -11,6 +11,7 @@ use swelkie_protocol::{Body, Rng};
 use crate::progress::{Probe, ProbeKind};
 use crate::recorded::Schema;
 use crate::reply::{MalformedReply, ReplyFields, ReplyValue};
+use crate::script::AdoptError;
 
 /// An operation that a client is about to invoke.
 #[derive(Clone, Debug, PartialEq)]
@@ -98,6 +99,25 @@ pub trait Workload: Send {
 
     /// Returns the next operation for an idle process, or `None` if it has nothing to do now.
     fn generate(&mut self, cx: &mut GeneratorContext) -> Option<Invocation>;
+
+    /// Returns the operation `f` with the argument `value`, which a schedule lists in place of a
+    /// generated one. `value` is [canonical](swelkie_checkers::canonical) JSON, as in a history.
+    ///
+    /// The final reads and the probes then take the operation into account as if it had been
+    /// generated.
+    ///
+    /// # Errors
+    /// Returns an error if the operation is malformed, or if the checker could misjudge it after
+    /// the operations adopted so far, for example because it repeats a value that must be unique.
+    fn adopt(
+        &mut self,
+        f: &str,
+        value: &str,
+        cx: &mut GeneratorContext,
+    ) -> Result<Invocation, AdoptError> {
+        let _ = (f, value, cx);
+        Err(AdoptError::Unsupported)
+    }
 
     /// Returns operation number `step` of the final phase on `node`, or `None` if there are no
     /// more.

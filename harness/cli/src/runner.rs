@@ -331,6 +331,7 @@ impl<'a> Runner<'a> {
             .collect();
         let should_shrink = self.arguments.shrink && self.signals.received().is_none();
         let harness = self.harness;
+        let jobs = self.arguments.jobs;
         self.finish_with(cases);
 
         // A run that is invalid in the expected way has no mismatch, and is not shrunk.
@@ -339,7 +340,7 @@ impl<'a> Runner<'a> {
             runs.find(|run| run.exit_status == ExitStatus::Failure && run.mismatch.is_some());
         match invalid.and_then(|run| run.directory.as_deref()) {
             Some(directory) if should_shrink => {
-                shrink::shrink_after_run(directory, results.exit_status, harness)
+                shrink::shrink_after_run(directory, results.exit_status, jobs, harness)
             }
             _ => Ok(results.exit_status),
         }

@@ -38,32 +38,41 @@ pub(crate) struct ShrinkArguments {
     /// run]
     #[arg(long, value_name = "TIME", value_parser = parse::positive_seconds)]
     budget: Option<Duration>,
+    /// Execute N runs in parallel, which does not change the result [default: one per core, or
+    /// three if they are live]
+    #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = parse::count)]
+    jobs: Option<usize>,
 }
 
 /// Shrinks the selected run. Returns the exit status.
 pub(crate) fn run(arguments: &ShrinkArguments, harness: &Harness) -> Result<ExitStatus> {
-    shrink(&arguments.selection.open()?, arguments.budget, harness)
+    let options = SearchOptions {
+        budget: arguments.budget,
+        jobs: arguments.jobs,
+    };
+    shrink(&arguments.selection.open()?, &options, harness)
 }
 
 /// Shrinks a run that has just been shown. Returns `status` unless shrinking is interrupted.
 pub(crate) fn shrink_after_run(
     directory: &Path,
     status: ExitStatus,
+    jobs: Option<usize>,
     harness: &Harness,
 ) -> Result<ExitStatus> {
     print("\n")?;
-    match shrink(&runs::open_run(directory)?, None, harness)? {
+    let options = SearchOptions { budget: None, jobs };
+    match shrink(&runs::open_run(directory)?, &options, harness)? {
         interrupted @ ExitStatus::Interrupted { .. } => Ok(interrupted),
         _ => Ok(status),
     }
 }
 
 /// Shrinks a run, then executes and prints the minimized run.
-fn shrink(run: &Archive, budget: Option<Duration>, harness: &Harness) -> Result<ExitStatus> {
+fn shrink(run: &Archive, options: &SearchOptions, harness: &Harness) -> Result<ExitStatus> {
     let signals = Signals::install()?;
-    let options = SearchOptions { budget, jobs: None };
     let progress = SearchProgress::new(false, &signals);
-    let result = search::shrink(run, harness, &options, &progress);
+    let result = search::shrink(run, harness, options, &progress);
     progress.clear();
 
     let shrunk = match result {

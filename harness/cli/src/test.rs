@@ -114,7 +114,7 @@ fn run_once(arguments: &TestArguments, spec: &RunSpec, harness: &Harness) -> Res
 
     match directory {
         Some(directory) if arguments.runner.shrink && status == ExitStatus::Failure => {
-            shrink::shrink_after_run(&directory, status, harness)
+            shrink::shrink_after_run(&directory, status, arguments.runner.jobs, harness)
         }
         _ => Ok(status),
     }

@@ -26,7 +26,7 @@ use swelkie_engine::{Engine, Exit, Input, Output};
 use swelkie_nodes::{Clocks, Effect, Host, Node, Panic, Timer, catch_panic};
 use swelkie_protocol::{Message, NodeId, Seed, Time};
 
-use crate::programs::node_seed;
+use crate::programs::{crash, node_seed};
 
 /// The tick callback is invoked before any jump of virtual time that is longer than this.
 const IDLE_THRESHOLD: Duration = Duration::from_millis(1);
@@ -322,6 +322,7 @@ impl<'a> Simulation<'a> {
             node,
             incarnation: state.incarnation,
             exit,
+            crash: Some(Box::new(crash::identify(exit, &stderr_tail))),
             stderr_tail,
         };
         self.engine.handle(now, input);

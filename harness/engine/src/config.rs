@@ -44,7 +44,8 @@ pub struct Config {
     pub agreement: Duration,
     /// The behavior of the network in the absence of faults.
     pub network: NetworkConfig,
-    /// The fault schedule.
+    /// The fault schedule. Listed operations that the workload cannot
+    /// [adopt](Workload::adopt) are skipped, so the caller should validate them.
     pub schedule: Schedule,
     /// The options that are passed through from the command line.
     pub options: EngineOptions,

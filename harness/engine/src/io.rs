@@ -4,6 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use bytes::Bytes;
+use swelkie_checkers::Crash;
 use swelkie_protocol::{Body, CallPhase, CrashPoint, DiskError, FailedCall, NodeId, socket};
 
 /// An event that a driver reports to the engine.
@@ -118,6 +119,8 @@ pub enum Input {
         exit: Exit,
         /// The last few lines of stderr.
         stderr_tail: String,
+        /// The identity that the exit has if it is a crash, if the driver can tell.
+        crash: Option<Box<Crash>>,
     },
     /// An in-process node sent a message.
     Message {

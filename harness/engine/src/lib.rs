@@ -46,6 +46,7 @@
 //!                     incarnation: 0,
 //!                     exit: Exit::Signal(9),
 //!                     stderr_tail: String::new(),
+//!                     crash: None,
 //!                 }),
 //!                 _ => {}
 //!             }
@@ -107,7 +108,8 @@ pub use nemesis::{FaultNote, FaultRecord, MessageTypes, NoEffectReason, UnfiredF
 pub use outcome::{FinishedRun, Progress, Suspension};
 pub use sockets::{Destination, FailedAttempt, SocketUsage};
 pub use stage::{EndReason, Milestones, Stage};
+pub use swelkie_checkers::Crash;
 pub use swelkie_checkers::node_assertions::{
     MARKERS as ASSERTION_MARKERS, is_passing_report as is_passing_assertion,
 };
-pub use violations::{Violation, ViolationKind, ViolationLog};
+pub use violations::{LoggedPanic, Violation, ViolationKind, ViolationLog};

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use swelkie_checkers::Crash;
 use swelkie_protocol::Time;
 
 /// The number of characters of a message or a line that a description quotes.
@@ -156,9 +157,21 @@ pub struct Violation {
     /// The end of the node's stderr if the violation is fatal, and empty otherwise.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub stderr_tail: String,
+    /// The identity of a crash.
+    #[serde(skip)]
+    pub crash: Option<Box<Crash>>,
     /// `true` if the description of the node's startup timeout quotes this violation.
     #[serde(skip)]
     pub is_quoted: bool,
+}
+
+/// A panic or stack trace in the stderr of a node that may have kept running.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LoggedPanic {
+    /// The text, with a long stack trace abbreviated.
+    pub excerpt: String,
+    /// The identity of the panic, if its format is known.
+    pub crash: Option<Crash>,
 }
 
 /// The protocol violations of a run.
@@ -186,6 +199,7 @@ impl ViolationLog {
                 count: 0,
                 description: description(),
                 stderr_tail: String::new(),
+                crash: None,
                 is_quoted: false,
             });
         violation.count += 1;
@@ -210,6 +224,13 @@ impl ViolationLog {
             .filter(|violation| violation.node == node);
         for violation in node_violations.filter(|violation| violation.kind.is_fatal()) {
             tail.clone_into(&mut violation.stderr_tail);
+        }
+    }
+
+    /// Attaches its identity to the crash of `node`, if the node has crashed.
+    pub(crate) fn identify_crash(&mut self, node: usize, crash: Option<Box<Crash>>) {
+        if let Some(violation) = self.entries.get_mut(&(ViolationKind::Crashed, node)) {
+            violation.crash = crash;
         }
     }
 

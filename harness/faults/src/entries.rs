@@ -6,7 +6,7 @@ use std::time::Duration;
 use swelkie_network::{Latency, LinkFault};
 use swelkie_protocol::diagnostic::Span;
 
-use crate::format::{GroupValue, NameList, Selection, Spanned};
+use crate::format::{GroupValue, NameList, OperationTable, Selection, Spanned};
 use crate::keyword::Keyword;
 use crate::kinds::{FaultEffect, FaultKind};
 use crate::nemesis::{DEFAULT_INTERVAL, Nemesis};
@@ -20,15 +20,17 @@ pub(crate) struct Entries {
     pub(crate) groups: Vec<Group>,
     pub(crate) faults: Vec<FaultEntry>,
     pub(crate) random: Option<RandomFaults>,
+    pub(crate) operations: Vec<OperationTable>,
 }
 
 impl Entries {
-    /// Returns `true` if there is no fault, no latency and no other network setting.
+    /// Returns `true` if there is no fault, no operation, no latency and no other network setting.
     pub(crate) fn is_empty(&self) -> bool {
         let network = &self.network;
         let mut latencies = network.latency.iter().chain(&network.client_latency);
         self.faults.is_empty()
             && self.random.is_none()
+            && self.operations.is_empty()
             && network.fifo.is_none()
             && network.all_links.is_empty()
             && network.links.is_empty()

@@ -93,7 +93,10 @@ pub use format::schema;
 pub use kinds::{FaultKind, ProcessFault, Termination};
 pub use nemesis::{DEFAULT_INTERVAL, Nemesis, NemesisError, RandomOptions};
 pub use pattern::{LogPattern, Pattern};
-pub use plan::{Fault, FaultEdge, FaultStep, NetworkPlan, Origin, PermanentFault, Plan, Schedule};
+pub use plan::{
+    Fault, FaultEdge, FaultStep, NetworkPlan, Origin, PermanentFault, Plan, Schedule,
+    ScheduledOperation,
+};
 pub use reactive::{Event, MessageFilter, Reactive, Trigger};
 pub use resolve::{resolve, resolve_with};
 pub use scope::Scope;

@@ -80,6 +80,30 @@ impl PermanentFault {
 pub struct Schedule {
     /// The faults. A [`FaultId`](swelkie_network::FaultId) is an index into this vector.
     pub faults: Vec<Fault>,
+    /// The operations of the clients, ordered by time. If there are none, the workload generates
+    /// them.
+    pub operations: Vec<ScheduledOperation>,
+}
+
+/// An operation that a client invokes at a given time.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ScheduledOperation {
+    /// The time of the invocation, relative to time zero.
+    pub at: Duration,
+    /// The index of the node that receives the request.
+    pub node: usize,
+    /// The name of the operation in histories. Only the workload can validate it.
+    pub f: String,
+    /// The argument as JSON text, if the operation has one. Only the workload can validate it.
+    pub value: Option<String>,
+}
+
+impl ScheduledOperation {
+    /// Returns the argument as in a history, where it is `null` if there is none.
+    #[must_use]
+    pub fn json(&self) -> &str {
+        self.value.as_deref().unwrap_or("null")
+    }
 }
 
 /// The start or end of a fault. Ends sort before starts, so they run first at equal times.

@@ -6,7 +6,7 @@ use swelkie_network::{Endpoint, EndpointSet, Links};
 use crate::action::Action;
 use crate::cluster::{Participants, group_by_side, has_links};
 use crate::dynamic::Members;
-use crate::plan::{Fault, NetworkPlan, PermanentFault, Plan, Schedule};
+use crate::plan::{Fault, NetworkPlan, PermanentFault, Plan, Schedule, ScheduledOperation};
 use crate::reactive::{Reactive, Trigger};
 
 impl Plan {
@@ -14,6 +14,7 @@ impl Plan {
     ///
     /// Endpoints are matched by name. Faults are omitted if they no longer affect anything, if they
     /// start at or after the time limit of `to`, or if they depend on a fault that is omitted.
+    /// Operations are omitted if they are too late, or if their node is missing.
     #[must_use]
     pub fn restrict(&self, from: &Participants, to: &Participants) -> Plan {
         let restriction = Restriction {
@@ -47,11 +48,23 @@ impl Restriction<'_> {
 
     fn schedule(&self, schedule: &Schedule) -> Schedule {
         let faults = schedule.faults.iter().filter_map(|fault| self.fault(fault));
+        let operations = schedule.operations.iter();
         let mut restricted = Schedule {
             faults: faults.collect(),
+            operations: operations.filter_map(|each| self.operation(each)).collect(),
         };
         restricted.remove_orphans();
         restricted
+    }
+
+    fn operation(&self, operation: &ScheduledOperation) -> Option<ScheduledOperation> {
+        if operation.at >= self.cluster.time_limit {
+            return None;
+        }
+        Some(ScheduledOperation {
+            node: *self.nodes(&[operation.node]).first()?,
+            ..operation.clone()
+        })
     }
 
     fn network(&self, network: &NetworkPlan) -> NetworkPlan {

@@ -88,7 +88,7 @@ impl ScheduleSpec {
         }
     }
 
-    /// Returns `true` if the schedule specifies neither a fault nor any latency.
+    /// Returns `true` if the schedule specifies no faults, operations or latency.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.entries.is_empty()

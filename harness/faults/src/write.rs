@@ -15,7 +15,7 @@ use crate::cluster::{Participants, group_by_side};
 use crate::dynamic::{DynamicTargets, Members, Reference};
 use crate::format::{
     Document, Drift, DynamicGroupTable, FaultTable, LinkTable, NameList, NetworkTable,
-    ReorderTable, Selection, SendersByReceiver, Sides, Spanned, TriggerTable,
+    OperationTable, ReorderTable, Selection, SendersByReceiver, Sides, Spanned, TriggerTable,
 };
 use crate::keyword::SET_KEYWORDS;
 use crate::kinds::{FaultEffect, FaultKind, ProcessFault};
@@ -41,6 +41,7 @@ pub fn to_toml(
 ) -> String {
     let mut text = String::new();
     push_comment(&mut text, header);
+    push_operations(&mut text, schedule, cluster);
     push_network(&mut text, network, cluster);
     push_groups(&mut text, schedule);
 
@@ -74,6 +75,27 @@ fn push_comment(text: &mut String, lines: &str) {
         }
         text.push('\n');
     }
+}
+
+/// Appends the operations, one per line. In TOML, such a key must precede all tables.
+fn push_operations(text: &mut String, schedule: &Schedule, cluster: &Participants) {
+    if schedule.operations.is_empty() {
+        return;
+    }
+
+    text.push_str("\noperation = [\n");
+    for operation in &schedule.operations {
+        let table = OperationTable {
+            at: HumanDuration(operation.at).into(),
+            node: cluster.name(operation.node).to_owned().into(),
+            f: operation.f.clone(),
+            value: operation.value.clone(),
+        };
+        text.push_str("  ");
+        text.push_str(&inline_toml(&table));
+        text.push_str(",\n");
+    }
+    text.push_str("]\n");
 }
 
 /// Appends the `[network]` table and the `[[network.link]]` tables.

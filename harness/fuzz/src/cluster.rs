@@ -244,6 +244,7 @@ impl Processes {
                 incarnation,
                 exit: Exit::Signal(SIGKILL),
                 stderr_tail: String::new(),
+                crash: None,
             });
         }
     }
@@ -274,6 +275,7 @@ impl NodeAction {
                 incarnation,
                 exit: Exit::Code(0),
                 stderr_tail: String::new(),
+                crash: None,
             },
             NodeAction::Stderr(line) => Input::Log {
                 node,

@@ -444,6 +444,9 @@ impl Cell {
         };
         let plan = faults::resolve(&file.spec, &participants, seed.child("faults"))?;
 
+        if !plan.schedule.operations.is_empty() {
+            return Err(CellError::ListedOperations(file.name.clone()));
+        }
         let scheduled = &plan.schedule.faults;
         if let Some(fault) = scheduled.iter().rfind(|fault| !fault.reactive.is_static()) {
             return Err(CellError::ReactiveFault {
@@ -549,6 +552,11 @@ pub enum CellError {
         /// The name of the fault.
         fault: String,
     },
+    /// The schedule file with this name lists operations, but the lab has no clients.
+    #[error(
+        "{0} lists operations, but the lab has no clients; use `swelkie test` for this schedule"
+    )]
+    ListedOperations(String),
     /// The product of nodes and broadcasts would need too much memory.
     #[error(
         "`nodes` times `broadcasts` is {0}: expected at most {MAX_NODE_RUMOR_PAIRS}, to limit \

@@ -226,7 +226,7 @@ pub struct RunInfo {
     pub custom_node: bool,
     /// The start time, in UTC.
     pub started: String,
-    /// The wall-clock duration, in seconds.
+    /// The wall-clock duration in seconds, including the checks and the writing of files.
     pub wall_s: f64,
     /// The run's directory, or `None` if the run was not stored.
     pub directory: Option<PathBuf>,

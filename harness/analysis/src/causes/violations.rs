@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use swelkie_checkers::{Anomaly, AnomalyKind, CauseKind, History};
+use swelkie_checkers::{Anomaly, AnomalyKind, CauseKind, Crash, History};
 use swelkie_engine::ViolationKind;
 use swelkie_protocol::text::list;
 use swelkie_store::report::Cause;
@@ -10,9 +10,17 @@ use swelkie_store::report::Cause;
 /// The maximum number of nodes to list by name.
 const MAX_NAMES: usize = 8;
 
+/// The part of an anomaly that is the same on every node.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Signature<'a> {
+    Crash(&'a Crash),
+    /// The outline of an anomaly that involves no crash, without numbers.
+    Outline(String),
+}
+
 /// Returns one cause for each group of similar protocol violations.
 pub(super) fn find(anomalies: &[Anomaly], history: &History) -> Vec<Cause> {
-    let mut groups: BTreeMap<(&AnomalyKind, String), Vec<usize>> = BTreeMap::new();
+    let mut groups: BTreeMap<(&AnomalyKind, Signature), Vec<usize>> = BTreeMap::new();
     for (index, anomaly) in anomalies.iter().enumerate() {
         if concerns_only_a_node(anomaly) {
             let key = (&anomaly.kind, signature(anomaly));
@@ -70,14 +78,14 @@ fn group(anomalies: &[Anomaly], indices: Vec<usize>) -> Cause {
         .collect();
 
     let mut cause = Cause::unexplained(first.kind.clone(), indices.len() as u64, indices);
-    if let Some(exception) = &first.exception {
-        cause.key = format!("{}/{exception}", first.kind);
+    if let Some(crash) = &first.crash {
+        cause.key = format!("{}/{crash}", first.kind);
     }
     if others.is_empty() {
         return cause;
     }
 
-    // The signature ignores numbers, which can be times and ids, but also exit statuses.
+    // The signature ignores numbers and other data, in which the anomalies may differ.
     let what = if others.iter().all(|other| outline(other) == outline(first)) {
         "the same"
     } else {
@@ -116,8 +124,11 @@ fn outline(anomaly: &Anomaly) -> String {
     }
 }
 
-/// Returns the part of an anomaly that is the same on every node: its outline without numbers.
-fn signature(anomaly: &Anomaly) -> String {
+fn signature(anomaly: &Anomaly) -> Signature<'_> {
+    if let Some(crash) = &anomaly.crash {
+        return Signature::Crash(crash);
+    }
+
     let mut masked = String::new();
     for c in outline(anomaly).chars() {
         if !c.is_ascii_digit() {
@@ -126,7 +137,7 @@ fn signature(anomaly: &Anomaly) -> String {
             masked.push('#');
         }
     }
-    masked
+    Signature::Outline(masked)
 }
 
 #[cfg(test)]

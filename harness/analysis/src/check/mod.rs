@@ -25,7 +25,7 @@ use std::fmt::Write as _;
 use swelkie_checkers::assertion::Assertion;
 use swelkie_checkers::availability::Availability;
 use swelkie_checkers::{Anomaly, AnomalyKind, Validity, Verdict};
-use swelkie_engine::{EndReason, FinishedRun};
+use swelkie_engine::{EndReason, FinishedRun, LoggedPanic};
 use swelkie_store::ExitStatus;
 use swelkie_store::checker::{CheckerEnd, CheckerOutput};
 use swelkie_store::report::{Cause, LinkReport, ValueSource, ViolationReport, WorkloadVerdict};
@@ -86,7 +86,7 @@ pub struct JournalAnalysis {
     /// Statistics on the message that a storm repeated.
     pub storm: Option<StormStats>,
     /// The first panic in each node's stderr, by node index.
-    pub panics: Vec<Option<String>>,
+    pub panics: Vec<Option<LoggedPanic>>,
     /// Excerpts of the stacks of unresponsive nodes, by node index.
     pub stacks: BTreeMap<usize, String>,
     /// Warnings from the analysis.
@@ -209,8 +209,12 @@ fn add_stall_evidence(
     }
     if let Some(Some(panic)) = analysis.panics.get(node) {
         let heading = ". The first panic or traceback in its stderr:";
-        stderr::append(&mut anomaly.text, heading, &stderr::expand_tabs(panic));
-        anomaly.exception = stderr::exception_name(panic).map(str::to_owned);
+        stderr::append(
+            &mut anomaly.text,
+            heading,
+            &stderr::expand_tabs(&panic.excerpt),
+        );
+        anomaly.crash = panic.crash.clone().map(Box::new);
         // The thread that sent an unanswered request may be dead rather than waiting.
         analysis.requests.clear_blocked(run.nodes[node].as_str());
     }

@@ -24,14 +24,3 @@ pub(super) fn append_tail(text: &mut String, tail: &str) {
 pub(super) fn expand_tabs(output: &str) -> String {
     output.replace('\t', "    ")
 }
-
-/// Returns the name of the exception that ends a traceback in `output`, such as `KeyError`.
-pub(super) fn exception_name(output: &str) -> Option<&str> {
-    let last_line = output.trim().lines().next_back()?.trim();
-    let name = last_line.split(':').next()?;
-    let is_name = name
-        .chars()
-        .all(|c| c.is_ascii_alphanumeric() || "._".contains(c));
-    let has_suffix = name.ends_with("Error") || name.ends_with("Exception");
-    (is_name && has_suffix).then_some(name)
-}

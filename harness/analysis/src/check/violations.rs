@@ -16,7 +16,7 @@ pub(super) fn check(run: &FinishedRun, strict: bool) -> Verdict {
             let mut anomaly = Anomaly::new(violation.kind.as_str(), describe(violation));
             anomaly.node = Some(violation.node);
             anomaly.time = Some(violation.first_time.nanos());
-            anomaly.exception = stderr::exception_name(&violation.stderr_tail).map(str::to_owned);
+            anomaly.crash.clone_from(&violation.crash);
             verdict.add_anomaly(Validity::Invalid, anomaly);
         }
     }

@@ -47,7 +47,7 @@ const BEGINNER_BUGS: [(&str, &str, &str, &str); 6] = [
     ),
     // This node always has a request in flight, but each is answered, so it is not blocked.
     ("broadcast", "polls", "", "unresponsive"),
-    ("broadcast", "crash", "", "crashed/KeyError"),
+    ("broadcast", "crash", "", "crashed/KeyError@beginner.py:42"),
 ];
 
 fn simulate(run: Run, seed: u64, nemesis: &str) -> Report {

@@ -5,6 +5,7 @@ mod custom_nodes;
 mod invariants;
 mod lab;
 mod merge;
+mod minimized;
 mod regressions;
 mod shrink;
 mod strategies;

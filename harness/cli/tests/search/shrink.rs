@@ -15,7 +15,7 @@ fn shrinks_to_one_fault_on_two_nodes() {
     let run = swelkie(temp.path(), &flags.split_whitespace().collect::<Vec<_>>());
     let stdout = text(&run.stdout);
     assert_eq!(run.status.code(), Some(1), "{stdout}");
-    let (_, minimized) = stdout.split_once(" → partition n").expect(&stdout);
+    let (_, minimized) = stdout.split_once(" → loss 100% n").expect(&stdout);
 
     // The printed command reproduces the minimized run without further arguments.
     let reproduce = minimized
@@ -34,7 +34,7 @@ fn shrinks_to_one_fault_on_two_nodes() {
     let [fault] = &report.faults[..] else {
         panic!("expected one fault: {:?}", report.faults);
     };
-    assert!(fault.summary.starts_with("partition n"), "{fault:?}");
+    assert!(fault.summary.starts_with("loss 100% n"), "{fault:?}");
 }
 
 #[test]

@@ -38,7 +38,7 @@ mod writing;
 use std::collections::BTreeMap;
 use std::{panic, thread};
 
-use swelkie_engine::{Engine, Input, Output};
+use swelkie_engine::{Engine, Input, LoggedPanic, Output};
 use swelkie_protocol::Time;
 use tokio::runtime;
 use tracing::Instrument as _;
@@ -112,7 +112,7 @@ pub struct LiveReport {
     /// The first error that occurred while writing a node's stderr to its log.
     pub log_error: Option<String>,
     /// The first panic in the stderr of each node's last incarnation.
-    pub panics: Vec<Option<String>>,
+    pub panics: Vec<Option<LoggedPanic>>,
     /// Excerpts of the stacks of unresponsive nodes, by node index.
     pub stacks: BTreeMap<usize, String>,
 }

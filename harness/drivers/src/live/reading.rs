@@ -189,6 +189,7 @@ impl<C: Core> Driver<'_, C> {
             incarnation,
             exit,
             stderr_tail: self.nodes[node].files.stderr.tail_excerpt(),
+            crash: Some(Box::new(self.nodes[node].files.stderr.identify_crash(exit))),
         };
         self.end_incarnation(node, input, now)
     }

@@ -3,6 +3,7 @@
 
 pub(crate) mod antithesis;
 mod command;
+pub(crate) mod crash;
 mod excerpt;
 mod files;
 mod lines;

@@ -5,8 +5,10 @@ use std::sync::LazyLock;
 use memchr::memmem::Finder;
 use memchr::{memrchr, memrchr_iter};
 use regex_lite::Regex;
+use swelkie_engine::LoggedPanic;
 use swelkie_protocol::text::strip_colors;
 
+use super::crash;
 use super::excerpt::{excerpt, without_passing_assertions};
 
 /// Number of bytes kept from the start of a panic.
@@ -108,8 +110,8 @@ impl PanicFinder {
         self.buffer.truncate(MAX_TRACE);
     }
 
-    /// Returns the first panic, with a long stack trace abbreviated.
-    pub(super) fn excerpt(&self) -> Option<String> {
+    /// Returns the first panic.
+    pub(super) fn panic(&self) -> Option<LoggedPanic> {
         self.found.then(|| {
             let trace = without_passing_assertions(&self.buffer);
             let text = String::from_utf8_lossy(&trace);
@@ -119,7 +121,11 @@ impl PanicFinder {
                 .lines()
                 .filter(|line| !line.trim().trim_matches(['~', '^']).is_empty())
                 .collect();
-            excerpt(&lines[..trace_length(&lines).min(lines.len())].join("\n"))
+            let lines = &lines[..trace_length(&lines).min(lines.len())];
+            LoggedPanic {
+                excerpt: excerpt(&lines.join("\n")),
+                crash: crash::find_in_trace(lines),
+            }
         })
     }
 }
@@ -172,7 +178,7 @@ mod tests {
         for chunk in stderr.as_bytes().chunks(chunk_size) {
             finder.feed(chunk);
         }
-        finder.excerpt()
+        finder.panic().map(|panic| panic.excerpt)
     }
 
     #[test]
@@ -206,7 +212,7 @@ mod tests {
     fn finds_a_panic_after_invalid_utf8() {
         let mut finder = PanicFinder::default();
         finder.feed(b"\xff\xfe\xff\xfe\xff\xfe\xff\xfe\npanic: \xc3\xa9\nsent\n");
-        assert_eq!(finder.excerpt().as_deref(), Some("panic: é"));
+        assert_eq!(finder.panic().unwrap().excerpt, "panic: é");
     }
 
     #[test]

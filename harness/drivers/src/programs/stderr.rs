@@ -5,9 +5,11 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use swelkie_engine::journal::MAX_LOG_SIZE;
+use swelkie_engine::{Crash, Exit, LoggedPanic};
 use swelkie_protocol::text::strip_colors;
 use swelkie_store::regular_file;
 
+use super::crash;
 use super::excerpt::{excerpt, truncate_log, without_passing_assertions};
 use super::logs::{LogBatch, LogLines, Stream};
 use super::panics::PanicFinder;
@@ -92,13 +94,22 @@ impl StderrLog {
     }
 
     /// Returns the first panic or stack trace of this incarnation.
-    pub(crate) fn first_panic(&self) -> Option<String> {
-        self.panic.excerpt()
+    pub(crate) fn first_panic(&self) -> Option<LoggedPanic> {
+        self.panic.panic()
     }
 
     /// Returns an excerpt of the end of this incarnation's stderr.
     pub(crate) fn tail_excerpt(&self) -> String {
+        excerpt(&self.tail_text())
+    }
+
+    /// Returns the identity that the `exit` of this incarnation has if it is a crash.
+    pub(crate) fn identify_crash(&self, exit: Exit) -> Crash {
+        crash::identify(exit, &self.tail_text())
+    }
+
+    fn tail_text(&self) -> String {
         let tail = without_passing_assertions(&self.tail);
-        excerpt(&strip_colors(&String::from_utf8_lossy(&tail)))
+        strip_colors(&String::from_utf8_lossy(&tail))
     }
 }

@@ -23,7 +23,7 @@ mod stacks;
 
 use std::collections::BTreeMap;
 
-use swelkie_engine::Engine;
+use swelkie_engine::{Engine, LoggedPanic};
 use swelkie_protocol::NodeId;
 use swelkie_store::report::VirtualTime;
 use swelkie_store::report::Warning;
@@ -50,7 +50,7 @@ pub struct TracedReport {
     /// Warnings about sources of nondeterminism, throttled nodes and errors while writing logs.
     pub warnings: Vec<Warning>,
     /// The first panic in the stderr of each node's last incarnation.
-    pub panics: Vec<Option<String>>,
+    pub panics: Vec<Option<LoggedPanic>>,
     /// Excerpts of the stacks of unresponsive nodes, by node index.
     pub stacks: BTreeMap<usize, String>,
 }

@@ -72,6 +72,7 @@ impl Driver<'_> {
             incarnation,
             exit,
             stderr_tail: self.nodes[node].files.stderr.tail_excerpt(),
+            crash: Some(Box::new(self.nodes[node].files.stderr.identify_crash(exit))),
         });
     }
 

@@ -3,6 +3,7 @@
 //! - [`operations`] invokes operations and completes them on a reply or a timeout.
 //! - [`slots`] assigns clients to nodes and tracks the operations in flight.
 //! - [`pacer`] decides when the next operation is due.
+//! - [`script`] replaces the pacer and the generator if the schedule lists the operations.
 //! - [`programs`] takes operations from the user's client programs instead of the workload.
 //! - [`recovery`] performs the final reads after the faults have ended.
 //! - [`convergence`] detects convergence that Maelstrom would not have waited for.
@@ -17,6 +18,7 @@ mod programs;
 mod progress;
 mod recovery;
 mod responsiveness;
+mod script;
 mod slots;
 
 pub use convergence::LateConvergence;
@@ -26,3 +28,4 @@ pub(crate) use programs::{ClientPrograms, FinalStep, ProgramConfig};
 pub use progress::{Excuse, ProgressRecord};
 pub(crate) use progress::{ProgressConfig, ProgressPhase};
 pub(crate) use recovery::{RecoveryPhase, has_final_reads};
+pub(crate) use script::Script;

@@ -16,7 +16,7 @@ use swelkie_faults::Participants;
 use swelkie_network::NetworkSettings;
 use swelkie_protocol::{NodeId, Time};
 
-use crate::clients::{ClientPrograms, Operations, Pacer, ProgramConfig};
+use crate::clients::{ClientPrograms, Operations, Pacer, ProgramConfig, Script};
 use crate::cluster::Cluster;
 use crate::config::Config;
 use crate::context::{Context, Effect};
@@ -39,6 +39,8 @@ pub struct Engine {
     router: Router,
     operations: Operations,
     pacer: Pacer,
+    /// `None` unless the schedule lists the operations.
+    script: Option<Script>,
     /// `None` if the workload generates the operations.
     programs: Option<ClientPrograms>,
     stages: Stages,
@@ -59,6 +61,7 @@ impl Engine {
 
         let router = Router::new(&mut config);
         let pacer = Pacer::new(config.rate, config.seed.fork("arrivals"));
+        let script = Script::new(&config.schedule.operations);
         let stages = Stages::new(&config);
         let program_config = ProgramConfig::new(&config);
         let operations = Operations::new(config, &mut cx);
@@ -71,6 +74,7 @@ impl Engine {
             router,
             operations,
             pacer,
+            script,
             programs,
             stages,
             assertions: NodeAssertions::default(),
@@ -293,9 +297,13 @@ impl Engine {
             // The latest incarnation is no longer current once it is marked as crashed, but its
             // exit is still needed for its stderr.
             Input::Exited {
-                exit, stderr_tail, ..
+                exit,
+                stderr_tail,
+                crash,
+                ..
             } if incarnation == fleet.incarnation(node) => {
                 fleet.on_exit(now, node, exit, &stderr_tail, cx);
+                cx.violations.identify_crash(node, crash);
                 self.cluster.transport.on_exit(now, node);
                 self.drain_transport(now);
             }

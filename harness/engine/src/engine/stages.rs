@@ -98,7 +98,12 @@ impl Engine {
                 .programs
                 .as_mut()
                 .map_or(Time::MAX, ClientPrograms::init_deadline),
-            Stage::Operating => stages.milestones.limit.min(self.invocation_deadline()),
+            Stage::Operating => {
+                let invocation = self
+                    .scheduled_deadline()
+                    .unwrap_or_else(|| self.invocation_deadline());
+                stages.milestones.limit.min(invocation)
+            }
             Stage::Recovering => match &stages.recovery {
                 Some(recovery) => recovery.next_deadline(),
                 // Client programs have a final phase instead of rounds of final reads.
@@ -129,6 +134,7 @@ impl Engine {
                 }
             }
             Stage::Operating if self.stages.milestones.limit <= deadline => self.heal(now),
+            Stage::Operating if self.script.is_some() => self.invoke_scheduled(now),
             Stage::Operating => self.invoke_next(now),
             Stage::Recovering => match &mut self.stages.recovery {
                 Some(recovery) => {
@@ -195,6 +201,34 @@ impl Engine {
             Time::MAX
         } else {
             self.pacer.next_invocation()
+        }
+    }
+
+    /// Like [`Engine::invocation_deadline`], for the operations that the schedule lists. Returns
+    /// `None` if the schedule lists none.
+    fn scheduled_deadline(&self) -> Option<Time> {
+        let script = self.script.as_ref()?;
+        let zero = self.stages.milestones.zero?;
+        let due = script.next_invocation(zero, self.operations.slots());
+        Some(due.unwrap_or(Time::MAX))
+    }
+
+    /// Invokes the next operation of the schedule.
+    fn invoke_scheduled(&mut self, now: Time) {
+        let operations = &mut self.operations;
+        if let Some(script) = &mut self.script
+            && let Some((slot, operation)) = script.pop(operations.slots())
+            && let Some(invocation) = operations.adopt(slot, &operation)
+        {
+            operations.invoke(
+                now,
+                slot,
+                invocation,
+                Phase::Main,
+                &self.cluster,
+                &mut self.cx,
+            );
+            self.apply_effects(now);
         }
     }
 

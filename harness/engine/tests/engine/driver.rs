@@ -209,6 +209,7 @@ impl<F: FnMut(&Delivery) -> Reaction> Driver<F> {
             incarnation: self.incarnations[node],
             exit,
             stderr_tail: "last words".to_owned(),
+            crash: None,
         });
     }
 }

@@ -60,6 +60,7 @@ impl Nodes {
                     incarnation: self.incarnations[node],
                     exit: Exit::Signal(9),
                     stderr_tail: String::new(),
+                    crash: None,
                 });
             }
             Output::Deliver {

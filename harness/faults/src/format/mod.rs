@@ -60,6 +60,9 @@ pub struct Document {
     pub fault: Vec<FaultTable>,
     /// Faults that are generated from the seed of the run.
     pub random: Option<RandomTable>,
+    /// The operations of the clients. If there are any, the workload generates none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub operation: Vec<OperationTable>,
 }
 
 impl Document {
@@ -229,6 +232,20 @@ pub struct TriggerTable {
     /// The longest wait for `disk`, after which the fault starts anyway. It starts immediately if
     /// the nodes have not used their disks yet.
     pub within: Option<Spanned<HumanDuration>>,
+}
+
+/// An `[[operation]]` table.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, expecting = "a table")]
+pub struct OperationTable {
+    /// The time of the invocation.
+    pub at: Spanned<HumanDuration>,
+    /// The node that receives the request.
+    pub node: Spanned<String>,
+    /// The name of the operation in histories, such as `read`.
+    pub f: String,
+    /// The argument as JSON text, as in histories, such as `"[0, 3]"`. None by default.
+    pub value: Option<String>,
 }
 
 /// The `[random]` table.

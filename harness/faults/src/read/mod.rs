@@ -50,6 +50,7 @@ fn read_entries(document: Document) -> Result<Entries, Diagnostic> {
         groups: groups.collect::<Result<_, _>>()?,
         faults: faults.collect::<Result<_, _>>()?,
         random: document.random.map(random::read).transpose()?,
+        operations: document.operation,
     })
 }
 

@@ -19,6 +19,7 @@ mod dependencies;
 mod expand;
 mod links;
 mod names;
+mod operations;
 mod random;
 mod references;
 
@@ -37,7 +38,9 @@ use crate::entries::{Entries, FaultEntry, Group, NetworkSection, RandomFaults};
 use crate::format::GroupValue;
 use crate::kinds::FaultKind;
 use crate::nemesis::RandomOptions;
-use crate::plan::{Fault, MAX_FAULTS, NetworkPlan, PermanentFault, Plan, Schedule};
+use crate::plan::{
+    Fault, MAX_FAULTS, NetworkPlan, PermanentFault, Plan, Schedule, ScheduledOperation,
+};
 use crate::spec::ScheduleSpec;
 
 /// Resolves a schedule to a plan. The result is determined by the schedule, the cluster and the
@@ -130,10 +133,11 @@ impl<'a> Resolver<'a> {
         }
         clocks::check(&self.faults, &entries.faults, &names, self.cluster)?;
 
-        Ok(self.into_plan(network))
+        let operations = self.resolve_operations(&entries.operations)?;
+        Ok(self.into_plan(network, operations))
     }
 
-    fn into_plan(mut self, network: NetworkPlan) -> Plan {
+    fn into_plan(mut self, network: NetworkPlan, operations: Vec<ScheduledOperation>) -> Plan {
         // The sort is stable, so simultaneous faults start in file order.
         self.faults.sort_by_key(|fault| match fault.reactive.after {
             None => fault.at,
@@ -145,6 +149,7 @@ impl<'a> Resolver<'a> {
         Plan {
             schedule: Schedule {
                 faults: self.faults,
+                operations,
             },
             network,
             warnings: self.warnings,

@@ -26,6 +26,10 @@ fn assert_round_trip(plan: &Plan, cluster: &Participants, seed: u64) {
 }
 
 const EVERYTHING: &str = r#"
+operation = [
+  { at = "1.000000001s", node = "n1", f = "txn", value = '[["r", 1, null]]' },
+  { at = "0s", node = "n0", f = "read" },
+]
 [network]
 latency = "100ms lognormal sd=33ms"
 client-latency = "250us"

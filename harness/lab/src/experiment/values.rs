@@ -117,7 +117,7 @@ impl<'a> CellParser<'a> {
                 | CellError::Panicked { .. }
                 | CellError::MessageStorm { .. } => "strategy",
                 CellError::Topology(_) => "topology",
-                CellError::ReactiveFault { .. } => "faults",
+                CellError::ReactiveFault { .. } | CellError::ListedOperations(_) => "faults",
                 CellError::TooLarge(_) => "broadcasts",
                 CellError::HorizonTooLong(_) => "horizon",
             };

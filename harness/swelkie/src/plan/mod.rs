@@ -5,6 +5,7 @@
 mod assertions;
 mod faults;
 mod labels;
+mod operations;
 mod programs;
 mod timeouts;
 mod validate;
@@ -95,6 +96,10 @@ impl Plan {
 
         let topology = build_topology(spec, &names)?;
         let faults = ResolvedFaults::new(spec, participants(spec, names))?;
+        let operations = &faults.plan.schedule.operations;
+        if !operations.is_empty() {
+            operations::validate(operations, spec, build_workload(spec, labels.clone())?)?;
+        }
         let timeouts = Timeouts::new(spec, &*workload, &faults.plan.network, topology.as_ref())?;
         let live_latency = (!spec.sim()).then(|| latency(&faults.plan.network).mean);
 

@@ -8,7 +8,7 @@ use swelkie_drivers::programs::{Hooks, NodeSettings, ProgramSettings};
 use swelkie_drivers::sim::{Limits, Simulation};
 use swelkie_drivers::trace::Trace;
 use swelkie_drivers::{live, traced};
-use swelkie_engine::{Config, Engine, FinishedRun, Input};
+use swelkie_engine::{Config, Engine, FinishedRun, Input, LoggedPanic};
 use swelkie_nodes::registry::ParsedSpec;
 use swelkie_store::report::{MergedTrace, VirtualTime};
 use swelkie_store::report::{Warning, WarningKind};
@@ -22,7 +22,7 @@ use crate::plan::{Nodes, Resolved};
 pub(super) struct Execution {
     pub outcome: FinishedRun,
     /// The panic message of each node, if any.
-    pub panics: Vec<Option<String>>,
+    pub panics: Vec<Option<LoggedPanic>>,
     /// Excerpts of the stacks of unresponsive nodes, by node index.
     pub stacks: BTreeMap<usize, String>,
     pub virtual_time: Option<VirtualTime>,
@@ -37,7 +37,7 @@ pub(super) struct Execution {
 struct DriverReport {
     trace: Option<Trace>,
     virtual_time: Option<VirtualTime>,
-    panics: Vec<Option<String>>,
+    panics: Vec<Option<LoggedPanic>>,
     stacks: BTreeMap<usize, String>,
     warnings: Vec<Warning>,
 }

@@ -1,7 +1,7 @@
 //! The files of a run, from the creation of its directory to its rendered reports.
 
 use std::io;
-use std::time::SystemTime;
+use std::time::{Instant, SystemTime};
 
 use swelkie_report::render;
 use swelkie_spec::{Keep, RunSpec};
@@ -101,8 +101,11 @@ impl<'a> RunFiles<'a> {
         Ok(())
     }
 
-    /// Stores the final report, and renders the files that are derived from it.
-    pub(super) fn publish(&self, report: &mut Report) {
+    /// Stores the final report, and renders the files that are derived from it. The wall time in
+    /// the report is the time on `stopwatch` after all of that.
+    pub(super) fn publish(&self, report: &mut Report, stopwatch: Instant) {
+        // The verdict is stored first, so that it survives whatever happens during rendering.
+        report.run.wall_s = stopwatch.elapsed().as_secs_f64();
         self.write_results(report);
 
         // The HTML report needs the run's records.
@@ -125,17 +128,20 @@ impl<'a> RunFiles<'a> {
             errors.extend(render::maelstrom_files(&archive));
         }
 
-        // Store the report again, with the errors and without the path of a missing HTML report.
         if !errors.is_empty() {
             report.run.report.take_if(|path| !path.is_file());
-            self.write_results(report);
         }
+        report.run.wall_s = stopwatch.elapsed().as_secs_f64();
+        self.write_results(report);
     }
 
     fn write_results(&self, report: &mut Report) {
         if let Err(error) = self.store.write_results(report) {
             let warning = Warning::new(WarningKind::Storage, error.to_string());
-            report.warnings.push(warning);
+            // The report may be stored twice, with the same error.
+            if !report.warnings.contains(&warning) {
+                report.warnings.push(warning);
+            }
         }
     }
 }

@@ -75,8 +75,7 @@ impl Plan {
         record_verdict(&mut report, &resolved, checked);
         files.close(&mut report, &schedule, &mut execution.store_warnings)?;
         record_execution(&mut report, &resolved, execution);
-        report.run.wall_s = stopwatch.elapsed().as_secs_f64();
-        files.publish(&mut report);
+        files.publish(&mut report, stopwatch);
 
         info!(validity = ?report.validity, "run finished");
         Ok(report)

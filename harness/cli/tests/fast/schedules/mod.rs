@@ -2,6 +2,7 @@
 
 mod composition;
 mod kinds;
+mod operations;
 mod replay;
 
 use std::time::Duration;

@@ -12,7 +12,10 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use swelkie_checkers::{Cause, CauseKind, History, NodeRecord, Operation, Outcome, Phase, Value};
+use swelkie_checkers::{
+    Cause, CauseKind, History, NodeRecord, Operation, Outcome, Phase, Value, canonical,
+};
+use swelkie_faults::ScheduledOperation;
 use swelkie_network::Endpoint;
 use swelkie_protocol::{Body, Rng, Time};
 use swelkie_workloads::progress::ProbeKind;
@@ -108,6 +111,18 @@ impl Operations {
     /// Asks the workload for the next operation of `slot`.
     pub(crate) fn generate(&mut self, slot: usize) -> Option<Invocation> {
         self.with_generator(slot, |workload, generator| workload.generate(generator))
+    }
+
+    /// Converts an operation of the schedule. Returns `None` if the workload rejects it.
+    pub(crate) fn adopt(
+        &mut self,
+        slot: usize,
+        operation: &ScheduledOperation,
+    ) -> Option<Invocation> {
+        let value = canonical(operation.json()).ok()?;
+        self.with_generator(slot, |workload, generator| {
+            workload.adopt(&operation.f, &value, generator).ok()
+        })
     }
 
     /// Asks the workload for an attempt of `slot` at a probe.

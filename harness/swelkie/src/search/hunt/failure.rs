@@ -5,8 +5,8 @@
 //! the same anomaly.
 
 use serde::{Deserialize, Serialize};
-use swelkie_checkers::AnomalyKind;
 use swelkie_checkers::counterexample::Counterexample;
+use swelkie_checkers::{AnomalyKind, Crash};
 use swelkie_store::report::{Cause, Report};
 
 use super::hazard::Hazard;
@@ -46,6 +46,8 @@ pub(super) struct Failure {
     /// The hazard without which the run does not have this failure, if any.
     pub hazard: Option<Hazard>,
     family: Family,
+    /// The crash, or the panic that preceded a stall.
+    crash: Option<Crash>,
 }
 
 impl Failure {
@@ -68,6 +70,7 @@ impl Failure {
             is_explained: cause.text.is_some() || cause.is_node_assertion(),
             hazard: None,
             family: Family::of(cause, report),
+            crash: crash_of(cause, report),
         })
     }
 
@@ -77,6 +80,11 @@ impl Failure {
             return None;
         };
         LIVENESS_KINDS.iter().position(|known| known == kind)
+    }
+
+    /// Returns `true` if the failure only shows that a node which stores nothing restarts empty.
+    pub(super) fn is_expected(&self) -> bool {
+        self.hazard == Some(Hazard::DisklessCrash)
     }
 
     fn is_liveness(&self) -> bool {
@@ -94,6 +102,10 @@ impl Failure {
 
     /// Returns `true` if both failures may describe the same anomaly.
     fn resembles(&self, other: &Failure) -> bool {
+        // One exception can end the process in one run, and only a thread in another.
+        if self.crash.is_some() && other.crash.is_some() {
+            return self.crash == other.crash;
+        }
         let have_proved_causes = self.is_explained && other.is_explained;
         self.key == other.key || (self.family == other.family && !have_proved_causes)
     }
@@ -110,7 +122,10 @@ impl Failure {
         }
         match self.hazard {
             // A node that restarts empty can show any anomaly, and all have this one cause.
-            Some(Hazard::DisklessCrash) => self.is_liveness() == other.is_liveness(),
+            // Crashes at different places in its code are still told apart.
+            Some(Hazard::DisklessCrash) => {
+                self.is_liveness() == other.is_liveness() && self.crash == other.crash
+            }
             // A node that waits for a lost reply can show any violation of liveness.
             Some(Hazard::ServiceFault) if self.is_liveness() => other.is_liveness(),
             Some(Hazard::Duplication | Hazard::ServiceFault) | None => self.key == other.key,
@@ -126,8 +141,14 @@ impl Failure {
             Some(Hazard::Duplication | Hazard::ServiceFault)
         );
         let is_coincidence = is_on_links && other.hazard.is_none();
-        (self.hazard == other.hazard || is_coincidence) && self.resembles(other)
+        let is_same_crash = self.crash.is_some() && self.crash == other.crash;
+        is_same_crash || ((self.hazard == other.hazard || is_coincidence) && self.resembles(other))
     }
+}
+
+fn crash_of(cause: &Cause, report: &Report) -> Option<Crash> {
+    let anomaly = report.anomalies.get(*cause.anomalies.first()?)?;
+    anomaly.crash.as_deref().cloned()
 }
 
 impl Family {

@@ -18,7 +18,7 @@ use crate::harness::Harness;
 use crate::paths::slug;
 use crate::plan::Plan;
 use crate::search::observer::{Observer, StopWatcher};
-use crate::search::shrink::{FailingRun, Setup, Shrinker, Shrunk, shows_cause};
+use crate::search::shrink::{FailingRun, Setup, Shrunk, Trials, shows_cause};
 use crate::search::swarm::{Stage, Swarm};
 use crate::search::trial::run_parallel;
 use crate::suite::lock;
@@ -162,14 +162,14 @@ impl Investigator<'_> {
             setup: Setup::from_plan(&Plan::with_harness(&spec, self.harness)?),
             report: lead.report.clone(),
         };
-        let shrinker = Shrinker::new(
+        let trials = Trials::new(
             &lead.failure.key,
             self.harness,
             self.jobs,
             budget,
             self.observer,
         );
-        Ok(Shrunk::find(original, &shrinker, file))
+        Ok(Shrunk::find(original, &trials, file))
     }
 
     /// Tests whether a minimized run needs reordering, in a quarter of the `budget` for shrinking.

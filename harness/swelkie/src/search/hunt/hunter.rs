@@ -1,12 +1,14 @@
 //! The search phase of a hunt: executes the drawn runs, and collects their failures.
 
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use swelkie_store::ExitStatus;
 use swelkie_store::report::Report;
 
+use super::budget::SearchBudget;
 use super::failure::Failure;
 use super::hazard::Hazard;
 use super::leads::{self, Lead, RunId};
@@ -35,21 +37,24 @@ pub(super) struct Hunter<'a> {
     harness: &'a Harness,
     observer: &'a dyn Observer,
     start: Instant,
-    budget: Duration,
+    budget: SearchBudget,
     tally: Mutex<Tally>,
     /// `true` if a run could not be started, which ends the hunt.
     has_error: AtomicBool,
+    /// `true` while the runs that crash a node are left for a later pass over the seeds.
+    defers_crashes: AtomicBool,
+    /// The runs that were executed while crashes were deferred.
+    early_runs: Mutex<BTreeSet<RunId>>,
 }
 
 impl<'a> Hunter<'a> {
-    /// Starts the clock of the search. After the first failure, the last third of `budget` is
-    /// reserved for shrinking.
+    /// Starts the clock of the search.
     #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
     pub(super) fn new(
         swarm: Swarm<'a>,
         stages: &'a [Stage],
         harness: &'a Harness,
-        budget: Duration,
+        budget: SearchBudget,
         observer: &'a dyn Observer,
     ) -> Hunter<'a> {
         Hunter {
@@ -61,7 +66,27 @@ impl<'a> Hunter<'a> {
             budget,
             tally: Mutex::default(),
             has_error: AtomicBool::new(false),
+            defers_crashes: AtomicBool::new(false),
+            early_runs: Mutex::default(),
         }
+    }
+
+    /// Calls `pass`, during which the runs that crash a node are omitted. A later pass over the
+    /// same seeds executes only the runs that this one did not.
+    pub(super) fn without_crashes<T>(&self, pass: impl FnOnce() -> T) -> T {
+        self.defers_crashes.store(true, Ordering::Relaxed);
+        let result = pass();
+        self.defers_crashes.store(false, Ordering::Relaxed);
+        result
+    }
+
+    /// Returns `true` if `run` belongs to another pass than the current one.
+    fn is_in_other_pass(&self, run: RunId) -> bool {
+        if !self.defers_crashes.load(Ordering::Relaxed) {
+            return lock(&self.early_runs).contains(&run);
+        }
+        let kinds = self.swarm.draw(self.stages[run.stage], run.seed).kinds;
+        kinds.iter().any(|kind| kind.terminates())
     }
 
     /// Returns the results, with one lead per bug as far as that can be told.
@@ -191,6 +216,10 @@ impl Executor for Hunter<'_> {
         watcher: &mut dyn Watcher,
     ) -> Result<Report, RunError> {
         let run = RunId { stage, seed };
+        if self.defers_crashes.load(Ordering::Relaxed) {
+            lock(&self.early_runs).insert(run);
+        }
+
         let (report, failures) = self
             .run(run, watcher)
             .inspect_err(|_| self.has_error.store(true, Ordering::Relaxed))?;
@@ -203,6 +232,9 @@ impl Executor for Hunter<'_> {
     /// Omits the runs with a hazard that already has a lead. Omitting runs, instead of changing
     /// their faults, keeps the meaning of a seed independent of the order of runs.
     fn omits(&self, stage: usize, seed: u64) -> bool {
+        if self.is_in_other_pass(RunId { stage, seed }) {
+            return true;
+        }
         // The faults that the user asked for are never avoided.
         if self.swarm.given.nemesis.is_some() {
             return false;
@@ -221,10 +253,11 @@ impl Executor for Hunter<'_> {
 
     fn is_finished(&self) -> bool {
         let tally = lock(&self.tally);
-        let thirds = if tally.leads.is_empty() { 3 } else { 2 };
+        let failures = tally.leads.iter().map(|lead| &lead.failure);
+        let search_time = self.budget.search_time(failures);
+
         // At least one run completes, however small the budget is.
-        let is_expired =
-            tally.coverage.runs > 0 && self.start.elapsed() >= self.budget / 3 * thirds;
+        let is_expired = tally.coverage.runs > 0 && self.start.elapsed() >= search_time;
         is_expired || self.has_error.load(Ordering::Relaxed)
     }
 }

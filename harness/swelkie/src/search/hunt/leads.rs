@@ -66,7 +66,7 @@ pub(super) fn record(
 
 /// Merges each lead into the lead of which it is a [symptom](Failure::is_symptom_of).
 ///
-/// Returns the remaining leads, ordered by their first runs.
+/// Returns the remaining leads in the [order of the report](report_order).
 pub(super) fn merge_symptoms(mut leads: Vec<Lead>) -> Vec<Lead> {
     // The best description of a bug comes first, so that it absorbs the others.
     leads.sort_by_key(|lead| precedence(&lead.failure, lead.first_run));
@@ -82,7 +82,7 @@ pub(super) fn merge_symptoms(mut leads: Vec<Lead>) -> Vec<Lead> {
         }
     }
 
-    merged.sort_by_key(|lead| (lead.first_run, lead.failure.rank));
+    merged.sort_by_key(|lead| report_order(&lead.failure, lead.first_run));
     merged
 }
 
@@ -95,6 +95,11 @@ pub(super) fn precedence(failure: &Failure, first_run: RunId) -> impl Ord + use<
         first_run,
         failure.rank,
     )
+}
+
+/// Returns a sort key that orders failures by their first runs, but puts expected ones last.
+pub(super) fn report_order(failure: &Failure, first_run: RunId) -> impl Ord + use<> {
+    (failure.is_expected(), first_run, failure.rank)
 }
 
 impl Lead {

@@ -1,6 +1,6 @@
 //! Combines the reports of a hunt's shards.
 
-use super::leads::precedence;
+use super::leads::{precedence, report_order};
 use super::{Finding, HuntReport};
 
 impl HuntReport {
@@ -23,7 +23,7 @@ impl HuntReport {
     }
 }
 
-/// Keeps one finding per bug. Returns them in the order of their first runs.
+/// Keeps one finding per bug. Returns them in the order of the report.
 fn combine_equal(mut findings: Vec<Finding>) -> Vec<Finding> {
     findings.sort_by_key(|finding| precedence(&finding.failure, finding.first_run));
 
@@ -35,7 +35,7 @@ fn combine_equal(mut findings: Vec<Finding>) -> Vec<Finding> {
         }
     }
 
-    combined.sort_by_key(|finding| (finding.first_run, finding.failure.rank));
+    combined.sort_by_key(|finding| report_order(&finding.failure, finding.first_run));
     combined
 }
 

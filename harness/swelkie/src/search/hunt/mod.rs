@@ -5,8 +5,10 @@
 //! ```
 //!
 //! The search is a suite with one test per stage: a few simple runs, and then one run per seed until
-//! the budget is exhausted.
+//! the budget is exhausted. For a node that stores nothing, a first pass over the seeds omits
+//! crashes.
 
+mod budget;
 mod failure;
 mod finding;
 mod hazard;
@@ -25,6 +27,7 @@ use swelkie_lab::experiment::shard::Shard;
 use swelkie_spec::RunSpec;
 use swelkie_store::ExitStatus;
 
+use self::budget::{SearchBudget, shrinking_share};
 use self::finding::Investigator;
 use self::hunter::{Hunter, Tally};
 use super::coverage::Coverage;
@@ -43,6 +46,9 @@ pub use hazard::Hazard;
 
 /// The seed of the run that profiles the node. It is fixed, so that all hunts agree on the profile.
 const PROFILE_SEED: u64 = 0;
+
+/// The divisor of the search's time that gives the time of its pass without crashes.
+const CRASH_FREE_DIVISOR: u32 = 3;
 
 /// The extent of a hunt.
 #[derive(Clone, Debug, Default)]
@@ -205,13 +211,62 @@ impl Hunt {
     }
 
     /// Executes runs until the seeds or the search's part of the `budget` are exhausted.
+    #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
     fn search(
         &self,
         swarm: Swarm,
         budget: Duration,
         observer: &dyn Observer,
     ) -> (Vec<RunResult>, Tally) {
+        let budget = SearchBudget {
+            available: budget,
+            requested: self.options.budget(&self.spec),
+        };
         let hunter = Hunter::new(swarm, &self.stages, &self.harness, budget, observer);
+        if !swarm.profile.is_diskless || self.spec.nemesis.is_some() {
+            let runs = self.execute(&self.tests, &hunter, observer);
+            return (runs, hunter.finish());
+        }
+
+        // A node that stores nothing is expected to lose data in a crash, and each such failure
+        // costs a control run. Its other bugs matter more.
+        let start = Instant::now();
+        let search_time = budget.search_time(std::iter::empty());
+        let early_tests = self.tests_with_duration(|given| {
+            Some(given.unwrap_or(Duration::MAX).min(search_time) / CRASH_FREE_DIVISOR)
+        });
+        let mut runs = hunter.without_crashes(|| self.execute(&early_tests, &hunter, observer));
+
+        if observer.stop().is_none() {
+            let tests =
+                self.tests_with_duration(|given| Some(given?.saturating_sub(start.elapsed())));
+            runs.extend(self.execute(&tests, &hunter, observer));
+            runs.sort_by_key(|run| (run.test, run.seed));
+        }
+        (runs, hunter.finish())
+    }
+
+    /// Returns the tests with another limit on the time in which drawn runs start.
+    fn tests_with_duration(
+        &self,
+        change: impl Fn(Option<Duration>) -> Option<Duration>,
+    ) -> Vec<TestCase> {
+        let mut tests = self.tests.clone();
+        for test in &mut tests {
+            if let Seeds::Consecutive { duration, .. } = &mut test.seeds {
+                *duration = change(*duration);
+            }
+        }
+        tests
+    }
+
+    /// Makes one pass over the seeds of `tests`.
+    fn execute(
+        &self,
+        tests: &[TestCase],
+        hunter: &Hunter,
+        observer: &dyn Observer,
+    ) -> Vec<RunResult> {
         let limits = SuiteLimits {
             jobs: self.options.jobs(&self.spec),
             // The hunter enforces the budget, so that unstarted runs are not reported as skipped.
@@ -220,9 +275,7 @@ impl Hunt {
             reports: false,
             stop: &|| observer.stop(),
         };
-        let runs =
-            suite::run_suite_with(&self.tests, &limits, &hunter, &mut LineForwarder(observer));
-        (runs, hunter.finish())
+        suite::run_suite_with(tests, &limits, hunter, &mut LineForwarder(observer))
     }
 
     /// Returns `true` if every completed run passed without faults, although there were faults to
@@ -273,13 +326,17 @@ fn stage_test(stage: Stage, first_run: &RunSpec, options: &HuntOptions) -> TestC
     test
 }
 
-/// Investigates the leads in order. Each gets an equal share of the time that remains.
+/// Investigates the leads in order. Each gets a share of the time that remains.
 fn investigate_all(investigator: &Investigator, budget: Budget) -> Result<Vec<Finding>, RunError> {
-    let count = investigator.leads.len();
+    let failures = investigator
+        .leads
+        .iter()
+        .map(|lead| &lead.failure)
+        .collect_vec();
     let mut findings = Vec::new();
-    for index in 0..count {
-        let pending = u32::try_from(count - index).unwrap_or(u32::MAX);
-        if let Some(finding) = investigator.investigate(index, budget.remaining() / pending)? {
+    for index in 0..failures.len() {
+        let share = shrinking_share(budget.remaining(), &failures[index..]);
+        if let Some(finding) = investigator.investigate(index, share)? {
             findings.push(finding);
         }
     }
@@ -311,7 +368,8 @@ impl suite::Watcher for LineForwarder<'_> {
 /// The results of a hunt.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct HuntReport {
-    /// The causes of failure, ordered by their first runs.
+    /// The causes of failure, ordered by their first runs. Those that only show that a node stores
+    /// nothing come last.
     pub findings: Vec<Finding>,
     /// The statistics of the search.
     pub coverage: Coverage,

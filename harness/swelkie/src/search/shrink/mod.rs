@@ -1,19 +1,27 @@
 //! Minimizes a failing run while it keeps failing with the same cause.
 //!
-//! Shrinking reduces faults, nodes, operations, duration and latency:
+//! Shrinking repeats a list of steps, each of which tries smaller candidates and keeps one that
+//! fails. Random choices stand in its way: a run with one message fewer draws other latencies and
+//! losses, and a run with a lower rate draws other operations. Some steps therefore first write what
+//! happened into the schedule, and then remove single operations and messages from it.
 //!
-//! ```text
-//!   run ─► candidates, smallest first ─► first that fails with the same cause ─┐
-//!    ▲                                                                         │
-//!    └────────────────────────── until none fails ─────────────────────────────┘
-//! ```
+//! | module | responsibility |
+//! |---|---|
+//! | `shrinker` | the order of the steps, and delta debugging |
+//! | `reduce`, `times` | candidates with simpler faults, options and times |
+//! | `recording`, `messages` | candidates that list operations and affected messages |
+//! | `trials` | runs candidates |
 //!
-//! A simulated candidate is also tried with other seeds, because a smaller run draws different
-//! operations. A live candidate is retried, because it may fail only intermittently.
+//! If the result is still large, simulated candidates are also tried with other seeds. A live
+//! candidate is always retried, because it may fail only intermittently.
 
+mod messages;
+mod recording;
 mod reduce;
 mod setup;
 mod shrinker;
+mod times;
+mod trials;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -36,7 +44,7 @@ use crate::suite::regression_test;
 
 pub use setup::FailingRun;
 pub(super) use setup::Setup;
-pub(super) use shrinker::{Shrinker, shows_cause};
+pub(super) use trials::{Trials, shows_cause};
 
 /// The file name of the regression test, in the directory of the original run.
 const REGRESSION_TEST: &str = "regression.toml";
@@ -126,28 +134,28 @@ pub fn shrink(
     let is_simulated = setup.spec.sim();
     let budget = options.budget(&setup.spec);
     let jobs = options.jobs(&setup.spec);
-    let shrinker = Shrinker::new(&cause.key, harness, jobs, budget, observer);
+    let trials = Trials::new(&cause.key, harness, jobs, budget, observer);
 
     observer.on_event(Event::Reproducing);
-    let reproduced = shrinker.reproduce(setup);
+    let reproduced = trials.reproduce(setup);
     // Check for an interrupt first, because it also looks like a failure to reproduce.
     if let Some(signal) = observer.stop() {
         return Err(ShrinkError::Interrupted(signal));
     }
     let Some(original) = reproduced? else {
         let cause = cause.key.clone();
-        if shrinker.should_stop() {
+        if trials.should_stop() {
             return Err(ShrinkError::BudgetTooShort { cause, budget });
         }
         return Err(ShrinkError::NotReproduced {
             cause,
-            runs: shrinker.runs(),
+            runs: trials.runs(),
             is_simulated,
         });
     };
 
     let file = relative_to_current_dir(&run.directory).join(REGRESSION_TEST);
-    let shrunk = Shrunk::find(original, &shrinker, file);
+    let shrunk = Shrunk::find(original, &trials, file);
     let project = project_directory(run).map_err(RunError::from)?;
     shrunk.save(&project).map_err(RunError::from)?;
     Ok(shrunk)
@@ -200,26 +208,22 @@ pub struct Shrunk {
     pub regression_test: PathBuf,
     /// `false` if shrinking was interrupted or ran out of time, so that a smaller run may exist.
     pub is_complete: bool,
-    /// The number of runs that shrinking executed.
+    /// The number of runs that shrinking needed, which is the same for any number of jobs.
     pub runs: u64,
 }
 
 impl Shrunk {
     /// Shrinks `original`. The file `regression_test` is not [written](Shrunk::save) yet.
-    pub(super) fn find(
-        original: FailingRun,
-        shrinker: &Shrinker,
-        regression_test: PathBuf,
-    ) -> Shrunk {
-        let minimized = shrinker.shrink(original.clone());
+    pub(super) fn find(original: FailingRun, trials: &Trials, regression_test: PathBuf) -> Shrunk {
+        let minimized = shrinker::shrink(trials, original.clone());
         Shrunk {
-            cause: shrinker.cause.to_owned(),
+            cause: trials.cause.to_owned(),
             spec: minimized.setup.complete_spec(),
             regression_test,
             original,
             minimized,
-            is_complete: !shrinker.should_stop(),
-            runs: shrinker.runs(),
+            is_complete: !trials.should_stop(),
+            runs: trials.runs(),
         }
     }
 

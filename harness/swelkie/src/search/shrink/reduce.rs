@@ -1,47 +1,28 @@
-//! Reductions of a failing run. Each returns candidate setups, smallest first.
+//! Reductions of the faults and options of a failing run. Each returns candidate setups, smallest
+//! first.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use itertools::Itertools as _;
-use swelkie_checkers::AnomalyKind;
 use swelkie_engine::{FaultRecord, Rate};
-use swelkie_faults::{Fault, Reactive};
+use swelkie_faults::{Fault, Reference};
 use swelkie_network::Latency;
+use swelkie_spec::{Concurrency, Key};
 
+use super::messages::{Sources, is_drawn};
 use super::setup::{FailingRun, Setup};
+use super::times::round_down;
 use crate::search::trial::two_digits;
 
-/// The shortest time limit that is worth trying.
-const MIN_TIME_LIMIT: Duration = Duration::from_millis(100);
+/// The options that only make a run more varied, so that their defaults are simpler.
+const VARIATIONS: [Key; 2] = [Key::Explore, Key::DiskLatency];
 
-type Reduction = fn(&FailingRun) -> Vec<Setup>;
-
-/// Returns the reductions for a failure with this `cause`. The most effective come first, because
-/// they speed up all later attempts.
-pub(super) fn reductions(cause: &str) -> Vec<Reduction> {
-    // A short enough run trivially has no successful operation.
-    let can_shorten = cause != AnomalyKind::NeverSucceeded.as_str();
-
-    let mut reductions: Vec<Reduction> = vec![remove_unrelated_faults];
-    if can_shorten {
-        reductions.push(remove_late_faults);
-    }
-    reductions.extend([remove_faults, remove_nodes]);
-    if can_shorten {
-        reductions.push(shorten_run);
-    }
-    reductions.extend([
-        lower_rate,
-        simplify_triggers,
-        shorten_faults,
-        remove_latency,
-    ]);
-    reductions
-}
+/// The options of the generator, which has little to do once the operations are listed.
+const GENERATOR_OPTIONS: [Key; 3] = [Key::KeyCount, Key::MaxWritesPerKey, Key::MaxTxnLength];
 
 /// Tries no faults, then the faults that the causes blame, then the faults that had an effect.
-fn remove_unrelated_faults(failing: &FailingRun) -> Vec<Setup> {
+pub(super) fn remove_unrelated_faults(failing: &FailingRun) -> Vec<Setup> {
     let causes = failing.report.causes.iter();
     let blamed: BTreeSet<&String> = causes.flat_map(|cause| &cause.faults).collect();
     let guesses = [
@@ -52,6 +33,7 @@ fn remove_unrelated_faults(failing: &FailingRun) -> Vec<Setup> {
     guesses
         .into_iter()
         .filter(|kept| kept.len() < failing.setup.scheduled_faults().len())
+        .dedup()
         .map(|kept| failing.with_faults(kept))
         .collect()
 }
@@ -68,47 +50,77 @@ fn faults_with_record(
         .collect()
 }
 
-/// Ends a run with many faults just before one of them starts.
-///
-/// Removing an early fault changes everything that follows, so a deep failure rarely survives it.
-/// Ending the run early changes nothing before the new end.
-fn remove_late_faults(FailingRun { setup, report }: &FailingRun) -> Vec<Setup> {
-    let starts: Vec<Duration> = report
-        .faults
-        .iter()
-        .filter_map(|record| Some(record.start? - report.milestones.zero?))
-        .collect();
-    if starts.len() < 8 {
-        return Vec::new();
-    }
-
-    // Cut the run after 1/8, 1/4, 1/2, 3/4 and 7/8 of the faults have started.
-    [1, 2, 4, 6, 7]
-        .into_iter()
-        .map(|eighths| round_up(starts[starts.len() * eighths / 8]))
-        .dedup()
-        .filter_map(|limit| with_time_limit(setup, limit))
-        .collect()
+/// Removes all random link faults at once.
+pub(super) fn remove_random_faults(failing: &FailingRun) -> Vec<Setup> {
+    let sources = Sources::random_faults(&failing.setup);
+    Vec::from_iter(sources.map(|sources| sources.remove_from(failing)))
 }
 
-/// Tries subsets of the faults.
-fn remove_faults(failing: &FailingRun) -> Vec<Setup> {
-    subsets(failing.setup.scheduled_faults())
+/// Tries no latency, and then constant latency. With drawn latency, removing a message changes the
+/// latencies of all later messages.
+pub(super) fn simplify_latency(FailingRun { setup, .. }: &FailingRun) -> Vec<Setup> {
+    let mut candidates = Vec::new();
+    if setup.has_latency() {
+        candidates.push(with_latency(setup, |_| Latency::ZERO));
+    }
+
+    let network = &setup.faults.plan.network;
+    if network
+        .latency
         .into_iter()
-        .map(|kept| failing.with_faults(kept))
-        .collect()
+        .chain(network.client_latency)
+        .any(is_drawn)
+    {
+        candidates.push(with_latency(setup, |drawn| Latency::constant(drawn.mean)));
+    }
+    candidates
+}
+
+fn with_latency(setup: &Setup, change: fn(Latency) -> Latency) -> Setup {
+    let mut changed = setup.clone();
+    let network = &mut changed.faults.plan.network;
+    network.latency = network.latency.map(change);
+    network.client_latency = network.client_latency.map(change);
+    changed
+}
+
+/// Returns the setup in which each activation of a repeating trigger is a fault of its own, or
+/// `None` if no trigger repeats.
+pub(super) fn split_triggers(failing: &FailingRun) -> Option<Setup> {
+    let faults = failing.setup.scheduled_faults();
+    if faults.iter().all(|fault| fault.reactive.times() == 1) {
+        return None;
+    }
+
+    let mut split = Vec::new();
+    for fault in faults {
+        if fault.reactive.times() == 1 {
+            split.push(fault.clone());
+            continue;
+        }
+        for (earlier, record) in failing.records(fault).enumerate() {
+            let mut activation = fault.clone();
+            activation.name.clone_from(&record.name);
+            if let Some(on) = &mut activation.reactive.on {
+                on.skip += earlier as u64;
+                on.times = 1;
+            }
+            split.push(activation);
+        }
+    }
+    Some(failing.with_faults(split))
 }
 
 /// Tries, for one fault at a time, each way to make it depend less on the course of the run.
-fn simplify_triggers(FailingRun { setup, .. }: &FailingRun) -> Vec<Setup> {
+pub(super) fn simplify_triggers(failing: &FailingRun) -> Vec<Setup> {
     let mut candidates = Vec::new();
-    for (index, fault) in setup.scheduled_faults().iter().enumerate() {
+    for (index, fault) in failing.setup.scheduled_faults().iter().enumerate() {
         for simplification in Simplification::ALL {
-            let mut reactive = fault.reactive.clone();
-            simplification.apply(&mut reactive);
-            if reactive != fault.reactive {
-                let mut candidate = setup.clone();
-                candidate.scheduled_faults_mut()[index].reactive = reactive;
+            let mut simpler = fault.clone();
+            simplification.apply(&mut simpler, failing.start_of(fault));
+            if simpler != *fault {
+                let mut candidate = failing.setup.clone();
+                candidate.scheduled_faults_mut()[index] = simpler;
                 candidates.push(candidate);
             }
         }
@@ -119,83 +131,70 @@ fn simplify_triggers(FailingRun { setup, .. }: &FailingRun) -> Vec<Setup> {
 /// A change to the trigger or the message filter of a fault.
 #[derive(Clone, Copy)]
 enum Simplification {
-    IgnoreCrashPoint,
-    FireOnce,
+    /// Starts the fault at the time at which its trigger fired.
+    StartByClock,
+    /// Arms the trigger just before it fired, instead of counting earlier events.
     SkipNoEvent,
+    FireOnce,
     SkipNoMessage,
-    AffectOneMessage,
+    AffectFirstHalf,
+    AffectSecondHalf,
 }
 
 impl Simplification {
-    const ALL: [Simplification; 5] = [
-        Simplification::IgnoreCrashPoint,
-        Simplification::FireOnce,
+    const ALL: [Simplification; 6] = [
+        Simplification::StartByClock,
         Simplification::SkipNoEvent,
+        Simplification::FireOnce,
         Simplification::SkipNoMessage,
-        Simplification::AffectOneMessage,
+        Simplification::AffectFirstHalf,
+        Simplification::AffectSecondHalf,
     ];
 
-    /// Simplifies `reactive`, unless it lacks the part in question.
-    fn apply(self, reactive: &mut Reactive) {
-        match (self, &mut reactive.on, &mut reactive.filter) {
-            // With `within`, the fault starts anyway, so the trigger only delays it.
-            (Self::IgnoreCrashPoint, Some(on), _) if on.within.is_some() => reactive.on = None,
-            (Self::FireOnce, Some(on), _) => on.times = 1,
-            (Self::SkipNoEvent, Some(on), _) => on.skip = 0,
-            (Self::SkipNoMessage, _, Some(filter)) => filter.skip = 0,
-            (Self::AffectOneMessage, _, Some(filter)) if filter.count.is_some() => {
-                filter.count = Some(1);
+    /// Simplifies `fault`, unless it lacks the part in question. `start` is its actual start.
+    fn apply(self, fault: &mut Fault, start: Option<Duration>) {
+        let reactive = &mut fault.reactive;
+        let targets_event = reactive
+            .references()
+            .any(|name| matches!(name, Reference::Sender | Reference::Receiver));
+        let start = start.map(|start| round_down(start, Duration::from_millis(1)));
+
+        match (self, &mut reactive.on, &mut reactive.filter, start) {
+            (Self::StartByClock, Some(_), _, Some(start)) if !targets_event => {
+                reactive.on = None;
+                reactive.after = None;
+                fault.at = start;
+            }
+            (Self::SkipNoEvent, Some(on), _, Some(start)) if on.skip > 0 => {
+                on.skip = 0;
+                reactive.after = None;
+                fault.at = start;
+            }
+            (Self::FireOnce, Some(on), _, _) => on.times = 1,
+            (Self::SkipNoMessage, _, Some(filter), _) => filter.skip = 0,
+            (Self::AffectFirstHalf, _, Some(filter), _) => {
+                filter.count = filter.count.map(|count| count.div_ceil(2));
+            }
+            (Self::AffectSecondHalf, _, Some(filter), _) => {
+                let half = filter.count.unwrap_or(0) / 2;
+                filter.skip += half;
+                filter.count = filter.count.map(|count| count - half);
             }
             _ => {}
         }
     }
 }
 
-/// Tries subsets of the nodes.
-fn remove_nodes(FailingRun { setup, .. }: &FailingRun) -> Vec<Setup> {
-    let mut candidates = Vec::new();
-    for nodes in subsets(&setup.spec.nodes()) {
-        let mut spec = setup.spec.clone();
-        spec.set_nodes(nodes);
-        candidates.push(setup.restricted_to(spec));
-    }
-    candidates
-}
-
-/// Shortens the run, first by compressing the fault schedule along with the time limit, then by
-/// truncating it.
-fn shorten_run(FailingRun { setup, .. }: &FailingRun) -> Vec<Setup> {
-    let limit = setup.spec.time_limit();
-    let compressed = [16, 8, 4, 2].map(|divisor| {
-        let mut candidate = with_shorter_faults(setup, divisor);
-        for fault in candidate.scheduled_faults_mut() {
-            fault.at = round_up(fault.at / divisor);
-        }
-        with_time_limit(&candidate, round_up(limit / divisor))
-    });
-    let truncated = [4, 2].map(|divisor| with_time_limit(setup, round_up(limit / divisor)));
-    compressed.into_iter().chain(truncated).flatten().collect()
-}
-
-/// Returns the setup with a shorter time limit, or `None` if `time_limit` is not worth trying.
-fn with_time_limit(setup: &Setup, time_limit: Duration) -> Option<Setup> {
-    if time_limit < MIN_TIME_LIMIT || time_limit >= setup.spec.time_limit() {
-        return None;
-    }
-    let mut spec = setup.spec.clone();
-    spec.time_limit = Some(time_limit);
-    Some(setup.restricted_to(spec))
-}
-
-/// Tries lower rates that still invoke an operation.
-fn lower_rate(FailingRun { setup, .. }: &FailingRun) -> Vec<Setup> {
+/// Tries lower rates that still invoke an operation, unless the operations are listed.
+pub(super) fn lower_rate(FailingRun { setup, .. }: &FailingRun) -> Vec<Setup> {
     let Rate::PerSecond(rate) = setup.spec.operation_rate() else {
         return Vec::new();
     };
     let mut candidates = Vec::new();
     for divisor in [16.0, 8.0, 4.0, 2.0] {
         let lower = two_digits(rate / divisor);
-        if lower * setup.spec.time_limit().as_secs_f64() >= 1.0 {
+        let expected_operations = lower * setup.spec.time_limit().as_secs_f64();
+        if expected_operations >= 1.0 && setup.operations().is_empty() {
             let mut candidate = setup.clone();
             candidate.spec.rate = Some(Rate::PerSecond(lower));
             candidates.push(candidate);
@@ -204,78 +203,40 @@ fn lower_rate(FailingRun { setup, .. }: &FailingRun) -> Vec<Setup> {
     candidates
 }
 
-/// Shortens all faults.
-fn shorten_faults(FailingRun { setup, .. }: &FailingRun) -> Vec<Setup> {
-    [16, 4, 2]
-        .into_iter()
-        .map(|divisor| with_shorter_faults(setup, divisor))
-        .filter(|candidate| total_duration(candidate) < total_duration(setup))
-        .collect()
-}
+/// Tries the workload's default number of clients, and then half as many clients per node.
+pub(super) fn remove_clients(FailingRun { setup, .. }: &FailingRun) -> Vec<Setup> {
+    let per_node = setup.spec.clients() / setup.spec.nodes().len();
+    let half = Concurrency::PerNode((per_node / 2).max(1));
 
-fn with_shorter_faults(setup: &Setup, divisor: u32) -> Setup {
-    let mut shorter = setup.clone();
-    for fault in shorter.scheduled_faults_mut() {
-        fault.duration = fault.duration.map(|duration| round_up(duration / divisor));
-    }
-    shorter
-}
-
-fn total_duration(setup: &Setup) -> Duration {
-    let faults = setup.scheduled_faults().iter();
-    faults.filter_map(|fault| fault.duration).sum()
-}
-
-/// Removes all latency.
-fn remove_latency(FailingRun { setup, .. }: &FailingRun) -> Vec<Setup> {
-    if !setup.has_latency() {
-        return Vec::new();
-    }
-    let mut candidate = setup.clone();
-    candidate.faults.plan.network.latency = Some(Latency::ZERO);
-    candidate.faults.plan.network.client_latency = Some(Latency::ZERO);
-    vec![candidate]
-}
-
-/// Returns proper, non-empty subsets of `all`, as in delta debugging (Zeller and Hildebrandt,
-/// 2002): each chunk alone with growing chunks, then each complement with shrinking chunks.
-fn subsets<T: Clone>(all: &[T]) -> Vec<Vec<T>> {
-    const MAX_CHUNKS: usize = 16;
-
-    let min_size = all.len().div_ceil(MAX_CHUNKS).max(1);
-    let sizes: Vec<usize> = std::iter::successors(Some(min_size), |size| Some(size * 2))
-        .take_while(|size| size * 2 <= all.len())
-        .collect();
-
-    let mut subsets = Vec::new();
-    for &size in &sizes {
-        subsets.extend(all.chunks(size).map(<[T]>::to_vec));
-    }
-    for &size in sizes.iter().rev() {
-        for start in (0..all.len()).step_by(size) {
-            let end = (start + size).min(all.len());
-            subsets.push([&all[..start], &all[end..]].concat());
+    let mut candidates = Vec::new();
+    for concurrency in [None, setup.spec.concurrency.map(|_| half)] {
+        let mut candidate = setup.clone();
+        candidate.spec.concurrency = concurrency;
+        if candidate.spec.clients() < setup.spec.clients() {
+            candidates.push(candidate);
         }
     }
-    subsets
+    candidates
 }
 
-/// Rounds up to a multiple of 10 ms, to keep schedules readable.
-fn round_up(time: Duration) -> Duration {
-    const UNIT: Duration = Duration::from_millis(10);
-    let units = time.as_nanos().div_ceil(UNIT.as_nanos());
-    UNIT.saturating_mul(u32::try_from(units).unwrap_or(u32::MAX))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn subsets_are_ordered_smallest_first() {
-        let tried = subsets(&['a', 'b', 'c', 'd']);
-        let tried: Vec<String> = tried.iter().map(|subset| subset.iter().collect()).collect();
-        assert_eq!(tried.join(" "), "a b c d ab cd cd ab bcd acd abd abc");
-        assert!(subsets(&['a']).is_empty());
+/// Tries the default of each option that the failure may not need, and fewer generated keys.
+pub(super) fn simplify_options(FailingRun { setup, .. }: &FailingRun) -> Vec<Setup> {
+    let is_generated = setup.operations().is_empty();
+    let mut keys = VARIATIONS.to_vec();
+    if !is_generated {
+        keys.extend(GENERATOR_OPTIONS);
     }
+
+    let mut candidates = Vec::new();
+    for key in keys.into_iter().filter(|&key| setup.spec.is_set(key)) {
+        let mut candidate = setup.clone();
+        candidate.spec.unset(key);
+        candidates.push(candidate);
+    }
+    if is_generated && let Some(count @ 2..) = setup.spec.key_count {
+        let mut candidate = setup.clone();
+        candidate.spec.key_count = Some(count / 2);
+        candidates.push(candidate);
+    }
+    candidates
 }

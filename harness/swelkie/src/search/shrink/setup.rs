@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
 
-use swelkie_engine::FaultRecord;
-use swelkie_faults::{Fault, Participants, Schedule};
+use swelkie_engine::{FaultRecord, Rate};
+use swelkie_faults::{Fault, Participants, ScheduledOperation};
 use swelkie_network::Latency;
 use swelkie_protocol::text::counted;
 use swelkie_protocol::units::exact_duration;
@@ -26,11 +26,12 @@ pub(in crate::search) struct Setup {
 impl Setup {
     pub(in crate::search) fn from_plan(plan: &Plan) -> Setup {
         let original = plan.spec();
+        let is_generated = plan.schedule().operations.is_empty();
         let mut spec = RunSpec {
             // Shrinking may change these, so they are always part of its result.
             sim: Some(original.sim()),
             time_limit: Some(original.time_limit()),
-            rate: Some(original.rate()),
+            rate: is_generated.then(|| original.rate()),
             // The user may have set this in the schedule, which shrinking can remove.
             fifo: plan.is_fifo().then_some(true),
             // These are now part of the resolved faults.
@@ -68,7 +69,7 @@ impl Setup {
         self.faults.to_toml("", |_| None)
     }
 
-    /// Returns the specification, with a schedule if there are any faults or latency.
+    /// Returns the specification, with a schedule if it needs one.
     pub(super) fn complete_spec(&self) -> RunSpec {
         if self.needs_schedule() {
             self.trial_spec()
@@ -81,8 +82,32 @@ impl Setup {
         &self.faults.plan.schedule.faults
     }
 
-    pub(super) fn scheduled_faults_mut(&mut self) -> &mut [Fault] {
+    pub(super) fn scheduled_faults_mut(&mut self) -> &mut Vec<Fault> {
         &mut self.faults.plan.schedule.faults
+    }
+
+    pub(super) fn fault_names(&self) -> BTreeSet<String> {
+        let faults = self.scheduled_faults().iter();
+        faults.map(|fault| fault.name.clone()).collect()
+    }
+
+    /// Returns the listed operations. If there are none, the workload generates them.
+    pub(super) fn operations(&self) -> &[ScheduledOperation] {
+        &self.faults.plan.schedule.operations
+    }
+
+    /// Returns the setup in which the clients invoke exactly these `operations`.
+    pub(super) fn with_operations(&self, operations: Vec<ScheduledOperation>) -> Setup {
+        let mut setup = self.clone();
+        // An empty list would leave the choice to the generator.
+        setup.spec.rate = operations.is_empty().then_some(Rate::PerSecond(0.0));
+        setup.faults.plan.schedule.operations = operations;
+        setup
+    }
+
+    /// Returns the latency between nodes.
+    pub(super) fn latency(&self) -> Latency {
+        self.faults.plan.network.latency.unwrap_or(Latency::ZERO)
     }
 
     pub(super) fn has_latency(&self) -> bool {
@@ -90,10 +115,11 @@ impl Setup {
         nonzero_mean(network.latency).is_some() || nonzero_mean(network.client_latency).is_some()
     }
 
-    /// Returns `true` if the setup has any faults or latency.
+    /// Returns `true` if the setup has any faults, listed operations or latency.
     fn needs_schedule(&self) -> bool {
         !self.scheduled_faults().is_empty()
             || !self.faults.plan.network.permanent.is_empty()
+            || !self.operations().is_empty()
             || self.has_latency()
     }
 
@@ -110,10 +136,15 @@ impl Setup {
             time_limit: spec.time_limit(),
         };
         let plan = self.faults.plan.restrict(&self.faults.cluster, &cluster);
-        Setup {
+        let restricted = Setup {
             spec,
             faults: ResolvedFaults { plan, cluster },
+        };
+
+        if restricted.operations().is_empty() && !self.operations().is_empty() {
+            return restricted.with_operations(Vec::new());
         }
+        restricted
     }
 }
 
@@ -158,10 +189,9 @@ impl FailingRun {
             }
         }
 
-        let mut schedule = Schedule { faults };
-        schedule.remove_orphans();
         let mut reduced = self.setup.clone();
-        reduced.faults.plan.schedule = schedule;
+        reduced.faults.plan.schedule.faults = faults;
+        reduced.faults.plan.schedule.remove_orphans();
         reduced
     }
 
@@ -171,6 +201,21 @@ impl FailingRun {
     pub(super) fn records<'a>(&'a self, fault: &'a Fault) -> impl Iterator<Item = &'a FaultRecord> {
         let records = self.report.faults.iter();
         records.filter(|record| record.scheduled_name() == fault.name)
+    }
+
+    /// Returns the number of operations, including the final reads.
+    pub(super) fn operation_count(&self) -> u64 {
+        let count = self.report.metrics.get("ops.count");
+        count.map_or(0, |count| count.as_f64() as u64)
+    }
+
+    /// Returns the time after the start of operations at which `fault` first started.
+    pub(super) fn start_of(&self, fault: &Fault) -> Option<Duration> {
+        let start = self
+            .records(fault)
+            .filter_map(|record| record.start)
+            .min()?;
+        Some(start - self.report.milestones.zero?)
     }
 
     /// Returns the time after the start of operations at which the named fault last ended.
@@ -191,13 +236,20 @@ impl fmt::Display for FailingRun {
                 if let Some(duration) = fault.duration {
                     write!(f, " for {}", exact_duration(duration))?;
                 }
+                if let Some(count) = fault
+                    .reactive
+                    .filter
+                    .as_ref()
+                    .and_then(|filter| filter.count)
+                {
+                    write!(f, " for {}", counted(count, "message", "messages"))?;
+                }
             }
             faults => write!(f, "{} faults", faults.len())?,
         }
 
         let nodes = self.setup.faults.cluster.nodes.len() as u64;
-        let operations = self.report.metrics.get("ops.count");
-        let operations = operations.map_or(0, |count| count.as_f64() as u64);
+        let operations = self.operation_count();
         write!(f, ", {}", counted(nodes, "node", "nodes"))?;
         write!(f, ", {}", counted(operations, "operation", "operations"))?;
 

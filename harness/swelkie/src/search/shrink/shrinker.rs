@@ -1,241 +1,356 @@
 //! The search loop of shrinking.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Mutex;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::collections::BTreeSet;
+use std::ops::Range;
 
-use swelkie_checkers::stats;
-use swelkie_protocol::Seed;
-use swelkie_store::report::Report;
+use swelkie_checkers::AnomalyKind;
 
-use super::reduce::reductions;
+use super::messages::{self, Sources};
 use super::setup::{FailingRun, Setup};
-use crate::error::RunError;
-use crate::harness::Harness;
-use crate::search::observer::{Event, Observer, StopWatcher};
-use crate::search::trial::{run_parallel, run_trial};
-use crate::suite::lock;
+use super::trials::{ATTEMPTS, Goal, Trials};
+use super::{reduce, times};
 
-/// The number of attempts after which a candidate counts as not failing.
-const ATTEMPTS: u64 = 3;
+/// The size up to which a run is not worth a [thorough](Effort::THOROUGH) search.
+const SMALL_FAULTS: usize = 3;
+const SMALL_OPERATIONS: u64 = 15;
+const SMALL_NODES: usize = 3;
 
-/// A search for the smallest run that fails with a given cause.
-pub(in crate::search) struct Shrinker<'a> {
-    /// The key of the cause that every candidate must show.
-    pub cause: &'a str,
-    harness: &'a Harness,
-    jobs: usize,
-    budget: Duration,
-    observer: &'a dyn Observer,
-    start: Instant,
-    runs: AtomicU64,
-    /// The simulated candidates that did not fail with this cause.
-    rejected: Mutex<BTreeSet<CandidateKey>>,
+/// The number of faults that may replace random or repeating ones. More would be harder to read.
+const MAX_SPECIFIC_FAULTS: usize = 8;
+/// The number of operations that a schedule may list instead of generating them.
+const MAX_LISTED_OPERATIONS: usize = 200;
+/// The number of generated operations beyond which listing them would make each trial slow.
+const MAX_RECORDED_OPERATIONS: u64 = 10_000;
+/// The number of faults up to which each is [narrowed](Step::NarrowFaults).
+const MAX_NARROWED_FAULTS: usize = 6;
+
+/// One way to make a run smaller.
+#[derive(Clone, Copy)]
+enum Step {
+    /// Takes the first of some candidates that fails, for as long as there is one.
+    Reduce(fn(&FailingRun) -> Vec<Setup>),
+    /// Like [`Step::Reduce`], for candidates that may leave too little time for any operation.
+    Shorten(fn(&FailingRun) -> Vec<Setup>),
+    RemoveFaults,
+    RemoveNodes,
+    /// Lists the operations in the schedule, and removes those that are not needed.
+    RemoveOperations,
+    /// Replaces repeating triggers with the activations that are needed.
+    SplitTriggers,
+    /// Replaces random effects with faults on the messages that are needed.
+    Isolate(fn(&Setup) -> Option<Sources>),
+    /// Replaces each link fault that needs only one type of message on one link.
+    NarrowFaults,
 }
 
-/// The parts of a setup in which candidates differ.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct CandidateKey {
-    nodes: Vec<String>,
-    time_limit: Duration,
-    rate: String,
-    seed: u64,
-    schedule: String,
+/// The steps in their order. The first ones are cheap, or make later trials faster or likelier to
+/// fail. The last ones only make the result easier to read.
+const STEPS: [Step; 20] = [
+    Step::Reduce(reduce::remove_unrelated_faults),
+    Step::Shorten(times::truncate),
+    Step::Reduce(reduce::remove_unrelated_faults),
+    Step::Reduce(reduce::simplify_latency),
+    Step::Reduce(reduce::remove_random_faults),
+    Step::Isolate(Sources::random_faults),
+    Step::SplitTriggers,
+    Step::RemoveFaults,
+    Step::RemoveOperations,
+    Step::RemoveNodes,
+    Step::Reduce(reduce::lower_rate),
+    Step::Shorten(times::compress),
+    Step::Shorten(times::start_earlier),
+    Step::Isolate(Sources::drawn_latency),
+    Step::NarrowFaults,
+    Step::Reduce(reduce::simplify_triggers),
+    Step::Reduce(times::shorten_faults),
+    Step::Reduce(reduce::remove_clients),
+    Step::Reduce(reduce::simplify_options),
+    Step::Reduce(times::round),
+];
+
+/// The work that is spent on each step.
+#[derive(Clone, Copy)]
+struct Effort {
+    /// The number of attempts at each candidate.
+    attempts: u64,
+    /// The number of chunks beyond which a list is not divided.
+    max_chunks: usize,
 }
 
-impl CandidateKey {
-    fn new(setup: &Setup) -> CandidateKey {
-        CandidateKey {
-            nodes: setup.spec.nodes(),
-            time_limit: setup.spec.time_limit(),
-            rate: setup.spec.rate().to_string(),
-            seed: setup.spec.seed().0,
-            schedule: setup.schedule(),
+impl Effort {
+    const QUICK: Effort = Effort {
+        attempts: 1,
+        max_chunks: 24,
+    };
+    const THOROUGH: Effort = Effort {
+        attempts: ATTEMPTS,
+        max_chunks: 64,
+    };
+}
+
+/// Shrinks `failing` until no step has an effect or the budget of `trials` is exhausted.
+pub(super) fn shrink(trials: &Trials, mut failing: FailingRun) -> FailingRun {
+    // A live run fails only by luck, so one attempt says little.
+    let is_simulated = failing.setup.spec.sim();
+    if is_simulated {
+        let effort = Effort::QUICK;
+        Shrinker { trials, effort }.repeat_steps(&mut failing);
+    }
+    if !(is_simulated && is_small(&failing)) {
+        let effort = Effort::THOROUGH;
+        Shrinker { trials, effort }.repeat_steps(&mut failing);
+    }
+    failing
+}
+
+fn is_small(run: &FailingRun) -> bool {
+    run.setup.scheduled_faults().len() <= SMALL_FAULTS
+        && run.operation_count() <= SMALL_OPERATIONS
+        && run.setup.spec.nodes().len() <= SMALL_NODES
+}
+
+/// A list in a setup from which elements can be removed.
+#[derive(Clone, Copy)]
+enum List<'a> {
+    /// The faults, except for those with these names.
+    FaultsExcept(&'a BTreeSet<String>),
+    Operations,
+    Nodes,
+}
+
+impl List<'_> {
+    fn len(self, setup: &Setup) -> usize {
+        match self {
+            List::FaultsExcept(spared) => setup.fault_names().difference(spared).count(),
+            List::Operations => setup.operations().len(),
+            List::Nodes => setup.spec.nodes().len(),
         }
     }
-}
 
-/// What a candidate must do to replace the current run.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Goal {
-    Fail,
-    /// Fail, and also [exercise the workload](exercises_workload).
-    FailAndExercise,
-}
-
-impl<'a> Shrinker<'a> {
-    /// Creates a search with `jobs` parallel runs, and starts the clock of its wall-time `budget`.
-    #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
-    pub(in crate::search) fn new(
-        cause: &'a str,
-        harness: &'a Harness,
-        jobs: usize,
-        budget: Duration,
-        observer: &'a dyn Observer,
-    ) -> Shrinker<'a> {
-        Shrinker {
-            cause,
-            harness,
-            jobs,
-            budget,
-            observer,
-            start: Instant::now(),
-            runs: AtomicU64::new(0),
-            rejected: Mutex::default(),
-        }
-    }
-
-    /// Returns the number of runs executed so far.
-    pub(super) fn runs(&self) -> u64 {
-        self.runs.load(Ordering::Relaxed)
-    }
-
-    /// Returns `true` if the search was canceled or its budget is exhausted.
-    pub(super) fn should_stop(&self) -> bool {
-        self.observer.stop().is_some() || self.start.elapsed() >= self.budget
-    }
-
-    /// Reruns `setup` to confirm the failure, preferring simulation if the failure occurs there.
-    ///
-    /// Returns `None` if no attempt fails with the same cause.
-    pub(super) fn reproduce(&self, setup: Setup) -> Result<Option<FailingRun>, RunError> {
-        if !setup.spec.sim() {
-            let mut simulated = setup.clone();
-            simulated.spec.sim = Some(true);
-            if let Some(failing) = self.first_failing(&[simulated], Goal::Fail) {
-                return Ok(Some(failing));
+    /// Returns the setup of `failing` without the elements in `range`, or `None` if no node is left.
+    fn without(self, failing: &FailingRun, range: Range<usize>) -> Option<Setup> {
+        let setup = &failing.setup;
+        match self {
+            List::FaultsExcept(spared) => {
+                let mut faults = setup.scheduled_faults().to_vec();
+                let listed = faults.iter().filter(|fault| !spared.contains(&fault.name));
+                let chunk = listed.skip(range.start).take(range.len());
+                let removed: BTreeSet<String> = chunk.map(|fault| fault.name.clone()).collect();
+                faults.retain(|fault| !removed.contains(&fault.name));
+                Some(failing.with_faults(faults))
+            }
+            List::Operations => {
+                let mut operations = setup.operations().to_vec();
+                operations.drain(range);
+                Some(setup.with_operations(operations))
+            }
+            List::Nodes => {
+                let mut nodes = setup.spec.nodes();
+                nodes.drain(range);
+                if nodes.is_empty() {
+                    return None;
+                }
+                let mut spec = setup.spec.clone();
+                spec.set_nodes(nodes);
+                Some(setup.restricted_to(spec))
             }
         }
+    }
+}
 
-        // `first_failing` discards errors, so run once directly to report them.
-        let report = self.run(&setup)?;
-        if shows_cause(&report, self.cause) {
-            return Ok(Some(FailingRun { setup, report }));
+/// Applies steps to a run. Each method returns `true` if it has replaced the run.
+#[derive(Clone, Copy)]
+struct Shrinker<'a> {
+    trials: &'a Trials<'a>,
+    effort: Effort,
+}
+
+impl Shrinker<'_> {
+    /// Cycles through the steps, because one can enable an earlier one, until all others have been
+    /// tried since the last one that had an effect.
+    fn repeat_steps(self, failing: &mut FailingRun) {
+        let mut untried = STEPS.len();
+        for step in STEPS.into_iter().cycle() {
+            if untried == 0 || self.trials.should_stop() {
+                return;
+            }
+            untried -= 1;
+            if self.apply(step, failing) {
+                untried = STEPS.len();
+            }
         }
-        Ok(self.first_failing(&[setup], Goal::Fail))
     }
 
-    /// Shrinks `failing` until no reduction fails or the budget is exhausted.
-    pub(super) fn shrink(&self, mut failing: FailingRun) -> FailingRun {
+    fn apply(self, step: Step, failing: &mut FailingRun) -> bool {
+        // A short enough run trivially has no successful operation.
+        let needs_operations = self.trials.cause == AnomalyKind::NeverSucceeded.as_str();
+        match step {
+            Step::Shorten(_) | Step::RemoveOperations if needs_operations => false,
+            Step::Reduce(candidates) | Step::Shorten(candidates) => {
+                self.reduce(failing, candidates)
+            }
+            Step::RemoveFaults => self.minimize(failing, List::FaultsExcept(&BTreeSet::new())),
+            Step::RemoveNodes => self.minimize(failing, List::Nodes),
+            Step::RemoveOperations => self.remove_operations(failing),
+            Step::SplitTriggers => {
+                let candidates = Vec::from_iter(reduce::split_triggers(failing));
+                self.specialize_faults(failing, &candidates)
+            }
+            Step::Isolate(sources) => match sources(&failing.setup) {
+                Some(sources) => {
+                    let candidates = self.single_message_setups(failing, &sources);
+                    self.specialize_faults(failing, &candidates)
+                }
+                None => false,
+            },
+            Step::NarrowFaults => self.narrow_faults(failing),
+        }
+    }
+
+    fn first_failing(
+        self,
+        current: &FailingRun,
+        candidates: &[Setup],
+    ) -> Option<(usize, FailingRun)> {
+        let goal = Goal::after(current);
+        self.trials
+            .first_failing(candidates, goal, self.effort.attempts)
+    }
+
+    fn reduce(self, failing: &mut FailingRun, candidates: fn(&FailingRun) -> Vec<Setup>) -> bool {
+        let mut is_reduced = false;
+        while let Some((_, reduced)) = self.first_failing(failing, &candidates(failing)) {
+            *failing = reduced;
+            is_reduced = true;
+        }
+        is_reduced
+    }
+
+    /// Removes ever smaller chunks from `list`, as in delta debugging (Zeller and Hildebrandt,
+    /// 2002), but without starting over after each success. Isolating k of n elements takes about
+    /// 2 k log n trials.
+    fn minimize(self, failing: &mut FailingRun, list: List) -> bool {
+        let original_len = list.len(&failing.setup);
+        let mut size = original_len.div_ceil(2);
+        while size > 0 && list.len(&failing.setup).div_ceil(size) <= self.effort.max_chunks {
+            self.remove_chunks(failing, list, size);
+            if size == 1 {
+                break;
+            }
+            size = size.min(list.len(&failing.setup)).div_ceil(2);
+        }
+        list.len(&failing.setup) < original_len
+    }
+
+    /// Tries once to remove each chunk of `size` elements. Later chunks come first, because their
+    /// removal changes less of the run.
+    fn remove_chunks(self, failing: &mut FailingRun, list: List, size: usize) {
+        let mut end = list.len(&failing.setup);
         loop {
-            // One reduction can enable an earlier one, so passes repeat until nothing changes.
-            let mut made_progress = false;
-            for reduction in reductions(self.cause) {
-                while let Some(reduced) =
-                    self.first_failing(&reduction(&failing), goal_for(&failing))
-                {
-                    failing = reduced;
-                    made_progress = true;
-                    self.observer.on_event(Event::Shrinking {
-                        runs: self.runs(),
-                        size: &failing,
-                    });
+            let mut starts = Vec::new();
+            let mut candidates = Vec::new();
+            for chunk_end in (1..=end).rev().step_by(size) {
+                let start = chunk_end.saturating_sub(size);
+                if let Some(candidate) = list.without(failing, start..chunk_end) {
+                    starts.push(start);
+                    candidates.push(candidate);
                 }
             }
-            if !made_progress {
-                return failing;
-            }
-        }
-    }
 
-    /// Returns the first of `candidates` that meets the `goal`.
-    ///
-    /// Each candidate is tried once before any is tried again. The result does not depend on the
-    /// number of jobs, because attempts start in order and every started attempt completes.
-    fn first_failing(&self, candidates: &[Setup], goal: Goal) -> Option<FailingRun> {
-        let attempts: Vec<(&Setup, u64)> = (0..ATTEMPTS)
-            .flat_map(|attempt| candidates.iter().map(move |candidate| (candidate, attempt)))
-            .collect();
-
-        let failures = Mutex::new(BTreeMap::new());
-        run_parallel(self.jobs, &|index| {
-            let Some(&(candidate, attempt)) = attempts.get(index) else {
-                return false;
+            let Some((index, reduced)) = self.first_failing(failing, &candidates) else {
+                return;
             };
-            if let Some(failing) = self.try_candidate(candidate, attempt, goal) {
-                lock(&failures).insert(index, failing);
-            }
-
-            // A failure stops the thread, because any later attempt would have a higher index.
-            lock(&failures).is_empty()
-        });
-        lock(&failures).pop_first().map(|(_, failing)| failing)
+            *failing = reduced;
+            // Removing a fault also removes those that depend on it.
+            end = starts[index].min(list.len(&failing.setup));
+        }
     }
 
-    /// Makes attempt number `attempt` (from 0) at `candidate`. Returns the run if it meets `goal`.
-    fn try_candidate(&self, candidate: &Setup, attempt: u64, goal: Goal) -> Option<FailingRun> {
-        let setup = setup_for_attempt(candidate, attempt);
-        if self.should_stop() || self.is_rejected(&setup) {
-            return None;
-        }
+    /// Takes a detour through the first of `expansions` that fails. An expansion describes the same
+    /// run with more elements in `list`, which can then be removed one by one.
+    ///
+    /// Returns the minimized expansion, which the caller may still reject.
+    fn minimize_expansion(
+        self,
+        failing: &FailingRun,
+        expansions: &[Setup],
+        list: List,
+    ) -> Option<FailingRun> {
+        let (_, mut expanded) = self
+            .trials
+            .first_failing(expansions, Goal::after(failing), 1)?;
+        self.minimize(&mut expanded, list);
+        Some(expanded)
+    }
 
-        let Ok(report) = self.run(&setup) else {
-            // A candidate may be invalid, for example if an option names a removed node.
-            return None;
+    fn remove_operations(self, failing: &mut FailingRun) -> bool {
+        if !failing.setup.operations().is_empty() {
+            return self.minimize(failing, List::Operations);
+        }
+        if failing.operation_count() > MAX_RECORDED_OPERATIONS {
+            return false;
+        }
+        let Some(recording) = self.trials.record(failing) else {
+            return false;
         };
-        if !self.meets_goal(&report, goal) {
-            lock(&self.rejected).insert(CandidateKey::new(&setup));
-            return None;
+        let operations = recording.main_operations(&failing.setup.spec.nodes());
+        if operations.is_empty() {
+            return false;
         }
-        Some(FailingRun { setup, report })
-    }
 
-    /// Returns `true` if `setup` has missed the goal before, and would do so again. A live run may
-    /// have another result each time, so it is never rejected.
-    fn is_rejected(&self, setup: &Setup) -> bool {
-        setup.spec.sim() && lock(&self.rejected).contains(&CandidateKey::new(setup))
-    }
-
-    fn meets_goal(&self, report: &Report, goal: Goal) -> bool {
-        let fails = shows_cause(report, self.cause);
-        match goal {
-            Goal::Fail => fails,
-            Goal::FailAndExercise => fails && exercises_workload(report),
+        let expansions = [failing.setup.with_operations(operations)];
+        match self.minimize_expansion(failing, &expansions, List::Operations) {
+            Some(listed) if listed.setup.operations().len() <= MAX_LISTED_OPERATIONS => {
+                *failing = listed;
+                true
+            }
+            _ => false,
         }
     }
 
-    fn run(&self, setup: &Setup) -> Result<Report, RunError> {
-        self.runs.fetch_add(1, Ordering::Relaxed);
-        let mut watcher = StopWatcher(|| self.should_stop().then_some(libc::SIGTERM));
-        run_trial(setup.trial_spec(), self.harness, &mut watcher)
+    fn single_message_setups(self, failing: &FailingRun, sources: &Sources) -> Vec<Setup> {
+        match self.trials.record(failing) {
+            Some(recording) => messages::replace(failing, &recording, sources),
+            None => Vec::new(),
+        }
     }
-}
 
-/// Returns the setup for one attempt at `candidate`. A simulation repeats itself, so each of its
-/// attempts has another seed.
-fn setup_for_attempt(candidate: &Setup, attempt: u64) -> Setup {
-    let mut setup = candidate.clone();
-    if setup.spec.sim() {
-        setup.spec.seed = Some(Seed(setup.spec.seed().0.wrapping_add(attempt)));
+    /// Minimizes the faults that `expansions` add, and keeps the result if few of them remain.
+    fn specialize_faults(self, failing: &mut FailingRun, expansions: &[Setup]) -> bool {
+        self.replace_faults(failing, expansions, MAX_SPECIFIC_FAULTS)
     }
-    setup
-}
 
-/// Returns `true` if a run is invalid, and has the cause with this `key`.
-pub(in crate::search) fn shows_cause(report: &Report, key: &str) -> bool {
-    report.invalidating_causes().any(|cause| cause.matches(key))
-}
+    fn replace_faults(
+        mut self,
+        failing: &mut FailingRun,
+        expansions: &[Setup],
+        max_new: usize,
+    ) -> bool {
+        // Give up early if too many chunks are needed. Each is halved before the next attempt.
+        self.effort.max_chunks = self.effort.max_chunks.min(2 * max_new + 2);
 
-/// Returns the goal that keeps a run as useful for a regression test as `current` is.
-fn goal_for(current: &FailingRun) -> Goal {
-    if exercises_workload(&current.report) {
-        Goal::FailAndExercise
-    } else {
-        Goal::Fail
+        let existing = failing.setup.fault_names();
+        let new_faults = List::FaultsExcept(&existing);
+        match self.minimize_expansion(failing, expansions, new_faults) {
+            Some(specific) if new_faults.len(&specific.setup) <= max_new => {
+                *failing = specific;
+                true
+            }
+            _ => false,
+        }
     }
-}
 
-/// Returns `true` if so many operations succeeded that the run would probably be valid, rather than
-/// undecided, once the node is fixed.
-///
-/// Every kind of operation must have succeeded either always or at least twice. A rejected
-/// precondition counts as a success, as it does for the verdict.
-fn exercises_workload(report: &Report) -> bool {
-    let functions = stats::function_counts(&report.metrics);
-    let has_success = functions.iter().any(|counts| counts.ok > 0);
-    has_success
-        && functions
-            .iter()
-            .all(|counts| counts.ok + counts.rejected >= counts.invoked.min(2))
+    fn narrow_faults(self, failing: &mut FailingRun) -> bool {
+        let faults = failing.setup.scheduled_faults().to_vec();
+        if faults.len() > MAX_NARROWED_FAULTS {
+            return false;
+        }
+
+        let mut is_narrowed = false;
+        for sources in faults.iter().filter_map(Sources::broad_fault) {
+            let expansions = self.single_message_setups(failing, &sources);
+            is_narrowed |= self.replace_faults(failing, &expansions, 1);
+        }
+        is_narrowed
+    }
 }

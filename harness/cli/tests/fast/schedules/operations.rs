@@ -1,0 +1,121 @@
+//! Tests of the operations that a schedule lists.
+
+use std::fmt::Write as _;
+
+use serde_json::Value;
+
+use crate::common::project::{Finished, Project};
+use crate::common::redact;
+
+/// Returns the invocations in the latest history, with their times, nodes and values.
+fn invocations(project: &Project) -> Vec<Value> {
+    let history = project.read("store/latest/history.jsonl");
+    let events = history
+        .lines()
+        .map(|line| serde_json::from_str::<Value>(line).unwrap());
+    events.filter(|event| event["type"] == "invoke").collect()
+}
+
+fn run_listed(project: &Project, flags: &str, operations: &str) -> Finished {
+    project.write("listed.toml", &format!("operation = [{operations}]"));
+    project.run(&format!(
+        "test --sim --seed 1 --node-count 2 --time-limit 3 --faults listed.toml {flags}"
+    ))
+}
+
+#[test]
+fn listed_operations_replace_the_generator() {
+    let project = Project::new();
+    let run = run_listed(
+        &project,
+        "-w broadcast --builtin flood-retry --client-latency 100",
+        "{ at = '1s', node = 'n1', f = 'read' },
+         { at = '0s', node = 'n0', f = 'broadcast', value = '7' },
+         { at = '1s', node = 'n1', f = 'broadcast', value = ' 9' }",
+    );
+    assert_eq!(run.status, 0, "{run}");
+
+    let events = invocations(&project);
+    let zero = events[0]["time"].as_u64().unwrap();
+    let main_phase: Vec<String> = events
+        .iter()
+        .take_while(|event| event["recovery"] != true)
+        .map(|event| {
+            let millis = (event["time"].as_u64().unwrap() - zero) / 1_000_000;
+            format!(
+                "{millis} {} {} {}",
+                event["node"], event["f"], event["value"]
+            )
+        })
+        .collect();
+    // The last operation waits for the only client of n1.
+    let expected = [
+        r#"0 "n0" "broadcast" 7"#,
+        r#"1000 "n1" "read" null"#,
+        r#"1200 "n1" "broadcast" 9"#,
+    ];
+    assert_eq!(main_phase, expected);
+
+    // The progress phase must not repeat a value.
+    let last_write = events.iter().rfind(|event| event["f"] == "broadcast");
+    assert!(last_write.unwrap()["value"].as_u64() > Some(9));
+}
+
+#[test]
+fn final_reads_cover_the_keys_of_listed_transactions() {
+    let project = Project::new();
+    run_listed(
+        &project,
+        "-w txn-list-append --builtin broken-lost-update",
+        r#"{ at = '0s', node = 'n0', f = 'txn', value = '[["append", 500, 1]]' }"#,
+    );
+    assert_eq!(
+        invocations(&project)[1]["value"].to_string(),
+        r#"[["r",500,null]]"#
+    );
+}
+
+#[test]
+fn invalid_operations_are_rejected() {
+    let project = Project::new();
+    let mut errors = String::new();
+    for (flags, fields) in [
+        ("-w broadcast --builtin flood", "node = 'n2', f = 'read'"),
+        (
+            "-w broadcast --builtin flood --concurrency 1",
+            "node = 'n1', f = 'read'",
+        ),
+        ("-w broadcast --builtin flood", "node = 'n0', f = 'add'"),
+        (
+            "-w broadcast --builtin flood",
+            "node = 'n0', f = 'broadcast', value = '1'",
+        ),
+        (
+            "-w lin-kv --builtin raft",
+            "node = 'n0', f = 'write', value = '[0,'",
+        ),
+        (
+            "-w lin-kv --builtin raft",
+            "node = 'n0', f = 'cas', value = '[0, 1]'",
+        ),
+        (
+            "-w g-counter --builtin broken-counter-loses-add",
+            "node = 'n0', f = 'add', value = '-1'",
+        ),
+        (
+            "-w txn-list-append --builtin broken-lost-update",
+            r#"node = 'n0', f = 'txn', value = '[["append", 1, 1]]'"#,
+        ),
+        (
+            "-w kafka --builtin broken-kafka-reuses-offsets",
+            "node = 'n0', f = 'poll'",
+        ),
+    ] {
+        // Some operations are invalid only if they are repeated.
+        let operation = format!("{{ at = '1s', {fields} }},\n");
+        let run = run_listed(&project, flags, &operation.repeat(2));
+        assert_eq!(run.status, 254, "{run}");
+        writeln!(errors, "{}", run.stderr).unwrap();
+    }
+    insta::assert_snapshot!(redact(&errors));
+}

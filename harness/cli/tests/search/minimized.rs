@@ -1,0 +1,132 @@
+//! Tests of what remains of a run after shrinking: single messages and single operations.
+
+use serde_json::Value;
+
+use crate::common::project::Project;
+use crate::common::runtimes;
+
+/// Returns the schedule of the run to which `test --shrink` minimizes the run with `flags`.
+fn minimized_schedule(project: &Project, flags: &str) -> Value {
+    let shrunk = project.run(&format!("test --sim --seed 1 --shrink {flags}"));
+    assert_eq!(shrunk.status, 1, "{shrunk}");
+
+    let text = project.read("store/latest/faults.toml");
+    let schedule = swelkie::faults::parse("faults.toml", &text).unwrap();
+    serde_json::to_value(schedule).unwrap()
+}
+
+/// Returns the only fault of `schedule`, which must affect a single message.
+fn single_message(schedule: &Value) -> &Value {
+    let faults = schedule["fault"].as_array().expect("some faults");
+    assert_eq!(faults.len(), 1, "{schedule:#}");
+    assert_eq!(faults[0]["count"], 1, "{schedule:#}");
+    &faults[0]
+}
+
+/// Compiles `fragile.c`, and returns the flags that run it.
+fn fragile_node(project: &Project) -> String {
+    let program = runtimes::prepare("fragile.c", project.root()).expect("a C compiler");
+    format!("-w none --node-count 2 --bin {}", program[0])
+}
+
+#[test]
+fn random_loss_becomes_one_lost_message() {
+    for faults in [
+        "fault = [{ kind = 'loss', probability = '30%' }]",
+        "network = { loss = '30%' }",
+        "fault = [{ kind = 'loss', count = 2, on = { sent = {}, times = 30 } }]",
+    ] {
+        let project = Project::new();
+        project.write("loss.toml", faults);
+        let flags = "-w broadcast --builtin flood --node-count 3 --time-limit 3 --rate 20 \
+                     --faults loss.toml";
+        let schedule = minimized_schedule(&project, flags);
+
+        assert_eq!(single_message(&schedule)["kind"], "loss");
+        assert!(schedule["network"]["loss"].is_null(), "{schedule:#}");
+        assert_eq!(
+            schedule["operation"].as_array().unwrap().len(),
+            1,
+            "{schedule:#}"
+        );
+    }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn reordering_becomes_one_late_message() {
+    let project = Project::new();
+    let node = fragile_node(&project);
+    project.write(
+        "reorder.toml",
+        "fault = [{ kind = 'reorder', probability = '10%', delay = '100ms exponential' }]",
+    );
+
+    for cause in [
+        "--faults reorder.toml",
+        "--latency 30 --latency-dist exponential",
+    ] {
+        let flags = format!("{node} --time-limit 5 {cause} -- order");
+        let schedule = minimized_schedule(&project, &flags);
+
+        let fault = single_message(&schedule);
+        assert_eq!(fault["kind"], "latency");
+        assert_eq!(fault["match"]["type"], "tick");
+        assert_eq!(schedule["network"]["latency"], "0s");
+    }
+}
+
+#[test]
+fn lost_update_needs_few_transactions() {
+    let flags = "-w txn-list-append --builtin broken-lost-update --time-limit 3 --rate 100 \
+                 --latency 10";
+    let schedule = minimized_schedule(&Project::new(), flags);
+    let operations = schedule["operation"].as_array().unwrap();
+    assert!(operations.len() <= 4, "{schedule:#}");
+}
+
+#[test]
+fn result_does_not_depend_on_jobs() {
+    let project = Project::new();
+    project.run(
+        "test -w broadcast --builtin flood --sim --seed 2 --time-limit 3 --rate 20 --latency 20 \
+         --latency-dist exponential --nemesis loss,partition --nemesis-interval 1",
+    );
+    let run = project.path("store/latest").canonicalize().unwrap();
+
+    let results = [1, 4].map(|jobs| {
+        let shrunk = project.run(&format!("shrink {} --jobs {jobs}", run.display()));
+        let sizes = shrunk.stdout.lines().next().unwrap().to_owned();
+        (
+            sizes,
+            std::fs::read_to_string(run.join("regression.toml")).unwrap(),
+        )
+    });
+    assert_eq!(results[0], results[1]);
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn two_assertions_are_two_findings() {
+    let project = Project::new();
+    let node = fragile_node(&project);
+    project.write(
+        "loss.toml",
+        "fault = [{ kind = 'loss', probability = '50%' }]",
+    );
+    let hunt = project.run(&format!(
+        "hunt {node} --json --seed 1 --budget 10m --stress-count 8 --time-limit 1 --latency 0 \
+         --recovery 1 --faults loss.toml --nemesis clock -- gaps"
+    ));
+
+    let results = hunt.json();
+    let findings = results["findings"].as_array().unwrap().iter();
+    let mut causes: Vec<&str> = findings
+        .filter_map(|finding| finding["cause"].as_str())
+        .collect();
+    causes.sort_unstable();
+    assert_eq!(
+        causes,
+        ["crashed/assert@fragile.c:20", "crashed/assert@fragile.c:21"]
+    );
+}

@@ -1,0 +1,94 @@
+//! Identifies a crash, so that its repetitions can be told from other crashes.
+//!
+//! The identity is the first of these that is available:
+//!
+//! 1. the location in a [stack trace or panic](traces) at the end of stderr,
+//! 2. the location in the last error message, as in a failed C assertion,
+//! 3. the words of that message, and
+//! 4. the signal or the exit status.
+
+mod message;
+#[cfg(test)]
+mod tests;
+mod traces;
+
+use swelkie_engine::{Crash, Exit};
+
+pub(super) use traces::find as find_in_trace;
+
+/// The number of lines outside of stack frames that are searched at the end of stderr. An error
+/// before those was handled, and did not end the process.
+const MAX_PLAIN_LINES: usize = 12;
+
+/// Returns the identity of an `exit`. `stderr` is the end of the process's stderr, without colors.
+pub(crate) fn identify(exit: Exit, stderr: &str) -> Crash {
+    let lines: Vec<&str> = stderr.lines().filter(|line| !is_blank(line)).collect();
+    let (earlier, last) = lines.split_at(start_of_last_words(&lines));
+
+    let reported = match exit {
+        Exit::Code(_) => traces::find(last)
+            .or_else(|| message::find_error(last))
+            .or_else(|| message::find_farewell(earlier, last)),
+        // A process raises these signals itself, usually after it has said why.
+        Exit::Signal(libc::SIGABRT | libc::SIGILL | libc::SIGTRAP) => {
+            traces::find(last).or_else(|| message::find_error(last))
+        }
+        Exit::Signal(_) => None,
+    };
+    reported.unwrap_or_else(|| of_status(exit))
+}
+
+fn of_status(exit: Exit) -> Crash {
+    match exit {
+        Exit::Code(status) => Crash::Exit { status },
+        Exit::Signal(signal) => {
+            let name = signal_hook::low_level::signal_name(signal);
+            let name = name.map_or_else(|| format!("signal-{signal}"), str::to_owned);
+            Crash::Signal { name }
+        }
+    }
+}
+
+/// Returns the index of the first line that may explain the end of the process.
+fn start_of_last_words(lines: &[&str]) -> usize {
+    let mut plain_lines = (0..lines.len())
+        .rev()
+        .filter(|&index| !is_part_of_stack(lines, index));
+    plain_lines
+        .nth(MAX_PLAIN_LINES)
+        .map_or(0, |index| index + 1)
+}
+
+/// Returns `true` if the line at `index` is a stack frame or the heading of one.
+fn is_part_of_stack(lines: &[&str], index: usize) -> bool {
+    let precedes_frame = lines.get(index + 1).is_some_and(|next| is_indented(next));
+    is_indented(lines[index]) || precedes_frame || lines[index].starts_with("goroutine ")
+}
+
+fn is_indented(line: &str) -> bool {
+    line.starts_with([' ', '\t'])
+}
+
+fn is_blank(line: &str) -> bool {
+    line.trim().is_empty()
+}
+
+/// Returns the crash at `line` of the file at `path`, or `None` if `line` is not a line number.
+fn at_location(error: &str, path: &str, line: &str) -> Option<Crash> {
+    Some(Crash::Location {
+        error: message::identifier(error),
+        file: message::identifier(path.rsplit(['/', '\\']).next()?),
+        line: line.parse().ok()?,
+    })
+}
+
+/// Returns a regular expression that is compiled on first use.
+macro_rules! regex {
+    ($pattern:expr) => {{
+        static REGEX: std::sync::LazyLock<regex_lite::Regex> = std::sync::LazyLock::new(|| {
+            regex_lite::Regex::new($pattern).expect("the pattern is valid")
+        });
+        &*REGEX
+    }};
+}
+use regex;

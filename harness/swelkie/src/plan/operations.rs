@@ -1,0 +1,60 @@
+//! Checks the operations that a schedule lists against the workload and the clients.
+
+use swelkie_checkers::{ValueTable, canonical};
+use swelkie_faults::ScheduledOperation;
+use swelkie_protocol::diagnostic::Diagnostic;
+use swelkie_protocol::text::short;
+use swelkie_protocol::units::exact_duration;
+use swelkie_spec::RunSpec;
+use swelkie_workloads::{GeneratorContext, Workload};
+
+use crate::error::UsageError;
+
+/// Returns an error for the first of `operations` that could not be invoked. `workload` must be
+/// unused, and is not fit for a run afterwards.
+pub(super) fn validate(
+    operations: &[ScheduledOperation],
+    spec: &RunSpec,
+    mut workload: Box<dyn Workload>,
+) -> Result<(), UsageError> {
+    let nodes = spec.nodes();
+    let slots = spec.clients();
+    let mut values = ValueTable::default();
+    let mut rng = spec.seed().rng();
+
+    for operation in operations {
+        let node = &nodes[operation.node];
+        if spec.client.is_some() {
+            let reason = "with --client, the program chooses the operations";
+            return Err(invalid(operation, node, reason));
+        }
+        // Clients are assigned to the nodes in turn.
+        if operation.node >= slots {
+            let reason = "the node has no client, so raise --concurrency";
+            return Err(invalid(operation, node, reason));
+        }
+
+        let value = canonical(operation.json())
+            .map_err(|error| invalid(operation, node, &format!("`value` is not JSON: {error}")))?;
+        let mut context = GeneratorContext {
+            process: 0,
+            slot: operation.node,
+            node: operation.node,
+            nodes: nodes.len(),
+            slots,
+            values: &mut values,
+            rng: &mut rng,
+        };
+        workload
+            .adopt(&operation.f, &value, &mut context)
+            .map_err(|error| invalid(operation, node, &error.to_string()))?;
+    }
+    Ok(())
+}
+
+fn invalid(operation: &ScheduledOperation, node: &str, reason: &str) -> UsageError {
+    let f = short(&operation.f);
+    let at = exact_duration(operation.at);
+    let message = format!("cannot invoke the schedule's `{f}` on {node} at {at}: {reason}");
+    UsageError::Schedule(Diagnostic::error(message))
+}

@@ -1,0 +1,273 @@
+//! Runs the candidates of shrinking, in parallel and within a budget.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use swelkie_checkers::stats;
+use swelkie_protocol::Seed;
+use swelkie_store::report::Report;
+
+use super::recording::Recording;
+use super::setup::{FailingRun, Setup};
+use crate::error::RunError;
+use crate::harness::Harness;
+use crate::plan::Plan;
+use crate::run::Watcher;
+use crate::search::observer::{Event, Observer, StopWatcher};
+use crate::search::trial::{run_parallel, run_trial};
+use crate::suite::lock;
+
+/// The number of attempts at a candidate whose failure may depend on luck.
+pub(super) const ATTEMPTS: u64 = 3;
+
+/// The runs of one search for a smaller run that fails with a given cause.
+///
+/// Nothing that they return depends on the number of jobs. Parallel jobs only try later candidates
+/// in advance, and those attempts are forgotten if an earlier candidate fails.
+pub(in crate::search) struct Trials<'a> {
+    /// The key of the cause that every candidate must show.
+    pub cause: &'a str,
+    harness: &'a Harness,
+    jobs: usize,
+    budget: Duration,
+    observer: &'a dyn Observer,
+    start: Instant,
+    runs: AtomicU64,
+    /// The simulated candidates that missed their goal.
+    rejected: Mutex<BTreeSet<SetupKey>>,
+    latest_recording: Mutex<Option<(SetupKey, Arc<Recording>)>>,
+}
+
+/// A form of a setup that can be compared.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct SetupKey {
+    options: String,
+    schedule: String,
+}
+
+impl SetupKey {
+    fn new(setup: &Setup) -> SetupKey {
+        SetupKey {
+            options: serde_json::to_string(&setup.spec).expect("a specification serializes"),
+            schedule: setup.schedule(),
+        }
+    }
+}
+
+/// What a candidate must do to replace the current run.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Goal {
+    Fail,
+    /// Fail, and also [exercise the workload](exercises_workload).
+    FailAndExercise,
+}
+
+impl Goal {
+    /// Returns the goal that keeps a run as useful for a regression test as `current` is.
+    pub(super) fn after(current: &FailingRun) -> Goal {
+        if exercises_workload(&current.report) {
+            Goal::FailAndExercise
+        } else {
+            Goal::Fail
+        }
+    }
+}
+
+/// The result of one attempt at a candidate.
+enum Attempt {
+    Failed(Box<FailingRun>),
+    Rejected(SetupKey),
+    /// The candidate is invalid or was rejected before, or the search has stopped.
+    NotRun,
+}
+
+impl<'a> Trials<'a> {
+    /// Prepares for `jobs` parallel runs, and starts the clock of the wall-time `budget`.
+    #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
+    pub(in crate::search) fn new(
+        cause: &'a str,
+        harness: &'a Harness,
+        jobs: usize,
+        budget: Duration,
+        observer: &'a dyn Observer,
+    ) -> Trials<'a> {
+        Trials {
+            cause,
+            harness,
+            jobs,
+            budget,
+            observer,
+            start: Instant::now(),
+            runs: AtomicU64::new(0),
+            rejected: Mutex::default(),
+            latest_recording: Mutex::default(),
+        }
+    }
+
+    /// Returns the number of runs so far, without the forgotten attempts of parallel jobs.
+    pub(super) fn runs(&self) -> u64 {
+        self.runs.load(Ordering::Relaxed)
+    }
+
+    /// Returns `true` if the search was canceled or its budget is exhausted.
+    pub(super) fn should_stop(&self) -> bool {
+        self.observer.stop().is_some() || self.start.elapsed() >= self.budget
+    }
+
+    /// Reruns `setup` to confirm the failure, preferring simulation if the failure occurs there.
+    ///
+    /// Returns `None` if no attempt fails with the same cause.
+    pub(super) fn reproduce(&self, setup: Setup) -> Result<Option<FailingRun>, RunError> {
+        if !setup.spec.sim() {
+            let mut simulated = setup.clone();
+            simulated.spec.sim = Some(true);
+            if let Some((_, failing)) = self.first_failing(&[simulated], Goal::Fail, ATTEMPTS) {
+                return Ok(Some(failing));
+            }
+        }
+
+        // `first_failing` discards errors, so run once directly to report them.
+        self.count_run();
+        let report = run_trial(setup.trial_spec(), self.harness, &mut self.watcher())?;
+        if shows_cause(&report, self.cause) {
+            return Ok(Some(FailingRun { setup, report }));
+        }
+        let retried = self.first_failing(&[setup], Goal::Fail, ATTEMPTS);
+        Ok(retried.map(|(_, failing)| failing))
+    }
+
+    /// Returns the messages and operations of `failing`, for which the run is repeated.
+    ///
+    /// Returns `None` for a live run, which would not repeat itself.
+    pub(super) fn record(&self, failing: &FailingRun) -> Option<Arc<Recording>> {
+        if !failing.setup.spec.sim() || self.should_stop() {
+            return None;
+        }
+        let key = SetupKey::new(&failing.setup);
+        let mut latest = lock(&self.latest_recording);
+        if let Some((recorded, recording)) = &*latest
+            && *recorded == key
+        {
+            return Some(Arc::clone(recording));
+        }
+
+        self.count_run();
+        let recording = Recording::of(&failing.setup, self.harness, &mut self.watcher()).ok()?;
+        let recording = Arc::new(recording);
+        *latest = Some((key, Arc::clone(&recording)));
+        Some(recording)
+    }
+
+    /// Returns the first of `candidates` that meets the `goal` within that many `attempts`, with
+    /// its index. Each candidate is tried once before any is tried again.
+    pub(super) fn first_failing(
+        &self,
+        candidates: &[Setup],
+        goal: Goal,
+        attempts: u64,
+    ) -> Option<(usize, FailingRun)> {
+        let count = candidates.len();
+        let total = count * attempts as usize;
+
+        let results = Mutex::new(BTreeMap::new());
+        run_parallel(self.jobs.min(total), &|position| {
+            if position >= total {
+                return false;
+            }
+            let setup = setup_for_attempt(&candidates[position % count], position / count);
+            let attempt = self.attempt(&setup, goal);
+
+            // Attempts start in order, so any further one would come after this failure.
+            let mut results = lock(&results);
+            results.insert(position, attempt);
+            !results
+                .values()
+                .any(|result| matches!(result, Attempt::Failed(_)))
+        });
+
+        let results = std::mem::take(&mut *lock(&results));
+        for (position, attempt) in results {
+            match attempt {
+                Attempt::Failed(failing) => {
+                    self.count_run();
+                    self.observer.on_event(Event::Shrinking {
+                        runs: self.runs(),
+                        size: &failing,
+                    });
+                    return Some((position % count, *failing));
+                }
+                Attempt::Rejected(key) => {
+                    self.count_run();
+                    lock(&self.rejected).insert(key);
+                }
+                Attempt::NotRun => {}
+            }
+        }
+        None
+    }
+
+    fn attempt(&self, setup: &Setup, goal: Goal) -> Attempt {
+        // A live run may have another result each time.
+        let key = SetupKey::new(setup);
+        let is_known = setup.spec.sim() && lock(&self.rejected).contains(&key);
+        if is_known || self.should_stop() {
+            return Attempt::NotRun;
+        }
+
+        // A candidate may be invalid, for example if an option names a removed node.
+        let spec = setup.trial_spec();
+        let Ok(report) = run_trial(spec.clone(), self.harness, &mut self.watcher()) else {
+            return Attempt::NotRun;
+        };
+        let is_useful = goal == Goal::Fail || exercises_workload(&report);
+        if !(is_useful && shows_cause(&report, self.cause)) {
+            return Attempt::Rejected(key);
+        }
+
+        // Planning sorts the edited faults, and describes them anew.
+        let Ok(plan) = Plan::with_harness(&spec, self.harness) else {
+            return Attempt::NotRun;
+        };
+        let setup = Setup::from_plan(&plan);
+        Attempt::Failed(Box::new(FailingRun { setup, report }))
+    }
+
+    fn count_run(&self) {
+        self.runs.fetch_add(1, Ordering::Relaxed);
+    }
+
+    fn watcher(&self) -> impl Watcher {
+        StopWatcher(|| self.should_stop().then_some(libc::SIGTERM))
+    }
+}
+
+/// Returns the setup for attempt number `attempt` (from 0) at `candidate`. A simulation repeats
+/// itself, so each of its attempts has another seed.
+fn setup_for_attempt(candidate: &Setup, attempt: usize) -> Setup {
+    let mut setup = candidate.clone();
+    if setup.spec.sim() {
+        setup.spec.seed = Some(Seed(setup.spec.seed().0.wrapping_add(attempt as u64)));
+    }
+    setup
+}
+
+/// Returns `true` if a run is invalid, and has the cause with this `key`.
+pub(in crate::search) fn shows_cause(report: &Report, key: &str) -> bool {
+    report.invalidating_causes().any(|cause| cause.matches(key))
+}
+
+/// Returns `true` if so many operations succeeded that the run would probably be valid, rather than
+/// undecided, once the node is fixed.
+///
+/// Every kind of operation must have succeeded either always or at least twice. A rejected
+/// precondition counts as a success, as it does for the verdict.
+fn exercises_workload(report: &Report) -> bool {
+    let functions = stats::function_counts(&report.metrics);
+    let has_success = functions.iter().any(|counts| counts.ok > 0);
+    has_success
+        && functions
+            .iter()
+            .all(|counts| counts.ok + counts.rejected >= counts.invoked.min(2))
+}

@@ -1,0 +1,45 @@
+//! Helpers for the operations that a schedule lists, which replace those of the generator.
+
+use swelkie_protocol::text::{alternatives, short};
+
+/// The reason why a workload cannot [adopt](crate::Workload::adopt) an operation.
+#[derive(Debug, thiserror::Error)]
+pub enum AdoptError {
+    /// The workload's operations depend on more than a name and a value.
+    #[error("this workload can only generate its operations")]
+    Unsupported,
+    /// The workload has no operation with this name.
+    #[error("unknown `f`; expected {}", alternatives(.0.iter().copied(), "`"))]
+    UnknownFunction(Vec<&'static str>),
+    /// The value does not suit the operation.
+    #[error("`value` is {found}; expected {expected}")]
+    InvalidValue {
+        /// An excerpt of the value.
+        found: String,
+        /// The required shape.
+        expected: &'static str,
+    },
+}
+
+impl AdoptError {
+    pub(crate) fn invalid_value(found: &str, expected: &'static str) -> AdoptError {
+        AdoptError::InvalidValue {
+            found: short(found),
+            expected,
+        }
+    }
+}
+
+/// Checks the value of an operation that has no argument.
+pub(crate) fn require_null(value: &str) -> Result<(), AdoptError> {
+    if value == "null" {
+        Ok(())
+    } else {
+        Err(AdoptError::invalid_value(value, "no value"))
+    }
+}
+
+/// Parses a key or a written value. Its range leaves room for the values that are generated later.
+pub(crate) fn natural(json: &str) -> Option<u64> {
+    json.parse::<u32>().ok().map(u64::from)
+}
