@@ -107,7 +107,8 @@ fn findings<N: Node + Default + 'static>(spec: RunSpecBuilder, seeds: u64) -> Ve
     options.stress.count = Some(seeds);
 
     let report = search::hunt(&spec, options).unwrap();
-    assert!(report.coverage.runs_with_faults > 0);
+    // A node that fails early may never reach its faults.
+    assert!(report.coverage.runs_with_faults > 0 || !report.findings.is_empty());
     report.findings
 }
 

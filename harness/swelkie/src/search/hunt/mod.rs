@@ -44,7 +44,7 @@ use crate::suite::{self, RunResult, Seeds, Stress, SuiteLimits, TestCase};
 pub use finding::{Finding, Reproduction};
 pub use hazard::Hazard;
 
-/// The seed of the run that profiles the node. It is fixed, so that all hunts agree on the profile.
+/// The seed of the runs that profile the node. It is fixed, so that all hunts agree on the profile.
 const PROFILE_SEED: u64 = 0;
 
 /// The divisor of the search's time that gives the time of its pass without crashes.
@@ -207,7 +207,7 @@ impl Hunt {
             observer.on_event(Event::Profiling { recovery_wait });
             observer.stop()
         });
-        Profile::measure(&spec, &self.harness, needs_recovery_time, &mut watcher)
+        Profile::measure(&self.spec, &spec, &self.harness, &mut watcher)
     }
 
     /// Executes runs until the seeds or the search's part of the `budget` are exhausted.

@@ -8,7 +8,6 @@
 use std::ops::Range;
 
 use rand::RngExt as _;
-use rand::seq::IndexedRandom as _;
 use swelkie_faults::FaultKind;
 use swelkie_faults::format::{FaultTable, NameList, Selection, TriggerTable};
 use swelkie_protocol::units::{HumanDuration, Percentage};
@@ -25,8 +24,6 @@ const MAINTENANCE_CALLS: [CrashPoint; 4] = [
     CrashPoint::Remove,
 ];
 
-/// The probability that a run with crashes also aims some at the [`MAINTENANCE_CALLS`].
-const MAINTENANCE_CRASH_CHANCE: f64 = 0.7;
 /// The number of matching calls that pass before a fault starts.
 const SKIPPED_CALLS: Range<u64> = 0..3;
 
@@ -61,12 +58,7 @@ impl DiskFaults<'_> {
     pub(super) fn draw(mut self, mix: &Mix) -> Vec<FaultTable> {
         let mut faults = Vec::new();
 
-        let mut crashes = mix.kinds();
-        crashes.retain(|kind| kind.terminates());
-        if self.has_disk
-            && let Some(&kind) = crashes.choose(self.rng)
-            && self.rng.random_bool(MAINTENANCE_CRASH_CHANCE)
-        {
+        if let Some(kind) = mix.maintenance_crash {
             faults.extend(self.maintenance_crashes(kind));
         }
 
@@ -229,7 +221,7 @@ mod tests {
     fn crashes_cover_both_phases_of_each_maintenance_call() {
         let mut points = BTreeSet::new();
         let mix = Mix {
-            series: vec![FaultKind::Partition, FaultKind::Kill],
+            maintenance_crash: Some(FaultKind::Kill),
             ..Mix::default()
         };
         for fault in draw(&mix, true) {

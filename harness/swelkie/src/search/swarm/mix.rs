@@ -11,15 +11,17 @@ use swelkie_faults::FaultKind::{
 };
 use swelkie_protocol::Rng;
 
-use crate::search::profile::Profile;
+use super::SMALL_CLUSTER;
+use super::load::Shape;
+use super::schedule::Setting;
 
 /// The faults that cut a node off for a while, with relative weights.
 const OUTAGES: [(FaultKind, f64); 5] = [
     (Partition, 6.0),
     (Hold, 2.5),
     (OneWay, 1.5),
-    (Slow, 1.0),
-    (Pause, 0.6),
+    (Slow, 1.8),
+    (Pause, 0.8),
 ];
 
 /// The faults that end a process, with relative weights.
@@ -35,6 +37,21 @@ const REACTIONS: [(FaultKind, f64); 6] = [
     (Kill, 0.2),
 ];
 
+/// The faults that make one end of a message restart, with relative weights.
+const DOUBLE_CRASHES: [(FaultKind, f64); 3] = [(Power, 3.0), (Restart, 1.0), (Kill, 0.5)];
+
+/// The faults that remove the other end of that message for a while, with relative weights.
+const DOUBLE_OUTAGES: [(FaultKind, f64); 5] = [
+    (Partition, 4.0),
+    (Hold, 1.5),
+    (OneWay, 0.5),
+    (Kill, 0.7),
+    (Power, 0.7),
+];
+
+/// The faults that make responses late, with relative weights.
+const DELAYS: [(FaultKind, f64); 2] = [(Slow, 1.5), (Hold, 1.0)];
+
 /// The faults that can outlast a node's retries and buffers, with relative weights.
 const LONG_OUTAGES: [(FaultKind, f64); 6] = [
     (Partition, 4.0),
@@ -46,7 +63,8 @@ const LONG_OUTAGES: [(FaultKind, f64); 6] = [
 ];
 
 /// The faults that degrade a whole run, with the probability of each.
-const CONDITIONS: [(FaultKind, f64); 7] = [
+const CONDITIONS: [(FaultKind, f64); 8] = [
+    (Slow, 0.12),
     (Reorder, 0.3),
     (Clock, 0.2),
     (Loss, 0.15),
@@ -56,8 +74,26 @@ const CONDITIONS: [(FaultKind, f64); 7] = [
     (DiskError, 0.8),
 ];
 
-/// The probability that a run has one long outage, instead of series and reactions.
-const LONG_OUTAGE_CHANCE: f64 = 0.06;
+/// The probability of a condition in the runs that it suits best.
+const SUITED_CONDITION_CHANCE: f64 = 0.4;
+
+/// The probability that a bulk run has a long outage, after which a node needs a snapshot.
+const BULK_OUTAGE_CHANCE: f64 = 0.25;
+/// The probability that a run with a long outage has no other faults, apart from conditions.
+const LONE_OUTAGE_CHANCE: f64 = 0.6;
+/// The probability of a double fault, which replaces the series of crashes and the reactions.
+const DOUBLE_FAULT_CHANCE: f64 = 0.3;
+/// The probability that a run without a double fault has late responses instead.
+const LATE_RESPONSE_CHANCE: f64 = 0.12;
+/// That probability in a burst. A late response misleads a node only briefly, so it takes frequent
+/// operations to observe the mistake.
+const BURST_LATE_RESPONSE_CHANCE: f64 = 0.3;
+/// The probability of a series of outages in addition to a double fault or late responses.
+const ADDED_OUTAGE_CHANCE: f64 = 0.5;
+/// The probability of crashes in the middle of snapshots and compactions.
+const MAINTENANCE_CRASH_CHANCE: f64 = 0.25;
+/// That probability in a bulk run, which is the most likely to have any snapshots.
+const BULK_MAINTENANCE_CRASH_CHANCE: f64 = 0.8;
 /// The probabilities of a first and of a second series of outages.
 const OUTAGE_CHANCES: [f64; 2] = [0.9, 0.2];
 /// The probability of a series of crashes.
@@ -66,6 +102,13 @@ const CRASH_CHANCE: f64 = 0.45;
 const DISK_ERROR_CRASH_CHANCE: f64 = 0.85;
 /// The probabilities of a first and of a second reaction.
 const REACTION_CHANCES: [f64; 2] = [0.75, 0.2];
+
+/// The kinds of two faults that hit the two ends of one message.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct DoubleFault {
+    pub crash: FaultKind,
+    pub outage: FaultKind,
+}
 
 /// The kinds of fault in one run, by the way in which they are scheduled.
 #[derive(Debug, Default)]
@@ -76,6 +119,12 @@ pub(super) struct Mix {
     pub series: Vec<FaultKind>,
     /// Faults that each react to a rare type of message.
     pub reactions: Vec<FaultKind>,
+    /// Two faults that repeatedly start on the same message.
+    pub double_fault: Option<DoubleFault>,
+    /// A fault that repeatedly delays the responses to a request.
+    pub late_responses: Option<FaultKind>,
+    /// A crash that waits for the calls with which a node replaces its files.
+    pub maintenance_crash: Option<FaultKind>,
     /// Faults that are active throughout the run.
     pub conditions: Vec<FaultKind>,
     /// A crash that follows disk errors. Only a restart shows what a node has failed to store.
@@ -84,42 +133,50 @@ pub(super) struct Mix {
 
 impl Mix {
     /// Draws a mix of the `available` kinds, which is empty only if `available` is.
-    pub(super) fn draw(available: &[FaultKind], profile: &Profile, rng: &mut Rng) -> Mix {
-        let has_rare_messages = !profile.rare_messages().is_empty();
+    pub(super) fn draw(available: &[FaultKind], run: &Setting, rng: &mut Rng) -> Mix {
         let mut chooser = Chooser { available, rng };
 
         // Every part of a mix is optional, but a run without faults would be wasted.
-        loop {
-            let mix = Mix::draw_once(&mut chooser, has_rare_messages);
-            if !mix.kinds().is_empty() || available.is_empty() {
-                return mix;
-            }
+        let mut mix = Mix::default();
+        while mix.kinds().is_empty() && !available.is_empty() {
+            mix = Mix::draw_once(&mut chooser, run);
         }
+
+        // These crashes may never fire, so they are not enough for a run.
+        if run.has_disk {
+            let chance = if run.shape == Shape::Bulk {
+                BULK_MAINTENANCE_CRASH_CHANCE
+            } else {
+                MAINTENANCE_CRASH_CHANCE
+            };
+            mix.maintenance_crash = chooser.choose(chance, &CRASHES);
+        }
+        mix
     }
 
     /// Draws each part of a mix with its own probability, so the result may be empty.
-    fn draw_once(chooser: &mut Chooser, has_rare_messages: bool) -> Mix {
+    fn draw_once(chooser: &mut Chooser, run: &Setting) -> Mix {
+        let long_outage_chance = match run.shape {
+            Shape::LongOutage => 1.0,
+            Shape::Bulk => BULK_OUTAGE_CHANCE,
+            Shape::Steady | Shape::Brief | Shape::Burst => 0.0,
+        };
         let mut mix = Mix {
-            long_outage: chooser.choose(LONG_OUTAGE_CHANCE, &LONG_OUTAGES),
+            long_outage: chooser.choose(long_outage_chance, &LONG_OUTAGES),
             ..Mix::default()
         };
 
-        // A long outage lasts for most of the run, so it replaces the series and the reactions.
-        if mix.long_outage.is_none() {
-            // Each chance is a separate draw, which adds at most one fault.
-            for chance in OUTAGE_CHANCES {
-                mix.series.extend(chooser.choose(chance, &OUTAGES));
-            }
-            mix.series.extend(chooser.choose(CRASH_CHANCE, &CRASHES));
-            if has_rare_messages {
-                for chance in REACTION_CHANCES {
-                    mix.reactions.extend(chooser.choose(chance, &REACTIONS));
-                }
-            }
+        if mix.long_outage.is_none() || !chooser.rng.random_bool(LONE_OUTAGE_CHANCE) {
+            mix.draw_repeating_faults(chooser, run);
         }
 
         // Conditions are independent, so each is drawn from a table of its own.
-        for (kind, chance) in CONDITIONS {
+        for (kind, usual_chance) in CONDITIONS {
+            let chance = if suits(kind, run) {
+                SUITED_CONDITION_CHANCE
+            } else {
+                usual_chance
+            };
             mix.conditions
                 .extend(chooser.choose(chance, &[(kind, 1.0)]));
         }
@@ -127,6 +184,41 @@ impl Mix {
             mix.after_disk_errors = chooser.choose(DISK_ERROR_CRASH_CHANCE, &CRASHES);
         }
         mix
+    }
+
+    /// Draws a double fault, late responses, or else crashes and reactions, along with outages.
+    fn draw_repeating_faults(&mut self, chooser: &mut Chooser, run: &Setting) {
+        if !run.profile.roles.is_empty()
+            && let Some(crash) = chooser.choose(DOUBLE_FAULT_CHANCE, &DOUBLE_CRASHES)
+            && let Some(outage) = chooser.choose(1.0, &DOUBLE_OUTAGES)
+        {
+            self.double_fault = Some(DoubleFault { crash, outage });
+        } else if !run.profile.requests().is_empty() {
+            let chance = if run.shape == Shape::Burst {
+                BURST_LATE_RESPONSE_CHANCE
+            } else {
+                LATE_RESPONSE_CHANCE
+            };
+            self.late_responses = chooser.choose(chance, &DELAYS);
+        }
+
+        // These patterns need a cluster that works most of the time.
+        if self.double_fault.is_some() || self.late_responses.is_some() {
+            self.series
+                .extend(chooser.choose(ADDED_OUTAGE_CHANCE, &OUTAGES));
+            return;
+        }
+
+        // Each chance is a separate draw, which adds at most one fault.
+        for chance in OUTAGE_CHANCES {
+            self.series.extend(chooser.choose(chance, &OUTAGES));
+        }
+        self.series.extend(chooser.choose(CRASH_CHANCE, &CRASHES));
+        if !run.profile.rare_messages().is_empty() {
+            for chance in REACTION_CHANCES {
+                self.reactions.extend(chooser.choose(chance, &REACTIONS));
+            }
+        }
     }
 
     /// Returns each enabled kind once.
@@ -138,11 +230,26 @@ impl Mix {
     }
 
     fn contains(&self, kind: FaultKind) -> bool {
+        let double_kinds = self.double_fault.map(|both| [both.crash, both.outage]);
         self.long_outage == Some(kind)
+            || self.late_responses == Some(kind)
+            || self.maintenance_crash == Some(kind)
+            || double_kinds.is_some_and(|kinds| kinds.contains(&kind))
             || self.series.contains(&kind)
             || self.reactions.contains(&kind)
             || self.conditions.contains(&kind)
             || self.after_disk_errors == Some(kind)
+    }
+}
+
+/// Returns `true` if some bugs need both the condition `kind` and a run like `run`.
+fn suits(kind: FaultKind, run: &Setting) -> bool {
+    match kind {
+        // With three nodes, one response is a quorum, so counting it twice does no harm.
+        Duplicate => run.nodes.len() > SMALL_CLUSTER,
+        // A sequence number wraps if there are many operations while the clock is behind.
+        Clock => run.shape == Shape::Bulk,
+        _ => false,
     }
 }
 

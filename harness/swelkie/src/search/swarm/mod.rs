@@ -14,6 +14,7 @@
 //! within 5%, and no fault wipes a disk.
 
 mod disk;
+mod load;
 mod mix;
 mod random;
 mod schedule;
@@ -31,19 +32,22 @@ use swelkie_network::{LatencyShape, node_names};
 use swelkie_protocol::{Rng, Seed};
 use swelkie_spec::{Concurrency, Key, LatencyDistribution, RunSpec};
 
+use self::load::Load;
 use self::mix::Mix;
-use self::random::{log_uniform, pick, round_time};
+use self::random::{log_uniform, pick_weighted, round_time};
 use self::schedule::{MAX_CLOCK_STEP, ScheduleBuilder, Setting};
-use super::profile::Profile;
-use super::trial::two_digits;
+use super::profile::{BACKLOG_OPERATIONS, Profile};
 
 /// The options whose defaults a hunt replaces.
-pub const DRAWN_OPTIONS: [Key; 11] = [
+pub const DRAWN_OPTIONS: [Key; 14] = [
     Key::NodeCount,
     Key::TimeLimit,
     Key::Rate,
     Key::Concurrency,
     Key::RpcTimeout,
+    Key::KeyCount,
+    Key::MaxWritesPerKey,
+    Key::MaxTxnLength,
     Key::Latency,
     Key::LatencyDist,
     Key::NemesisInterval,
@@ -76,6 +80,7 @@ fn is_opt_in(kind: FaultKind) -> bool {
 /// The usual number of nodes, which is the smallest that tolerates a failure.
 const SMALL_CLUSTER: usize = 3;
 const LARGE_CLUSTER: usize = 5;
+const LARGE_CLUSTER_CHANCE: f64 = 0.18;
 
 /// The probability that a run of simulated programs also preempts their threads (`--explore`).
 const EXPLORE_CHANCE: f64 = 0.1;
@@ -112,13 +117,6 @@ pub(super) struct Draw {
     pub has_service_fault: bool,
 }
 
-/// The drawn parameters of a run, other than its faults.
-struct Load {
-    time_limit: f64,
-    operations: f64,
-    latency: f64,
-}
-
 /// The inputs that all runs of a hunt are drawn from.
 #[derive(Clone, Copy)]
 pub(super) struct Swarm<'a> {
@@ -146,14 +144,14 @@ impl Swarm<'_> {
     pub(super) fn draw(self, stage: Stage, seed: u64) -> Draw {
         let rng = &mut Seed(seed).fork("swarm");
         let nodes = self.draw_nodes(stage, rng);
-        let mix = self.draw_mix(stage, nodes.len(), rng);
-        let load = self.draw_load(stage, &mix, rng);
+        let load = self.draw_load(stage, rng);
+        let setting = self.setting(&nodes, &load);
+        let mix = self.draw_mix(stage, &setting, rng);
 
         let mut spec = self.draw_options(stage, &load, &mix, nodes.len(), rng);
         spec.seed = Some(Seed(seed));
 
         let kinds = mix.kinds();
-        let setting = self.setting(&nodes, &load);
         let service_fault = self.draw_service_fault(stage, seed, &setting);
         let has_service_fault = service_fault.is_some();
         if kinds.is_empty() && !has_service_fault {
@@ -228,10 +226,28 @@ impl Swarm<'_> {
         round_time(seconds)
     }
 
-    /// Returns the node's time scale, which a high `--latency` stretches.
+    /// Returns the node's time scale.
     fn scale(self) -> f64 {
+        self.stretch(self.profile.time_scale)
+    }
+
+    /// Returns the node's [message scale](Profile::message_scale).
+    fn message_scale(self) -> f64 {
+        self.stretch(self.profile.message_scale)
+    }
+
+    /// Returns `scale` in seconds, or more if the user has set a high `--latency`.
+    fn stretch(self, scale: Duration) -> f64 {
         let latency = self.given.latency.unwrap_or_default();
-        self.profile.time_scale.max(latency * 4).as_secs_f64()
+        scale.max(latency * 4).as_secs_f64()
+    }
+
+    /// Returns the unit of the length of a run.
+    ///
+    /// The number of faults that fit into a run follows the time scale, but the cost of a run follows
+    /// the number of heartbeats. Where the two differ, their geometric mean is a compromise.
+    fn pace(self) -> f64 {
+        (self.scale() * self.message_scale()).sqrt()
     }
 
     /// Returns the time between faults, if the user chose it.
@@ -274,8 +290,10 @@ impl Swarm<'_> {
         Setting {
             profile: self.profile,
             nodes,
-            scale: self.scale(),
+            shape: load.shape,
+            scale: load.fault_scale,
             time_limit: load.time_limit,
+            has_final_reads: self.given.has_final_reads(),
             has_disk: self.given.simulates_programs() && !self.profile.is_diskless,
         }
     }
@@ -291,7 +309,8 @@ impl Swarm<'_> {
                 .bin()
                 .iter()
                 .any(|program| program.node.is_some());
-        let is_large = stage == Stage::Swarm && !may_name_nodes && rng.random_bool(0.15);
+        let is_large =
+            stage == Stage::Swarm && !may_name_nodes && rng.random_bool(LARGE_CLUSTER_CHANCE);
         self.nodes(if is_large {
             LARGE_CLUSTER
         } else {
@@ -299,51 +318,29 @@ impl Swarm<'_> {
         })
     }
 
-    fn draw_mix(self, stage: Stage, node_count: usize, rng: &mut Rng) -> Mix {
+    fn draw_mix(self, stage: Stage, run: &Setting, rng: &mut Rng) -> Mix {
         match stage {
             Stage::FaultFree => Mix::default(),
             Stage::Single(kind) => Mix {
                 series: vec![kind],
                 ..Mix::default()
             },
-            Stage::Swarm => Mix::draw(&self.available_kinds(node_count), self.profile, rng),
-        }
-    }
-
-    fn draw_load(self, stage: Stage, mix: &Mix, rng: &mut Rng) -> Load {
-        let scale = self.scale();
-        let mut load = match stage {
-            Stage::FaultFree => Load::simple(50.0, scale),
-            Stage::Single(_) => Load::simple(15.0, scale),
-            Stage::Swarm => Load::draw(mix, scale, rng),
-        };
-        if stage == Stage::FaultFree && !self.given.sim() {
-            // The search waits for the profile, and real time is expensive.
-            load.time_limit /= 3.0;
-        }
-        if let Some(limit) = self.given.time_limit {
-            load.time_limit = limit.as_secs_f64();
-        }
-        load
-    }
-
-    /// Returns the operations per second.
-    fn rate(self, load: &Load) -> f64 {
-        match self.given.rate {
-            Some(Rate::PerSecond(rate)) => rate,
-            Some(Rate::Max) | None => {
-                two_digits(load.operations / load.time_limit.max(self.scale()))
-            }
+            Stage::Swarm => Mix::draw(&self.available_kinds(run.nodes.len()), run, rng),
         }
     }
 
     /// Returns the time that a correct node may need to recover from the faults of `mix`.
     fn recovery(self, load: &Load, mix: &Mix) -> f64 {
         let scale = self.scale();
+        let mut recovery = (50.0 * self.pace()).max(20.0 * scale).max(10.0);
         // Retries with exponential backoff can pause for about as long as the faults have lasted.
-        let mut recovery = (50.0 * scale).max(10.0) + 2.0 * load.time_limit;
-        // Under other faults, a value may need several retries, or one on each of several hops.
-        recovery += 5.0 * self.profile.recovery_time.as_secs_f64();
+        recovery += 2.0 * load.time_limit;
+
+        // Under other faults, a value may need several retries, or one on each of several hops. A
+        // node that sends batches of a limited size needs more time for a larger backlog.
+        let backlogs = load.rate * load.time_limit / BACKLOG_OPERATIONS;
+        recovery += (5.0 + 3.0 * backlogs) * self.profile.recovery_time.as_secs_f64();
+
         if mix.conditions.contains(&FaultKind::Clock) {
             // A retry that is due at a time of day is late if the clock has stepped back.
             recovery += MAX_CLOCK_STEP * scale;
@@ -351,21 +348,11 @@ impl Swarm<'_> {
         recovery
     }
 
-    /// Returns a longer timeout for the requests of a slow node, or `None` to keep the default.
-    fn rpc_timeout(self) -> Option<Duration> {
-        let slowdown = self.scale() / Profile::DEFAULT_TIME_SCALE.as_secs_f64();
-        if slowdown <= 1.0 {
-            return None;
-        }
-        let default = self.given.default_workload()?.default_timeout();
-        Some(round_time(default.as_secs_f64() * slowdown))
-    }
-
     /// Returns the options that follow from the load, in every stage.
     fn base_options(self, load: &Load, mix: &Mix) -> RunSpec {
         let mut options = RunSpec {
             time_limit: Some(round_time(load.time_limit)),
-            rate: Some(Rate::PerSecond(self.rate(load))),
+            rate: Some(Rate::PerSecond(load.rate)),
             latency: Some(round_time(load.latency)),
             latency_dist: Some(LatencyDistribution::Exact(LatencyShape::Exponential)),
             rpc_timeout: self.rpc_timeout(),
@@ -384,18 +371,14 @@ impl Swarm<'_> {
 
     /// Draws the options that vary only in the swarm stage.
     fn vary_options(self, options: &mut RunSpec, load: &Load, rng: &mut Rng) {
-        let clients_per_node = pick(rng, &[1, 4, 8]);
-        options
-            .concurrency
-            .get_or_insert(Concurrency::PerNode(clients_per_node));
+        self.vary_clients(options, load.shape, rng);
 
-        // Listing a shape twice makes it twice as likely.
+        // With varying latencies, a fault can strike when only some nodes have received a message.
         let shapes = [
-            LatencyShape::Exponential,
-            LatencyShape::Exponential,
-            LatencyShape::Constant,
+            (LatencyShape::Exponential, 3.0),
+            (LatencyShape::Constant, 1.0),
         ];
-        options.latency_dist = Some(LatencyDistribution::Exact(pick(rng, &shapes)));
+        options.latency_dist = Some(LatencyDistribution::Exact(pick_weighted(rng, &shapes)));
 
         if self.given.simulates_programs() {
             options.disk_latency = Some(self.draw_disk_latency(load, rng));
@@ -407,41 +390,12 @@ impl Swarm<'_> {
 
     /// Draws a latency that lets a node keep up even if it syncs several times per operation.
     fn draw_disk_latency(self, load: &Load, rng: &mut Rng) -> Duration {
-        const SYNCS_PER_TIME_SCALE: f64 = 30.0;
+        const SYNCS_PER_MESSAGE_SCALE: f64 = 30.0;
         /// The largest fraction of the time between two operations that one sync may take.
         const MAX_FRACTION_OF_OPERATION: f64 = 0.1;
 
-        let limit_for_timers = self.scale() / SYNCS_PER_TIME_SCALE;
-        let limit_for_load = MAX_FRACTION_OF_OPERATION / self.rate(load);
+        let limit_for_timers = self.message_scale() / SYNCS_PER_MESSAGE_SCALE;
+        let limit_for_load = MAX_FRACTION_OF_OPERATION / load.rate;
         round_time(limit_for_timers.min(limit_for_load) * log_uniform(rng, 0.1, 1.0))
-    }
-}
-
-impl Load {
-    /// Returns the load of a simple stage that lasts for `length` time scales.
-    fn simple(length: f64, scale: f64) -> Load {
-        Load {
-            time_limit: length * scale,
-            operations: 60.0,
-            latency: scale / 20.0,
-        }
-    }
-
-    fn draw(mix: &Mix, scale: f64, rng: &mut Rng) -> Load {
-        let length;
-        let operations;
-        if mix.long_outage.is_some() {
-            // A long outage lets retries run out and a large backlog build up.
-            length = log_uniform(rng, 40.0, 160.0);
-            operations = log_uniform(rng, 150.0, 800.0);
-        } else {
-            length = log_uniform(rng, 18.0, 50.0);
-            operations = length * log_uniform(rng, 1.2, 8.0);
-        }
-        Load {
-            time_limit: length * scale,
-            operations,
-            latency: scale * log_uniform(rng, 0.002, 0.12),
-        }
     }
 }

@@ -73,7 +73,9 @@ pub(super) fn draw_fault(
         fault.probability = Some(Percentage(percent / 100.0));
     }
     if kind == FaultKind::Reorder {
-        let delay = run.scale * log_uniform(rng, DELAY_SCALES.start, DELAY_SCALES.end);
+        // The node's timeouts do not shrink with the faults of a short run.
+        let scale = run.scale.max(run.profile.time_scale.as_secs_f64());
+        let delay = scale * log_uniform(rng, DELAY_SCALES.start, DELAY_SCALES.end);
         fault.delay = Some(Latency::constant(round_time(delay).min(MAX_DELAY)));
     }
     Some(fault)

@@ -4,6 +4,7 @@ use swelkie_faults::{Action, ProcessFault};
 
 use super::*;
 use crate::plan::Plan;
+use crate::search::profile::MessageRole;
 
 fn program(workload: &str) -> swelkie_spec::RunSpecBuilder {
     RunSpec::builder(workload).bin("/bin/cat").sim(true)
@@ -12,6 +13,13 @@ fn program(workload: &str) -> swelkie_spec::RunSpecBuilder {
 fn profile(millis: u64) -> Profile {
     Profile {
         time_scale: Duration::from_millis(millis),
+        message_scale: Duration::from_millis(millis),
+        has_failover: true,
+        roles: [
+            ("vote".into(), MessageRole::Response),
+            ("append".into(), MessageRole::Request),
+        ]
+        .into(),
         peer_messages: [("vote".into(), 2), ("append".into(), 400)].into(),
         replies: [("write_ok".into(), 30)].into(),
         has_peer_traffic: true,
@@ -70,7 +78,7 @@ fn runs_vary_and_cover_every_kind() {
     assert!((110..150).contains(&count(&plans, |plan| plan.spec().nodes().len() == 3)));
     assert!((1..40).contains(&count(&plans, |plan| plan.spec().explore())));
     let react_to_votes = count(&plans, |plan| plan.schedule_toml().contains("\"vote\""));
-    assert!((90..140).contains(&react_to_votes));
+    assert!((70..130).contains(&react_to_votes), "{react_to_votes}");
 
     let faults = plans.iter().flat_map(|plan| &plan.schedule().faults);
     assert!(faults.filter_map(|fault| fault.duration).max() > Some(Duration::from_secs(15)));
@@ -109,7 +117,7 @@ fn times_follow_the_time_scale() {
             .div_duration_f64(fast.spec().time_limit());
         assert!((9.9..10.1).contains(&ratio), "{ratio}");
         assert_eq!(slow.schedule().faults.len(), fast.schedule().faults.len());
-        assert_eq!(slow.spec().rpc_timeout, Some(Duration::from_secs(10)));
+        assert!(slow.spec().rpc_timeout >= Some(Duration::from_secs(10)));
     }
 }
 
@@ -194,6 +202,71 @@ fn services_get_faults_only_if_they_are_used_and_the_kinds_allow_it() {
         }
         assert_eq!(count > 0, is_expected, "{given:?}");
         assert!(count < 20);
+    }
+}
+
+/// Draws the swarm runs of the first 200 seeds, without planning them.
+fn specs(given: &RunSpec, profile: &Profile) -> Vec<RunSpec> {
+    let swarm = Swarm { given, profile };
+    let draws = (0..200).map(|seed| swarm.draw(Stage::Swarm, seed));
+    draws.map(|draw| draw.spec).collect()
+}
+
+fn operations_in(spec: &RunSpec, time: Duration) -> f64 {
+    let Rate::PerSecond(rate) = spec.rate() else {
+        panic!("a drawn rate is finite");
+    };
+    rate * time.as_secs_f64()
+}
+
+#[test]
+fn some_runs_contend_for_one_key_and_a_few_are_large() {
+    let profile = Profile {
+        has_failover: false,
+        ..profile(200)
+    };
+    let specs = specs(&program("lin-kv").build(), &profile);
+
+    let contended = specs.iter().filter(|spec| {
+        let has_one_key = spec.clients() < 4 * spec.nodes().len();
+        has_one_key && operations_in(spec, spec.latency().mean) > 0.5
+    });
+    assert!(contended.count() > 20);
+
+    let large = specs
+        .iter()
+        .filter(|spec| operations_in(spec, spec.time_limit()) > 1000.0);
+    assert!((1..20).contains(&large.count()));
+}
+
+#[test]
+fn runs_leave_time_for_a_slow_start_and_failovers_but_no_more() {
+    let profile = Profile {
+        message_scale: Duration::from_millis(200),
+        startup_time: Duration::from_secs(5),
+        ..profile(3000)
+    };
+    let specs = specs(&program("g-set").build(), &profile);
+    let mut limits = Vec::from_iter(specs.iter().map(RunSpec::time_limit));
+    limits.sort();
+    assert!(limits[0] >= Duration::from_secs(5 + 8 * 3), "{limits:?}");
+    assert!(limits[100] < Duration::from_secs(40), "{limits:?}");
+    assert!(
+        specs
+            .iter()
+            .all(|spec| spec.latency().mean <= Duration::from_millis(25))
+    );
+}
+
+#[test]
+fn recovery_allows_for_the_backlog_of_a_large_run() {
+    let profile = Profile {
+        recovery_time: Duration::from_secs(20),
+        ..profile(200)
+    };
+    for spec in specs(&program("broadcast").build(), &profile) {
+        let backlogs = operations_in(&spec, spec.time_limit()) / BACKLOG_OPERATIONS;
+        assert!(spec.recovery().timeout > profile.recovery_time.mul_f64(2.0 * backlogs));
     }
 }
 

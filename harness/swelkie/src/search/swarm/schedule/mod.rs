@@ -3,21 +3,24 @@
 //! A deep bug needs several unlikely events in a row. A schedule therefore draws a few patterns of
 //! faults and repeats each of them many times, instead of drawing every fault independently.
 
+mod condition;
+mod parameters;
+mod reaction;
+
 use std::ops::Range;
-use std::time::Duration;
 
 use itertools::Itertools as _;
 use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 use swelkie_faults::format::{
-    Document, Drift, FaultTable, NameList, Pattern, Selection, Spanned, TriggerTable,
+    Document, FaultTable, NameList, Pattern, Selection, Spanned, TriggerTable,
 };
 use swelkie_faults::{FaultKind, ScheduleSpec};
-use swelkie_network::Latency;
-use swelkie_protocol::units::{ByteRate, HumanDuration, Percentage};
+use swelkie_protocol::units::HumanDuration;
 use swelkie_protocol::{CrashPoint, Rng};
 
 use super::disk::DiskFaults;
+use super::load::Shape;
 use super::mix::Mix;
 use super::random::{log_uniform, pick, pick_weighted, round_time};
 use crate::search::profile::Profile;
@@ -37,41 +40,34 @@ const ALL_NODES: &str = "nodes";
 /// The probabilities that a fault cuts a single link, which lets two leaders share a follower. Each
 /// series picks one entry, so a repeated entry is more likely.
 const SINGLE_LINK_CHANCES: [f64; 5] = [0.0, 0.0, 0.4, 0.4, 1.0];
+/// The probability that a series starts with the run.
+const IMMEDIATE_CHANCE: f64 = 0.35;
 /// The probability that a series of crashes is much shorter than the node's timers.
 const SHORT_CRASH_CHANCE: f64 = 0.6;
 /// The probability that a series of crashes waits for crash points, if the nodes use a disk.
 const CRASH_POINT_CHANCE: f64 = 0.45;
 /// The probability that any other series waits for messages.
-const MESSAGE_TRIGGER_CHANCE: f64 = 0.4;
-/// The probability that a link fault reacts to the send of a rare message, not to its delivery.
-const SEND_REACTION_CHANCE: f64 = 0.25;
+const MESSAGE_TRIGGER_CHANCE: f64 = 0.5;
+/// The probability that faults last until the time limit, if final reads will show their damage.
+/// Any operation after the last fault could repair that damage.
+const LATE_FAULTS_CHANCE: f64 = 0.6;
 
 /// The number of matching events that pass before a triggered fault of a series starts.
 const SKIPPED_EVENTS: Range<usize> = 0..4;
-/// The number of messages that a link fault lets pass after it has reacted to a rare message.
-const PASSING_MESSAGES: Range<u64> = 0..8;
-
-// The ranges of the faults' parameters. A name ends with the unit, where a scale is a time scale.
-const LOSS_PERCENT: Range<f64> = 5.0..70.0;
-const DUPLICATE_PERCENT: Range<f64> = 30.0..100.0;
-const REORDER_PERCENT: Range<f64> = 5.0..70.0;
-const REORDER_DELAY_SCALES: Range<f64> = 0.2..6.0;
-const SLOW_DELAY_SCALES: Range<f64> = 0.3..5.0;
-const LATENCY_SCALES: Range<f64> = 0.1..1.0;
-const CLOCK_STEP_SCALES: Range<f64> = 2.0..MAX_CLOCK_STEP;
-const BANDWIDTH_KB_PER_SECOND: Range<f64> = 1.0..100.0;
 
 // The ranges of the typical durations of faults, and of the times between them.
 const SHORT_CRASH_SCALES: Range<f64> = 0.01..0.3;
 const OUTAGE_SCALES: Range<f64> = 1.5..8.0;
-const REACTIVE_CRASH_SCALES: Range<f64> = 0.005..0.05;
-const REACTIVE_OUTAGE_SCALES: Range<f64> = 1.0..5.0;
 const GAP_SCALES: Range<f64> = 1.0..4.0;
 
 /// The event that starts each fault of a pattern.
 enum Start {
     Time,
+    /// A node sends a message of this type to anyone.
     Sent(String),
+    /// A node sends a message of this type to a node.
+    SentToNode(String),
+    /// A node receives a message of this type from a node.
     Delivered(String),
     Disk(CrashPoint),
 }
@@ -91,13 +87,28 @@ impl Start {
                 trigger.sent = Some(Pattern::of_type(message));
                 trigger.from = nodes;
             }
+            Start::SentToNode(message) => {
+                trigger.sent = Some(Pattern::of_type(message));
+                trigger.from.clone_from(&nodes);
+                trigger.to = nodes;
+            }
             Start::Delivered(message) => {
                 trigger.delivered = Some(Pattern::of_type(message));
+                trigger.from.clone_from(&nodes);
                 trigger.to = nodes;
             }
             Start::Disk(point) => trigger.disk = Some(*point),
         }
         Some(trigger.into())
+    }
+
+    /// Returns the name of the node at the other end, if the event is a message between nodes.
+    fn peer(&self) -> Option<&'static str> {
+        match self {
+            Start::SentToNode(_) => Some("receiver"),
+            Start::Delivered(_) => Some("sender"),
+            Start::Time | Start::Sent(_) | Start::Disk(_) => None,
+        }
     }
 }
 
@@ -106,6 +117,8 @@ impl Start {
 enum Aim {
     /// The node at which the triggering event happened, or else the busiest node.
     Subject,
+    /// The node at the other end of the triggering message.
+    Peer,
     Random,
     All,
 }
@@ -126,9 +139,11 @@ struct Series {
 pub(super) struct Setting<'a> {
     pub profile: &'a Profile,
     pub nodes: &'a [String],
-    /// The time scale.
+    pub shape: Shape,
+    /// The unit of the durations of faults, which is at most the time scale.
     pub scale: f64,
     pub time_limit: f64,
+    pub has_final_reads: bool,
     /// `true` if crashes can wait for a crash point.
     pub has_disk: bool,
 }
@@ -144,10 +159,9 @@ pub(super) struct ScheduleBuilder<'a> {
 
 impl<'a> ScheduleBuilder<'a> {
     pub(super) fn new(rng: &'a mut Rng, run: Setting<'a>) -> ScheduleBuilder<'a> {
-        let quiet_time = (4.0 * run.scale).min(run.time_limit / 4.0);
         ScheduleBuilder {
             rng,
-            end: run.time_limit - quiet_time,
+            end: run.time_limit - (4.0 * run.scale).min(run.time_limit / 3.0),
             run,
             faults: Vec::new(),
         }
@@ -167,6 +181,10 @@ impl<'a> ScheduleBuilder<'a> {
     /// Returns a schedule with the faults of `mix`. If `gap` is given, it is the typical time
     /// between the faults of a series.
     pub(super) fn random(mut self, mix: &Mix, gap: Option<f64>) -> ScheduleSpec {
+        if self.run.has_final_reads && self.rng.random_bool(LATE_FAULTS_CHANCE) {
+            self.end = self.run.time_limit;
+        }
+
         if let Some(kind) = mix.long_outage {
             self.add_long_outage(kind);
         }
@@ -176,12 +194,22 @@ impl<'a> ScheduleBuilder<'a> {
         for &kind in &mix.reactions {
             self.add_reaction(kind);
         }
+        if let Some(kinds) = mix.double_fault {
+            self.add_double_fault(kinds);
+        }
+        if let Some(kind) = mix.late_responses {
+            self.add_late_responses(kind);
+        }
         for &kind in &mix.conditions {
-            if kind == FaultKind::Clock {
-                self.add_clock_drift();
-                self.add_clock_steps();
-            } else if kind != FaultKind::DiskError {
-                self.add_condition(kind);
+            match kind {
+                FaultKind::Clock => {
+                    self.add_clock_drift();
+                    self.add_clock_steps();
+                }
+                FaultKind::Slow => self.add_slow_link(),
+                // Disk errors are added with the other disk faults.
+                FaultKind::DiskError => {}
+                _ => self.add_condition(kind),
             }
         }
         self.add_disk_faults(mix);
@@ -215,15 +243,22 @@ impl<'a> ScheduleBuilder<'a> {
 
     /// Returns the time by which a cluster has usually started to work.
     fn warm_up(&self) -> f64 {
-        (3.0 * self.run.scale).min(self.end / 2.0)
+        let startup = self.run.profile.startup_time.as_secs_f64();
+        (3.0 * self.run.scale)
+            .max(1.5 * startup)
+            .min(self.end / 2.0)
     }
 
+    /// Adds one fault that lasts for at least half of the run. If it starts on a message, it leaves
+    /// an exchange unfinished for all that time.
     fn add_long_outage(&mut self, kind: FaultKind) {
         let at = self.warm_up();
-        let aim = pick(self.rng, &[Aim::Subject, Aim::Random]);
-        let targets = self.targets(aim, &Start::Time);
+        let duration = (self.end - at) * pick(self.rng, &[0.6, 1.0, 1.0]);
+        let start = self.draw_message_start();
+        let aim = pick(self.rng, &[Aim::Subject, Aim::Peer, Aim::Random]);
+        let targets = self.targets(aim, &start);
         let selection = self.selection(kind, targets);
-        self.add(kind, at, self.end - at, selection);
+        self.add(kind, at, duration, selection).on = start.trigger(0);
     }
 
     /// Adds faults of one kind that repeat throughout the run, with similar triggers, targets and
@@ -232,11 +267,13 @@ impl<'a> ScheduleBuilder<'a> {
         let series = self.draw_series(kind, gap);
 
         // Faults from the very start disturb the first election, at which all logs are equal.
-        let starts_immediately: bool = self.rng.random();
+        // Without a quiet time at the end, they could keep every operation from succeeding.
+        let has_quiet_time = self.end < self.run.time_limit;
+        let starts_immediately = has_quiet_time && self.rng.random_bool(IMMEDIATE_CHANCE);
         let mut time = if starts_immediately {
             0.0
         } else {
-            self.warm_up() * self.rng.random::<f64>()
+            self.warm_up() * self.rng.random_range(0.6..1.6)
         };
 
         while time < self.end {
@@ -253,7 +290,7 @@ impl<'a> ScheduleBuilder<'a> {
     /// Draws the properties that the faults of a series share.
     fn draw_series(&mut self, kind: FaultKind, gap: Option<f64>) -> Series {
         let start = self.series_start(kind);
-        let aim = self.draw_aim(kind);
+        let aim = self.draw_aim(kind, &start);
         let single_link_probability = pick(self.rng, &SINGLE_LINK_CHANCES);
 
         // Most crashes are much shorter than the node's timers. Other faults tend to outlast them.
@@ -275,10 +312,12 @@ impl<'a> ScheduleBuilder<'a> {
     }
 
     /// Draws the nodes that a series affects. Only process faults aim at all nodes at once.
-    fn draw_aim(&mut self, kind: FaultKind) -> Aim {
+    fn draw_aim(&mut self, kind: FaultKind, start: &Start) -> Aim {
+        let weight_of_peer = if start.peer().is_some() { 2.0 } else { 0.0 };
         let weight_of_all = if kind.targets_processes() { 1.0 } else { 0.0 };
         let aims = [
             (Aim::Subject, 3.0),
+            (Aim::Peer, weight_of_peer),
             (Aim::Random, 1.2),
             (Aim::All, weight_of_all),
         ];
@@ -313,7 +352,11 @@ impl<'a> ScheduleBuilder<'a> {
             return Start::Disk(self.draw_crash_point(kind));
         }
 
-        // A series needs a trigger that recurs often. Reactions cover the rare messages.
+        self.draw_message_start()
+    }
+
+    /// Draws a time, or an event of a common type of message. Reactions cover the rare types.
+    fn draw_message_start(&mut self) -> Start {
         let profile = self.run.profile;
         let rare = profile.rare_messages();
         let common = profile
@@ -322,19 +365,25 @@ impl<'a> ScheduleBuilder<'a> {
             .chain(profile.replies.keys())
             .filter(|message| !rare.contains(message))
             .collect_vec();
-        let Some(&message) = common.choose(self.rng) else {
-            return Start::Time;
-        };
-        if !self.rng.random_bool(MESSAGE_TRIGGER_CHANCE) {
+        if common.is_empty() || !self.rng.random_bool(MESSAGE_TRIGGER_CHANCE) {
             return Start::Time;
         }
 
-        // A reply is delivered to a client rather than a node, so only its send is a trigger.
-        let reaches_node = profile.peer_messages.contains_key(message);
-        if reaches_node && self.rng.random() {
-            Start::Delivered(message.clone())
+        // A client or a service is not a target, so for a message to one, only the send is a trigger.
+        let message = self.draw_message(&common);
+        if profile.roles.contains_key(&message) && self.rng.random() {
+            Start::Delivered(message)
         } else {
-            Start::Sent(message.clone())
+            self.send_of(message)
+        }
+    }
+
+    /// Returns the event in which a node sends a message of this type.
+    fn send_of(&self, message: String) -> Start {
+        if self.run.profile.roles.contains_key(&message) {
+            Start::SentToNode(message)
+        } else {
+            Start::Sent(message)
         }
     }
 
@@ -351,110 +400,31 @@ impl<'a> ScheduleBuilder<'a> {
         pick_weighted(self.rng, &points)
     }
 
-    /// Adds a fault for most messages of one rare type, such as a vote.
-    ///
-    /// A crash restarts the sender almost immediately. A link fault lets a few more messages pass,
-    /// so it can cut off a new leader at any step of its first exchange.
-    fn add_reaction(&mut self, kind: FaultKind) {
-        let message = pick(self.rng, &self.run.profile.rare_messages()).clone();
-        let start = if kind.terminates() || self.rng.random_bool(SEND_REACTION_CHANCE) {
-            Start::Sent(message)
-        } else {
-            Start::Delivered(message)
-        };
-        let typical_duration = if kind.terminates() {
-            self.time(REACTIVE_CRASH_SCALES)
-        } else {
-            self.time(REACTIVE_OUTAGE_SCALES)
-        };
-        let fault_probability = pick(self.rng, &[0.5, 0.8, 1.0]);
-
-        for occurrence in 0..self.expected_rare_messages() {
-            // The first occurrence always gets a fault, because it may be the only one.
-            if occurrence == 0 || self.rng.random_bool(fault_probability) {
-                self.add_reactive_fault(kind, &start, occurrence, typical_duration);
-            }
-        }
-    }
-
-    /// Returns the number of rare messages of one type to prepare for: one per two time scales.
-    fn expected_rare_messages(&self) -> usize {
-        let time_scales = self.end / self.run.scale;
-        ((time_scales / 2.0) as usize).clamp(1, MAX_REPETITIONS)
-    }
-
-    /// Adds a fault for the node at which `start` happens, after `occurrence` earlier such events.
-    fn add_reactive_fault(
-        &mut self,
-        kind: FaultKind,
-        start: &Start,
-        occurrence: usize,
-        typical_duration: f64,
-    ) {
-        let duration = self.vary(typical_duration);
-        let target = self.subject(start);
-        let selection = self.selection(kind, vec![target]);
-        let passing_messages = self.rng.random_range(PASSING_MESSAGES);
-
-        let fault = self.add(kind, 0.0, duration, selection);
-        fault.on = start.trigger(occurrence);
-        if passing_messages > 0 && !kind.terminates() {
-            fault.skip = Some(passing_messages);
-        }
-    }
-
-    /// Adds a fault on all links between nodes, sometimes only for one type of message.
-    fn add_condition(&mut self, kind: FaultKind) {
-        let messages = self.run.profile.peer_messages.keys().collect_vec();
-        let pattern = match messages.choose(self.rng) {
-            Some(message) if self.rng.random_bool(0.35) => Some(Pattern::of_type(message)),
-            _ => None,
-        };
-        self.add(kind, 0.0, self.end, Selection::AllLinks).pattern = pattern;
-    }
-
-    /// Adds a drift of one node's clocks. There is only one, because overlapping drifts add up.
-    fn add_clock_drift(&mut self) {
-        let node = pick(self.rng, self.run.nodes);
-        let drift = pick(self.rng, &[-0.05, -0.02, 0.02, 0.05]);
-        let fault = self.add(FaultKind::Clock, 0.0, self.end, Selection::targets([node]));
-        // The drift replaces the step that every clock fault is drawn with.
-        fault.ahead = None;
-        fault.behind = None;
-        fault.drift = Some(Drift(drift));
-    }
-
-    /// Adds steps of wall clocks throughout the run. They do not overlap, so they do not add up.
-    fn add_clock_steps(&mut self) {
-        let mut at = 0.0;
-        while at < self.end {
-            let duration = self.time(GAP_SCALES).max(self.min_period());
-            let aim = pick(self.rng, &[Aim::All, Aim::Random]);
-            let selection = Selection::targets(self.targets(aim, &Start::Time));
-            self.add(FaultKind::Clock, at, duration.min(self.end - at), selection);
-            at += duration;
-        }
-    }
-
     /// Returns the name of the node at which `start` happens. For a time, that is the busiest node.
     fn subject(&mut self, start: &Start) -> String {
         match start {
-            Start::Sent(_) | Start::Disk(_) => "sender".to_owned(),
+            Start::Sent(_) | Start::SentToNode(_) | Start::Disk(_) => "sender".to_owned(),
             Start::Delivered(_) => "receiver".to_owned(),
             Start::Time if self.run.profile.has_peer_traffic => "busiest".to_owned(),
             Start::Time => pick(self.rng, self.run.nodes),
         }
     }
 
+    /// Draws the name of the node or the group that a fault aims at.
+    fn target(&mut self, aim: Aim, start: &Start) -> String {
+        match (aim, start.peer()) {
+            (Aim::Peer, Some(peer)) => peer.to_owned(),
+            (Aim::Subject | Aim::Peer, _) => self.subject(start),
+            (Aim::Random, _) => pick(self.rng, self.run.nodes),
+            (Aim::All, _) => ALL_NODES.to_owned(),
+        }
+    }
+
     /// Draws the names of the nodes that one fault affects.
     fn targets(&mut self, aim: Aim, start: &Start) -> Vec<String> {
-        let mut targets = match aim {
-            Aim::All => return vec![ALL_NODES.to_owned()],
-            Aim::Subject => vec![self.subject(start)],
-            Aim::Random => vec![pick(self.rng, self.run.nodes)],
-        };
+        let mut targets = vec![self.target(aim, start)];
         // A larger cluster must also tolerate the failure of two nodes.
-        if self.run.nodes.len() > 3 && self.rng.random_bool(0.6) {
+        if aim != Aim::All && self.run.nodes.len() > 3 && self.rng.random_bool(0.7) {
             targets.push(pick(self.rng, self.run.nodes));
             targets.dedup();
         }
@@ -513,69 +483,13 @@ impl<'a> ScheduleBuilder<'a> {
         self.faults.last_mut().expect("a fault was just added")
     }
 
-    /// Draws the parameters that are specific to `kind`.
-    fn draw_parameters(&mut self, kind: FaultKind, fault: &mut FaultTable) {
-        match kind {
-            FaultKind::Loss => fault.probability = Some(self.percentage(LOSS_PERCENT)),
-            FaultKind::Duplicate => fault.probability = Some(self.percentage(DUPLICATE_PERCENT)),
-            FaultKind::Reorder => {
-                fault.probability = Some(self.percentage(REORDER_PERCENT));
-                fault.delay = Some(Latency::exponential(self.duration(REORDER_DELAY_SCALES)));
-            }
-            FaultKind::Slow => {
-                fault.delay = Some(Latency::constant(self.duration(SLOW_DELAY_SCALES)));
-            }
-            FaultKind::Latency => {
-                fault.latency = Some(Latency::constant(self.duration(LATENCY_SCALES)));
-            }
-            FaultKind::Bandwidth => fault.bandwidth = Some(self.bandwidth()),
-            FaultKind::Clock => self.draw_clock_step(fault),
-            FaultKind::Partition
-            | FaultKind::OneWay
-            | FaultKind::Hold
-            | FaultKind::Kill
-            | FaultKind::Stop
-            | FaultKind::Pause
-            | FaultKind::Restart
-            | FaultKind::Power
-            | FaultKind::DiskError => {}
-        }
-    }
-
-    /// Draws the direction and the size of the step of a clock fault.
-    fn draw_clock_step(&mut self, fault: &mut FaultTable) {
-        let is_ahead = pick(self.rng, &[true, false]);
-        let step = HumanDuration(self.duration(CLOCK_STEP_SCALES));
-        if is_ahead {
-            fault.ahead = Some(step);
-        } else {
-            fault.behind = Some(step);
-        }
-    }
-
-    /// Draws a whole number of kilobytes per second.
-    fn bandwidth(&mut self) -> ByteRate {
-        let Range { start, end } = BANDWIDTH_KB_PER_SECOND;
-        let kilobytes = log_uniform(self.rng, start, end).round_ties_even();
-        ByteRate(kilobytes * 1000.0)
-    }
-
     /// Draws a time in seconds from a range of time scales.
     fn time(&mut self, scales: Range<f64>) -> f64 {
         self.run.scale * log_uniform(self.rng, scales.start, scales.end)
     }
 
-    fn duration(&mut self, scales: Range<f64>) -> Duration {
-        round_time(self.time(scales))
-    }
-
     /// Draws a time between half and twice the `typical` time.
     fn vary(&mut self, typical: f64) -> f64 {
         typical * log_uniform(self.rng, 0.5, 2.0)
-    }
-
-    /// Draws a whole percentage.
-    fn percentage(&mut self, percent: Range<f64>) -> Percentage {
-        Percentage(log_uniform(self.rng, percent.start, percent.end).round_ties_even() / 100.0)
     }
 }

@@ -1,0 +1,402 @@
+//! The runs from which a profile is derived. Their verdicts are not findings.
+
+use std::fs;
+use std::path::Path;
+use std::time::Duration;
+
+use itertools::Itertools as _;
+use swelkie_engine::Rate;
+use swelkie_faults::format::{Document, FaultTable, Selection};
+use swelkie_faults::{FaultKind, ScheduleSpec};
+use swelkie_protocol::Time;
+use swelkie_protocol::units::HumanDuration;
+use swelkie_spec::{Concurrency, Faults, Keep, RunSpec};
+use swelkie_store::ExitStatus;
+use swelkie_store::archive::Archive;
+
+use super::journal::Traffic;
+use super::outage::{Attempt, Outage, Service};
+use super::{Profile, median};
+use crate::error::RunError;
+use crate::harness::Harness;
+use crate::plan::Plan;
+use crate::run::Watcher;
+use crate::search::trial::run_trial;
+
+/// The factor by which the time limit grows when an undecided run is repeated.
+const RETRY_TIME_FACTOR: u32 = 6;
+/// The factor by which pauses grow if the cluster did not fail over during the first ones.
+const RETRY_PAUSE_FACTOR: u32 = 8;
+
+/// The largest number of nodes that are paused in turn.
+const MAX_PAUSED_NODES: usize = 5;
+/// The number of operations during one pause, which sets the precision of the failover time.
+const OPERATIONS_PER_PAUSE: f64 = 75.0;
+/// The number of disturbed operations below which an outage may be a coincidence.
+const MIN_FAILOVER_OPERATIONS: usize = 2;
+/// The number of clients per node, which leaves some free while others wait for a timeout.
+const CLIENTS_PER_NODE: usize = 16;
+
+/// The number of operations in the run that measures recovery.
+pub(in crate::search) const BACKLOG_OPERATIONS: f64 = 400.0;
+/// The factor by which the run that measures recovery is shorter than the fault-free run.
+const RECOVERY_RUN_TIME_DIVISOR: u32 = 4;
+/// The longest recovery that a profile waits for, in message scales.
+const MAX_RECOVERY_SCALES: u32 = 600;
+/// The longest recovery that a profile waits for in a live run, whatever the time scale.
+pub(in crate::search) const MAX_LIVE_RECOVERY: Duration = Duration::from_secs(120);
+
+/// The behavior of a cluster without faults.
+pub(super) struct Baseline {
+    pub exit_status: ExitStatus,
+    /// `true` if the run reached its time limit, and showed no violation.
+    pub is_working: bool,
+    pub traffic: Traffic,
+    /// See [`Profile::startup_time`].
+    pub startup_time: Duration,
+    /// The durations of the answered operations in the second half of the run.
+    pub response_times: Vec<Duration>,
+    /// `true` if more than a third of the operations in that half failed.
+    pub rejects_requests: bool,
+    /// See [`Profile::is_diskless`].
+    pub is_diskless: bool,
+}
+
+/// The behavior of a cluster that loses one node at a time.
+pub(super) struct Losses {
+    pub traffic: Traffic,
+    /// The typical time until the other nodes serve their clients again. It is `None` if they never
+    /// stop to do so, or if they cannot do without some node.
+    pub failover: Option<Duration>,
+}
+
+/// The parts of a run's records that a profile is derived from.
+struct Records {
+    exit_status: ExitStatus,
+    /// The time at which operations began.
+    zero: Time,
+    has_reached_limit: bool,
+    traffic: Traffic,
+    attempts: Vec<Attempt>,
+    uses_disk: bool,
+}
+
+/// The loss of one node. Times count from the start of operations.
+struct Pause {
+    node: String,
+    start: Duration,
+    length: Duration,
+}
+
+/// The executor of the calibration runs.
+pub(super) struct Calibration<'a> {
+    /// The user's options.
+    given: &'a RunSpec,
+    /// The run without faults, from which the other runs are derived.
+    fault_free: RunSpec,
+    harness: &'a Harness,
+    watcher: &'a mut dyn Watcher,
+}
+
+impl<'a> Calibration<'a> {
+    pub(super) fn new(
+        given: &'a RunSpec,
+        first_run: &RunSpec,
+        harness: &'a Harness,
+        watcher: &'a mut dyn Watcher,
+    ) -> Calibration<'a> {
+        let mut fault_free = RunSpec {
+            no_messages: None,
+            faults: None,
+            nemesis: None,
+            checker: None,
+            explore: None,
+            // A send that waits for the disk would look like the work of a timer.
+            disk_latency: first_run.simulates_programs().then_some(Duration::ZERO),
+            ..first_run.clone()
+        };
+        if given.concurrency.is_none() && given.client.is_none() {
+            fault_free.concurrency = Some(Concurrency::PerNode(CLIENTS_PER_NODE));
+        }
+
+        Calibration {
+            given,
+            fault_free,
+            harness,
+            watcher,
+        }
+    }
+
+    /// Executes a run without faults. If it is undecided, for example because no leader was elected
+    /// in time, it is repeated once with a longer time limit.
+    pub(super) fn run_baseline(&mut self) -> Result<Baseline, RunError> {
+        let mut spec = self.fault_free.clone();
+        let mut records = self.run(spec.clone())?;
+        // More time for operations cannot help a run that ended before its time limit.
+        if records.exit_status == ExitStatus::Inconclusive && records.has_reached_limit {
+            spec.time_limit = Some(spec.time_limit() * RETRY_TIME_FACTOR);
+            records = self.run(spec)?;
+        }
+
+        let second_half = &records.attempts[records.attempts.len() / 2..];
+        let response_times = second_half
+            .iter()
+            .filter(|attempt| attempt.service == Service::Served)
+            .map(|attempt| attempt.duration)
+            .collect_vec();
+        let failures = second_half
+            .iter()
+            .filter(|attempt| attempt.service == Service::Disturbed);
+        let rejects_requests = 3 * failures.count() > second_half.len();
+        let has_no_violation = matches!(
+            records.exit_status,
+            ExitStatus::Success | ExitStatus::Inconclusive
+        );
+
+        Ok(Baseline {
+            exit_status: records.exit_status,
+            is_working: records.has_reached_limit && has_no_violation,
+            startup_time: records.startup_time(patience(&response_times)),
+            response_times,
+            rejects_requests,
+            is_diskless: !self.fault_free.bin().is_empty() && !records.uses_disk,
+            traffic: records.traffic,
+        })
+    }
+
+    /// Pauses each node in turn for the `expected` failover time, and once more for much longer if
+    /// that was not enough.
+    ///
+    /// Unlike a partition, a pause also keeps a node from renewing a lease with a service. Unlike a
+    /// kill, it does no harm to a node that stores nothing.
+    pub(super) fn run_losses(
+        &mut self,
+        baseline: &Baseline,
+        expected: Duration,
+    ) -> Result<Losses, RunError> {
+        let mut lengths = vec![expected];
+        if self.fault_free.sim() && !baseline.response_times.is_empty() {
+            lengths.push(expected * RETRY_PAUSE_FACTOR);
+        }
+        // A failover that outlasts the user's runs does not matter.
+        let limit = self.given.time_limit.unwrap_or(Duration::MAX);
+        let lengths = lengths.into_iter().map(|length| length.min(limit));
+
+        let mut traffic = Traffic::default();
+        for length in lengths.dedup().filter(|length| !length.is_zero()) {
+            let pauses = self.plan_pauses(baseline.startup_time, length);
+            let records = self.run(self.pausing_spec(&pauses))?;
+            let outages: Option<Vec<Duration>> = pauses
+                .iter()
+                .map(|pause| records.outage_during(pause, baseline))
+                .collect();
+
+            traffic = records.traffic;
+            if let Some(mut outages) = outages {
+                // The loss of a follower goes unnoticed.
+                outages.retain(|outage| !outage.is_zero());
+                let failover = if baseline.rejects_requests {
+                    // A few rejections in a row look like a short outage.
+                    outages.into_iter().max()
+                } else {
+                    median(&outages)
+                };
+                return Ok(Losses { traffic, failover });
+            }
+        }
+
+        Ok(Losses {
+            traffic,
+            failover: None,
+        })
+    }
+
+    /// Returns pauses of the given `length`, between which a node has time to catch up.
+    fn plan_pauses(&self, startup_time: Duration, length: Duration) -> Vec<Pause> {
+        let mut pauses = Vec::new();
+        let mut start = startup_time + length / 4;
+        for node in self.fault_free.nodes().into_iter().take(MAX_PAUSED_NODES) {
+            pauses.push(Pause {
+                node,
+                start,
+                length,
+            });
+            start += length + length / 4;
+        }
+        pauses
+    }
+
+    /// Returns a run with `pauses` and then a restart, which shows the messages of recovery.
+    fn pausing_spec(&self, pauses: &[Pause]) -> RunSpec {
+        let mut faults = Vec::new();
+        for pause in pauses {
+            let targets = Selection::targets([pause.node.as_str()]);
+            let mut fault = FaultTable::new(FaultKind::Pause, pause.start, targets);
+            fault.duration = Some(HumanDuration(pause.length).into());
+            faults.push(fault);
+        }
+
+        let last = pauses.last().expect("a cluster has a node");
+        let restart_time = last.start + last.length + last.length / 8;
+        let targets = Selection::targets([last.node.as_str()]);
+        faults.push(FaultTable::new(FaultKind::Restart, restart_time, targets));
+
+        RunSpec {
+            faults: Some(schedule(faults)),
+            time_limit: Some(restart_time + last.length / 4),
+            rate: Some(self.rate(OPERATIONS_PER_PAUSE, last.length)),
+            // Only the main phase is measured, so a cluster that stays broken is not waited for.
+            recovery: Some(Duration::ZERO),
+            ..self.fault_free.clone()
+        }
+    }
+
+    /// Isolates one node during all operations, and returns the time until the final reads agree.
+    ///
+    /// Returns zero if there is no recovery time for faults to adapt to: the workload has no final
+    /// reads, or the nodes never agree.
+    pub(super) fn measure_recovery(&mut self, profile: &Profile) -> Result<Duration, RunError> {
+        let mut spec = self.fault_free.clone();
+        if !spec.has_final_reads() {
+            return Ok(Duration::ZERO);
+        }
+
+        let targets = Selection::targets("one");
+        let partition = FaultTable::new(FaultKind::Partition, profile.startup_time, targets);
+        let time_limit = profile.startup_time + spec.time_limit() / RECOVERY_RUN_TIME_DIVISOR;
+        spec.faults = Some(schedule(vec![partition]));
+        spec.time_limit = Some(time_limit);
+
+        // A fixed recovery phase would read only at its end, and hide when the nodes agreed.
+        spec.recovery_fixed = None;
+        if spec.sim() {
+            spec.recovery = Some(profile.message_scale * MAX_RECOVERY_SCALES);
+            let backlog_rate = self.rate(BACKLOG_OPERATIONS, time_limit);
+            spec.rate = self.given.rate.or(Some(backlog_rate));
+        } else {
+            // Live runs have too few operations to build up a backlog.
+            spec.recovery = Some(MAX_LIVE_RECOVERY);
+        }
+
+        let milestones = run_trial(spec, self.harness, self.watcher)?.milestones;
+        Ok(match (milestones.healed, milestones.recovered) {
+            (Some(healed), Some(recovered)) => recovered.since(healed),
+            _ => Duration::ZERO,
+        })
+    }
+
+    /// Returns the rate for a number of `operations` in a `time`, or the user's rate if it is lower.
+    fn rate(&self, operations: f64, time: Duration) -> Rate {
+        let rate = operations / time.max(Profile::DEFAULT_TIME_SCALE).as_secs_f64();
+        match self.given.rate {
+            Some(Rate::PerSecond(given)) => Rate::PerSecond(rate.min(given)),
+            Some(Rate::Max) | None => Rate::PerSecond(rate),
+        }
+    }
+
+    /// Executes a run in a temporary store, and reads its records.
+    fn run(&mut self, mut spec: RunSpec) -> Result<Records, RunError> {
+        let store = tempfile::tempdir()?;
+        spec.store = Some(store.path().to_owned());
+        spec.keep = Some(Keep::All);
+        spec.no_report = Some(true);
+        let report = Plan::with_harness(&spec, self.harness)?.run(self.watcher)?;
+
+        let directory = report.run.directory.clone();
+        let directory = directory.unwrap_or_else(|| store.path().to_owned());
+        let archive = Archive::new(directory, report);
+
+        // The run may have recorded nothing, or a node may have replaced a file.
+        let traffic = match archive.journal() {
+            Ok(journal) => Traffic::read(&spec, journal)?,
+            Err(_) => Traffic::default(),
+        };
+        let operations = archive.operations().unwrap_or_default();
+
+        let report = &archive.report;
+        let nodes = spec.nodes();
+        Ok(Records {
+            exit_status: report.exit_status,
+            zero: report.milestones.zero.unwrap_or_default(),
+            has_reached_limit: report.milestones.healed.is_some(),
+            traffic,
+            attempts: operations.all.iter().filter_map(Attempt::new).collect(),
+            uses_disk: nodes.iter().any(|node| has_data(&archive.directory, node)),
+        })
+    }
+}
+
+impl Records {
+    /// Returns the time until the cluster served its clients, and none of them was still waiting
+    /// for an earlier request.
+    fn startup_time(&self, patience: Duration) -> Duration {
+        let ready = match Outage::find(&self.attempts, patience) {
+            Outage::None => None,
+            Outage::Ended { operations } => {
+                let until_first_success = &self.attempts[..=operations];
+                until_first_success.iter().map(Attempt::completed).max()
+            }
+            // Some kind of operation may never work, so settle for the first answer.
+            Outage::Lasting => {
+                let first_answer = self
+                    .attempts
+                    .iter()
+                    .find(|attempt| attempt.service == Service::Served);
+                first_answer.map(|attempt| attempt.invoked)
+            }
+        };
+        ready.map_or(Duration::ZERO, |ready| ready.since(self.zero))
+    }
+
+    /// Returns for how long `pause` kept the other nodes from serving their clients, or `None` if
+    /// it did so until its end.
+    fn outage_during(&self, pause: &Pause, baseline: &Baseline) -> Option<Duration> {
+        let patience = patience(&baseline.response_times);
+        let start = self.zero + pause.start;
+        // A request that is held back until the node resumes would look served if it came late.
+        let end = start + pause.length.saturating_sub(patience);
+        let attempts = self
+            .attempts
+            .iter()
+            .filter(|attempt| attempt.node != pause.node && (start..end).contains(&attempt.invoked))
+            .cloned()
+            .collect_vec();
+
+        let outage = if baseline.rejects_requests {
+            Outage::find_first_success(&attempts, patience)
+        } else {
+            Outage::find(&attempts, patience)
+        };
+        match outage {
+            Outage::Ended { operations } if operations >= MIN_FAILOVER_OPERATIONS => {
+                Some(attempts[operations].invoked - start)
+            }
+            Outage::None | Outage::Ended { .. } => Some(Duration::ZERO),
+            Outage::Lasting => None,
+        }
+    }
+}
+
+/// Returns the time after which an answer is late, given the `response_times` without faults.
+fn patience(response_times: &[Duration]) -> Duration {
+    /// The allowance for nodes that answer at once, whose times vary with their start-up work.
+    const MIN_PATIENCE: Duration = Duration::from_millis(50);
+
+    let slowest = response_times.iter().copied().max().unwrap_or_default();
+    (slowest * 2).max(MIN_PATIENCE)
+}
+
+fn schedule(faults: Vec<FaultTable>) -> Faults {
+    let document = Document {
+        fault: faults,
+        ..Document::default()
+    };
+    let schedule = ScheduleSpec::new(document).expect("the faults of a calibration are valid");
+    schedule.into()
+}
+
+/// Returns `true` if `node` left anything in its data directory in the run at `directory`.
+fn has_data(directory: &Path, node: &str) -> bool {
+    let data = directory.join("nodes").join(node).join("data");
+    fs::read_dir(data).is_ok_and(|mut entries| entries.next().is_some())
+}

@@ -1,0 +1,235 @@
+//! Derives the timers and the message types of nodes from the journal of a run.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, BufRead};
+use std::time::Duration;
+
+use swelkie_protocol::{Header, Time};
+use swelkie_spec::RunSpec;
+use swelkie_store::journal::{Event, InFlight, Lines, Record, SentMessage};
+
+use super::MessageRole;
+
+/// The maximum number of message types that one run contributes.
+const MAX_TYPES: usize = 64;
+/// The maximum length of a message type in a profile, in bytes.
+const MAX_TYPE_LENGTH: usize = 64;
+
+/// The time after a delivery within which a send counts as a reaction to the delivery.
+const REACTION_TIME: Duration = Duration::from_millis(2);
+/// The reaction time in a live run, in which computing and syncing take time.
+const LIVE_REACTION_TIME: Duration = Duration::from_millis(30);
+
+/// A summary of the messages that the nodes sent in one run.
+///
+/// A send that does not directly follow a delivery is attributed to a timer.
+#[derive(Debug, Default)]
+pub(super) struct Traffic {
+    /// The number of messages of each type to nodes and services.
+    pub peer_messages: BTreeMap<String, u64>,
+    /// The number of messages of each type to clients, except during startup.
+    pub replies: BTreeMap<String, u64>,
+    /// The names of the services that have replied.
+    pub services: BTreeSet<String>,
+    /// `true` if any node sent a message to another node.
+    pub has_peer_traffic: bool,
+    /// The time from a node's `init_ok` to the first timer of any node.
+    pub first_timer: Option<Duration>,
+    /// The intervals between the consecutive timers of each node.
+    pub timer_intervals: Vec<Duration>,
+    /// The number of messages of each type to other nodes.
+    node_messages: BTreeMap<String, u64>,
+    /// The number of those messages that directly followed a delivery from their recipient.
+    responses: BTreeMap<String, u64>,
+}
+
+impl Traffic {
+    /// Reads the `journal` of a run of `spec`.
+    pub(super) fn read(spec: &RunSpec, journal: impl BufRead) -> io::Result<Traffic> {
+        let mut reader = JournalReader::new(spec);
+        let mut lines = Lines::new(journal);
+        while let Some(line) = lines.read()? {
+            if let Some(record) = line.record() {
+                reader.on_record(&record);
+            }
+        }
+
+        let mut traffic = reader.traffic;
+        traffic.replies.remove("init_ok");
+        traffic.replies.remove("topology_ok");
+        Ok(traffic)
+    }
+
+    /// Returns the role of each type of message between nodes.
+    pub(super) fn roles(&self) -> BTreeMap<String, MessageRole> {
+        let mut roles = BTreeMap::new();
+        for (kind, &count) in &self.node_messages {
+            // Up to half of a broadcast goes to the node that prompted it.
+            let responses = self.responses.get(kind).copied().unwrap_or(0);
+            let role = if 3 * responses > 2 * count {
+                MessageRole::Response
+            } else {
+                MessageRole::Request
+            };
+            roles.insert(kind.clone(), role);
+        }
+        roles
+    }
+}
+
+/// The state of reading a journal.
+struct JournalReader {
+    traffic: Traffic,
+    names: Vec<String>,
+    nodes: Vec<NodeActivity>,
+    /// The messages that are on their way to a node.
+    in_flight: InFlight<Route>,
+    reaction_time: Duration,
+    /// `true` if socket traffic counts toward timers. A server has many unrelated timers, whose
+    /// mixture says less about it than the operations of its clients do, if there are any.
+    times_segments: bool,
+}
+
+/// The ends of a message to a node, as indices of nodes.
+#[derive(Clone, Copy)]
+struct Route {
+    /// `None` for a client or a service.
+    sender: Option<usize>,
+    recipient: usize,
+}
+
+/// The latest activity of a node.
+#[derive(Clone, Default)]
+struct NodeActivity {
+    /// The time of the first send, which is the reply to `init`.
+    started: Option<Time>,
+    /// The time of the last delivery, or of the last send to a node or service.
+    last_event: Time,
+    last_timer: Option<Time>,
+    /// The node that sent the last delivered message, if a node did.
+    last_sender: Option<usize>,
+}
+
+impl JournalReader {
+    fn new(spec: &RunSpec) -> JournalReader {
+        let names = spec.nodes();
+        JournalReader {
+            traffic: Traffic::default(),
+            nodes: vec![NodeActivity::default(); names.len()],
+            names,
+            in_flight: InFlight::default(),
+            times_segments: !spec.has_operations(),
+            reaction_time: if spec.sim() {
+                REACTION_TIME
+            } else {
+                LIVE_REACTION_TIME
+            },
+        }
+    }
+
+    fn on_record(&mut self, record: &Record) {
+        let route = self.in_flight.update(record).copied();
+        match (&record.event, route) {
+            (Event::Deliver(_), Some(route)) => {
+                let node = &mut self.nodes[route.recipient];
+                node.last_event = Time(record.time);
+                node.last_sender = route.sender;
+            }
+            (Event::Send(message), _) => self.on_send(record, message),
+            _ => {}
+        }
+    }
+
+    /// Counts the type of a message that a node sent, and records what caused the send.
+    fn on_send(&mut self, record: &Record, message: &SentMessage) {
+        let sender = self.index_of(&message.src);
+        let recipient = self.index_of(&message.dest);
+        if let Some(recipient) = recipient {
+            self.in_flight.send(record.id, Route { sender, recipient });
+        }
+
+        let Some(sender) = sender else {
+            if !is_client(&message.src) {
+                self.traffic.services.insert(message.src.to_string());
+            }
+            return;
+        };
+        let now = Time(record.time);
+        let started = *self.nodes[sender].started.get_or_insert(now);
+
+        let kind = plain_type(message.body.unwrap_or_default());
+        let kind = kind.as_deref();
+        if recipient.is_none() && is_client(&message.dest) {
+            count(&mut self.traffic.replies, kind);
+            return;
+        }
+
+        count(&mut self.traffic.peer_messages, kind);
+        if !message.is_segment || self.times_segments {
+            self.detect_timer(sender, started, now);
+        }
+        if recipient.is_some_and(|recipient| recipient != sender) {
+            self.traffic.has_peer_traffic = true;
+            count(&mut self.traffic.node_messages, kind);
+            if self.nodes[sender].last_sender == recipient {
+                count(&mut self.traffic.responses, kind);
+            }
+        }
+    }
+
+    /// Attributes a send at time `now` to a timer, unless `sender` has just been active.
+    fn detect_timer(&mut self, sender: usize, started: Time, now: Time) {
+        let node = &mut self.nodes[sender];
+
+        // Each send updates `last_event`, so a burst of sends counts as at most one timer.
+        let is_timer = now > node.last_event.max(started) + self.reaction_time;
+        if is_timer {
+            self.traffic.first_timer.get_or_insert(now - started);
+            if let Some(previous) = node.last_timer.replace(now) {
+                self.traffic.timer_intervals.push(now - previous);
+            }
+            node.last_sender = None;
+        }
+        node.last_event = now;
+    }
+
+    fn index_of(&self, name: &str) -> Option<usize> {
+        self.names.iter().position(|node| node == name)
+    }
+}
+
+fn is_client(name: &str) -> bool {
+    name.strip_prefix('c')
+        .is_some_and(|number| number.parse::<u64>().is_ok())
+}
+
+/// Returns the type of a message, unless it would need escaping in a schedule.
+fn plain_type(body: &[u8]) -> Option<String> {
+    let Header { kind, .. } = serde_json::from_slice(body).ok()?;
+    let is_plain = (1..=MAX_TYPE_LENGTH).contains(&kind.len())
+        && kind
+            .bytes()
+            .all(|byte| byte.is_ascii_graphic() && !matches!(byte, b'"' | b'\\'));
+    is_plain.then(|| kind.into_owned())
+}
+
+/// Counts a message, unless it has no usable type or there are too many types.
+fn count(counts: &mut BTreeMap<String, u64>, kind: Option<&str>) {
+    if let Some(kind) = kind
+        && (counts.len() < MAX_TYPES || counts.contains_key(kind))
+    {
+        *counts.entry(kind.to_owned()).or_default() += 1;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn types_that_need_escaping_are_ignored() {
+        let kinds = ["vote", r#"a\"b"#, r"\u001b", ""]
+            .map(|kind| plain_type(format!(r#"{{"type":"{kind}"}}"#).as_bytes()));
+        assert_eq!(kinds, [Some("vote".to_owned()), None, None, None]);
+    }
+}

@@ -1,0 +1,308 @@
+//! The profile of a node: its timing, message types, disk use and speed of recovery.
+//!
+//! ```text
+//!   run without faults ───────► timers, messages, startup time, disk use ─┐
+//!   run that pauses each node ─► failover time, retry timers, messages ───┼─► Profile
+//!   run that builds a backlog ─► recovery time ───────────────────────────┘
+//! ```
+//!
+//! These calibration runs have a fixed seed, and the profile never changes afterwards. Learning
+//! from the runs of the search would make the meaning of a seed depend on `--jobs` and `--shard`.
+
+mod calibration;
+mod journal;
+mod outage;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use swelkie_spec::RunSpec;
+use swelkie_store::ExitStatus;
+
+use self::calibration::{Baseline, Calibration};
+use self::journal::Traffic;
+use crate::error::RunError;
+use crate::harness::Harness;
+use crate::run::Watcher;
+
+pub(super) use calibration::{BACKLOG_OPERATIONS, MAX_LIVE_RECOVERY};
+
+/// The factor by which a rare type of message is less frequent than the most common type.
+const RARITY: u64 = 25;
+
+const MIN_TIME_SCALE: Duration = Duration::from_millis(50);
+/// The operating system delays live processes by more than a shorter time scale allows for.
+const MIN_LIVE_TIME_SCALE: Duration = Duration::from_millis(200);
+const MAX_TIME_SCALE: Duration = Duration::from_secs(10);
+
+/// The number of heartbeats that a timeout typically spans.
+const PERIODS_PER_TIMEOUT: u32 = 4;
+/// The typical share of a failover that passes until the failure is detected.
+const DETECTION_SHARE: f64 = 0.7;
+/// The factor by which an election timeout may differ from the failover that it explains.
+const ELECTION_TOLERANCE: u32 = 3;
+/// The number of intervals that it takes to tell a retry timer from coincidences.
+const MIN_RETRY_INTERVALS: usize = 8;
+
+/// The properties of a node to which a hunt adapts its runs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Profile {
+    /// The time in which the cluster reacts to a fault, such as an election timeout or a gossip
+    /// interval.
+    pub time_scale: Duration,
+    /// The time within which nodes may expect to hear from each other. It is shorter than the time
+    /// scale if a failover takes many heartbeats.
+    pub message_scale: Duration,
+    /// The time from the first operation until the cluster serves its clients.
+    pub startup_time: Duration,
+    /// `true` if the loss of a node interrupts the service for a while, as that of a leader does.
+    pub has_failover: bool,
+    /// The time that the nodes took to agree after a partition during [`BACKLOG_OPERATIONS`], or
+    /// zero if they did not. This reveals slow retries and small batches.
+    pub recovery_time: Duration,
+    /// The number of messages of each type that nodes sent to other nodes or services in a run
+    /// without faults. It is zero for a type that appeared only under faults.
+    pub peer_messages: BTreeMap<String, u64>,
+    /// The role of each type of message that a node sent to another node.
+    pub roles: BTreeMap<String, MessageRole>,
+    /// The number of messages of each type that nodes sent to clients, except during startup.
+    pub replies: BTreeMap<String, u64>,
+    /// The names of the services that nodes have used.
+    pub services: BTreeSet<String>,
+    /// `true` if any node sent a message to another node.
+    pub has_peer_traffic: bool,
+    /// `true` if the nodes are programs, and left their data directories empty.
+    pub is_diskless: bool,
+}
+
+/// The part that a type of message plays in an exchange between nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum MessageRole {
+    /// Any message that is not a response.
+    Request,
+    /// An immediate answer to the recipient, such as a vote or an acknowledgment.
+    Response,
+}
+
+/// The profile of a node that has shown no timers and no messages.
+impl Default for Profile {
+    fn default() -> Profile {
+        Profile {
+            time_scale: Profile::DEFAULT_TIME_SCALE,
+            message_scale: Profile::DEFAULT_TIME_SCALE,
+            startup_time: Duration::ZERO,
+            has_failover: false,
+            recovery_time: Duration::ZERO,
+            peer_messages: BTreeMap::new(),
+            roles: BTreeMap::new(),
+            replies: BTreeMap::new(),
+            services: BTreeSet::new(),
+            has_peer_traffic: false,
+            is_diskless: false,
+        }
+    }
+}
+
+impl Profile {
+    /// The time scale of a node that shows no timers and no failover.
+    pub(super) const DEFAULT_TIME_SCALE: Duration = Duration::from_millis(200);
+
+    /// Executes the calibration runs, and returns the profile of their nodes.
+    ///
+    /// `given` has the user's options, and `first_run` completes them. Unless `given` sets
+    /// `recovery`, live nodes that never recover make this take [`MAX_LIVE_RECOVERY`].
+    ///
+    /// # Errors
+    /// Returns an error if a run cannot be started or its records cannot be read.
+    pub(super) fn measure(
+        given: &RunSpec,
+        first_run: &RunSpec,
+        harness: &Harness,
+        watcher: &mut dyn Watcher,
+    ) -> Result<Profile, RunError> {
+        let mut calibration = Calibration::new(given, first_run, harness, watcher);
+        let baseline = calibration.run_baseline()?;
+        let mut timing = Timing::new(&baseline);
+        let mut profile = Profile {
+            startup_time: baseline.startup_time,
+            is_diskless: baseline.is_diskless,
+            ..Profile::default()
+        };
+        profile.add_usual_traffic(&baseline.traffic);
+
+        // Every message of a live run costs real time, so silent nodes get no further run there.
+        let is_cluster = first_run.nodes().len() > 1;
+        let may_cooperate = first_run.sim() || profile.has_peer_traffic;
+        if is_cluster && may_cooperate && baseline.is_working {
+            let losses = calibration.run_losses(&baseline, timing.longest_expected_failover())?;
+            profile.add_fault_traffic(&losses.traffic);
+            timing.add_retry_timers(&losses.traffic);
+            timing.failover = losses.failover;
+        }
+
+        let min_scale = if first_run.sim() {
+            MIN_TIME_SCALE
+        } else {
+            MIN_LIVE_TIME_SCALE
+        };
+        profile.time_scale = whole_millis(timing.time_scale()).clamp(min_scale, MAX_TIME_SCALE);
+        profile.message_scale =
+            whole_millis(timing.message_scale()).clamp(min_scale, profile.time_scale);
+        profile.has_failover = timing.failover.is_some();
+
+        let shares_state = profile.has_peer_traffic || !profile.peer_messages.is_empty();
+        let is_valid = baseline.exit_status == ExitStatus::Success;
+        if given.recovery.is_none() && is_cluster && shares_state && is_valid {
+            profile.recovery_time = calibration.measure_recovery(&profile)?;
+        }
+        Ok(profile)
+    }
+
+    /// Adds the messages of a run without faults.
+    fn add_usual_traffic(&mut self, traffic: &Traffic) {
+        self.peer_messages.clone_from(&traffic.peer_messages);
+        self.replies.clone_from(&traffic.replies);
+        self.services.clone_from(&traffic.services);
+        self.roles = traffic.roles();
+        self.has_peer_traffic = traffic.has_peer_traffic;
+    }
+
+    /// Adds the types of message that only a run with faults has shown.
+    fn add_fault_traffic(&mut self, traffic: &Traffic) {
+        for kind in traffic.peer_messages.keys() {
+            self.peer_messages.entry(kind.clone()).or_default();
+        }
+        for (kind, role) in traffic.roles() {
+            self.roles.entry(kind).or_insert(role);
+        }
+        self.services.extend(traffic.services.iter().cloned());
+        self.has_peer_traffic |= traffic.has_peer_traffic;
+    }
+
+    /// Returns the types that are much rarer than the most common one, or that appear only under
+    /// faults. Such messages usually change the state of the cluster, as a vote does.
+    pub(super) fn rare_messages(&self) -> Vec<&String> {
+        let most_common = self.peer_messages.values().copied().max().unwrap_or(0);
+        self.peer_messages
+            .iter()
+            .filter(|(_, count)| **count * RARITY <= most_common)
+            .map(|(kind, _)| kind)
+            .collect()
+    }
+
+    /// Returns the types of the requests between nodes, or none if no type of message answers them.
+    pub(super) fn requests(&self) -> Vec<&String> {
+        if !self
+            .roles
+            .values()
+            .any(|role| *role == MessageRole::Response)
+        {
+            return Vec::new();
+        }
+        let requests = self
+            .roles
+            .iter()
+            .filter(|(_, role)| **role == MessageRole::Request);
+        requests.map(|(kind, _)| kind).collect()
+    }
+
+    /// Returns the number of messages of this type in a run without faults.
+    pub(super) fn count_of(&self, kind: &str) -> u64 {
+        self.peer_messages.get(kind).copied().unwrap_or(0)
+    }
+
+    /// Returns `true` if a node answers most requests without sending any other message.
+    pub(super) fn has_local_operations(&self) -> bool {
+        let messages: u64 = self.peer_messages.values().sum();
+        let replies: u64 = self.replies.values().sum();
+        !self.has_peer_traffic && !self.has_failover && 2 * messages < replies
+    }
+}
+
+/// The observed times from which the scales of a profile follow.
+#[derive(Debug, Default)]
+struct Timing {
+    /// The period of the timers that send messages.
+    period: Option<Duration>,
+    /// The time until the first timer of a cluster that did not work before, which is usually an
+    /// election timeout.
+    election: Option<Duration>,
+    startup: Duration,
+    /// The median time of an operation.
+    response: Duration,
+    /// The time for which the loss of a node interrupts the service.
+    failover: Option<Duration>,
+}
+
+impl Timing {
+    fn new(baseline: &Baseline) -> Timing {
+        let traffic = &baseline.traffic;
+        let has_waited = !baseline.startup_time.is_zero() || baseline.response_times.is_empty();
+        Timing {
+            period: median(&traffic.timer_intervals).or(traffic.first_timer),
+            election: traffic.first_timer.filter(|_| has_waited),
+            startup: baseline.startup_time,
+            response: median(&baseline.response_times).unwrap_or_default(),
+            failover: None,
+        }
+    }
+
+    /// Returns the time within which a cluster with these timers usually fails over.
+    fn longest_expected_failover(&self) -> Duration {
+        let period = self.period.unwrap_or_default();
+        let period = period.clamp(Profile::DEFAULT_TIME_SCALE, MAX_TIME_SCALE);
+        let startup = self.startup.max(self.election.unwrap_or_default());
+        (period * 15).max(startup * 4)
+    }
+
+    /// Corrects the period with the timers of a run in which messages went unanswered.
+    ///
+    /// A retry timer rarely has anything to send without faults, so its period seems much too long.
+    /// With faults, one timer per message seems much too short, so there is a lower limit.
+    fn add_retry_timers(&mut self, traffic: &Traffic) {
+        if traffic.timer_intervals.len() >= MIN_RETRY_INTERVALS
+            && let Some(interval) = median(&traffic.timer_intervals)
+        {
+            let retry = interval.max(Profile::DEFAULT_TIME_SCALE);
+            self.period = Some(self.period.map_or(retry, |period| period.min(retry)));
+        }
+    }
+
+    /// Returns the time that the nodes take to notice a failure, if there is any evidence of it.
+    fn detection_time(&self) -> Option<Duration> {
+        let Some(failover) = self.failover else {
+            return self.election;
+        };
+
+        // A timer is more precise than what clients see, provided that it explains the failover.
+        let plausible = failover / ELECTION_TOLERANCE..failover * ELECTION_TOLERANCE;
+        let election = self.election.filter(|time| plausible.contains(time));
+        Some(election.unwrap_or(failover.mul_f64(DETECTION_SHARE)))
+    }
+
+    fn time_scale(&self) -> Duration {
+        let timers = self.period.max(self.detection_time());
+        timers
+            .unwrap_or(Profile::DEFAULT_TIME_SCALE)
+            .max(self.response)
+    }
+
+    /// Returns the message scale, before it is limited to the time scale.
+    fn message_scale(&self) -> Duration {
+        let timeout = self.period.unwrap_or_default() * PERIODS_PER_TIMEOUT;
+        timeout.max(Profile::DEFAULT_TIME_SCALE).max(self.response)
+    }
+}
+
+/// Returns the middle of `times`, or the shorter of the two in the middle.
+fn median(times: &[Duration]) -> Option<Duration> {
+    let mut sorted = times.to_vec();
+    sorted.sort_unstable();
+    sorted.get(times.len().checked_sub(1)? / 2).copied()
+}
+
+fn whole_millis(time: Duration) -> Duration {
+    Duration::new(time.as_secs(), time.subsec_millis() * 1_000_000)
+}

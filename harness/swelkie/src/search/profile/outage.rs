@@ -1,0 +1,198 @@
+//! Measures for how long a cluster does not serve its clients, from their operations alone.
+//!
+//! ```text
+//!   ok ok │ -- -- ok -- -- │ ok ok ok -- ok ok ok ok ok ok
+//!         └ node lost      └ service restored
+//! ```
+//!
+//! Some operations succeed during an outage, such as local reads, and some fail without one. The
+//! end of an outage is therefore estimated as a change point, with a cumulative sum (Page, 1954).
+
+use std::time::Duration;
+
+use itertools::Itertools as _;
+use swelkie_protocol::{ErrorCode, Time};
+use swelkie_store::archive::{Completion, StoredOperation};
+
+/// The number of served operations that one disturbed operation outweighs.
+const DISTURBANCE_WEIGHT: i64 = 3;
+/// The number of served operations after an outage that show it to have ended, and that each later
+/// disturbance needs in addition.
+const CONFIRMING_OPERATIONS: usize = 8;
+
+/// The errors with which a working cluster answers.
+const ANSWERS: [ErrorCode; 3] = [
+    ErrorCode::NotSupported,
+    ErrorCode::KeyDoesNotExist,
+    ErrorCode::PreconditionFailed,
+];
+
+/// What the result of an operation says about the cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Service {
+    /// The cluster executed the operation, whatever its result.
+    Served,
+    /// The operation conflicted with another one, which may be running or stuck.
+    Conflict,
+    Disturbed,
+}
+
+/// An operation of the main phase of a run.
+#[derive(Clone, Debug)]
+pub(super) struct Attempt {
+    pub node: String,
+    pub invoked: Time,
+    /// The time until the operation completed in any way.
+    pub duration: Duration,
+    pub service: Service,
+}
+
+impl Attempt {
+    /// Returns `None` for an operation that is pending, or that follows the main phase.
+    pub(super) fn new(operation: &StoredOperation) -> Option<Attempt> {
+        if operation.recovery || operation.progress {
+            return None;
+        }
+
+        let service = match &operation.error {
+            _ if operation.completion == Completion::Ok => Service::Served,
+            Some((kind, _)) if ANSWERS.iter().any(|code| code.name() == kind) => Service::Served,
+            Some((kind, _)) if kind == ErrorCode::TxnConflict.name() => Service::Conflict,
+            _ => Service::Disturbed,
+        };
+        let invoked = Time(operation.invoked);
+        Some(Attempt {
+            node: operation.node.clone(),
+            invoked,
+            duration: Time(operation.completed?) - invoked,
+            service,
+        })
+    }
+
+    /// Returns the service for a client that waits no longer than `patience`.
+    fn service_within(&self, patience: Duration) -> Service {
+        if self.duration <= patience {
+            self.service
+        } else {
+            Service::Disturbed
+        }
+    }
+
+    pub(super) fn completed(&self) -> Time {
+        self.invoked + self.duration
+    }
+}
+
+/// The interruption of service at the start of a sequence of operations.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Outage {
+    /// The cluster served its clients from the start.
+    None,
+    /// The cluster served its clients again after this number of operations.
+    Ended { operations: usize },
+    /// The cluster did not serve its clients again.
+    Lasting,
+}
+
+impl Outage {
+    /// Finds the outage at the start of `attempts`, which are in the order of their invocations.
+    ///
+    /// An answer that takes longer than `patience` counts as a disturbance, because a node may hold
+    /// requests back until there is a leader.
+    pub(super) fn find(attempts: &[Attempt], patience: Duration) -> Outage {
+        let services = attempts
+            .iter()
+            .map(|attempt| attempt.service_within(patience))
+            .collect_vec();
+
+        let mut sum = 0;
+        let mut highest_sum = 0;
+        let mut operations = 0;
+        for (index, service) in services.iter().enumerate() {
+            sum += match service {
+                Service::Served => -1,
+                Service::Conflict => 0,
+                Service::Disturbed => DISTURBANCE_WEIGHT,
+            };
+            if sum > highest_sum {
+                highest_sum = sum;
+                operations = index + 1;
+            }
+        }
+
+        if operations == 0 {
+            return Outage::None;
+        }
+
+        // The sum also peaks by chance if some keys stay unavailable.
+        let later = &services[operations..];
+        let served = count(later, Service::Served);
+        let disturbed = count(later, Service::Disturbed);
+        if served >= CONFIRMING_OPERATIONS * (1 + disturbed) {
+            Outage::Ended { operations }
+        } else {
+            Outage::Lasting
+        }
+    }
+
+    /// Finds the outage of a cluster that fails many requests even when it works, as one does whose
+    /// followers reject them. The first success ends such an outage.
+    pub(super) fn find_first_success(attempts: &[Attempt], patience: Duration) -> Outage {
+        let first = attempts
+            .iter()
+            .position(|attempt| attempt.service_within(patience) == Service::Served);
+        match first {
+            Some(0) => Outage::None,
+            Some(operations) => Outage::Ended { operations },
+            None => Outage::Lasting,
+        }
+    }
+}
+
+fn count(services: &[Service], wanted: Service) -> usize {
+    services
+        .iter()
+        .filter(|service| **service == wanted)
+        .count()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Finds the outage in operations that succeed (`+`), fail (`-`), conflict (`x`) or are late (`~`).
+    fn find(outcomes: &str) -> Outage {
+        let attempts = outcomes.chars().map(|outcome| Attempt {
+            node: "n0".to_owned(),
+            invoked: Time::ZERO,
+            duration: Duration::from_secs(if outcome == '~' { 2 } else { 1 }),
+            service: match outcome {
+                '-' => Service::Disturbed,
+                'x' => Service::Conflict,
+                _ => Service::Served,
+            },
+        });
+        Outage::find(&Vec::from_iter(attempts), Duration::from_secs(1))
+    }
+
+    #[test]
+    fn outage_ends_where_most_operations_succeed_again() {
+        let after_five = Outage::Ended { operations: 5 };
+        assert_eq!(find("-----++++++++"), after_five);
+        assert_eq!(find("~~~~~++++++++"), after_five);
+        assert_eq!(find("+-++-++++++-++++++++++"), after_five);
+    }
+
+    #[test]
+    fn occasional_failures_are_no_outage() {
+        assert_eq!(find("++++-++++++-++"), Outage::None);
+        assert_eq!(find(""), Outage::None);
+    }
+
+    #[test]
+    fn outage_lasts_while_some_operations_keep_failing() {
+        assert_eq!(find("-+-++--+-+-++-+-++"), Outage::Lasting);
+        assert_eq!(find("---++++-++++-++++"), Outage::Lasting);
+        assert_eq!(find("~~~xxxxxxxxxxxx"), Outage::Lasting);
+    }
+}

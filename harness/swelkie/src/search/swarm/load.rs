@@ -1,0 +1,288 @@
+//! Draws the length of a run, and the load that its clients generate. All times are in seconds.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use rand::RngExt as _;
+use swelkie_engine::Rate;
+use swelkie_protocol::Rng;
+use swelkie_spec::{Concurrency, RunSpec};
+use swelkie_workloads::recorded::Schema;
+
+use super::random::{log_uniform, pick, pick_weighted, round_time};
+use super::{Stage, Swarm};
+use crate::search::profile::Profile;
+use crate::search::trial::two_digits;
+
+/// The shortest run of a cluster that fails over, in time scales.
+const MIN_FAILOVER_SCALES: f64 = 8.0;
+/// The longest burst, in paces.
+const MAX_BURST_PACES: f64 = 30.0;
+/// The number of fault scales that a compressed run lasts.
+const FAULT_SCALES_PER_RUN: f64 = 15.0;
+/// The shortest fault scale, in time scales. Nodes must have the time to restart between crashes.
+const MIN_FAULT_SCALE: f64 = 0.1;
+
+/// The smallest number of operations of a bulk run.
+const MIN_BULK_OPERATIONS: f64 = 700.0;
+/// The probability that all operations of a bulk run arrive within a time scale or two, which
+/// overflows batches and per-tick counters.
+const FLOOD_CHANCE: f64 = 0.2;
+
+// The ranges of the mean latency, in message scales.
+const LATENCY_SCALES: Range<f64> = 0.002..0.12;
+const BURST_LATENCY_SCALES: Range<f64> = 0.015..0.12;
+const BULK_LATENCY_SCALES: Range<f64> = 0.002..0.02;
+
+/// The shortest timeout of a request, in time scales.
+const MIN_TIMEOUT_SCALES: f64 = 5.0;
+/// A timeout with which a request outlives several leaders, in time scales.
+const LONG_TIMEOUT_SCALES: f64 = 15.0;
+const LONG_TIMEOUT_CHANCE: f64 = 0.35;
+
+/// The kind of a run. Each kind reaches bugs that the others rarely do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Shape {
+    /// A moderate load, for the time of many faults.
+    Steady,
+    /// A short run with few faults. Later writes can repair or hide a loss, and every crash leaves
+    /// indeterminate operations, which excuse a wrong result.
+    Brief,
+    /// Operations that overlap, on one key or a few.
+    Burst,
+    /// Thousands of operations, which reach snapshots, full buffers and counters that wrap.
+    Bulk,
+    /// A long run with one long fault, during which retries run out and timeouts expire.
+    LongOutage,
+}
+
+/// The drawn parameters of a run, other than its faults.
+pub(super) struct Load {
+    pub shape: Shape,
+    pub time_limit: f64,
+    /// The operations per second.
+    pub rate: f64,
+    pub latency: f64,
+    /// The unit of the durations of faults and of the gaps between them. It is the time scale,
+    /// unless the run is too short for that.
+    pub fault_scale: f64,
+}
+
+/// The extent of a run, before the node's startup time and the user's options are applied.
+struct Extent {
+    length: f64,
+    operations: f64,
+    latency: f64,
+}
+
+impl Swarm<'_> {
+    pub(super) fn draw_load(self, stage: Stage, rng: &mut Rng) -> Load {
+        match stage {
+            // The search waits for the profile, and real time is expensive.
+            Stage::FaultFree if !self.given.sim() => self.simple_load(50.0 / 3.0),
+            Stage::FaultFree => self.simple_load(50.0),
+            Stage::Single(_) => self.simple_load(15.0),
+            Stage::Swarm => {
+                let shape = self.draw_shape(rng);
+                self.load(shape, &self.draw_extent(shape, rng))
+            }
+        }
+    }
+
+    /// Returns the load of a simple stage that lasts for a number of message scales.
+    fn simple_load(self, scales: f64) -> Load {
+        let extent = Extent {
+            length: scales * self.message_scale(),
+            operations: 60.0,
+            latency: self.message_scale() / 20.0,
+        };
+        self.load(Shape::Steady, &extent)
+    }
+
+    fn draw_shape(self, rng: &mut Rng) -> Shape {
+        let mut shapes = vec![(Shape::Steady, 10.0), (Shape::LongOutage, 1.0)];
+
+        // The other shapes need their own rates, at which live nodes could be overloaded.
+        if self.given.rate.is_none() && self.given.has_operations() && self.given.sim() {
+            // A leader orders concurrent operations, so its bugs need faults more than contention.
+            let has_leader = self.profile.has_failover;
+            let brief = if has_leader { 1.0 } else { 4.0 };
+            let burst = if has_leader { 3.0 } else { 7.0 };
+            // A bulk run costs as much as five to ten others, unless operations need no messages.
+            let is_cheap = self.profile.has_local_operations();
+            let bulk = if is_cheap { 4.0 } else { 0.75 };
+            shapes.extend([
+                (Shape::Brief, brief),
+                (Shape::Burst, burst),
+                (Shape::Bulk, bulk),
+            ]);
+        }
+        pick_weighted(rng, &shapes)
+    }
+
+    fn draw_extent(self, shape: Shape, rng: &mut Rng) -> Extent {
+        let latency_scales = match shape {
+            Shape::Steady | Shape::Brief | Shape::LongOutage => LATENCY_SCALES,
+            Shape::Burst => BURST_LATENCY_SCALES,
+            Shape::Bulk => BULK_LATENCY_SCALES,
+        };
+        let latency =
+            self.message_scale() * log_uniform(rng, latency_scales.start, latency_scales.end);
+
+        let paces;
+        let operations;
+        match shape {
+            Shape::Steady => {
+                paces = log_uniform(rng, 18.0, 50.0);
+                operations = paces * log_uniform(rng, 1.2, 8.0);
+            }
+            Shape::Brief => {
+                paces = log_uniform(rng, 4.0, 14.0);
+                operations = log_uniform(rng, 25.0, 120.0);
+            }
+            Shape::Burst => {
+                // An operation takes a few latencies, so up to about ten of them overlap.
+                let interval = latency * log_uniform(rng, 0.4, 4.0);
+                operations = log_uniform(rng, 100.0, 400.0);
+                paces = (operations * interval / self.pace()).min(MAX_BURST_PACES);
+            }
+            Shape::Bulk => {
+                paces = if rng.random_bool(FLOOD_CHANCE) {
+                    log_uniform(rng, 0.05, 2.0)
+                } else {
+                    log_uniform(rng, 12.0, 36.0)
+                };
+                operations = log_uniform(rng, MIN_BULK_OPERATIONS, self.max_operations());
+            }
+            Shape::LongOutage => {
+                paces = log_uniform(rng, 40.0, 160.0);
+                operations = log_uniform(rng, 150.0, 800.0);
+            }
+        }
+
+        Extent {
+            length: paces * self.pace(),
+            operations,
+            latency,
+        }
+    }
+
+    /// Returns the largest number of operations that is cheap to execute and to check.
+    fn max_operations(self) -> f64 {
+        match self.schema() {
+            Some(Schema::Echo | Schema::UniqueIds | Schema::Counter) => 4000.0,
+            Some(Schema::Registers | Schema::Logs) => 3000.0,
+            // Every read of a set returns all values, and checking transactions can take a search.
+            Some(Schema::Set(_) | Schema::Transactions(_)) => 2000.0,
+            Some(Schema::Unchecked) | None => 1000.0,
+        }
+    }
+
+    /// Adapts `extent` to the node and to the user's options.
+    fn load(self, shape: Shape, extent: &Extent) -> Load {
+        let scale = self.scale();
+        let mut length = extent.length;
+        if self.profile.has_failover {
+            length = length.max(MIN_FAILOVER_SCALES * scale);
+        }
+
+        // The time that a cluster needs to start varies.
+        let mut time_limit = length + 1.5 * self.profile.startup_time.as_secs_f64();
+        let mut rate = extent.operations / time_limit;
+        if let Some(limit) = self.given.time_limit {
+            time_limit = limit.as_secs_f64();
+            rate = extent.operations / time_limit.max(scale);
+        }
+
+        // A fault that is shorter than the time scale causes no failover.
+        let is_compressed =
+            matches!(shape, Shape::Burst | Shape::Bulk) && !self.profile.has_failover;
+        let fault_scale = if is_compressed {
+            (time_limit / FAULT_SCALES_PER_RUN).clamp(MIN_FAULT_SCALE * scale, scale)
+        } else {
+            scale
+        };
+
+        Load {
+            shape,
+            time_limit,
+            rate: match self.given.rate {
+                Some(Rate::PerSecond(given)) => given,
+                Some(Rate::Max) | None => two_digits(rate),
+            },
+            latency: extent.latency,
+            fault_scale,
+        }
+    }
+
+    /// Returns the timeout for the requests of a slow node, or `None` to keep the default.
+    pub(super) fn rpc_timeout(self) -> Option<Duration> {
+        let default = self.default_timeout()?;
+        let slowdown = self.message_scale() / Profile::DEFAULT_TIME_SCALE.as_secs_f64();
+        let timeout = (default * slowdown).max(MIN_TIMEOUT_SCALES * self.scale());
+        (timeout > default).then(|| round_time(timeout))
+    }
+
+    /// Draws the number of clients, their patience, and the keys that they use.
+    pub(super) fn vary_clients(self, options: &mut RunSpec, shape: Shape, rng: &mut Rng) {
+        let clients_per_node = pick(rng, self.client_counts(shape));
+        options.concurrency = Some(Concurrency::PerNode(clients_per_node));
+
+        let long_timeout = round_time(LONG_TIMEOUT_SCALES * self.scale());
+        let default = self.default_timeout().map(round_time);
+        let is_longer = options.rpc_timeout.or(default) < Some(long_timeout);
+        // With only a few clients, all of them would soon be waiting.
+        if is_longer && clients_per_node >= 8 && rng.random_bool(LONG_TIMEOUT_CHANCE) {
+            options.rpc_timeout = Some(long_timeout);
+        }
+
+        let key_counts: &[usize] = match shape {
+            Shape::Burst => &[1, 2, 3, 5],
+            _ => &[2, 4, 10, 10],
+        };
+        match self.schema() {
+            Some(Schema::Logs) => {
+                options.key_count = Some(pick(rng, key_counts));
+                // Only a long log is split into segments, or polled in several batches.
+                options.max_writes_per_key = Some(pick(rng, &[16, 128, 1024]));
+            }
+            Some(Schema::Transactions(_)) => {
+                options.key_count = Some(pick(rng, key_counts));
+                options.max_txn_length = Some(pick(rng, &[2, 4, 4, 6]));
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns the numbers of clients per node to draw from. A repeated number is more likely.
+    ///
+    /// A client waits for its reply or its timeout, so few clients also limit the backlog of a node
+    /// that cannot keep up with the rate.
+    fn client_counts(self, shape: Shape) -> &'static [usize] {
+        if !matches!(self.schema(), Some(Schema::Registers)) {
+            return match shape {
+                Shape::Burst | Shape::Bulk => &[2, 4, 8],
+                Shape::Steady | Shape::Brief | Shape::LongOutage => &[1, 4, 8],
+            };
+        }
+
+        // `lin-kv` has one key for every two clients per node. With many keys, a lost write is
+        // likely to be read before it is overwritten, and some clients are free during a failover.
+        match (shape, self.profile.has_failover) {
+            (Shape::Burst, false) => &[2, 2, 3],
+            (Shape::Burst, true) => &[2, 3, 8, 16, 16],
+            (Shape::Bulk, _) => &[4, 8],
+            (_, false) => &[2, 4, 16],
+            (_, true) => &[8, 16, 16, 16],
+        }
+    }
+
+    fn default_timeout(self) -> Option<f64> {
+        let workload = self.given.default_workload()?;
+        Some(workload.default_timeout().as_secs_f64())
+    }
+
+    fn schema(self) -> Option<Schema> {
+        Some(self.given.default_workload()?.schema())
+    }
+}

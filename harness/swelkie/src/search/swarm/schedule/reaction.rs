@@ -1,0 +1,264 @@
+//! Draws the faults that strike in the middle of an exchange of messages.
+
+use std::ops::Range;
+
+use itertools::Itertools as _;
+use rand::RngExt as _;
+use swelkie_faults::FaultKind;
+use swelkie_faults::format::{FaultTable, NameList, Selection};
+use swelkie_network::Latency;
+
+use super::{ALL_NODES, Aim, MAX_REPETITIONS, SKIPPED_EVENTS, ScheduleBuilder, Start};
+use crate::search::profile::MessageRole;
+use crate::search::swarm::mix::DoubleFault;
+use crate::search::swarm::random::{log_uniform, pick, pick_weighted, round_time};
+
+/// The factor by which a response is more likely to be a trigger than another message. A response
+/// is a promise, which its sender must keep and on which its recipient acts.
+const RESPONSE_WEIGHT: f64 = 3.0;
+
+/// The probability that a link fault reacts to the send of a rare message, not to its delivery.
+const SEND_REACTION_CHANCE: f64 = 0.25;
+/// The probability that each link fault of a reaction ends when the next one starts.
+const HANDOVER_CHANCE: f64 = 0.4;
+/// The number of messages that a link fault lets pass after it has reacted to a rare message.
+const PASSING_MESSAGES: Range<u64> = 0..8;
+
+/// The probability that a pattern waits for a rare message, if a common one would also do.
+const RARE_CHANCE: f64 = 0.4;
+/// The probability that a double fault waits for the send of its message, not for the delivery.
+const SEND_DOUBLE_CHANCE: f64 = 0.75;
+/// The probability that the crash of a double fault hits the node at which the event happened.
+const SUBJECT_CRASH_CHANCE: f64 = 0.85;
+
+/// The factor by which late responses outlast a failover, so that the new leader gets work done.
+const LATE_RESPONSE_FACTOR: f64 = 1.6;
+
+// The ranges of the typical durations of faults.
+const CRASH_SCALES: Range<f64> = 0.005..0.05;
+const OUTAGE_SCALES: Range<f64> = 1.0..5.0;
+
+/// A fault that is repeated on several occurrences of an event.
+struct Strike {
+    kind: FaultKind,
+    aim: Aim,
+    typical_duration: f64,
+    /// The numbers of messages that a link fault may let pass before it takes effect.
+    passing_messages: Range<u64>,
+}
+
+impl ScheduleBuilder<'_> {
+    /// Adds a fault for most messages of one rare type, such as a vote.
+    ///
+    /// A crash restarts the sender almost immediately. A link fault lets a few more messages pass,
+    /// so it can cut off a new leader at any step of its first exchange.
+    pub(super) fn add_reaction(&mut self, kind: FaultKind) {
+        let profile = self.run.profile;
+        let message = self.draw_message(&profile.rare_messages());
+        let role = profile.roles.get(&message).copied();
+        let is_delivery =
+            !kind.terminates() && role.is_some() && !self.rng.random_bool(SEND_REACTION_CHANCE);
+        let start = if is_delivery {
+            Start::Delivered(message)
+        } else {
+            self.send_of(message)
+        };
+
+        let strike = if kind.terminates() {
+            self.draw_crash(kind, Aim::Subject)
+        } else {
+            self.draw_outage(kind, Aim::Subject, OUTAGE_SCALES, PASSING_MESSAGES)
+        };
+
+        // If each leader is cut off only until the next is elected, there is always a quorum, and
+        // leadership moves as fast as it can.
+        let may_elect = is_delivery && role == Some(MessageRole::Response);
+        let hands_over = may_elect && self.rng.random_bool(HANDOVER_CHANCE);
+        let probability = if hands_over {
+            1.0
+        } else {
+            pick(self.rng, &[0.5, 0.8, 1.0])
+        };
+
+        for occurrence in self.draw_occurrences(probability) {
+            let fault = self.add_strike(&strike, &start, 0.0, occurrence);
+            if hands_over {
+                fault.until = start.trigger(0);
+            }
+        }
+    }
+
+    /// Adds faults that delay all messages of a node as soon as one of its requests has arrived.
+    ///
+    /// The responses reach the node when it has begun another round, or has been replaced. It must
+    /// not take them for votes in that round, or for a sign that it still leads.
+    pub(super) fn add_late_responses(&mut self, kind: FaultKind) {
+        let profile = self.run.profile;
+        let (requests, is_rare) = self.draw_rare_or_common(&profile.requests());
+        // The most frequent request is the one that a node relies on, such as a heartbeat.
+        let weighted = requests
+            .iter()
+            .map(|&request| (request, 1.0 + profile.count_of(request) as f64))
+            .collect_vec();
+        let start = Start::Delivered(pick_weighted(self.rng, &weighted).clone());
+
+        let typical_duration = LATE_RESPONSE_FACTOR * self.time(self.decisive_outage_scales());
+        for (at, skip) in self.draw_triggers(is_rare, typical_duration) {
+            let duration = self.vary(typical_duration);
+            let requester = NameList::from(vec![self.target(Aim::Peer, &start)]);
+            let links = Selection::Between(requester.into(), NameList::from(ALL_NODES).into());
+
+            let fault = self.add(kind, at, duration, links);
+            fault.on = start.trigger(skip);
+            if kind == FaultKind::Slow {
+                // A delay that outlasted the fault would let newer messages arrive first.
+                fault.delay = Some(Latency::constant(round_time(0.8 * duration)));
+            }
+        }
+    }
+
+    /// Adds faults that repeatedly hit both ends of a message at once.
+    ///
+    /// Replication hides what one node forgets, for as long as another node remembers it. A brief
+    /// crash of a node that has just made a promise, together with an outage of the only node that
+    /// knows of the promise, leaves the rest of the cluster to rely on the first node's disk.
+    pub(super) fn add_double_fault(&mut self, kinds: DoubleFault) {
+        let all = self.run.profile.roles.keys().collect_vec();
+        let (messages, is_rare) = self.draw_rare_or_common(&all);
+        let message = self.draw_message(&messages);
+        let start = if self.rng.random_bool(SEND_DOUBLE_CHANCE) {
+            Start::SentToNode(message)
+        } else {
+            Start::Delivered(message)
+        };
+
+        let mut aims = [Aim::Subject, Aim::Peer];
+        if !self.rng.random_bool(SUBJECT_CRASH_CHANCE) {
+            aims.reverse();
+        }
+        let passing_messages = 0..pick(self.rng, &[1, 1, 4]);
+        let crash = self.draw_crash(kinds.crash, aims[0]);
+        let scales = self.decisive_outage_scales();
+        let outage = self.draw_outage(kinds.outage, aims[1], scales, passing_messages);
+
+        // Two faults with equal triggers fire on the same event.
+        for (at, skip) in self.draw_triggers(is_rare, outage.typical_duration) {
+            self.add_strike(&crash, &start, at, skip);
+            self.add_strike(&outage, &start, at, skip);
+        }
+    }
+
+    /// Returns the range of the outages after which the other nodes have moved on.
+    fn decisive_outage_scales(&self) -> Range<f64> {
+        if self.run.profile.has_failover {
+            2.0..5.0
+        } else {
+            0.7..4.0
+        }
+    }
+
+    /// Keeps either the rare or the common types among `messages`, which must not be empty. Returns
+    /// those types, and `true` if they are the rare ones.
+    fn draw_rare_or_common<'m>(&mut self, messages: &[&'m String]) -> (Vec<&'m String>, bool) {
+        let all_rare = self.run.profile.rare_messages();
+        let (rare, common): (Vec<&String>, Vec<&String>) = messages
+            .iter()
+            .copied()
+            .partition(|kind| all_rare.contains(kind));
+        if common.is_empty() || (!rare.is_empty() && self.rng.random_bool(RARE_CHANCE)) {
+            (rare, true)
+        } else {
+            (common, false)
+        }
+    }
+
+    /// Draws the time from which each repetition of an `outage` waits for its event, and the number
+    /// of events that it skips.
+    fn draw_triggers(&mut self, is_rare: bool, outage: f64) -> Vec<(f64, usize)> {
+        if is_rare {
+            let probability = pick(self.rng, &[0.4, 0.7]);
+            let occurrences = self.draw_occurrences(probability);
+            return occurrences.into_iter().map(|skip| (0.0, skip)).collect();
+        }
+
+        // The cluster must work again between two repetitions.
+        let mut triggers = Vec::new();
+        let mut time = self.warm_up() * self.rng.random_range(0.5..1.0);
+        while time < self.end {
+            triggers.push((time, self.rng.random_range(SKIPPED_EVENTS)));
+            let period = outage * log_uniform(self.rng, 1.3, 2.0);
+            time += period.max(self.min_period());
+        }
+        triggers
+    }
+
+    /// Draws one of `messages`, with a preference for responses.
+    pub(super) fn draw_message(&mut self, messages: &[&String]) -> String {
+        let roles = &self.run.profile.roles;
+        let weighted = messages
+            .iter()
+            .map(|&message| match roles.get(message) {
+                Some(MessageRole::Response) => (message, RESPONSE_WEIGHT),
+                Some(MessageRole::Request) | None => (message, 1.0),
+            })
+            .collect_vec();
+        pick_weighted(self.rng, &weighted).clone()
+    }
+
+    /// Draws the occurrences of a rare message that get a fault, each with the given `probability`.
+    /// The first always gets one, because it may be the only one.
+    fn draw_occurrences(&mut self, probability: f64) -> Vec<usize> {
+        // Expect one message of the type per two time scales.
+        let time_scales = self.end / self.run.scale;
+        let expected = ((time_scales / 2.0) as usize).clamp(1, MAX_REPETITIONS);
+        (0..expected)
+            .filter(|&occurrence| occurrence == 0 || self.rng.random_bool(probability))
+            .collect()
+    }
+
+    /// Draws a crash from which the node returns while the exchange is still going on.
+    fn draw_crash(&mut self, kind: FaultKind, aim: Aim) -> Strike {
+        Strike {
+            kind,
+            aim,
+            typical_duration: self.time(CRASH_SCALES),
+            passing_messages: 0..1,
+        }
+    }
+
+    fn draw_outage(
+        &mut self,
+        kind: FaultKind,
+        aim: Aim,
+        scales: Range<f64>,
+        passing_messages: Range<u64>,
+    ) -> Strike {
+        Strike {
+            kind,
+            aim,
+            typical_duration: self.time(scales),
+            passing_messages,
+        }
+    }
+
+    /// Adds a fault that waits from the time `at` for `start`, and lets `skip` such events pass.
+    fn add_strike(
+        &mut self,
+        strike: &Strike,
+        start: &Start,
+        at: f64,
+        skip: usize,
+    ) -> &mut FaultTable {
+        let duration = self.vary(strike.typical_duration);
+        let target = self.target(strike.aim, start);
+        let selection = self.selection(strike.kind, vec![target]);
+        let passing_messages = self.rng.random_range(strike.passing_messages.clone());
+
+        let fault = self.add(strike.kind, at, duration, selection);
+        fault.on = start.trigger(skip);
+        if passing_messages > 0 && !strike.kind.targets_processes() {
+            fault.skip = Some(passing_messages);
+        }
+        fault
+    }
+}
