@@ -418,7 +418,7 @@ fn mistyped_names_get_suggestions() {
     invalid value 'brodcast' for '--workload <NAME>': unknown workload `brodcast`; did you mean `broadcast`? (expected one of: echo, unique-ids, broadcast, g-set, g-counter, pn-counter, lin-kv, kafka, txn-list-append, txn-rw-register, none)
     invalid value 'flod' for '--builtin <SPEC>': unknown built-in node `flod`; did you mean `flood`? (expected one of: echo, unique-ids, g-counter, pn-counter, lin-kv-proxy, raft, kafka, txn, shared-file, full-set, set-hash, bloom, merkle, scuttlebutt, flood, flood-forever, own-file, flood-retry, g-set, sample, sample-rounds, gossip, views, rumor, leader, expiring, strangers, shared-with, hop-limit, visited, hub, hub-acked, plumtree)
     invalid value 'grdi' for '--topology <SHAPE>': unknown topology `grdi`; did you mean `grid`? (expected one of: line, grid, tree, tree3, tree4, total, ring, star, random-regular(4), small-world(4,0.1), scale-free(2)); for a custom topology, pass a path that ends in .json
-    invalid value 'kil' for '--nemesis <KINDS>': unknown fault kind; did you mean `kill`? (expected one of: partition, one-way, hold, loss, duplicate, reorder, latency, slow, bandwidth, kill, stop, pause, restart, power, clock, disk-error)
+    invalid value 'kil' for '--nemesis <KINDS>': unknown fault kind; did you mean `kill`? (expected one of: partition, one-way, hold, loss, duplicate, reorder, latency, slow, bandwidth, reset, kill, stop, pause, restart, power, clock, disk-error)
     invalid value 'expnential' for '--latency-dist <NAME>': unknown distribution "expnential"; expected constant, uniform, exponential, normal, lognormal or pareto; did you mean "exponential"?
     "#);
     let error = options("-w broadcast --builtin flood --node-conut 3").unwrap_err();

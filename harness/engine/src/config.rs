@@ -151,7 +151,8 @@ impl NetworkConfig {
             | LinkFault::Hold
             | LinkFault::Loss(_)
             | LinkFault::Duplicate(_)
-            | LinkFault::Bandwidth(_) => Duration::ZERO,
+            | LinkFault::Bandwidth(_)
+            | LinkFault::Reset => Duration::ZERO,
         });
         let largest_extra = extra.max().unwrap_or_default();
         self.latency.mean.saturating_add(largest_extra)

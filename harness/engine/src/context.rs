@@ -40,6 +40,8 @@ pub(crate) enum Effect {
     NodeLost { node: usize },
     /// The node started during a pause fault, and was paused at once.
     StartedPaused { node: usize },
+    /// Reset the connections that this activation of a `reset` fault selects.
+    ResetConnections { activation: usize },
     /// The node has given up on a disk error. It is held down until the nemesis releases it.
     GaveUp {
         node: usize,

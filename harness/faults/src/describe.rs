@@ -87,7 +87,7 @@ fn effect(effect: &FaultEffect) -> String {
 
 fn link_parameters(fault: &LinkFault) -> Option<String> {
     match *fault {
-        LinkFault::Partition | LinkFault::Hold => None,
+        LinkFault::Partition | LinkFault::Hold | LinkFault::Reset => None,
         LinkFault::Loss(probability) | LinkFault::Duplicate(probability) => {
             Some(exact_fraction(probability))
         }

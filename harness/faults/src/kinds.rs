@@ -38,6 +38,8 @@ pub enum FaultKind {
     Slow,
     /// Limits the bandwidth of links.
     Bandwidth,
+    /// Resets the TCP connections on links.
+    Reset,
     /// Kills nodes with SIGKILL.
     Kill,
     /// Stops nodes with SIGTERM.
@@ -239,6 +241,7 @@ const SLOW_TARGETS: &[Keyword] = &[
     Keyword::Minority,
     Keyword::Random,
 ];
+const RESET_TARGETS: &[Keyword] = &[Keyword::One, Keyword::All];
 const PROCESS_TARGETS: &[Keyword] = &[
     Keyword::Random,
     Keyword::One,
@@ -271,7 +274,7 @@ const DEFAULT_DISK_ERRORS: ProcessFault = ProcessFault::DiskError(DiskErrors {
 
 impl FaultKind {
     /// All kinds, in documentation order.
-    pub const ALL: [FaultKind; 16] = [
+    pub const ALL: [FaultKind; 17] = [
         FaultKind::Partition,
         FaultKind::OneWay,
         FaultKind::Hold,
@@ -281,6 +284,7 @@ impl FaultKind {
         FaultKind::Latency,
         FaultKind::Slow,
         FaultKind::Bandwidth,
+        FaultKind::Reset,
         FaultKind::Kill,
         FaultKind::Stop,
         FaultKind::Pause,
@@ -350,6 +354,12 @@ impl FaultKind {
                 LinkFault::Bandwidth(DEFAULT_BANDWIDTH),
             )
             .required(&["bandwidth"]),
+            FaultKind::Reset => KindSpec::link(
+                "reset",
+                "Reset the TCP connections on the links (simulated programs only).",
+                LinkFault::Reset,
+            )
+            .default_targets(RESET_TARGETS),
             FaultKind::Kill => KindSpec::process(
                 "kill",
                 "Send SIGKILL, and restart the node when the fault ends.",
@@ -425,7 +435,8 @@ impl FaultKind {
     pub(crate) fn accepts_key(self, key: &str) -> bool {
         match key {
             "for" | "until" => !self.is_instantaneous(),
-            "match" | "skip" | "count" => !self.targets_processes(),
+            "match" => !self.targets_processes(),
+            "skip" | "count" => !self.targets_processes() && !self.is_instantaneous(),
             "forever" => self.process_fault().is_some_and(ProcessFault::takes_down),
             "wipe" => self.terminates(),
             _ => {
@@ -483,15 +494,19 @@ impl FaultKind {
     /// Returns `true` if this kind has no duration.
     #[must_use]
     pub fn is_instantaneous(self) -> bool {
-        self.process_fault()
-            .is_some_and(ProcessFault::is_instantaneous)
+        match self.default_effect() {
+            FaultEffect::Link(fault) => fault == LinkFault::Reset,
+            FaultEffect::Process(fault) => fault.is_instantaneous(),
+        }
     }
 
     /// Returns `true` if this kind works only on programs that run in simulation.
     #[must_use]
     pub fn requires_simulation(self) -> bool {
-        self.process_fault()
-            .is_some_and(ProcessFault::requires_simulation)
+        match self.default_effect() {
+            FaultEffect::Link(fault) => fault == LinkFault::Reset,
+            FaultEffect::Process(fault) => fault.requires_simulation(),
+        }
     }
 
     /// Returns `true` if this kind drops every message on its links, in one or both directions.
@@ -512,7 +527,8 @@ impl FaultKind {
             | LinkFault::Reorder { .. }
             | LinkFault::Delay(_)
             | LinkFault::Latency(_)
-            | LinkFault::Bandwidth(_) => false,
+            | LinkFault::Bandwidth(_)
+            | LinkFault::Reset => false,
         }
     }
 }
@@ -535,6 +551,7 @@ impl FaultEffect {
             FaultEffect::Link(LinkFault::Latency(_)) => FaultKind::Latency,
             FaultEffect::Link(LinkFault::Delay(_)) => FaultKind::Slow,
             FaultEffect::Link(LinkFault::Bandwidth(_)) => FaultKind::Bandwidth,
+            FaultEffect::Link(LinkFault::Reset) => FaultKind::Reset,
             FaultEffect::Process(ProcessFault::Kill) => FaultKind::Kill,
             FaultEffect::Process(ProcessFault::Stop) => FaultKind::Stop,
             FaultEffect::Process(ProcessFault::Pause) => FaultKind::Pause,

@@ -226,7 +226,11 @@ fn set_network_key(table: &mut NetworkTable, fault: &LinkFault) -> bool {
             table.reorder = Some(ReorderTable { probability, delay });
         }
         LinkFault::Bandwidth(rate) => table.bandwidth = Some(ByteRate(rate)),
-        LinkFault::Partition | LinkFault::Hold | LinkFault::Delay(_) | LinkFault::Latency(_) => {
+        LinkFault::Partition
+        | LinkFault::Hold
+        | LinkFault::Delay(_)
+        | LinkFault::Latency(_)
+        | LinkFault::Reset => {
             return false;
         }
     }
@@ -245,8 +249,8 @@ fn link_table(permanent: &PermanentFault, cluster: &Participants) -> LinkTable {
         LinkFault::Latency(latency) => table.latency = Some(latency),
         LinkFault::Delay(delay) => table.slow = Some(delay),
         LinkFault::Bandwidth(rate) => table.bandwidth = Some(ByteRate(rate)),
-        LinkFault::Partition | LinkFault::Hold => {
-            unreachable!("partitions and holds are not permanent")
+        LinkFault::Partition | LinkFault::Hold | LinkFault::Reset => {
+            unreachable!("partitions, holds and resets are not permanent")
         }
     }
     table
@@ -298,7 +302,7 @@ fn fault_table(fault: &Fault, cluster: &Participants) -> FaultTable {
 
 fn set_link_parameters(table: &mut FaultTable, fault: &LinkFault) {
     match *fault {
-        LinkFault::Partition | LinkFault::Hold => {}
+        LinkFault::Partition | LinkFault::Hold | LinkFault::Reset => {}
         LinkFault::Loss(probability) | LinkFault::Duplicate(probability) => {
             table.probability = Some(Percentage(probability));
         }

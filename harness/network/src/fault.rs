@@ -43,6 +43,9 @@ pub enum LinkFault {
     /// Limits each link to this many bytes per second, queueing messages in FIFO order. If several
     /// such faults overlap, the lowest limit applies.
     Bandwidth(f64),
+    /// Resets the TCP connections on the links, in an instant. The network has no connections, so
+    /// it leaves this to its caller.
+    Reset,
 }
 
 /// A caller's decision on which messages a fault applies to.

@@ -364,6 +364,7 @@ impl<P: Clone, F: Filter<P>> Network<P, F> {
                     .start_hold(id, links, held, &mut self.filter);
                 return;
             }
+            LinkFault::Reset => return,
             LinkFault::Loss(probability) => SendEffect::Loss(bernoulli(probability, id)),
             LinkFault::Duplicate(_) if self.order.is_some() => {
                 SendEffect::Duplicate(bernoulli(0.0, id))

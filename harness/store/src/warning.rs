@@ -52,6 +52,10 @@ pub enum WarningKind {
     PossibleStorm,
     /// A simulated node did something that the seed does not determine.
     Nondeterminism,
+    /// A simulated node tried to reach an address that the simulation does not contain.
+    UnreachableAddress,
+    /// A restarted node may have been waiting for a peer that was down for good.
+    StrandedNode,
     /// A simulated node never became idle.
     Throttled,
     /// The nodes could not be profiled.

@@ -9,6 +9,7 @@ pub(crate) mod headline;
 mod metrics;
 mod outages;
 mod progress;
+mod sockets;
 mod stalls;
 mod stderr;
 mod storm;
@@ -32,7 +33,7 @@ use swelkie_store::report::{Cause, LinkReport, ValueSource, ViolationReport, Wor
 use swelkie_store::report::{Warning, WarningKind};
 
 use crate::causes::requests::RequestAnalysis;
-use crate::causes::{Records, find_causes};
+use crate::causes::{Records, find_causes, group_by_kind};
 use crate::propagation::Propagation;
 use headline::FinalReads;
 
@@ -51,6 +52,8 @@ pub struct Requirements {
     /// The configured mean latency of a live run, in nanoseconds. A warning is issued if the
     /// harness delivers messages late enough to distort it.
     pub live_latency: Option<u64>,
+    /// `true` if the nodes are programs whose own sockets bypass the simulated network.
+    pub has_real_sockets: bool,
 }
 
 /// The result of [`check_run`].
@@ -105,7 +108,7 @@ pub fn check_run(
     checker: Option<&CheckerOutput>,
     analyze: impl FnOnce(&Verdict) -> JournalAnalysis,
 ) -> CheckResult {
-    let (mut verdict, workload_verdict) = preliminary_verdict(run, requirements);
+    let (mut verdict, mut workload_verdict) = preliminary_verdict(run, requirements);
 
     let mut analysis = analyze(&verdict);
     if let Some(propagation) = &analysis.propagation {
@@ -121,10 +124,18 @@ pub fn check_run(
     if checker.is_none() {
         require_some_check(run, &mut verdict);
     }
-    let causes = conclude(run, checker, &analysis, &mut verdict);
+    let mut causes = conclude(run, checker, &analysis, &mut verdict);
+    if let Some(excused) = sockets::excuse(run, &verdict) {
+        verdict = excused;
+        causes = group_by_kind(&verdict.anomalies);
+        if let Some(workload_verdict) = &mut workload_verdict {
+            workload_verdict.validity = Validity::Unknown;
+        }
+    }
     describe_if_valid(run, checker, &mut verdict);
 
-    let mut warnings = warnings::of_run(run, requirements.live_latency, &verdict);
+    let mut warnings = warnings::of_run(run, requirements, &verdict);
+    warnings.extend(sockets::warnings(run, &verdict));
     warnings.extend(analysis_warnings(run, &analysis, &verdict));
 
     let propagation = analysis

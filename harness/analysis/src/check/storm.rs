@@ -100,7 +100,8 @@ pub(super) fn hidden_storm_warning(
     let has_lost_values = anomalies
         .iter()
         .any(|anomaly| anomaly.kind == AnomalyKind::Lost);
-    if !has_lost_values || !run.faults.is_empty() {
+    // What nodes keep sending over sockets may well be heartbeats.
+    if !has_lost_values || !run.faults.is_empty() || run.sockets.is_between_nodes {
         return None;
     }
 

@@ -13,17 +13,17 @@ use swelkie_protocol::units::short_duration;
 use swelkie_store::report::{Warning, WarningKind};
 use swelkie_workloads::recorded::Schema;
 
+use super::Requirements;
+
 /// The maximum number of stalls of the harness that are listed.
 const MAX_STALLS: usize = 3;
 /// Late deliveries distort the simulated latency if they exceed the latency divided by this number.
 const LATENESS_DIVISOR: u64 = 10;
 
 /// Returns the warnings about the faults, the harness and the verdict of a run.
-///
-/// `live_latency` is the configured mean latency of a live run.
 pub(super) fn of_run(
     run: &FinishedRun,
-    live_latency: Option<Nanos>,
+    requirements: &Requirements,
     verdict: &Verdict,
 ) -> Vec<Warning> {
     // Faults that never fired have their own explanation.
@@ -35,11 +35,13 @@ pub(super) fn of_run(
         .collect();
 
     let mut warnings: Vec<Warning> = [
-        ineffective_link_faults(run, &faults),
+        ineffective_link_faults(run, &faults, requirements.has_real_sockets),
         ineffective_disk_errors(&faults),
         unstarted_faults(&faults),
         harness_stalls(&run.suspensions),
-        live_latency.and_then(|latency| distorted_latency(run, latency)),
+        requirements
+            .live_latency
+            .and_then(|latency| distorted_latency(run, latency)),
         truncated_journal(run),
         pending_operations(run),
     ]
@@ -65,7 +67,11 @@ pub(super) fn of_run(
 }
 
 /// Warns if the faults on links tested nothing.
-fn ineffective_link_faults(run: &FinishedRun, faults: &[&FaultRecord]) -> Option<Warning> {
+fn ineffective_link_faults(
+    run: &FinishedRun,
+    faults: &[&FaultRecord],
+    has_real_sockets: bool,
+) -> Option<Warning> {
     let link_faults: Vec<_> = faults
         .iter()
         .filter(|fault| fault.on_links && fault.start.is_some())
@@ -86,8 +92,16 @@ fn ineffective_link_faults(run: &FinishedRun, faults: &[&FaultRecord]) -> Option
         return None;
     }
 
-    let hint = if traffic.between_nodes {
+    let are_resets = link_faults
+        .iter()
+        .all(|fault| fault.scope.action == FaultKind::Reset);
+    let hint = if are_resets {
+        "a reset affects only the TCP connections that are open between nodes"
+    } else if traffic.between_nodes {
         "try a higher --rate or longer faults"
+    } else if has_real_sockets && !traffic.with_services {
+        "the nodes sent each other no messages, and their own sockets are not routed in a live run \
+         or with --host-network"
     } else {
         "the nodes sent each other no messages, and services are only partitioned by a schedule \
          that names them"

@@ -53,6 +53,8 @@ struct Defects {
     bodies_missing: bool,
     /// The data that the journal omits at the current position.
     omitted: Option<Omitted>,
+    /// `true` if the nodes talk over sockets, which may carry any value unseen.
+    has_segments: bool,
     malformed_lines: u64,
     malformed_bodies: u64,
 }
@@ -197,6 +199,7 @@ impl<'a> PropagationReader<'a> {
 
     fn on_record(&mut self, record: &Record) {
         match &record.event {
+            Event::Send(message) if message.is_segment => self.defects.has_segments = true,
             // A journal at its size limit records new values on delivery instead of on send.
             Event::Send(message) if message.body.is_none() && self.defects.omitted.is_some() => {}
             Event::Send(message) => self.on_send(record, message),
@@ -388,6 +391,10 @@ impl<'a> PropagationReader<'a> {
         if self.defects.too_long {
             let limit = self.query.limit;
             return Some(format!("the journal has more than {limit} bytes"));
+        }
+
+        if self.defects.has_segments {
+            return Some("the nodes talk over sockets, whose data has no known format".to_owned());
         }
 
         // A journal that keeps only first deliveries yields metrics, but no paths. Metrics alone are

@@ -108,6 +108,21 @@ def hold():
     log("ended with", outcome(connection.recv, 1))
 
 
+def database():
+    """Exits unless a local port accepts a connection. With `late`, opens the port after a failure."""
+    address = ("localhost", 5432)
+    if "late" in sys.argv:
+        outcome(socket.create_connection, address)
+        listener = socket.create_server(address)
+    socket.create_connection(address)
+
+
+def database_until_killed():
+    """Tries to reach a database, and crashes after a restart."""
+    outcome(database)
+    os.mkdir("started")
+
+
 def usage():
     # The amount of memory differs between the runs of a test.
     ballast = b"x" * int(sys.argv[2])

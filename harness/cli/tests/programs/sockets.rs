@@ -76,7 +76,10 @@ fn socket_calls_have_the_results_of_linux() {
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn each_node_is_a_host_of_its_own() {
     let run = peers(&["describe"]).nodes(2);
-    assert_valid(&run.report());
+    let report = run.report();
+    assert_valid(&report);
+    let warnings = warning_text(&report);
+    assert!(warnings.contains("192.0.2.1:80") && warnings.contains("db.example.com"));
     insta::assert_snapshot!(log(&run, "n1"), @r"
     n1 10.0.0.101 n0
     [(1, 'lo'), (2, 'eth0')]
@@ -122,6 +125,31 @@ fn faults_end_connections_as_on_real_machines() {
         assert_ne!(run.report().validity, Validity::Invalid);
         assert_eq!(log(&run, "n1"), expected, "{kind} {argument}");
     }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn unreachable_address_excuses_only_a_failure_without_faults() {
+    let address = "127.0.0.1:5432 (TCP, on which it never listened)";
+    assert_limit(&peers(&["database"]).report(), address);
+
+    let late = peers(&["database", "late"]).report();
+    assert_valid(&late);
+    assert_eq!(warning_text(&late), "");
+
+    let restart = "[[fault]]\nkind = 'restart'\ntargets = ['n0']\nat = '1s'\n";
+    let restarted = peers(&["database_until_killed"]).schedule(restart).report();
+    assert_invalid(&restarted, "crashed");
+    assert!(warning_text(&restarted).contains(address));
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn reset_breaks_a_connection() {
+    let schedule = "[[fault]]\nkind = 'reset'\nmatch = { port = 7000 }\nat = '1s'\n";
+    let run = peers(&["hold", "read"]).nodes(2).schedule(schedule);
+    assert_eq!(run.report().faults[0].describe_affected(), "1 connection");
+    assert_eq!(log(&run, "n1"), "ended with ECONNRESET\n");
 }
 
 #[test]

@@ -328,6 +328,7 @@ fn loses_messages(fault: &LinkFault) -> bool {
         | LinkFault::Reorder { .. }
         | LinkFault::Delay(_)
         | LinkFault::Latency(_)
-        | LinkFault::Bandwidth(_) => false,
+        | LinkFault::Bandwidth(_)
+        | LinkFault::Reset => false,
     }
 }

@@ -9,6 +9,8 @@
 //! A node that wraps a consensus library may use one type for requests and responses alike. Gossip
 //! on synchronized timers looks the same, so such a message counts only if it is both immediate
 //! and outside the node's periodic schedule.
+//!
+//! Data on sockets has no types, so any prompt answer to it counts.
 
 use std::collections::BTreeMap;
 use std::hash::BuildHasher as _;
@@ -98,7 +100,11 @@ impl PeerMonitors {
         if let Some(monitor) = self.0.get_mut(&packet.src.index())
             && is_between_peers(packet, directory)
         {
-            monitor.on_send(now, packet.dest.index(), &packet.payload.body);
+            let peer = packet.dest.index();
+            match packet.payload.segment() {
+                Some(_) => monitor.on_socket_send(now, peer),
+                None => monitor.on_send(now, peer, &packet.payload.body),
+            }
         }
     }
 
@@ -107,7 +113,11 @@ impl PeerMonitors {
         if let Some(monitor) = self.0.get_mut(&packet.dest.index())
             && is_between_peers(packet, directory)
         {
-            monitor.on_receive(now, packet.src.index(), &packet.payload.body);
+            let peer = packet.src.index();
+            match packet.payload.segment() {
+                Some(_) => monitor.on_socket_receive(now, peer),
+                None => monitor.on_receive(now, peer, &packet.payload.body),
+            }
         }
     }
 
@@ -140,6 +150,8 @@ struct PeerMonitor {
     sent: FxHashMap<Kind, u64>,
     /// Keyed by request type and response type.
     exchanges: FxHashMap<(Kind, Kind), Exchanges>,
+    /// The time at which data from each peer last arrived on a socket.
+    last_socket_data: FxHashMap<usize, Time>,
     has_responded: bool,
     /// Arrival time of the first request after the latest response.
     ignoring_since: Option<Time>,
@@ -169,6 +181,19 @@ impl PeerMonitor {
         let request = header.in_reply_to.filter(|id| id.get() != "0");
         let is_reply = request.is_some_and(|id| self.open_requests.remove(&(peer, hash(id.get()))));
         if is_reply || self.infer_response(now, peer, hash(&header.kind)) {
+            self.has_responded = true;
+            self.ignoring_since = None;
+        }
+    }
+
+    fn on_socket_receive(&mut self, now: Time, peer: usize) {
+        self.last_socket_data.insert(peer, now);
+        self.ignoring_since.get_or_insert(now);
+    }
+
+    fn on_socket_send(&mut self, now: Time, peer: usize) {
+        let arrived = self.last_socket_data.get(&peer);
+        if arrived.is_some_and(|&arrived| now - arrived <= MAX_DELAY) {
             self.has_responded = true;
             self.ignoring_since = None;
         }
@@ -265,6 +290,20 @@ mod tests {
             monitor.on_send(now, peer, &body);
         }
         monitor.is_responsive(now, Duration::from_secs(1))
+    }
+
+    #[test]
+    fn only_prompt_data_on_a_socket_is_a_response() {
+        for (delay_millis, is_response) in [(10, true), (80, false)] {
+            let now = Time::ZERO + Duration::from_millis(delay_millis);
+            let mut monitor = PeerMonitor::default();
+            monitor.on_socket_receive(Time::ZERO, 1);
+            monitor.on_socket_send(now, 1);
+            assert_eq!(
+                monitor.is_responsive(now, Duration::from_secs(1)),
+                is_response
+            );
+        }
     }
 
     #[test]

@@ -387,6 +387,7 @@ impl Engine {
                 Effect::NodeUp { node } => self.operations.on_node_up(now, node),
                 Effect::NodeLost { node } => self.operations.on_node_lost(node),
                 Effect::StartedPaused { node } => self.cluster.nemesis.note_paused(node),
+                Effect::ResetConnections { activation } => self.reset_connections(now, activation),
                 Effect::GaveUp { node, fault, exit } => self.on_gave_up(now, node, fault, exit),
             }
         }

@@ -3,7 +3,7 @@
 //! A segment is recorded, counted and subject to faults like a message. Unlike a message, it is
 //! never queued for a node that is starting or paused, because the node's kernel receives it.
 
-use swelkie_network::{Endpoint, FaultId, Role, SendOutcome};
+use swelkie_network::{FaultId, Role, SendOutcome};
 use swelkie_protocol::Time;
 use swelkie_protocol::socket::Command;
 
@@ -53,6 +53,24 @@ impl Engine {
         }
     }
 
+    /// Executes an activation of a `reset` fault. Its resets bypass the network, so that both ends
+    /// learn of them at once, whatever other faults are active.
+    pub(super) fn reset_connections(&mut self, now: Time, activation: usize) {
+        for resets in self.cluster.transport.forge_resets() {
+            let nemesis = &mut self.cluster.nemesis;
+            if !resets.iter().any(|each| nemesis.selects(activation, each)) {
+                continue;
+            }
+
+            nemesis.note_reset(activation);
+            for reset in resets {
+                let packet = self.new_packet(reset);
+                self.record_segment(now, &packet);
+                self.receive_segment(now, &packet);
+            }
+        }
+    }
+
     /// Does everything that the transport has asked for.
     pub(super) fn drain_transport(&mut self, now: Time) {
         while let Some(action) = self.cluster.transport.poll_action() {
@@ -94,10 +112,11 @@ impl Engine {
             self.router.allocate_message_id()
         };
         let size = segment.data().map_or(0, |data| data.len());
+        let [src, dest] = segment.endpoints();
         Packet {
             id,
-            src: Endpoint(segment.from.node as u32),
-            dest: Endpoint(segment.to.node as u32),
+            src,
+            dest,
             size: u32::try_from(size).unwrap_or(u32::MAX),
             payload: Payload::from_segment(segment),
         }
@@ -123,10 +142,16 @@ impl Engine {
         }
 
         // A retransmission is not something that the node did.
-        if !segment.is_retransmission() {
-            self.cluster
-                .observe_send(now, packet, self.stages.current(), &self.cx);
+        if segment.is_retransmission() {
+            return;
         }
+        if segment.data().is_some() {
+            self.operations
+                .peers()
+                .on_send(now, packet, &self.cx.directory);
+        }
+        self.cluster
+            .observe_send(now, packet, self.stages.current(), &self.cx);
     }
 
     /// Handles a segment that the network has delivered.
@@ -137,10 +162,7 @@ impl Engine {
             _ if segment.is_bookkeeping() => {}
             Ok(()) => {
                 self.record_segment_delivery(now, packet);
-                self.cluster.observe_delivery(now, packet, &self.cx);
-                if let Some(recovery) = self.stages.active_recovery() {
-                    recovery.convergence().on_delivery(now);
-                }
+                self.observe_segment_delivery(now, packet, segment);
             }
             Err(reason) => self.cx.record_drop(now, packet.id, reason),
         }
@@ -151,6 +173,19 @@ impl Engine {
         // Only simulations have segments, and those are never late.
         self.cx.traffic.record_delivery(packet.src, packet.dest, 0);
         self.cx.journal.record_delivery(now, packet.id);
+    }
+
+    /// Shows a segment that a socket has taken to the parts that watch the traffic.
+    fn observe_segment_delivery(&mut self, now: Time, packet: &Packet, segment: &Segment) {
+        if let Some(recovery) = self.stages.active_recovery() {
+            recovery.convergence().on_delivery(now);
+        }
+        if segment.data().is_some() {
+            self.operations
+                .peers()
+                .on_receive(now, packet, &self.cx.directory);
+        }
+        self.cluster.observe_delivery(now, packet, &self.cx);
     }
 
     /// Handles a segment that the partition `fault` has dropped.

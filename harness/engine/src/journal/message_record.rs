@@ -66,6 +66,38 @@ pub struct SentMessage<'a> {
     pub is_segment: bool,
 }
 
+/// The facts in the description of a TCP segment or a UDP datagram.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+pub struct SegmentSummary {
+    /// The purpose of the segment.
+    #[serde(rename = "type")]
+    pub kind: SegmentKind,
+    /// The size of the data, in bytes.
+    #[serde(default)]
+    pub bytes: usize,
+    /// `true` if TCP sent the segment again, without any action of the node.
+    #[serde(default)]
+    pub retransmission: bool,
+}
+
+/// The `type` in the description of a segment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum SegmentKind {
+    /// A request for a connection.
+    TcpConnect,
+    /// The acceptance of such a request.
+    TcpAccept,
+    /// Bytes of a stream.
+    TcpData,
+    /// The end of the stream in one direction.
+    TcpClose,
+    /// The refusal or the abortion of a connection.
+    TcpReset,
+    /// A datagram.
+    Udp,
+}
+
 /// The level of detail dropped from `messages.jsonl`. Each level includes the previous ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -175,6 +207,15 @@ impl<'a> Record<'a> {
 }
 
 impl SentMessage<'_> {
+    /// Returns the summary of a segment, or `None` for a message or if the body is omitted.
+    #[must_use]
+    pub fn segment(&self) -> Option<SegmentSummary> {
+        if !self.is_segment {
+            return None;
+        }
+        serde_json::from_slice(self.body?).ok()
+    }
+
     fn write(&self, out: &mut Vec<u8>) {
         write_endpoints(out, &self.src, &self.dest);
         if let Some(claimed_src) = &self.claimed_src {

@@ -46,7 +46,7 @@ use first_deliveries::DeliveryTracker;
 
 pub use event_record::{Activity, EventRecord, LoggedEvent, ProcessEvent};
 pub use history_record::{EventType, FaultEvent, HistoryRecord, OperationEvent};
-pub use message_record::{Event, Omitted, Record, SentMessage};
+pub use message_record::{Event, Omitted, Record, SegmentKind, SegmentSummary, SentMessage};
 
 /// The size up to which the value of an operation is recorded even past the limit, in bytes.
 const MAX_RETAINED_VALUE_LEN: usize = 256;

@@ -8,10 +8,13 @@ use swelkie_network::{LinkFault, Links};
 use swelkie_protocol::Time;
 use tracing::info;
 
+use super::matching::Fields;
 use super::triggers::Watch;
-use super::{Nemesis, Network, Step, Target};
-use crate::context::Context;
+use super::{Activation, Nemesis, Network, Step, Target};
+use crate::context::{Context, Effect};
 use crate::lifecycle::Fleet;
+use crate::messaging::Payload;
+use crate::sockets::Segment;
 
 impl Nemesis {
     /// Executes the step whose time is [`Nemesis::next_deadline`].
@@ -102,19 +105,50 @@ impl Nemesis {
         let action = self.activations[index].action.clone();
         self.prepare_restarts(&action, target.fleet, cx);
         match action {
+            Action::Link {
+                fault: LinkFault::Reset,
+                ..
+            } => {
+                cx.emit(Effect::ResetConnections { activation: index });
+                self.end_at_once(now, due, index);
+            }
             Action::Link { links, fault } => {
                 self.start_link_fault(now, index, links, fault, target.network);
             }
             Action::Process { nodes, fault, .. } => {
                 self.start_process_fault(now, index, &nodes, fault, target.fleet, cx);
-
-                // An instantaneous fault has no end step, so it ends here.
                 if fault.is_instantaneous() {
-                    self.activations[index].record.end = Some(now);
-                    self.note_ended(due, index);
+                    self.end_at_once(now, due, index);
                 }
             }
         }
+    }
+
+    /// Ends the activation of an instantaneous fault, which has no end step.
+    fn end_at_once(&mut self, now: Time, due: Time, index: usize) {
+        self.activations[index].record.end = Some(now);
+        self.note_ended(due, index);
+    }
+
+    /// Returns `true` if `segment` is on the links of an activation, and matches its pattern.
+    pub(crate) fn selects(&self, index: usize, segment: &Segment) -> bool {
+        let Activation { action, record, .. } = &self.activations[index];
+        let Action::Link { links, .. } = action else {
+            return false;
+        };
+
+        let [src, dest] = segment.endpoints();
+        let payload = Payload::from_segment(segment.clone());
+        let filter = self.schedule.faults[record.index].reactive.filter.as_ref();
+        links.contains(src, dest)
+            && filter.is_none_or(|filter| Fields::parse(&payload).matches(&filter.pattern))
+    }
+
+    /// Records that the activation with this `index` has reset a connection.
+    pub(crate) fn note_reset(&mut self, index: usize) {
+        let record = &mut self.activations[index].record;
+        record.affected += 1;
+        self.states[record.index].filter_fired = true;
     }
 
     /// Arranges for the `for` or `until` of its fault to end an activation that starts at `due`.

@@ -360,9 +360,8 @@ impl Nemesis {
                 let record = &activation.record;
                 let was_active =
                     record.start.is_some() && record.end.is_none_or(|end| end >= since);
-                was_active
-                    && links.involves(Endpoint(node as u32))
-                    && network.affected(self.fault_id(index)) > 0
+                let affected = record.affected + network.affected(self.fault_id(index));
+                was_active && links.involves(Endpoint(node as u32)) && affected > 0
             })
     }
 
@@ -399,7 +398,7 @@ impl Nemesis {
         for (index, activation) in self.activations.iter().enumerate() {
             let mut record = activation.record.clone();
             if record.on_links {
-                record.affected = network.affected(self.fault_id(index));
+                record.affected += network.affected(self.fault_id(index));
             }
             records.push(record);
         }

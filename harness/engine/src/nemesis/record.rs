@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use swelkie_faults::{Origin, Scope};
+use swelkie_faults::{FaultKind, Origin, Scope};
 use swelkie_protocol::text::counted;
 use swelkie_protocol::{FailedCall, Time};
 
@@ -36,12 +36,13 @@ pub struct FaultRecord {
     /// The end time, or `None` if the fault never ended.
     #[serde(rename = "end_ns")]
     pub end: Option<Time>,
-    /// Number of messages (for a link fault) or nodes (for a process fault) that were affected.
+    /// Number of connections (for a reset), messages (for another link fault)
+    /// or nodes (for a process fault) that were affected.
     pub affected: u64,
     /// The indices of the nodes that a process fault affected.
     #[serde(skip)]
     pub affected_nodes: BTreeSet<usize>,
-    /// `true` for a link fault, in which case `affected` counts messages.
+    /// `true` for a link fault.
     pub on_links: bool,
     /// `true` if the schedule allows the fault to have no effect.
     #[serde(skip)]
@@ -80,7 +81,9 @@ impl FaultRecord {
     /// Returns [`affected`](Self::affected) with its unit, such as `40 messages` or `1 node`.
     #[must_use]
     pub fn describe_affected(&self) -> String {
-        if self.on_links {
+        if self.scope.action == FaultKind::Reset {
+            counted(self.affected, "connection", "connections")
+        } else if self.on_links {
             counted(self.affected, "message", "messages")
         } else {
             counted(self.affected, "node", "nodes")

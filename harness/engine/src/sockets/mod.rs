@@ -18,11 +18,13 @@
 //! |---|---|
 //! | `segment` | what crosses the network, and its description in the journal |
 //! | `stream` | retransmission, reassembly and split reads |
+//! | `tables` | the ports of nodes and the ends of connections |
 //! | `tcp` | one end of a connection |
 //! | `usage` | the addresses that nodes could not reach |
 
 mod segment;
 mod stream;
+mod tables;
 mod tcp;
 #[cfg(test)]
 mod tests;
@@ -35,6 +37,7 @@ use swelkie_protocol::{Rng, Time};
 
 use crate::messaging::DropReason;
 use segment::{CONNECT_SEQ, Content, EndId, ResetCause, Side, Tcp};
+use tables::{Connection, End, EndState, Host, outbox};
 use tcp::{Outbox, Socket};
 
 pub(crate) use segment::Segment;
@@ -60,54 +63,6 @@ pub(crate) struct Transport {
     /// The source of the points at which reads are split.
     rng: Rng,
     actions: VecDeque<Action>,
-}
-
-/// The machine of a node, which keeps answering segments when the node's process is gone.
-#[derive(Default)]
-struct Host {
-    is_powered_off: bool,
-    /// The number of sockets on each port that peers can reach.
-    ports: BTreeMap<(Protocol, u16), usize>,
-    /// The connections that the node has open.
-    open: BTreeMap<ConnectionId, EndId>,
-}
-
-struct Connection {
-    /// The ends, indexed by [`Side`].
-    ends: [End; 2],
-}
-
-struct End {
-    address: Address,
-    state: EndState,
-    /// A time no later than the socket's next deadline. Most segments move that deadline back, so
-    /// the timer is left to fire early instead of being moved each time.
-    timer: Option<Time>,
-}
-
-enum EndState {
-    /// The server keeps no state until the handshake is complete, as with SYN cookies.
-    Handshake,
-    Live(Box<Socket>),
-    Gone,
-}
-
-impl End {
-    fn new(address: Address, state: EndState) -> End {
-        End {
-            address,
-            state,
-            timer: None,
-        }
-    }
-
-    fn is_finished(&self) -> bool {
-        match &self.state {
-            EndState::Handshake => false,
-            EndState::Live(socket) => socket.is_finished(),
-            EndState::Gone => true,
-        }
-    }
 }
 
 impl Transport {
@@ -221,6 +176,33 @@ impl Transport {
 
     pub(crate) fn power_on(&mut self, node: usize) {
         self.hosts[node].is_powered_off = false;
+    }
+
+    /// Returns a reset in each direction for every connection that a node has open. Receiving both
+    /// ends the connection, as a firewall would.
+    pub(crate) fn forge_resets(&self) -> Vec<[Segment; 2]> {
+        let open: BTreeSet<u64> = self
+            .live_ends()
+            .filter(|(_, _, socket)| socket.is_established())
+            .map(|(id, _, _)| id.connection)
+            .collect();
+
+        let reset = Tcp::Reset {
+            cause: ResetCause::Fault,
+            seq: None,
+        };
+        let resets = open.into_iter().map(|connection| {
+            let ends = &self.connections[&connection].ends;
+            [Side::Client, Side::Server].map(|side| {
+                let id = EndId { connection, side };
+                Segment {
+                    from: ends[id.side as usize].address,
+                    to: ends[id.peer().side as usize].address,
+                    content: Content::Tcp(id, reset.clone()),
+                }
+            })
+        });
+        resets.collect()
     }
 
     /// Handles a segment that has reached its destination.
@@ -421,42 +403,6 @@ impl Transport {
                     EndState::Handshake | EndState::Gone => None,
                 })
         })
-    }
-}
-
-impl Host {
-    fn listens(&self, protocol: Protocol, port: u16) -> bool {
-        self.ports.contains_key(&(protocol, port))
-    }
-
-    fn unlisten(&mut self, protocol: Protocol, port: u16) {
-        let key = (protocol, port);
-        if let Some(count) = self.ports.remove(&key)
-            && count > 1
-        {
-            self.ports.insert(key, count - 1);
-        }
-    }
-
-    /// Creates the server's socket for the end that `out` belongs to, and tells the node.
-    fn accept(&mut self, now: Time, out: &mut Outbox) -> Box<Socket> {
-        let id = ConnectionId::Incoming(out.end.connection);
-        self.open.insert(id, out.end);
-        out.notify(Event::Incoming {
-            id,
-            port: out.local.port,
-            from: out.remote,
-        });
-        Box::new(Socket::accept(now, id))
-    }
-}
-
-fn outbox<'a>(ends: &[End; 2], end: EndId, actions: &'a mut VecDeque<Action>) -> Outbox<'a> {
-    Outbox {
-        end,
-        local: ends[end.side as usize].address,
-        remote: ends[end.peer().side as usize].address,
-        actions,
     }
 }
 

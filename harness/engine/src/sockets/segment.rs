@@ -2,8 +2,11 @@
 
 use bytes::Bytes;
 use serde::Serialize;
+use swelkie_network::Endpoint;
 use swelkie_protocol::Body;
 use swelkie_protocol::socket::Address;
+
+use crate::journal::SegmentKind;
 
 /// The number of bytes of a payload that its description shows.
 const PREVIEW_LEN: usize = 200;
@@ -103,13 +106,15 @@ pub(super) enum ResetCause {
     NoSocket,
     /// The peer was silent for too long.
     TimedOut,
+    /// A `reset` fault sent the segment in the name of the node.
+    Fault,
 }
 
 /// The body under which a segment appears in the journal.
 #[derive(Serialize)]
 struct Description {
     #[serde(rename = "type")]
-    kind: &'static str,
+    kind: SegmentKind,
     src_port: u16,
     dest_port: u16,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -123,6 +128,11 @@ struct Description {
 }
 
 impl Segment {
+    /// Returns the network endpoints of the sender and the recipient.
+    pub(crate) fn endpoints(&self) -> [Endpoint; 2] {
+        [self.from, self.to].map(|address| Endpoint(address.node as u32))
+    }
+
     /// Returns the bytes that a node wrote, if the segment carries any.
     pub(crate) fn data(&self) -> Option<&Bytes> {
         match &self.content {
@@ -157,21 +167,21 @@ impl Segment {
     }
 
     /// Returns the `type` of the segment's description, or `None` if it is bookkeeping.
-    fn kind(&self) -> Option<&'static str> {
+    fn kind(&self) -> Option<SegmentKind> {
         let tcp = match &self.content {
             Content::Tcp(_, tcp) => tcp,
-            Content::Datagram(_) => return Some("udp"),
+            Content::Datagram(_) => return Some(SegmentKind::Udp),
             Content::PortUnreachable => return None,
         };
         match tcp {
             Tcp::Frame { frame, .. } => match frame {
-                Frame::Connect => Some("tcp-connect"),
-                Frame::Data(_) => Some("tcp-data"),
-                Frame::Fin => Some("tcp-close"),
+                Frame::Connect => Some(SegmentKind::TcpConnect),
+                Frame::Data(_) => Some(SegmentKind::TcpData),
+                Frame::Fin => Some(SegmentKind::TcpClose),
                 Frame::Established | Frame::Credit(_) => None,
             },
-            Tcp::Accept => Some("tcp-accept"),
-            Tcp::Reset { .. } => Some("tcp-reset"),
+            Tcp::Accept => Some(SegmentKind::TcpAccept),
+            Tcp::Reset { .. } => Some(SegmentKind::TcpReset),
             Tcp::Ack { .. } | Tcp::Probe | Tcp::ProbeAck => None,
         }
     }

@@ -311,6 +311,29 @@ fn kill_closes_at_once_and_power_failure_resets_after_the_restart() {
 }
 
 #[test]
+fn reset_ends_the_connections_that_it_selects() {
+    let partition = r#"{ kind = "partition", targets = ["n0"], at = "0.5s", for = "1s" }"#;
+    for (selection, is_selected) in [
+        (r#"targets = ["n0"]"#, true),
+        (r#"from = "n0", to = "n1""#, true),
+        ("match = { port = 2380 }", true),
+        ("match = { port = 2379 }", false),
+        (r#"between = ["n0", "clients"]"#, false),
+    ] {
+        let reset = format!(r#"{{ kind = "reset", at = "1s", {selection} }}"#);
+        let run = run(&format!("fault = [{partition}, {reset}]"));
+
+        let end = (millis(1010), Some(ConnectionError::Reset));
+        assert_eq!(run.nodes.ends, Vec::from_iter(is_selected.then_some(end)));
+        assert_eq!(run.outcome.faults[1].affected, u64::from(is_selected));
+        assert!(run.nodes.has_read_between(millis(2100), millis(3000)));
+
+        let has_missed = !is_selected && selection.starts_with("match");
+        assert_eq!(run.outcome.unfired.len(), usize::from(has_missed));
+    }
+}
+
+#[test]
 fn spawn_limit_does_not_keep_a_cluster_from_forming() {
     let mut config = config("");
     config.options.spawn_limit = 1;

@@ -150,6 +150,7 @@ fn read_effect(table: &FaultTable) -> Result<FaultEffect, Diagnostic> {
             let rate = require(table, "bandwidth", table.bandwidth)?;
             LinkFault::Bandwidth(rate.0).into()
         }
+        FaultKind::Reset => LinkFault::Reset.into(),
         FaultKind::Kill if table.power == Some(true) => ProcessFault::Power.into(),
         FaultKind::Kill => ProcessFault::Kill.into(),
         FaultKind::Stop => ProcessFault::Stop.into(),

@@ -128,6 +128,9 @@ fn misplaced_key_help(key: &str, kind: FaultKind) -> Option<&'static str> {
         (FaultKind::Restart, "for" | "until") => {
             Some(r#"a restart is instantaneous; use kind = "kill" to keep nodes down"#)
         }
+        (FaultKind::Reset, "for" | "until") => {
+            Some("a reset is instantaneous; use `every` to repeat it")
+        }
         _ => None,
     }
 }

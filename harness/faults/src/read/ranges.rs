@@ -33,7 +33,7 @@ pub(super) fn check(entries: &Entries) -> Result<(), Diagnostic> {
 
 fn check_link_fault(fault: &LinkFault) -> Result<(), Diagnostic> {
     match *fault {
-        LinkFault::Partition | LinkFault::Hold => Ok(()),
+        LinkFault::Partition | LinkFault::Hold | LinkFault::Reset => Ok(()),
         LinkFault::Loss(probability) | LinkFault::Duplicate(probability) => {
             check_probability(probability)
         }

@@ -184,7 +184,7 @@ fn every_kind_generates_faults_with_targets() {
                 fault.summary
             );
             assert_eq!((fault.scope.action, fault.origin), (kind, Origin::Random));
-            assert!(kind != FaultKind::Restart || fault.duration.is_none());
+            assert!(!kind.is_instantaneous() || fault.duration.is_none());
         }
     }
 }
@@ -270,7 +270,7 @@ fn every_kind_starts_and_heals() {
             for kind in kinds {
                 let end = |fault: &Fault| match fault.duration {
                     Some(duration) => fault.at + duration,
-                    None if kind == "restart" => fault.at,
+                    None if matches!(kind, "restart" | "reset") => fault.at,
                     None => limit,
                 };
                 let inside =

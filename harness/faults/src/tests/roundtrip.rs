@@ -209,7 +209,7 @@ pub(super) fn any_fault() -> impl Strategy<Value = String> {
             }
             _ => String::new(),
         };
-        if kind == FaultKind::Restart {
+        if kind.is_instantaneous() {
             lines += "every = \"7s\"\n";
         } else if timed && !lines.contains("forever") {
             lines += "for = \"3s\"\nevery = \"11s\"\n";

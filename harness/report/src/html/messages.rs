@@ -15,6 +15,10 @@ pub(super) fn add(columns: &mut Columns, messages: &Messages, blocks: &Blocks) {
     columns.add_plain("message.dest", rows.iter().map(|row| row.dest.into()));
     columns.add_plain("message.kind", rows.iter().map(|row| row.kind.into()));
     columns.add_plain("message.size", rows.iter().map(|row| row.size.into()));
+    if rows.iter().any(|row| row.wire_size != row.size) {
+        let sizes = rows.iter().map(|row| row.wire_size.into());
+        columns.add_plain("message.wireSize", sizes);
+    }
     columns.add_plain(
         "message.duplicate",
         rows.iter().map(|row| row.is_duplicate.into()),

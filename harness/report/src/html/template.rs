@@ -17,7 +17,7 @@ use super::metrics;
 use crate::counterexample::{self, Cluster};
 use crate::page::{self, Additions, Badge, Fact, Page, PageKind, safe_line};
 use crate::show::timeline;
-use crate::summary::{describe_duration, format_affected, format_fault_end};
+use crate::summary::{describe_duration, format_fault_end};
 
 /// Longer names are not written to `data-*` attributes.
 const MAX_NAME_BYTES: usize = 200;
@@ -507,7 +507,7 @@ fn fault_row(fault: &FaultRecord) -> Markup {
                 Some(start) => {
                     td.number { (start) }
                     td.number { (format_fault_end(fault)) }
-                    td.number { (format_affected(fault)) }
+                    td.number { (fault.describe_affected()) }
                 }
                 None => { td.number { "never" } td {} td {} }
             }

@@ -392,7 +392,7 @@ fn fault_row(fault: &FaultRecord, description_width: usize) -> Vec<String> {
         Some(start) => [
             start.to_string(),
             format_fault_end(fault),
-            format_affected(fault),
+            fault.describe_affected(),
         ],
         None => ["never".to_owned(), String::new(), String::new()],
     });
@@ -404,14 +404,5 @@ pub(crate) fn format_fault_end(fault: &FaultRecord) -> String {
     match fault.end {
         Some(end) => end.to_string(),
         None => "end of run".to_owned(),
-    }
-}
-
-/// Formats the number of messages or nodes that a fault affected.
-pub(crate) fn format_affected(fault: &FaultRecord) -> String {
-    if fault.on_links {
-        counted(fault.affected, "message", "messages")
-    } else {
-        counted(fault.affected, "node", "nodes")
     }
 }

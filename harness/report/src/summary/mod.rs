@@ -21,7 +21,7 @@ use swelkie_store::report::Report;
 
 use crate::show::timeline;
 
-pub(crate) use findings::{format_affected, format_fault_end, write_anomaly};
+pub(crate) use findings::{format_fault_end, write_anomaly};
 pub use findings::{warnings, write_first_cause};
 pub use style::{BAD, FAINT, GOOD, HINT, SummaryWriter, TITLE, UNDECIDED, safe};
 

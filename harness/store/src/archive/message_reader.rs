@@ -162,6 +162,7 @@ impl MessageReader {
             None => None,
         };
 
+        let size = message.body.map_or(0, |body| body.len() as u32);
         self.messages.omissions.bodies += u64::from(message.body.is_none());
         self.messages.rows.push(Row {
             id: record.id,
@@ -172,7 +173,10 @@ impl MessageReader {
             kind: self.kinds.intern(kind, &mut self.messages.kinds),
             outcome: MessageOutcome::InFlight,
             request: request.unwrap_or(NONE),
-            size: message.body.map_or(0, |body| body.len() as u32),
+            size,
+            wire_size: message
+                .segment()
+                .map_or(size, |segment| segment.bytes as u32),
             is_duplicate: false,
             body_offset: message.body.map(|body| line.offset_of(body)),
         });

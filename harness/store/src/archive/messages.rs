@@ -104,6 +104,9 @@ pub struct Row {
     pub request: u32,
     /// The size of the body in bytes, or 0 if the body was not recorded.
     pub size: u32,
+    /// The size of the data of a TCP segment or a UDP datagram, whose body only describes it.
+    /// Equal to `size` for a message.
+    pub wire_size: u32,
     /// `true` if a fault created this message by duplicating another.
     pub is_duplicate: bool,
     /// The file offset of the body, or `None` if the body was not recorded.

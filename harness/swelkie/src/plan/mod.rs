@@ -114,6 +114,7 @@ impl Plan {
                 assertions,
                 strict: spec.strict(),
                 live_latency: live_latency.map(|mean| mean.as_nanos() as u64),
+                has_real_sockets: spec.builtin.is_none() && (!spec.sim() || spec.host_network()),
             },
             warnings: warnings(spec, &faults, &timeouts),
             faults,

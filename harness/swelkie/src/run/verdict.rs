@@ -117,7 +117,8 @@ fn analyze_journal(
     // Requests only help to explain anomalies, so a read error is not reported here.
     analysis.requests = requests.unwrap_or_default();
 
-    if outcome.workload.propagates() {
+    // Values cannot be followed through sockets, whose data has no known format.
+    if outcome.workload.propagates() && !outcome.sockets.is_between_nodes {
         match read_propagation(resolved, outcome, verdict, &services, store) {
             Ok(propagation) => analysis.propagation = Some(propagation),
             Err(error) => {

@@ -125,6 +125,18 @@ fn carrier_tolerates_one_unknown_value() {
 }
 
 #[test]
+fn skips_analysis_if_sockets_may_carry_values() {
+    let mut run = forwarding(|value| format!("{{\"type\":\"x\",\"value\":{value}}}"));
+    assert!(!run.analyze().is_skipped());
+
+    run.journal += r#"{"time":0,"event":"send","id":999,"src":"n0","dest":"n2","socket":true,"body":{"type":"udp"}}"#;
+    run.journal += "\n";
+    let propagation = run.analyze();
+    assert!(propagation.is_skipped());
+    assert!(propagation.warnings()[0].contains("sockets"));
+}
+
+#[test]
 fn skips_analysis_without_a_carrier() {
     let run = forwarding(|value| format!("{{\"type\":\"x\",\"packed\":\"v={value};\"}}"));
     let propagation = run.analyze();

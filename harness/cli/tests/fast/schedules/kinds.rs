@@ -19,7 +19,7 @@ const END: Duration = Duration::from_secs(6);
 /// Returns the schedule keys that set the targets and intensity of a fault of this kind.
 fn keys(kind: FaultKind) -> &'static str {
     match kind {
-        FaultKind::Partition | FaultKind::Hold => r#"targets = ["n0"]"#,
+        FaultKind::Partition | FaultKind::Hold | FaultKind::Reset => r#"targets = ["n0"]"#,
         FaultKind::OneWay => "from = \"n0\"\nto = [\"n1\", \"n2\"]",
         FaultKind::Loss | FaultKind::Duplicate => r#"probability = "30%""#,
         FaultKind::Reorder => "probability = \"30%\"\ndelay = \"100ms\"",

@@ -114,9 +114,14 @@ export function isPartitioned(run, from, to, time) {
   });
 }
 
+function affectedUnit(fault) {
+  if (fault.action === "reset") return "connection";
+  return fault.on_links ? "message" : "node";
+}
+
 /** Returns the tooltip lines for a fault. */
 export function faultLines(fault, run) {
-  const affected = fault.affected == null ? null : `affected ${pluralize(fault.affected, fault.on_links ? "message" : "node")}`;
+  const affected = fault.affected == null ? null : `affected ${pluralize(fault.affected, affectedUnit(fault))}`;
   const until = fault.to >= run.end ? "end of run" : formatTime(fault.to);
   return [`${escapeText(fault.name, 60)}: ${escapeText(fault.summary ?? "")}`, `${formatTime(fault.from)} to ${until}`, affected];
 }

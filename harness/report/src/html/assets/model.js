@@ -57,6 +57,9 @@ function readMessages(file, header) {
   const EndpointArray = endpointArrayType(header);
   const KindArray = header.kinds.length > 65535 ? Uint32Array : Uint16Array;
   const sent = file.numbers("message.sent", Float64Array);
+  const bodySize = file.numbers("message.size", Uint32Array);
+  // The body of a segment only describes its data. Runs without sockets lack this column.
+  const wireSize = file.numbers("message.wireSize", Uint32Array);
   return {
     count: header.messages,
     id: file.numbers("message.id", Float64Array),
@@ -69,7 +72,8 @@ function readMessages(file, header) {
     reason: file.numbers("message.reason", Uint8Array, -1),
     fault: file.numbers("message.fault", Uint16Array, -1),
     request: decodeRequestRows(file.numbers("message.request", Int32Array)),
-    size: file.numbers("message.size", Uint32Array),
+    bodySize,
+    size: wireSize.length > 0 ? wireSize : bodySize,
     duplicate: file.numbers("message.duplicate", Uint8Array),
   };
 }
@@ -111,10 +115,10 @@ function readBodies(file, header, messages, read) {
       while (number > 0 && blocks[number].row > row) number -= 1;
       let start = 0;
       for (let earlier = blocks[number].row; earlier < row; earlier += 1) {
-        if (included[earlier] === 1) start += messages.size[earlier];
+        if (included[earlier] === 1) start += messages.bodySize[earlier];
       }
       const bytes = await block(number);
-      return new TextDecoder().decode(bytes.subarray(start, start + Math.min(messages.size[row], maxBytes)));
+      return new TextDecoder().decode(bytes.subarray(start, start + Math.min(messages.bodySize[row], maxBytes)));
     },
     /**
      * Returns the rows whose bodies contain `text`, ignoring case if `text` is ASCII. Calls
@@ -126,7 +130,7 @@ function readBodies(file, header, messages, read) {
       for (let number = 0; number < blocks.length && text !== ""; number += 1) {
         if (signal?.aborted) throw signal.reason;
         const bytes = await inflate(decodeBase64(read(`bodies-${number}`) ?? ""));
-        searchBlock(needle, bytes, rows, blocks[number].row, lastRow(number), included, messages.size);
+        searchBlock(needle, bytes, rows, blocks[number].row, lastRow(number), included, messages.bodySize);
         onProgress((number + 1) / blocks.length);
       }
       return Uint32Array.from(rows);

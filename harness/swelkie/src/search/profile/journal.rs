@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufRead};
 use std::time::Duration;
 
+use swelkie_engine::journal::SegmentKind;
 use swelkie_protocol::{Header, Time};
 use swelkie_spec::RunSpec;
 use swelkie_store::journal::{Event, InFlight, Lines, Record, SentMessage};
@@ -33,6 +34,8 @@ pub(super) struct Traffic {
     pub services: BTreeSet<String>,
     /// `true` if any node sent a message to another node.
     pub has_peer_traffic: bool,
+    /// `true` if any node accepted a TCP connection from another node.
+    pub has_connections: bool,
     /// The time from a node's `init_ok` to the first timer of any node.
     pub first_timer: Option<Duration>,
     /// The intervals between the consecutive timers of each node.
@@ -154,6 +157,16 @@ impl JournalReader {
             }
             return;
         };
+
+        // Only data shows the protocol at work. Handshakes would look like rare messages, and
+        // retransmissions like timers.
+        if let Some(segment) = message.segment() {
+            self.traffic.has_connections |= segment.kind == SegmentKind::TcpAccept;
+            if segment.bytes == 0 || segment.retransmission {
+                return;
+            }
+        }
+
         let now = Time(record.time);
         let started = *self.nodes[sender].started.get_or_insert(now);
 
@@ -225,6 +238,26 @@ fn count(counts: &mut BTreeMap<String, u64>, kind: Option<&str>) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_first_transmission_of_socket_data_counts() {
+        let journal = [
+            r#""type":"tcp-connect""#,
+            r#""type":"tcp-accept""#,
+            r#""type":"tcp-data","bytes":5"#,
+            r#""type":"tcp-data","bytes":5,"retransmission":true"#,
+        ]
+        .map(|fields| {
+            let route = r#""src":"n0","dest":"n1","socket":true"#;
+            format!(r#"{{"time":0,"event":"send","id":0,{route},"body":{{{fields}}}}}"#) + "\n"
+        })
+        .concat();
+
+        let spec = RunSpec::builder("lin-kv").node_count(2).build();
+        let traffic = Traffic::read(&spec, journal.as_bytes()).unwrap();
+        assert!(traffic.has_connections && traffic.has_peer_traffic);
+        assert_eq!(traffic.peer_messages, [("tcp-data".to_owned(), 1)].into());
+    }
 
     #[test]
     fn types_that_need_escaping_are_ignored() {

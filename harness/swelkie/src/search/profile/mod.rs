@@ -73,6 +73,8 @@ pub(super) struct Profile {
     pub services: BTreeSet<String>,
     /// `true` if any node sent a message to another node.
     pub has_peer_traffic: bool,
+    /// `true` if the nodes have TCP connections to each other.
+    pub has_connections: bool,
     /// `true` if the nodes are programs, and left their data directories empty.
     pub is_diskless: bool,
 }
@@ -100,6 +102,7 @@ impl Default for Profile {
             replies: BTreeMap::new(),
             services: BTreeSet::new(),
             has_peer_traffic: false,
+            has_connections: false,
             is_diskless: false,
         }
     }
@@ -167,6 +170,7 @@ impl Profile {
         self.services.clone_from(&traffic.services);
         self.roles = traffic.roles();
         self.has_peer_traffic = traffic.has_peer_traffic;
+        self.has_connections = traffic.has_connections;
     }
 
     /// Adds the types of message that only a run with faults has shown.
@@ -179,6 +183,7 @@ impl Profile {
         }
         self.services.extend(traffic.services.iter().cloned());
         self.has_peer_traffic |= traffic.has_peer_traffic;
+        self.has_connections |= traffic.has_connections;
     }
 
     /// Returns the types that are much rarer than the most common one, or that appear only under

@@ -92,10 +92,11 @@ impl Sources {
     }
 }
 
+/// Returns the effect of a fault on messages, if it has one.
 fn effect_of(fault: &Fault) -> Option<&LinkFault> {
     match &fault.action {
-        Action::Link { fault, .. } => Some(fault),
-        Action::Process { .. } => None,
+        Action::Link { fault, .. } if *fault != LinkFault::Reset => Some(fault),
+        Action::Link { .. } | Action::Process { .. } => None,
     }
 }
 
@@ -104,7 +105,9 @@ fn is_random(fault: &LinkFault) -> bool {
         LinkFault::Loss(probability) | LinkFault::Duplicate(probability) => probability < 1.0,
         LinkFault::Reorder { .. } => true,
         LinkFault::Delay(delay) | LinkFault::Latency(delay) => is_drawn(delay),
-        LinkFault::Partition | LinkFault::Hold | LinkFault::Bandwidth(_) => false,
+        LinkFault::Partition | LinkFault::Hold | LinkFault::Bandwidth(_) | LinkFault::Reset => {
+            false
+        }
     }
 }
 

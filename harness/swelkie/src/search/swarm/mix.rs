@@ -7,7 +7,7 @@ use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 use swelkie_faults::FaultKind::{
     self, Bandwidth, Clock, DiskError, Duplicate, Hold, Kill, Latency, Loss, OneWay, Partition,
-    Pause, Power, Reorder, Restart, Slow, Stop,
+    Pause, Power, Reorder, Reset, Restart, Slow, Stop,
 };
 use swelkie_protocol::Rng;
 
@@ -23,6 +23,9 @@ const OUTAGES: [(FaultKind, f64); 5] = [
     (Slow, 1.8),
     (Pause, 0.8),
 ];
+
+/// The faults that break connections.
+const RESETS: [(FaultKind, f64); 1] = [(Reset, 1.0)];
 
 /// The faults that end a process, with relative weights.
 const CRASHES: [(FaultKind, f64); 4] = [(Power, 2.0), (Kill, 1.0), (Restart, 1.0), (Stop, 1.0)];
@@ -96,6 +99,8 @@ const MAINTENANCE_CRASH_CHANCE: f64 = 0.25;
 const BULK_MAINTENANCE_CRASH_CHANCE: f64 = 0.8;
 /// The probabilities of a first and of a second series of outages.
 const OUTAGE_CHANCES: [f64; 2] = [0.9, 0.2];
+/// The probability of a series of resets. They are brief, so they hide no other fault.
+const RESET_CHANCE: f64 = 0.35;
 /// The probability of a series of crashes.
 const CRASH_CHANCE: f64 = 0.45;
 /// The probability that crashes follow the disk errors of a run.
@@ -169,6 +174,7 @@ impl Mix {
         if mix.long_outage.is_none() || !chooser.rng.random_bool(LONE_OUTAGE_CHANCE) {
             mix.draw_repeating_faults(chooser, run);
         }
+        mix.series.extend(chooser.choose(RESET_CHANCE, &RESETS));
 
         // Conditions are independent, so each is drawn from a table of its own.
         for (kind, usual_chance) in CONDITIONS {
@@ -278,7 +284,7 @@ mod tests {
     /// `Mix::draw` would never return if the only available kind were in none of these tables.
     #[test]
     fn every_kind_has_a_weight() {
-        let weighted = [&OUTAGES[..], &CRASHES, &CONDITIONS].concat();
+        let weighted = [&OUTAGES[..], &RESETS, &CRASHES, &CONDITIONS].concat();
         for kind in FaultKind::ALL {
             assert!(weighted.iter().any(|(other, _)| *other == kind), "{kind}");
         }

@@ -68,6 +68,7 @@ fn is_opt_in(kind: FaultKind) -> bool {
         | FaultKind::Loss
         | FaultKind::Duplicate
         | FaultKind::Reorder
+        | FaultKind::Reset
         | FaultKind::Slow
         | FaultKind::Kill
         | FaultKind::Pause
@@ -274,7 +275,11 @@ impl Swarm<'_> {
             .into_iter()
             .filter(|kind| match &self.given.nemesis {
                 Some(named) => named.contains(kind),
-                None => !is_opt_in(*kind) && !self.is_ruled_out_by_fifo(*kind),
+                None => {
+                    !is_opt_in(*kind)
+                        && !self.is_ruled_out_by_fifo(*kind)
+                        && (*kind != FaultKind::Reset || self.profile.has_connections)
+                }
             })
             .filter(|kind| self.given.simulates_programs() || !kind.requires_simulation())
             .filter(|kind| node_count > 1 || kind.targets_processes())

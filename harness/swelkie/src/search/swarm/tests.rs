@@ -70,7 +70,7 @@ fn runs_vary_and_cover_every_kind() {
         covered.len(),
         FaultKind::ALL
             .into_iter()
-            .filter(|kind| !is_opt_in(*kind))
+            .filter(|kind| !is_opt_in(*kind) && *kind != FaultKind::Reset)
             .count(),
         "{covered:?}"
     );
@@ -154,6 +154,20 @@ fn every_draw_can_be_planned() {
         program("lin-kv").nemesis(FaultKind::ALL),
     ] {
         plans_of(&given.build(), 50, 100);
+    }
+}
+
+#[test]
+fn resets_need_connections() {
+    let given = &program("lin-kv").build();
+    for (has_connections, expected) in [(false, 0..1), (true, 20..50)] {
+        let profile = &Profile {
+            has_connections,
+            ..profile(200)
+        };
+        let draws = (0..100).map(|seed| Swarm { given, profile }.draw(Stage::Swarm, seed));
+        let resets = draws.filter(|draw| draw.kinds.contains(&FaultKind::Reset));
+        assert!(expected.contains(&resets.count()));
     }
 }
 

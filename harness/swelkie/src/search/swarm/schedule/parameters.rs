@@ -42,6 +42,7 @@ impl ScheduleBuilder<'_> {
             FaultKind::Partition
             | FaultKind::OneWay
             | FaultKind::Hold
+            | FaultKind::Reset
             | FaultKind::Kill
             | FaultKind::Stop
             | FaultKind::Pause
