@@ -19,7 +19,7 @@ const INCOMPLETE_LINE_TIMEOUT: Duration = Duration::from_millis(200);
 
 impl Driver<'_> {
     /// Passes a process's new output to the engine, in the order in which it was written, and
-    /// writes its logs. Returns `true` if the process has sent a line on stdout or data on a socket.
+    /// writes its logs. Returns `true` if the process has sent a line, or data on a socket.
     pub(super) fn report_output(&mut self, process: &mut TracedProcess) -> bool {
         self.report_antithesis_records(process);
         self.write_syscall_log(process);

@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use crate::system::clock::{Clock, SECOND};
 use crate::{CPU_COUNT, RandomSource};
 
-/// The hostname of a node that has none of its own. Every resolver can resolve it without the network.
+/// The hostname of a node that has none of its own. It resolves without the network.
 pub(crate) const HOSTNAME: &str = "localhost";
 /// The total and free memory in bytes.
 pub(crate) const TOTAL_MEMORY: u64 = 8 << 30;

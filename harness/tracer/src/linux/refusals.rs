@@ -1,4 +1,4 @@
-//! System calls that the tracer refuses, mostly with `ENOSYS`, and whether the node copes with that.
+//! System calls that the tracer refuses, mostly with `ENOSYS`, and whether the node copes.
 //!
 //! Many runtimes probe for such a call at startup and fall back on another one. A refusal explains
 //! a later exit only until the node shows that it has moved on. Logging an error or running a

@@ -259,8 +259,8 @@ impl Tracer {
         }
     }
 
-    /// Removes the simulated sockets from the `interests` of a `poll` or `select`, and returns them.
-    /// The tracer must not duplicate them, because that would keep them open.
+    /// Removes the simulated sockets from the `interests` of a `poll` or `select`, and returns
+    /// them. The tracer must not duplicate them, because that would keep them open.
     fn take_sockets(
         &self,
         call: &Call,

@@ -196,7 +196,7 @@ impl Stack {
         }
     }
 
-    /// Discards the first `len` bytes that [`Stack::peek`] has returned, and lets the peer send more.
+    /// Discards the first `len` bytes that [`Stack::peek`] has returned. The peer may send more.
     pub(crate) fn consume(&mut self, id: SocketId, len: usize) {
         if len == 0 {
             return;

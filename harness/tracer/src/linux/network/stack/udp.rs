@@ -28,7 +28,7 @@ impl Stack {
         Ok(())
     }
 
-    /// Sends a datagram of at most [`MAX_DATAGRAM_LEN`] bytes to `to`, or else to the socket's peer.
+    /// Sends a datagram of at most [`MAX_DATAGRAM_LEN`] bytes to `to`, or else to the peer.
     pub(crate) fn send_datagram(
         &mut self,
         id: SocketId,
