@@ -255,6 +255,18 @@ mod tests {
     }
 
     #[test]
+    fn discarding_does_not_make_the_length_of_an_unsynced_append_durable() {
+        let mut fixture = Fixture::new(b"ab");
+        fixture.write(0, b"XY");
+        fixture.fail_sync();
+        fixture.write(2, b"cd");
+        assert_eq!(fixture.restart(), b"abcd");
+
+        let id = fixture.disk.named_files().into_keys().next().unwrap();
+        assert_eq!(fixture.disk.model.durable_mut(id).len(), 2);
+    }
+
+    #[test]
     fn bytes_that_are_written_again_survive() {
         let mut fixture = Fixture::new(b"......");
         fixture.write(0, b"abcdef");

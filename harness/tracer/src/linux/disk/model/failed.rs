@@ -91,17 +91,22 @@ impl FailedWrites {
 ///
 /// An append leaves zeros only if other data follows it. Otherwise the file shrinks again, so a
 /// program that stops at the failure finds a state that a power failure could also have left.
-pub(crate) fn undo(writes: Vec<FailedWrite>, mut length: u64) -> Vec<Change> {
+pub(crate) fn undo(writes: Vec<FailedWrite>, length: u64) -> Vec<Change> {
     let mut changes = Vec::new();
+    let mut new_length = length;
     for write in writes.into_iter().rev() {
-        if write.end() == length {
-            length = length.min(write.offset.max(write.stored_len));
+        if write.end() == new_length {
+            new_length = new_length.min(write.offset.max(write.stored_len));
         }
         changes.push(Change::Write {
             offset: write.offset,
             bytes: write.stored,
         });
     }
-    changes.push(Change::Resize(length));
+
+    // These changes are durable, whereas `length` may include appends that are not synced yet.
+    if new_length < length {
+        changes.push(Change::Resize(new_length));
+    }
     changes
 }
