@@ -51,7 +51,8 @@ impl Disk {
 
         self.record_entries()?;
         for (_, path) in self.named_files() {
-            self.sync_contents(&tree::open(&self.directory.join(path))?)?;
+            let file = tree::open_below(&self.directory, &path, tree::open)?;
+            self.sync_contents(&file)?;
         }
         self.model.commit();
         Ok(())
@@ -91,7 +92,7 @@ impl Disk {
                 && !self.untracked.contains(inode)
                 && let Some(mut expected) = self.model.visible_contents(file.id)
                 && tree::refresh_contents(
-                    &tree::open(&self.directory.join(&file.path))?,
+                    &tree::open_below(&self.directory, &file.path, tree::open)?,
                     &mut expected,
                 )?
             {
@@ -120,7 +121,7 @@ impl Disk {
             }
 
             // Bytes that have been replaced through a mapping may have been synced since.
-            let file = tree::open_writable(&self.directory.join(&name))?;
+            let file = tree::open_below(&self.directory, &name, tree::open_writable)?;
             writes.retain(|write| is_intact(write, &file));
             losses.extend(describe_losses(&writes, &name));
 

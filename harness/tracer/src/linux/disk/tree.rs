@@ -104,6 +104,22 @@ pub(super) fn open_writable(path: &Path) -> io::Result<File> {
     })
 }
 
+/// Opens the file at the `relative` path below `parent` with `open_file`, even if the node has
+/// removed the permission to search the directories on the way.
+pub(super) fn open_below(
+    parent: &Path,
+    relative: &Path,
+    open_file: fn(&Path) -> io::Result<File>,
+) -> io::Result<File> {
+    let mut components = relative.components();
+    let Some(child) = components.next() else {
+        return open_file(parent);
+    };
+    with_permission(parent, &parent.metadata()?, libc::S_IXUSR, || {
+        open_below(&parent.join(child), components.as_path(), open_file)
+    })
+}
+
 pub(super) fn read_contents(file: &File) -> io::Result<Contents> {
     let mut contents = Contents::default();
     refresh_contents(file, &mut contents)?;
