@@ -133,7 +133,8 @@ fn describe_finding(finding: &Finding, spec: &RunSpec, harness: &Harness) -> Hun
     }
 }
 
-/// Returns the remarks on a finding: the role of its hazard and of reordering, and the causes merged into it.
+/// Returns the remarks on a finding: the role of its hazard and of reordering, and the causes
+/// merged into it.
 fn notes(finding: &Finding, spec: &RunSpec) -> Vec<String> {
     let mut notes = Vec::new();
     if let Some(hazard) = finding.hazard()
