@@ -108,6 +108,7 @@ fn record_execution(report: &mut Report, resolved: &Resolved, execution: Executi
     let run_warnings = [
         execution.trace_warning,
         warnings::operation_limit(&outcome, resolved),
+        warnings::uninvoked_operations(&outcome, resolved),
         warnings::relative_path(&outcome, &resolved.spec),
     ];
     report.warnings.extend(run_warnings.into_iter().flatten());

@@ -3,9 +3,10 @@
 use std::ffi::OsStr;
 use std::path::Path;
 
+use swelkie_checkers::Phase;
 use swelkie_drivers::programs::resolve_argument;
 use swelkie_engine::{EndReason, FinishedRun};
-use swelkie_protocol::text::short;
+use swelkie_protocol::text::{counted, short};
 use swelkie_protocol::units::exact_duration;
 use swelkie_spec::{Key, RunSpec};
 use swelkie_store::report::{Warning, WarningKind};
@@ -24,6 +25,36 @@ pub(super) fn operation_limit(outcome: &FinishedRun, resolved: &Resolved) -> Opt
         resolved.harness.max_operations
     );
     Some(Warning::new(WarningKind::OperationLimit, text))
+}
+
+/// Returns a warning if operations that the schedule lists were still waiting for a client at the
+/// time limit.
+pub(super) fn uninvoked_operations(outcome: &FinishedRun, resolved: &Resolved) -> Option<Warning> {
+    // A run that ended early has a more important reason for its missing operations.
+    outcome.milestones.healed?;
+
+    // Planning has already warned about the operations from the time limit on.
+    let time_limit = resolved.spec.time_limit();
+    let listed = &resolved.faults.plan.schedule.operations;
+    let due = listed.partition_point(|operation| operation.at < time_limit);
+
+    let history = outcome.history.operations.iter();
+    let invoked = history.filter(|each| each.phase == Phase::Main).count();
+    if invoked >= due {
+        return None;
+    }
+
+    let text = format!(
+        "the time limit passed before {} could be invoked, because every client of {} was busy; \
+         raise --concurrency or --time-limit",
+        counted(
+            (due - invoked) as u64,
+            "listed operation",
+            "listed operations"
+        ),
+        outcome.nodes[listed[invoked].node].as_str(),
+    );
+    Some(Warning::new(WarningKind::Schedule, text))
 }
 
 /// Returns a warning if a node failed to start and has an argument that names a file relative to

@@ -62,6 +62,21 @@ fn listed_operations_replace_the_generator() {
 }
 
 #[test]
+fn operations_that_find_no_client_in_time_are_reported() {
+    let project = Project::new();
+    let run = run_listed(
+        &project,
+        "-w broadcast --builtin flood-retry --client-latency 100",
+        "{ at = '2.9s', node = 'n0', f = 'broadcast', value = '1' },
+         { at = '2.9s', node = 'n0', f = 'broadcast', value = '2' },
+         { at = '2.9s', node = 'n1', f = 'broadcast', value = '3' }",
+    );
+    let expected = "2 listed operations could be invoked, because every client of n0 was busy";
+    let results = project.read("store/latest/results.json");
+    assert!(results.contains(expected), "{run}");
+}
+
+#[test]
 fn final_reads_cover_the_keys_of_listed_transactions() {
     let project = Project::new();
     run_listed(
