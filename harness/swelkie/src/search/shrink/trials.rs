@@ -221,6 +221,11 @@ impl<'a> Trials<'a> {
         let Ok(report) = run_trial(spec.clone(), self.harness, &mut self.watcher()) else {
             return Attempt::NotRun;
         };
+        // A canceled run may already show the cause, but its report describes only a part of it.
+        if report.exit_status.is_interrupted() {
+            return Attempt::NotRun;
+        }
+
         let is_useful = goal == Goal::Fail || exercises_workload(&report);
         if !(is_useful && shows_cause(&report, self.cause)) {
             return Attempt::Rejected(key);
