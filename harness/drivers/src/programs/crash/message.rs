@@ -11,11 +11,12 @@ const MAX_IDENTIFIER_LENGTH: usize = 60;
 /// The number of characters of a line that are examined.
 const MAX_LINE_LENGTH: usize = 1000;
 
-/// Returns the crash that the last of `lines` reports in the words of an error, or that a
-/// sanitizer has summarized.
+/// Returns the crash that the last of `lines` reports in the words of an error. The summary of a
+/// sanitizer and a failed assertion take precedence, because a backtrace may follow them.
 pub(super) fn find_error(lines: &[&str]) -> Option<Crash> {
-    let summary = lines.iter().rfind(|line| line.starts_with("SUMMARY: "));
-    let line = shorten(summary.or(lines.last())?);
+    let fatal = regex!(r"^SUMMARY: |Assertion .*failed|Check failed");
+    let fatal_line = lines.iter().rfind(|line| fatal.is_match(shorten(line)));
+    let line = shorten(fatal_line.or(lines.last())?);
 
     let error = regex!(
         r"(?i)assert|fatal|panic|abort|error|exception|fail|invariant|violat|corrupt|overflow|double free|invalid|sanitizer"
@@ -39,6 +40,11 @@ pub(super) fn find_farewell(earlier: &[&str], last: &[&str]) -> Option<Crash> {
         return None;
     }
     find_location(shorten(line)).or(Some(crash))
+}
+
+/// Returns `true` for the line with which `sh` or `bash` reports that a command has aborted.
+pub(super) fn is_abort_notice(line: &str) -> bool {
+    regex!(r"^Aborted(?: \(core dumped\))?$|: line \d+: +\d+ Abort").is_match(line)
 }
 
 /// Returns the source location that a message names.

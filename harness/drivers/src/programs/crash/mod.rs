@@ -21,8 +21,18 @@ pub(super) use traces::find as find_in_trace;
 const MAX_PLAIN_LINES: usize = 12;
 
 /// Returns the identity of an `exit`. `stderr` is the end of the process's stderr, without colors.
-pub(crate) fn identify(exit: Exit, stderr: &str) -> Crash {
-    let lines: Vec<&str> = stderr.lines().filter(|line| !is_blank(line)).collect();
+pub(crate) fn identify(mut exit: Exit, stderr: &str) -> Crash {
+    let mut lines: Vec<&str> = stderr.lines().filter(|line| !is_blank(line)).collect();
+
+    // A wrapper script would otherwise give all aborts of its program the same identity.
+    if lines
+        .last()
+        .is_some_and(|line| message::is_abort_notice(line))
+    {
+        lines.pop();
+        exit = Exit::Signal(libc::SIGABRT);
+    }
+
     let (earlier, last) = lines.split_at(start_of_last_words(&lines));
 
     let reported = match exit {

@@ -42,9 +42,26 @@ fn c_and_cpp_crashes_are_identified() {
             "free(): double free detected in tcache 2",
             "free-double-free-detected-in-tcache",
         ),
+        (
+            "F0102 17 raft.cc:12] Check failed: a\n*** Check failure stack trace: ***\n    @ 0x7f main",
+            "assert@raft.cc:12",
+        ),
         ("became leader", "SIGABRT"),
     ] {
         assert_eq!(identity(ABORT, output), expected);
+    }
+}
+
+#[test]
+fn abort_under_a_wrapper_script_keeps_its_identity() {
+    for notice in [
+        "Aborted",
+        "Aborted (core dumped)",
+        "/srv/run.sh: line 2:     3 Aborted                 ./node",
+    ] {
+        let explained = format!("fatal: log is full\n{notice}");
+        assert_eq!(identity(Exit::Code(134), &explained), "fatal-log-is-full");
+        assert_eq!(identity(Exit::Code(134), notice), "SIGABRT");
     }
 }
 
