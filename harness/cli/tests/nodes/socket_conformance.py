@@ -353,6 +353,19 @@ def edge_triggered_epoll():
 
 
 @scenario
+def edge_after_connect():
+    listener = socket.create_server((LOOPBACK, 0))
+    client = socket.socket()
+    client.setblocking(False)
+    epoll = select.epoll()
+    epoll.register(client, select.EPOLLOUT | select.EPOLLET)
+    # A socket that is not connected counts as writable, so there is an edge to consume.
+    epoll.poll(0)
+    client.connect_ex(listener.getsockname())
+    log("connected", [event_names(mask) for _, mask in epoll.poll(10)])
+
+
+@scenario
 def large_transfers():
     payload = bytes(range(256)) * (LARGE // 256)
     halves = [payload[:999], payload[999:]]

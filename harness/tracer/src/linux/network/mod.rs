@@ -155,6 +155,14 @@ impl Network {
         }
     }
 
+    /// Like [`Network::lower_events`], as if the socket had no events. Those that it has become new
+    /// edges at the next [`Network::raise_events`], provided that it has just become ready.
+    pub(crate) fn clear_events(&mut self, id: SocketId, injector: &mut Injector, fd: i32) {
+        if let Some(placeholder) = self.placeholders.get_mut(&id) {
+            placeholder.lower(PollFlags::empty(), injector, fd);
+        }
+    }
+
     /// Adds the sockets whose attached placeholders the program has closed to `closed`.
     fn find_closed(&mut self) {
         if let Some(switchboard) = &self.switchboard

@@ -156,6 +156,11 @@ fn connect_stream(context: &mut SocketCall, to: std::net::SocketAddrV4) -> Resul
         // The result of a local attempt is already known.
         if is_blocking {
             result = context.network.stack.connect_stream(context.id, to);
+        } else {
+            // Edge-triggered `epoll` must report the result even if the attempt took no time.
+            context
+                .network
+                .clear_events(context.id, &mut context.injector, context.fd);
         }
     }
 
