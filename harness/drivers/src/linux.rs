@@ -137,6 +137,15 @@ pub(crate) mod namespaces {
         fs::write("/proc/self/gid_map", format!("{gid} {gid} 1"))
     }
 
+    /// Tries to create an IPC namespace, which a kernel may lack. Requires [`unshare`].
+    ///
+    /// System V objects, such as the shared memory of PostgreSQL, outlive a killed process. In a
+    /// namespace, they vanish with the run, and parallel runs cannot collide on their keys.
+    pub(crate) fn unshare_ipc() {
+        // SAFETY: the flags exclude `CLONE_FILES`, so all file descriptors remain valid.
+        unsafe { libc::unshare(libc::CLONE_NEWIPC) };
+    }
+
     /// Mounts a procfs for the new PID namespace. Requires [`unshare`].
     pub(crate) fn mount_proc() -> io::Result<()> {
         let flags = MountPropagationFlags::PRIVATE | MountPropagationFlags::REC;
@@ -161,7 +170,7 @@ pub(crate) mod namespaces {
     }
 }
 
-/// Other systems have no namespaces, so every function returns `Unsupported`.
+/// Other systems have no namespaces, so every function does nothing or returns `Unsupported`.
 #[cfg(not(target_os = "linux"))]
 pub(crate) mod namespaces {
     use std::ffi::OsStr;
@@ -171,6 +180,8 @@ pub(crate) mod namespaces {
     pub(crate) fn unshare() -> Result<()> {
         Err(Unsupported.into())
     }
+
+    pub(crate) fn unshare_ipc() {}
 
     pub(crate) fn mount_proc() -> Result<()> {
         Err(Unsupported.into())

@@ -36,6 +36,9 @@ pub(super) fn run(socket: OwnedFd) -> io::Result<i32> {
 
     // This must precede the fork, because only children enter the new PID namespace.
     let has_namespaces = init.traced_run_dir.is_some() && linux::namespaces::unshare().is_ok();
+    if has_namespaces {
+        linux::namespaces::unshare_ipc();
+    }
     let temp_dir = init.temp_dir.as_deref().and_then(TempDir::open);
 
     if linux::is_multithreaded()? {
