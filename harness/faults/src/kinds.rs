@@ -295,6 +295,7 @@ impl FaultKind {
     ];
 
     /// Returns the name, description, default effect and schedule keys of this kind.
+    #[expect(clippy::too_many_lines, reason = "a table with one entry per kind")]
     fn spec(self) -> KindSpec {
         match self {
             FaultKind::Partition => KindSpec::link(
