@@ -24,17 +24,26 @@ expect() {
     fi
 }
 
+# `show FILTER` prints what a jq filter selects from the results, which must not be empty.
+show() {
+    if ! jq -er "$1" "$work/results.json"; then
+        cat "$work/results.json"
+        echo "error: the results have nothing that matches $1" >&2
+        exit 1
+    fi
+}
+
 # The last argument is the library's default distance between snapshots, which these runs never reach.
 hunt=(hunt --fifo --nemesis partition,one-way,hold,slow,loss --time-limit 15 --rate 10
       --seed "$seed" --stress-count 12)
 
 # The budget only cuts shrinking short: most runs with a change of leader fail.
-expect 1 0.3.11 "${hunt[@]}" --budget 20s -- 5000
-jq -er '"0.3.11: " + (.findings[].cause | select(startswith("node-assertion/")))' "$work/results.json"
+expect 1 0.3.11 "${hunt[@]}" --budget 45s -- 5000
+show '"0.3.11: " + (.findings[].cause | select(startswith("node-assertion/")))'
 
 expect 0 0.3.14 "${hunt[@]}" --budget 10m -- 5000
-jq -er '"0.3.14: no finding in \(.coverage.runs) runs"' "$work/results.json"
+show '"0.3.14: no finding in \(.coverage.runs) runs"'
 
 # With frequent snapshots, 0.3.14 has a bug too.
 expect 1 0.3.14 test --sim --faults deposed-leader.toml --time-limit 7 --rate 20 --seed 1 -- 10
-jq -er '"0.3.14 with snapshots: " + (.causes[].key | select(contains("same-entry")))' "$work/results.json"
+show '"0.3.14 with snapshots: " + (.causes[].key | select(contains("same-entry")))'

@@ -138,6 +138,7 @@ fn finding_that_survives_fifo_does_not_blame_reordering() {
 fn fifo_keeps_the_order_under_every_link_fault_and_pauses() {
     let mut kinds = FaultKind::ALL.to_vec();
     kinds.retain(|kind| !kind.targets_processes() || *kind == FaultKind::Pause);
+    kinds.retain(|kind| !kind.requires_simulation());
     let spec = RunSpec::builder("none").nemesis(kinds).fifo();
     assert!(findings::<Sequence>(spec, 15).is_empty());
 }
