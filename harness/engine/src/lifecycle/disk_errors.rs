@@ -74,11 +74,12 @@ impl Fleet {
 
     /// Returns `true` if a disk error explains the node's `exit`.
     pub(super) fn is_exit_on_disk_error(&self, now: Time, node: usize, exit: Exit) -> bool {
-        let is_deliberate = match exit {
-            Exit::Code(_) => true,
-            Exit::Signal(signal) => !FAULT_SIGNALS.contains(&signal),
+        let signal = match exit {
+            // A wrapper script exits with 128 plus the signal that killed its program.
+            Exit::Code(code) => code - 128,
+            Exit::Signal(signal) => signal,
         };
-        is_deliberate && self.may_give_up(now, node)
+        !FAULT_SIGNALS.contains(&signal) && self.may_give_up(now, node)
     }
 
     /// Returns `true` if the node may still be waiting for its disk in order to initialize.
