@@ -20,9 +20,15 @@ env:
 
 jobs:
   linux:
-    name: Linux
-    runs-on: ubuntu-latest
-    timeout-minutes: 45
+    name: Linux on ${{ matrix.architecture }}
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { architecture: x86-64, runner: ubuntu-latest }
+          - { architecture: ARM, runner: ubuntu-24.04-arm }
     steps:
       - uses: actions/checkout@v5
       - uses: ./.github/actions/setup
@@ -39,14 +45,32 @@ jobs:
       - run: RUST_TEST_THREADS=3 cargo test --workspace --locked --no-fail-fast
 
   cross:
-    name: Cross-compilation
+    name: Cross-compilation for macOS
     runs-on: ubuntu-latest
     timeout-minutes: 45
     steps:
       - uses: actions/checkout@v5
       - uses: ./.github/actions/setup
-      - run: rustup target add aarch64-apple-darwin aarch64-unknown-linux-gnu
       - run: .ci/cross
+
+  image:
+    name: Container image for ${{ matrix.architecture }}
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 30
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { architecture: x86-64, runner: ubuntu-latest }
+          - { architecture: ARM, runner: ubuntu-24.04-arm }
+    steps:
+      - uses: actions/checkout@v5
+      - run: docker build --tag swelkie --file harness/packaging/Dockerfile .
+      # The runners use AppArmor, under which only a privileged container can mount /proc.
+      - name: Simulate a Python node
+        run: |
+          docker run --rm --privileged --volume "$PWD:/work" swelkie doctor audit \
+              -w broadcast --bin harness/cli/tests/nodes/gossip.py --nemesis partition,kill
 
   minimum-rust:
     name: Minimum Rust version

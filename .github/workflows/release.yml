@@ -97,4 +97,5 @@ jobs:
           image=ghcr.io/${GITHUB_REPOSITORY,,}
           echo "$TOKEN" | docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin
           docker buildx build --push --platform linux/amd64,linux/arm64 \
-              --tag "$image:${GITHUB_REF_NAME#v}" --tag "$image:latest" harness/packaging
+              --file harness/packaging/Dockerfile --target release \
+              --tag "$image:${GITHUB_REF_NAME#v}" --tag "$image:latest" .

@@ -1,10 +1,25 @@
-# An image with Swelkie and Python, built from the wheels that `build` writes to dist/:
+# An image with Swelkie and Python, for x86-64 or ARM. In the root of the repository:
 #
-#     docker build -t swelkie harness/packaging
+#     docker build -t swelkie -f harness/packaging/Dockerfile .
 #     docker run --rm -v "$PWD:/work" swelkie test -w broadcast --bin ./my_node.py
 #
 # To add Swelkie to another image: COPY --from=swelkie /usr/local/bin/swelkie /usr/local/bin/
-FROM python:3-slim
-RUN --mount=source=dist,target=/dist pip install --no-cache-dir --no-index --find-links /dist swelkie
+
+FROM python:3-slim AS base
 WORKDIR /work
 ENTRYPOINT ["swelkie"]
+
+# The published image, made from the wheels that `build` writes to dist/. They include the licenses
+# of the dependencies.
+FROM base AS release
+RUN --mount=source=harness/packaging/dist,target=/dist \
+    pip install --no-cache-dir --no-index --find-links /dist swelkie
+
+# The binary needs a glibc at least as new as that of this stage.
+FROM rust:1-slim-bookworm AS compile
+RUN --mount=target=/source \
+    cargo install --locked --path /source/harness/cli --target-dir /tmp/target --root /swelkie
+
+# The default image, made from source.
+FROM base
+COPY --from=compile /swelkie/bin/swelkie /usr/local/bin/

@@ -6,7 +6,9 @@
 use std::ffi::{OsStr, OsString};
 
 use itertools::Itertools as _;
-use swelkie::{ExitStatus, FaultKind, Key, RunError, SIMULATION_OPTIONS, UsageError};
+use swelkie::{
+    ExitStatus, FaultKind, Key, RunError, SIMULATION_OPTIONS, SWELKIE_IN_CONTAINER, UsageError,
+};
 use swelkie_lab::cell::CellError;
 use swelkie_report::shell::quote;
 use swelkie_spec::Form;
@@ -50,14 +52,22 @@ pub(crate) fn exit_status(error: &anyhow::Error) -> ExitStatus {
     }
 }
 
-/// If `error` suggests a live run instead of `--sim`, bases the suggestion on the user's
-/// `arguments`.
+/// If `error` suggests other ways to run a test than `--sim` on this platform, bases the
+/// suggestions on the user's `arguments`.
 ///
 /// The error knows only the command of a single run, which lacks options such as `--junit`.
 pub(crate) fn suggest_own_command(error: &mut anyhow::Error, arguments: &[OsString]) {
-    if let Some(UsageError::TracerUnavailable { live_command }) = error.downcast_mut()
-        && arguments.iter().any(|argument| argument == "--sim")
-    {
+    let Some(UsageError::TracerUnavailable {
+        live_command,
+        container_command,
+    }) = error.downcast_mut()
+    else {
+        return;
+    };
+
+    let own_arguments = arguments[1..].iter().map(quote).join(" ");
+    *container_command = format!("{SWELKIE_IN_CONTAINER} {own_arguments}");
+    if arguments.iter().any(|argument| argument == "--sim") {
         *live_command = without_simulation(arguments).iter().map(quote).join(" ");
     }
 }

@@ -240,12 +240,16 @@ pub enum UsageError {
 
     /// Programs cannot be simulated on this platform.
     #[error(
-        "cannot simulate programs on this platform: --sim with --bin or --client requires x86-64 Linux\n\
-         help: run the test live: {live_command}"
+        "cannot simulate programs on this platform: --sim with --bin or --client requires Linux on x86-64 or aarch64\n\
+         help: run the test live: {live_command}\n\
+         help: or simulate it in a container: {container_command}\n\
+         note: the guide's page \"Using a Mac\" explains how to build the image, and the node for Linux"
     )]
     TracerUnavailable {
         /// The command that runs the same test in real time.
         live_command: String,
+        /// The command that simulates the same test in a Linux container.
+        container_command: String,
     },
     /// An option that only simulated programs support was given for other nodes.
     #[error("{key} requires --sim and --bin: {reason}")]
@@ -257,7 +261,7 @@ pub enum UsageError {
     },
     /// A fault that only simulated programs support was scheduled for other nodes.
     #[error(
-        "fault `{name}` requires --sim and --bin: it applies only to simulated programs, on x86-64 Linux"
+        "fault `{name}` requires --sim and --bin: it applies only to simulated programs, on Linux"
     )]
     FaultRequiresSimulatedProgram {
         /// The option that asks for the fault.

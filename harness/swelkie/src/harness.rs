@@ -92,18 +92,7 @@ impl Harness {
     /// not been executed, and so has saved no copies.
     #[must_use]
     pub fn format_command(&self, spec: &RunSpec) -> String {
-        let mut reproducible = spec.reproducible();
-        reproducible.seed = Some(spec.seed());
-        let arguments = reproducible.to_arguments().iter().map(quote).join(" ");
-        let command = format!("{} test {arguments}", quote(&self.program));
-
-        match &spec.faults {
-            // Without a store, there is no file that the command could name.
-            Some(Faults::Schedule(schedule)) => {
-                format!("printf %s {} | {command}", quote(&*schedule.text()))
-            }
-            Some(Faults::File(_)) | None => command,
-        }
+        test_command(&quote(&self.program), spec)
     }
 
     /// Returns the command for `spec` without the options and random faults that need simulation.
@@ -118,6 +107,33 @@ impl Harness {
         self.format_command(&live)
     }
 }
+
+/// Returns the command that executes `spec` in a Linux container.
+pub(crate) fn container_command(spec: &RunSpec) -> String {
+    test_command(SWELKIE_IN_CONTAINER, spec)
+}
+
+/// Returns the command for `spec`, given the shell words that start `swelkie`.
+fn test_command(swelkie: &str, spec: &RunSpec) -> String {
+    let mut reproducible = spec.reproducible();
+    reproducible.seed = Some(spec.seed());
+    let arguments = reproducible.to_arguments().iter().map(quote).join(" ");
+    let command = format!("{swelkie} test {arguments}");
+
+    match &spec.faults {
+        // Without a store, there is no file that the command could name.
+        Some(Faults::Schedule(schedule)) => {
+            format!("printf %s {} | {command}", quote(&*schedule.text()))
+        }
+        Some(Faults::File(_)) | None => command,
+    }
+}
+
+/// The shell words that start `swelkie` in a Linux container, in the current directory.
+///
+/// The security options let Swelkie create namespaces, mount `/proc` and fix memory addresses.
+pub const SWELKIE_IN_CONTAINER: &str = "docker run --rm -i -v \"$PWD:/work\" \
+    --security-opt seccomp=unconfined --security-opt systempaths=unconfined swelkie";
 
 /// The options that a live run does not accept.
 pub const SIMULATION_OPTIONS: [Key; 5] = [

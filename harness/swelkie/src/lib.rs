@@ -96,7 +96,7 @@ pub mod suite;
 mod tests;
 
 pub use error::{RunError, UsageError};
-pub use harness::{Harness, SIMULATION_OPTIONS};
+pub use harness::{Harness, SIMULATION_OPTIONS, SWELKIE_IN_CONTAINER};
 pub use plan::{Plan, ValueLabels, check_models, node_command};
 pub use run::{Watcher, run};
 pub use stored::{UnregisteredNode, check_registered, stored_spec};

@@ -365,7 +365,7 @@ pub enum Exit {
 /// An event that may make a run irreproducible. See [`Tracer::nondeterminism`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Nondeterminism {
-    /// A node does not have its own PID namespace.
+    /// A node does not have its own PID namespace, or no `/proc` for that namespace.
     HostPids,
     /// The system does not allow ASLR to be disabled.
     Aslr,

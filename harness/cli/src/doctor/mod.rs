@@ -27,14 +27,18 @@ const DETERMINISTIC: &str =
     "Simulation works on this machine and is deterministic for a given seed.\n";
 
 const PARTLY_DETERMINISTIC: &str = "\
-Simulation works on this machine, but programs that depend on their PID or on memory addresses are
-not deterministic. Examples are Ruby's random numbers, and sets of objects ordered by address.
+Simulation works on this machine, but programs that depend on their PID, their directory or memory
+addresses are not deterministic. Examples are Ruby's random numbers, and sets of objects ordered by
+address.
 
-  docker run --security-opt seccomp=unconfined …
-      fixes both in a container. Programs in that container can then make any system call that
-      their privileges allow.
+  docker run --security-opt seccomp=unconfined --security-opt systempaths=unconfined …
+      fixes this in a container. Programs in that container can then make any system call, and use
+      any file in /proc, that their privileges allow.
+  docker run --privileged …
+      also fixes this where AppArmor confines containers, as on Ubuntu. Programs in that container
+      then have the powers of root on the host.
   sudo swelkie …
-      fixes both outside a container, on systems where users cannot create namespaces.
+      fixes this outside a container, on systems where users cannot create namespaces.
 ";
 
 const UNAVAILABLE: &str = "\
@@ -49,8 +53,10 @@ without --sim, still work.
 ";
 
 const UNSUPPORTED: &str = "\
-Programs cannot be simulated on this platform, because that requires x86-64 Linux. Live runs, without
---sim, and simulations of built-in nodes still work.
+Programs cannot be simulated on this platform, because that requires Linux on x86-64 or aarch64.
+Live runs, without --sim, and simulations of built-in nodes still work.
+
+The guide's page \"Using a Mac\" explains how to simulate programs in a container.
 ";
 
 /// The arguments of `swelkie doctor`.

@@ -17,7 +17,7 @@ use swelkie_report::summary::safe;
 use swelkie_spec::parse;
 
 use crate::arguments::RunnerArguments;
-use crate::error::{bail_usage, usage_error};
+use crate::error::usage_error;
 use crate::flags::{TestFlags, hide_defaults};
 use crate::runner::{Runner, Suite};
 use crate::search::SearchProgress;
@@ -38,8 +38,9 @@ which you can commit as a regression test.
 Exit status: 0 no failure was found, 1 a failure was found, 2 most runs with faults had no
 verdict or the budget was too short for any fault, 130 or 143 interrupted.";
 
-const NO_TRACER: &str = "programs can be simulated only on x86-64 Linux, so this hunt runs them \
-live; that is slower, and a finding may not reproduce every time";
+const NO_TRACER: &str = "programs cannot be simulated on this platform, so this hunt runs them \
+live; that is slower, and a finding may not reproduce every time\n\
+help: pass --sim to see the command that simulates them in a container";
 
 /// The arguments of `swelkie hunt`.
 #[derive(Args, Clone, Debug)]
@@ -69,21 +70,15 @@ pub(crate) struct HuntArguments {
 }
 
 impl HuntArguments {
-    /// Returns `true` to simulate the runs. Without the tracer, programs run live instead.
-    fn should_simulate(&self) -> Result<bool> {
+    /// Returns `true` to simulate the runs. Without the tracer, programs run live by default.
+    fn should_simulate(&self) -> bool {
         let spec = &self.flags.spec;
         let has_programs = spec.bin.is_some() || spec.client.is_some();
-        if self.live || !has_programs || traced::is_available() {
-            return Ok(!self.live);
-        }
-        if spec.sim() {
-            bail_usage!(
-                "programs can be simulated only on x86-64 Linux\n\
-                 help: pass --live instead of --sim"
-            );
+        if self.live || spec.sim() || !has_programs || traced::is_available() {
+            return !self.live;
         }
         terminal::warn(NO_TRACER);
-        Ok(false)
+        false
     }
 
     fn options(&self, harness: &Harness) -> HuntOptions {
@@ -102,7 +97,7 @@ impl HuntArguments {
 /// Runs a hunt. Returns the exit status.
 pub(crate) fn run(arguments: &HuntArguments, harness: &Harness) -> Result<ExitStatus> {
     let spec = RunSpec {
-        sim: Some(arguments.should_simulate()?),
+        sim: Some(arguments.should_simulate()),
         ..arguments.runner.with_seed(&arguments.flags.spec)?
     };
     let hunt = Hunt::new(&spec, arguments.options(harness))?;

@@ -1,4 +1,4 @@
-// An echo node to debug. A second thread sends the time stamp counter to n0 every 100 ms.
+// An echo node to debug. A second thread sends the cycle counter to n0 every 100 ms.
 //
 // The argument selects what n1 does with its third request: `wrong` replies with another text, `crash`
 // dereferences a null pointer, `loop` never returns, and `fork` replies from a child process.
@@ -30,14 +30,25 @@ static void read_field(const char *line, const char *name, char *out) {
 // The labels let a test put breakpoints on the instructions that the tracer intercepts.
 static void sleep_briefly(void) {
     struct timespec delay = {.tv_nsec = 100000000};
+#ifdef __aarch64__
+    register long number asm("x8") = SYS_nanosleep;
+    register long result asm("x0") = (long)&delay;
+    register long remaining asm("x1") = 0;
+    asm volatile("at_syscall: svc #0\nafter_syscall: nop" : "+r"(result) : "r"(number), "r"(remaining) : "memory");
+#else
     long result = SYS_nanosleep;
     asm volatile("at_syscall: syscall\nafter_syscall: nop" : "+a"(result) : "D"(&delay), "S"(0) : "rcx", "r11", "memory");
+#endif
 }
 
 static unsigned read_counter(void) {
-    unsigned low;
-    asm volatile("at_rdtsc: rdtsc\nafter_rdtsc: nop" : "=a"(low) : : "rdx");
-    return low;
+    unsigned long count;
+#ifdef __aarch64__
+    asm volatile("at_counter: mrs %0, cntvct_el0\nafter_counter: nop" : "=r"(count));
+#else
+    asm volatile("at_counter: rdtsc\nafter_counter: nop" : "=a"(count) : : "rdx");
+#endif
+    return count;
 }
 
 static void *tick(void *unused) {

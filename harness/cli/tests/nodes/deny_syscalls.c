@@ -1,6 +1,6 @@
 // Runs a program under a seccomp filter that denies the given system calls, as containers do.
 //
-// Usage: deny_syscalls 101 438 -- PROGRAM [ARGS...]
+// Usage: deny_syscalls ptrace mount -- PROGRAM [ARGS...]
 #include <errno.h>
 #include <linux/filter.h>
 #include <linux/seccomp.h>
@@ -8,13 +8,27 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
+#include <sys/syscall.h>
 #include <unistd.h>
+
+// Returns the number of a system call, which depends on the architecture.
+static int number_of(const char *name) {
+#define CALL(call) if (!strcmp(name, #call)) return SYS_##call
+    CALL(mount);
+    CALL(personality);
+    CALL(pidfd_getfd);
+    CALL(process_vm_readv);
+    CALL(process_vm_writev);
+    CALL(ptrace);
+    CALL(unshare);
+    abort();
+}
 
 int main(int argc, char **argv) {
     struct sock_filter filter[64] = {BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr))};
     int next = 1, index = 1;
     for (; strcmp(argv[index], "--"); index++) {
-        filter[next++] = (struct sock_filter)BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, atoi(argv[index]), 0, 1);
+        filter[next++] = (struct sock_filter)BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, number_of(argv[index]), 0, 1);
         filter[next++] = (struct sock_filter)BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | EPERM);
     }
     filter[next++] = (struct sock_filter)BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW);

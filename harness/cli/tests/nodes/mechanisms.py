@@ -186,7 +186,9 @@ class UncheckedAio(Plain):
     """Submits a synchronous write with Linux AIO, and checks for no errors."""
 
     def store(self, mask):
-        io_setup, io_destroy, io_submit, pwrite = 206, 207, 209, 1
+        numbers = {"x86_64": (206, 207, 209), "aarch64": (0, 1, 2)}
+        io_setup, io_destroy, io_submit = numbers[os.uname().machine]
+        pwrite = 1
         context = ctypes.c_ulong()
         data = ctypes.create_string_buffer(encode(mask))
         fields = (0, 0, os.RWF_DSYNC, pwrite, 0, self.fd, ctypes.addressof(data), SIZE)

@@ -14,7 +14,6 @@
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
-#include <x86intrin.h>
 
 #define MODE(name) (strcmp(mode, name) == 0)
 
@@ -45,8 +44,16 @@ static void release_later(void) {
     pthread_create(&thread, 0, write_after_delay, 0);
 }
 
+static void read_cycle_counter(void) {
+#ifdef __aarch64__
+    asm volatile("mrs x0, cntvct_el0" : : : "x0");
+#else
+    asm volatile("rdtsc" : : : "rax", "rdx");
+#endif
+}
+
 static void wait_unusually(void) {
-    if MODE("rdtsc") for (release_later(); !released;) __rdtsc();
+    if MODE("counter") for (release_later(); !released;) read_cycle_counter();
     if MODE("syscall") for (release_later(); !released;) getrusage(RUSAGE_SELF, &(struct rusage){});
     if MODE("alarm") for (signal(SIGALRM, on_alarm), alarm(3); !released;) {}
     if MODE("counting") {

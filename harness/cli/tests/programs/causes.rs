@@ -247,7 +247,6 @@ fn explanations(report: &Report) -> String {
 }
 
 #[test]
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn outbox_bugs_are_explained() {
     let partition = "{ kind = 'partition', targets = ['n0'], at = '500ms', for = '2s' }";
@@ -298,7 +297,6 @@ fn permanent_kill_is_not_a_missing_retry() {
 }
 
 #[test]
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn restart_that_kept_the_value_is_not_blamed() {
     let faults = "{ name = 'harmless', kind = 'restart', targets = ['n0'], at = '1s' }, \

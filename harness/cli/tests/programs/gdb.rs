@@ -13,6 +13,12 @@ use crate::common::{self, nodes_directory, swelkie, text};
 
 const BUILD_C: &str = "cc -g -pthread -o node $NODES/debuggee.c";
 
+const PRINT_SYSCALL_RESULT: &str = if cfg!(target_arch = "aarch64") {
+    "print $x0"
+} else {
+    "print $rax"
+};
+
 /// A directory with the program `./node`, and a stored run of it.
 struct Project(TempDir);
 
@@ -178,12 +184,12 @@ fn steps_over_system_calls_and_emulated_instructions() {
         "monitor time",
         "stepi",
         "print $pc == after_syscall",
-        "print $rax",
+        PRINT_SYSCALL_RESULT,
         "monitor time",
-        "break *at_rdtsc",
+        "break *at_counter",
         "continue",
         "stepi",
-        "print $pc == after_rdtsc",
+        "print $pc == after_counter",
         "delete",
         "continue",
     ];

@@ -66,7 +66,7 @@ fn nodes_see_several_cpus() {
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn spin_loops_are_released() {
-    for mode in ["rdtsc", "syscall", "alarm"] {
+    for mode in ["counter", "syscall", "alarm"] {
         assert_verdict(mode, Validity::Valid, &[]);
     }
 }

@@ -119,15 +119,16 @@ fn power_failure_warns_about_files_outside_the_data_directory() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn exit_after_a_refused_call_is_unknown() {
     for (number, name) in [
-        ("206", "`io_setup`"),
-        ("334", "`rseq`"),
-        ("425", "`io_uring_setup`"),
-        ("449", "`futex_waitv`"),
+        (libc::SYS_io_setup, "`io_setup`"),
+        (libc::SYS_rseq, "`rseq`"),
+        (libc::SYS_io_uring_setup, "`io_uring_setup`"),
+        (libc::SYS_futex_waitv, "`futex_waitv`"),
     ] {
-        assert_limit(&echo(&["require", number]).report(), name);
+        assert_limit(&echo(&["require", &number.to_string()]).report(), name);
     }
 }
 

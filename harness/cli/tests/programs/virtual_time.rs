@@ -122,7 +122,11 @@ fn programs_see_a_fixed_machine() {
         "{log}"
     );
     assert!(log == run(1).1 && log != run(2).1, "{log}");
-    // Not every host can intercept CPUID.
+    if cfg!(target_arch = "aarch64") {
+        assert!(log.contains("ID registers 0, rng 0"), "{log}");
+    }
+
+    // Only some x86-64 hosts can intercept CPUID.
     let expected = if log.contains("model 306c3, rdrand 0") {
         Determinism::Exact
     } else {
@@ -356,16 +360,15 @@ fn tracer_features_require_sim_and_bin() {
     insta::assert_snapshot!(errors.join("\n"));
 }
 
-/// The numbers of `unshare`, `mount`, `pidfd_getfd`, `process_vm_readv` and `process_vm_writev`,
-/// which Docker denies.
-pub(super) const DOCKER: &str = "272 165 438 310 311";
+/// The system calls that the tracer would use, but that Docker denies.
+pub(super) const DOCKER: &str = "unshare mount pidfd_getfd process_vm_readv process_vm_writev";
 
-/// Returns a command that runs `swelkie` with the given system call numbers denied.
+/// Returns a command that runs `swelkie` with the named system calls denied.
 pub(super) fn with_denied_syscalls(calls: &str, directory: &Path) -> Command {
     let wrapper = prepare("deny_syscalls.c", directory).expect("a C compiler");
     let mut command = Command::new(&wrapper[0]);
     command
-        .args(calls.split(' '))
+        .args(calls.split_whitespace())
         .args(["--", env!("CARGO_BIN_EXE_swelkie")]);
     command.current_dir(directory);
     command
@@ -404,12 +407,13 @@ fn restricted_container_is_deterministic_with_warning() {
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn doctor_reports_restrictions_and_fixes() {
     let directory = tempfile::tempdir().unwrap();
-    // Deny nothing, unshare (namespaces), personality (fixed addresses), and ptrace.
+    // Namespaces need `unshare` and `mount`, and fixed addresses need `personality`.
     for (calls, status, expected) in [
-        ("9999", 0, "is deterministic for a given seed"),
-        ("272", 1, "seccomp=unconfined"),
-        ("135", 1, "determinism: not guaranteed"),
-        ("101", 255, "--cap-add SYS_PTRACE"),
+        ("", 0, "is deterministic for a given seed"),
+        ("unshare", 1, "seccomp=unconfined"),
+        ("mount", 1, "systempaths=unconfined"),
+        ("personality", 1, "determinism: not guaranteed"),
+        ("ptrace", 255, "--cap-add SYS_PTRACE"),
     ] {
         let output = with_denied_syscalls(calls, directory.path())
             .arg("doctor")

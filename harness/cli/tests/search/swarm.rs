@@ -192,5 +192,9 @@ fn hunt_without_a_tracer_runs_live() {
         "{stderr}"
     );
     let (status, stderr) = hunt("--sim");
-    assert!(status == Some(254) && stderr.contains("--live"), "{stderr}");
+    assert_eq!(status, Some(254), "{stderr}");
+    assert!(
+        stderr.contains("=unconfined swelkie hunt -w echo"),
+        "{stderr}"
+    );
 }

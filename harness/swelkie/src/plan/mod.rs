@@ -29,6 +29,7 @@ use swelkie_workloads::{Workload, registry};
 use self::timeouts::Timeouts;
 use crate::error::UsageError;
 use crate::harness::Harness;
+use crate::harness::container_command;
 
 pub(crate) use assertions::effective_assertions;
 pub(crate) use faults::ResolvedFaults;
@@ -90,8 +91,10 @@ impl Plan {
         let nodes = programs::nodes(spec, &names, harness)?;
         let client = programs::client(spec)?;
         if spec.sim() && matches!(nodes, Nodes::Processes(_)) && !traced::is_available() {
-            let live_command = harness.live_command(spec);
-            return Err(UsageError::TracerUnavailable { live_command });
+            return Err(UsageError::TracerUnavailable {
+                live_command: harness.live_command(spec),
+                container_command: container_command(spec),
+            });
         }
 
         let topology = build_topology(spec, &names)?;

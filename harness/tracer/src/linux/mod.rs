@@ -198,7 +198,7 @@ impl Tracer {
     fn probe_environment(&mut self, process: Tid) {
         let pidfd = &self.processes[&process].pidfd;
         self.pidfd_getfd_denied = sys::duplicate_fd(pidfd, libc::STDIN_FILENO).is_none();
-        if proc::namespace_tid(process) == process {
+        if proc::namespace_tid(process) == process || proc::shares_procfs(process) {
             self.record_nondeterminism(Nondeterminism::HostPids);
         }
         if proc::has_aslr(process) {

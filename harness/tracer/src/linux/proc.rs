@@ -124,6 +124,17 @@ pub(crate) fn namespace_tid(tid: Tid) -> Tid {
         .unwrap_or(tid)
 }
 
+/// Returns `true` if a process sees the tracer's `/proc`, and so the host's processes.
+///
+/// A container that masks parts of `/proc` allows a PID namespace, but no procfs for it.
+pub(crate) fn shares_procfs(process: Tid) -> bool {
+    let procfs = Path::new("/proc");
+    match (procfs.metadata(), rooted(process, procfs).metadata()) {
+        (Ok(ours), Ok(theirs)) => ours.dev() == theirs.dev(),
+        _ => false,
+    }
+}
+
 /// Returns `true` if address space layout randomization is enabled for a process.
 pub(crate) fn has_aslr(process: Tid) -> bool {
     let personality = parse_hex(read(process, "personality").trim());

@@ -277,6 +277,19 @@ static void locks(void) {
     unlink(path);
 }
 
+static unsigned long read_cycle_counter(void) {
+#ifdef __aarch64__
+    unsigned long count;
+    __asm__ volatile("isb; mrs %0, cntvct_el0" : "=r"(count));
+    return count;
+#else
+    unsigned core;
+    unsigned long count = __builtin_ia32_rdtsc();
+    expect(__builtin_ia32_rdtscp(&core) > count, "rdtscp is behind rdtsc");
+    return count;
+#endif
+}
+
 static void clocks(void) {
     long last = now(CLOCK_MONOTONIC);
     for (int i = 0; i < 1000; i++) {
@@ -289,9 +302,10 @@ static void clocks(void) {
     struct timeval wall_time;
     gettimeofday(&wall_time, 0);
     expect(wall_time.tv_sec - seconds <= 1 && seconds > 1600000000, "time and gettimeofday disagree");
-    unsigned counter = 0;
-    unsigned long first = __builtin_ia32_rdtsc(), second = __builtin_ia32_rdtscp(&counter);
-    expect(second > first, "rdtsc did not advance");
+    // ARM's counter may tick as rarely as once per microsecond.
+    unsigned long first_count = read_cycle_counter();
+    sleep_ms(1);
+    expect(read_cycle_counter() > first_count, "the cycle counter did not advance");
     unsigned long random[4] = {0};
     getrandom(random, 16, 0);
     int file = open("/dev/urandom", O_RDONLY);
@@ -349,7 +363,11 @@ static void instructions(void) {
     install_handler(SIGSEGV, 0);
     sigfillset(&all);
     sigprocmask(SIG_BLOCK, &all, &before);
+#ifdef __aarch64__
+    __asm__ volatile("mrs x0, cntvct_el0; mrs x0, cntfrq_el0" ::: "x0");
+#else
     __asm__ volatile("rdtsc; xor %%eax, %%eax; cpuid" ::: "eax", "ebx", "ecx", "edx");
+#endif
     sigprocmask(SIG_SETMASK, &before, &all);
     expect(sigismember(&all, SIGSEGV), "SIGSEGV is no longer blocked");
     expect(signal(SIGSEGV, SIG_DFL) == record_signal, "the SIGSEGV handler was reset");
