@@ -57,6 +57,16 @@ impl Role {
     }
 }
 
+/// The origin of the operations of a run, which determines how a user can get more of them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Source {
+    /// The workload generates operations at a rate.
+    #[default]
+    Generator,
+    /// The schedule lists the operations.
+    Schedule,
+}
+
 /// The completed operations of one kind.
 #[derive(Default)]
 struct Attempts {
@@ -151,7 +161,7 @@ fn is_answered(operation: &Operation, role: Role) -> bool {
 
 /// Checks that the history of a run contains enough successful operations to be called valid.
 #[must_use]
-pub fn check(history: &History, role_of: impl Fn(&Operation) -> Role) -> Verdict {
+pub fn check(history: &History, source: Source, role_of: impl Fn(&Operation) -> Role) -> Verdict {
     let tally = Tally::new(history, role_of);
 
     let mut verdict = Verdict::valid();
@@ -174,15 +184,16 @@ pub fn check(history: &History, role_of: impl Fn(&Operation) -> Role) -> Verdict
     {
         verdict.add_anomaly(
             Validity::Unknown,
-            tested_nothing(problem, tally.failed_count()),
+            tested_nothing(problem, tally.failed_count(), source),
         );
     }
     verdict
 }
 
-fn tested_nothing(problem: &str, failed: usize) -> Anomaly {
-    let advice = match failed {
-        0 => "increase the time limit or the rate".to_owned(),
+fn tested_nothing(problem: &str, failed: usize, source: Source) -> Anomaly {
+    let advice = match (failed, source) {
+        (0, Source::Generator) => "increase the time limit or the rate".to_owned(),
+        (0, Source::Schedule) => "list more operations in the schedule".to_owned(),
         _ => counted(failed as u64, "operation failed", "operations failed"),
     };
     let text = format!("{problem}, so the run tested nothing; {advice}");
@@ -333,7 +344,7 @@ mod tests {
                 cause.kind = result.into();
             }
         }
-        check(&history, |operation| match operation.f {
+        check(&history, Source::Generator, |operation| match operation.f {
             "get" => Role::Read,
             "put" => Role::Write,
             "cas" => Role::NegativeRead,

@@ -5,8 +5,8 @@ use swelkie_protocol::text::{alternatives, short};
 /// The reason why a workload cannot [adopt](crate::Workload::adopt) an operation.
 #[derive(Debug, thiserror::Error)]
 pub enum AdoptError {
-    /// The workload's operations depend on more than a name and a value.
-    #[error("this workload can only generate its operations")]
+    /// The workload has no operations that could be listed.
+    #[error("this workload has no operations to list")]
     Unsupported,
     /// The workload has no operation with this name.
     #[error("unknown `f`; expected {}", alternatives(.0.iter().copied(), "`"))]

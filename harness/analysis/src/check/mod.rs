@@ -25,6 +25,7 @@ use std::fmt::Write as _;
 
 use swelkie_checkers::assertion::Assertion;
 use swelkie_checkers::availability::Availability;
+use swelkie_checkers::coverage::Source;
 use swelkie_checkers::{Anomaly, AnomalyKind, Validity, Verdict};
 use swelkie_engine::{EndReason, FinishedRun, LoggedPanic};
 use swelkie_store::ExitStatus;
@@ -54,6 +55,8 @@ pub struct Requirements {
     pub live_latency: Option<u64>,
     /// `true` if the nodes are programs whose own sockets bypass the simulated network.
     pub has_real_sockets: bool,
+    /// The origin of the operations. `--rate` has no effect on those of a schedule.
+    pub operation_source: Source,
 }
 
 /// The result of [`check_run`].
@@ -173,7 +176,7 @@ fn preliminary_verdict(
     let mut ignored = Vec::new();
     // Without a time zero, the workload never started.
     if run.milestones.zero.is_some() {
-        let checked = workload::check(run, requirements.availability);
+        let checked = workload::check(run, requirements);
         verdict = verdict.merge(checked.verdict);
         workload_verdict = Some(checked.summary);
         ignored = checked.ignored;

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use rustc_hash::FxHashSet;
+use swelkie_checkers::coverage::Source;
 use swelkie_checkers::{Nanos, Outcome, Phase, Validity, Verdict};
 use swelkie_engine::{EndReason, FaultRecord, FinishedRun, LateConvergence, Suspension};
 use swelkie_faults::{FaultKind, Origin};
@@ -35,7 +36,7 @@ pub(super) fn of_run(
         .collect();
 
     let mut warnings: Vec<Warning> = [
-        ineffective_link_faults(run, &faults, requirements.has_real_sockets),
+        ineffective_link_faults(run, &faults, requirements),
         ineffective_disk_errors(&faults),
         unstarted_faults(&faults),
         harness_stalls(&run.suspensions),
@@ -53,7 +54,7 @@ pub(super) fn of_run(
     // regardless.
     let has_load = run.workload.schema().is_checked() || !run.history.operations.is_empty();
     if has_load && run.end_reason == EndReason::Complete && verdict.validity != Validity::Invalid {
-        warnings.extend(untested_recoveries(run));
+        warnings.extend(untested_recoveries(run, requirements.operation_source));
     }
 
     // This warning says that Maelstrom may reject the node, which is news only if the run passed.
@@ -70,7 +71,7 @@ pub(super) fn of_run(
 fn ineffective_link_faults(
     run: &FinishedRun,
     faults: &[&FaultRecord],
-    has_real_sockets: bool,
+    requirements: &Requirements,
 ) -> Option<Warning> {
     let link_faults: Vec<_> = faults
         .iter()
@@ -98,8 +99,11 @@ fn ineffective_link_faults(
     let hint = if are_resets {
         "a reset affects only the TCP connections that are open between nodes"
     } else if traffic.between_nodes {
-        "try a higher --rate or longer faults"
-    } else if has_real_sockets && !traffic.with_services {
+        match requirements.operation_source {
+            Source::Generator => "try a higher --rate or longer faults",
+            Source::Schedule => "list more operations, or try longer faults",
+        }
+    } else if requirements.has_real_sockets && !traffic.with_services {
         "the nodes sent each other no messages, and their own sockets are not routed in a live run \
          or with --host-network"
     } else {
@@ -234,7 +238,7 @@ fn pending_operations(run: &FinishedRun) -> Option<Warning> {
 
 /// Warns about each kind of random fault that never healed before the last operation, which
 /// happens if the rate is very low or all clients are waiting for replies.
-fn untested_recoveries(run: &FinishedRun) -> impl Iterator<Item = Warning> {
+fn untested_recoveries(run: &FinishedRun, source: Source) -> impl Iterator<Item = Warning> {
     let last_operation = run
         .history
         .operations
@@ -252,11 +256,15 @@ fn untested_recoveries(run: &FinishedRun) -> impl Iterator<Item = Warning> {
         }
     }
 
+    let advice = match source {
+        Source::Generator => "raise --time-limit or --rate",
+        Source::Schedule => "list later operations in the schedule",
+    };
     is_tested.retain(|_, is_tested| !*is_tested);
-    is_tested.into_keys().map(|kind| {
+    is_tested.into_keys().map(move |kind| {
         let text = format!(
             "no random {kind} healed before the last operation, so recovery under load was not \
-             tested; raise --time-limit or --rate"
+             tested; {advice}"
         );
         Warning::new(WarningKind::UntestedRecovery, text).about(kind)
     })

@@ -2,14 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use swelkie_checkers::availability::{self, Availability};
-use swelkie_checkers::{Anomaly, AnomalyKind, Validity, Verdict, coverage, stats};
+use swelkie_checkers::{Anomaly, AnomalyKind, Validity, Verdict, availability, coverage, stats};
 use swelkie_engine::{EndReason, FinishedRun};
 use swelkie_store::report::WorkloadVerdict;
 use swelkie_workloads::progress::with_revealed;
 use swelkie_workloads::recorded::Schema;
 
-use super::{progress, stalls};
+use super::{Requirements, progress, stalls};
 
 /// The result of [`check`].
 pub(super) struct WorkloadCheck {
@@ -22,7 +21,7 @@ pub(super) struct WorkloadCheck {
 }
 
 /// Checks the history of a run whose workload has started.
-pub(super) fn check(run: &FinishedRun, availability: Option<Availability>) -> WorkloadCheck {
+pub(super) fn check(run: &FinishedRun, requirements: &Requirements) -> WorkloadCheck {
     let mut checked = run.workload.check(&run.history);
     if let Some(record) = &run.progress {
         checked = with_revealed(checked, &record.revealed);
@@ -30,8 +29,8 @@ pub(super) fn check(run: &FinishedRun, availability: Option<Availability>) -> Wo
     let summary = summarize(run, &checked);
 
     let mut verdict = checked
-        .merge(availability::check(&run.history, availability))
-        .merge(check_coverage(run));
+        .merge(availability::check(&run.history, requirements.availability))
+        .merge(check_coverage(run, requirements.operation_source));
     suggest_no_cas(run, &mut verdict);
 
     let mut ignored = Vec::new();
@@ -53,9 +52,11 @@ fn ended_before_recovery(run: &FinishedRun) -> bool {
     run.end_reason.is_early() && run.progress.is_none()
 }
 
-fn check_coverage(run: &FinishedRun) -> Verdict {
+fn check_coverage(run: &FinishedRun, source: coverage::Source) -> Verdict {
     if run.workload.schema().is_checked() {
-        coverage::check(&run.history, |operation| run.workload.role(operation))
+        coverage::check(&run.history, source, |operation| {
+            run.workload.role(operation)
+        })
     } else if run.client_programs && run.end_reason == EndReason::Complete {
         coverage::check_any_succeeded(&run.history)
     } else {

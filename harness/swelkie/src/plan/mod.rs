@@ -13,6 +13,7 @@ mod validate;
 use std::time::Duration;
 
 use swelkie_analysis::check::Requirements;
+use swelkie_checkers::coverage::Source;
 use swelkie_drivers::checker::Checker;
 use swelkie_drivers::programs::NodeCommand;
 use swelkie_drivers::traced::{self, DebuggedNode};
@@ -100,8 +101,10 @@ impl Plan {
         let topology = build_topology(spec, &names)?;
         let faults = ResolvedFaults::new(spec, participants(spec, names))?;
         let operations = &faults.plan.schedule.operations;
+        let mut operation_source = Source::Generator;
         if !operations.is_empty() {
             operations::validate(operations, spec, build_workload(spec, labels.clone())?)?;
+            operation_source = Source::Schedule;
         }
         let timeouts = Timeouts::new(spec, &*workload, &faults.plan.network, topology.as_ref())?;
         let live_latency = (!spec.sim()).then(|| latency(&faults.plan.network).mean);
@@ -118,6 +121,7 @@ impl Plan {
                 strict: spec.strict(),
                 live_latency: live_latency.map(|mean| mean.as_nanos() as u64),
                 has_real_sockets: spec.builtin.is_none() && (!spec.sim() || spec.host_network()),
+                operation_source,
             },
             warnings: warnings(spec, &faults, &timeouts),
             faults,

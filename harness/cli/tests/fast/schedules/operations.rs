@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::common::project::{Finished, Project};
 use crate::common::redact;
@@ -91,6 +91,39 @@ fn final_reads_cover_the_keys_of_listed_transactions() {
 }
 
 #[test]
+fn listed_polls_continue_from_the_position_of_their_client() {
+    let project = Project::new();
+    let run = run_listed(
+        &project,
+        "-w kafka --builtin kafka",
+        r#"{ at = '0s', node = 'n0', f = 'send', value = '[["send", "9", 1]]' },
+           { at = '1s', node = 'n1', f = 'poll', value = '[["poll", {"9": 50}]]' },
+           { at = '2s', node = 'n1', f = 'poll', value = '[["poll", {"3": 50}]]' }"#,
+    );
+    assert_eq!(run.status, 0, "{run}");
+
+    let events = invocations(&project);
+    assert_eq!(events[1]["value"][0][1], json!({"9": 0}));
+    let offsets = &events[2]["value"][0][1];
+    assert!(offsets["3"] == 0 && offsets["9"].as_u64() > Some(0));
+
+    // The progress phase must not repeat a message.
+    let last_send = events.iter().rfind(|event| event["f"] == "send");
+    assert_eq!(last_send.unwrap()["value"], json!([["send", "9", 2]]));
+}
+
+#[test]
+fn list_that_tests_nothing_gets_no_advice_on_the_rate() {
+    let project = Project::new();
+    let read = "{ at = '0s', node = 'n0', f = 'read' }";
+    let run = run_listed(&project, "-w broadcast --builtin flood", read);
+    assert_eq!(run.status, 2, "{run}");
+
+    let results = project.read("store/latest/results.json");
+    assert!(results.contains("list more operations"), "{run}");
+}
+
+#[test]
 fn invalid_operations_are_rejected() {
     let project = Project::new();
     let mut errors = String::new();
@@ -124,6 +157,14 @@ fn invalid_operations_are_rejected() {
         (
             "-w kafka --builtin broken-kafka-reuses-offsets",
             "node = 'n0', f = 'poll'",
+        ),
+        (
+            "-w kafka --builtin kafka",
+            r#"node = 'n0', f = 'send', value = '[["send", "1", 1]]'"#,
+        ),
+        (
+            "-w kafka --builtin kafka",
+            r#"node = 'n0', f = 'assign', value = '{"1": 5}'"#,
         ),
     ] {
         // Some operations are invalid only if they are repeated.

@@ -15,6 +15,8 @@
 //! In the final phase, a new client of each node reads every log from offset 0. It stops when it
 //! has seen all acknowledged messages, or when a poll returns nothing.
 
+mod listed;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use rand::RngExt;
@@ -28,10 +30,11 @@ use swelkie_checkers::{History, Operation, Outcome, Phase, Value, ValueTable, Ve
 use swelkie_protocol::Body;
 use swelkie_protocol::text::{counted, short};
 
-use crate::keys::{KeyConfig, KeyPool};
+use crate::keys::{KeyConfig, KeyPool, Write};
 use crate::progress::{Probe, ProbeKind};
 use crate::recorded::Schema;
 use crate::reply::{MalformedReply, ReplyFields, ReplyFormat, ReplyValue};
+use crate::script::{AdoptError, require_null};
 use crate::workload::{GeneratorContext, Invocation, Reply, Workload};
 
 /// One in this many operations is a `crash`.
@@ -80,6 +83,8 @@ struct FinalReader {
 /// A workload that appends to logs and polls them.
 pub(crate) struct Kafka {
     keys: KeyPool,
+    /// The key and message of each adopted `send`. If there are any, they replace the pool.
+    adopted: BTreeSet<(u64, u64)>,
     /// The next offsets of each process. A process without an entry has no keys assigned.
     clients: FxHashMap<u64, Offsets>,
     /// The highest offset of each key that any client has sent a commit for, acknowledged or not.
@@ -98,6 +103,7 @@ impl Kafka {
     pub(crate) fn new(config: KeyConfig) -> Kafka {
         Kafka {
             keys: KeyPool::new(config),
+            adopted: BTreeSet::new(),
             clients: FxHashMap::default(),
             commits: Offsets::new(),
             unpolled: BTreeMap::new(),
@@ -118,10 +124,12 @@ impl Kafka {
         invocation(ASSIGN, &json!(keys))
     }
 
-    /// Generates a `send` of a new message to a random key.
+    /// Generates a `send` of a new message.
     fn send(&mut self, cx: &mut GeneratorContext) -> Invocation {
-        let write = self.keys.next_write(cx.rng);
-        invocation(SEND, &json!([[SEND, write.key.to_string(), write.value]]))
+        match self.write_after_adopted() {
+            Some(write) => send(write),
+            None => send(self.keys.next_write(cx.rng)),
+        }
     }
 
     /// Returns `true` if some client has sent a commit for `key` at or above `offset`.
@@ -270,6 +278,10 @@ fn invocation(f: &'static str, input: &serde_json::Value) -> Invocation {
     Invocation { f, input }
 }
 
+fn send(write: Write) -> Invocation {
+    invocation(SEND, &json!([[SEND, write.key.to_string(), write.value]]))
+}
+
 /// Returns a `poll` that starts each key at its entry in `offsets`.
 fn poll(offsets: &Offsets) -> Invocation {
     invocation(POLL, &json!([[POLL, offsets]]))
@@ -371,6 +383,21 @@ impl Workload for Kafka {
             self.send(cx)
         };
         Some(generated)
+    }
+
+    fn adopt(
+        &mut self,
+        f: &str,
+        value: &str,
+        cx: &mut GeneratorContext,
+    ) -> Result<Invocation, AdoptError> {
+        match f {
+            SEND => self.adopt_send(value),
+            POLL => self.adopt_poll(value, cx.process),
+            ASSIGN => listed::adopt_assign(value),
+            CRASH => require_null(value).map(|()| invocation(CRASH, &serde_json::Value::Null)),
+            _ => Err(AdoptError::UnknownFunction(OPERATIONS.to_vec())),
+        }
     }
 
     fn final_invocation(&self, node: usize, step: usize) -> Option<Invocation> {
