@@ -322,7 +322,11 @@ impl<'a> Simulation<'a> {
             node,
             incarnation: state.incarnation,
             exit,
-            crash: Some(Box::new(crash::identify(exit, &stderr_tail))),
+            crash: Some(Box::new(crash::identify(
+                exit,
+                &stderr_tail,
+                crash::LastLine::Fresh,
+            ))),
             stderr_tail,
         };
         self.engine.handle(now, input);

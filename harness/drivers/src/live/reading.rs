@@ -53,6 +53,7 @@ impl<C: Core> Driver<'_, C> {
     /// Reports the lines that a chunk of stdout completes.
     fn handle_stdout(&mut self, id: IncarnationId, chunk: &[u8], now: Time) -> Result<(), Error> {
         self.nodes[id.node].last_output = now;
+        self.nodes[id.node].files.stderr.record_send(now);
         if self.finished {
             return Ok(());
         }
@@ -72,7 +73,7 @@ impl<C: Core> Driver<'_, C> {
     /// Copies a chunk of stderr to the node's log, and reports the lines that it completes.
     fn handle_stderr(&mut self, node: usize, chunk: &[u8], now: Time) -> Result<(), Error> {
         let log = &mut self.nodes[node].files.stderr;
-        let batch = log.lines(chunk);
+        let batch = log.lines(now, chunk);
         if let Err(error) = log.write(chunk) {
             self.log_error
                 .get_or_insert(Error::from_write(log.path(), error));
@@ -184,12 +185,13 @@ impl<C: Core> Driver<'_, C> {
                 .map_err(supervisor_error)?;
         }
 
+        let log = &self.nodes[node].files.stderr;
         let input = Input::Exited {
             node,
             incarnation,
             exit,
-            stderr_tail: self.nodes[node].files.stderr.tail_excerpt(),
-            crash: Some(Box::new(self.nodes[node].files.stderr.identify_crash(exit))),
+            stderr_tail: log.tail_excerpt(),
+            crash: Some(Box::new(log.identify_crash(now, exit))),
         };
         self.end_incarnation(node, input, now)
     }

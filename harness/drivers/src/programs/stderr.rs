@@ -6,10 +6,11 @@ use std::path::{Path, PathBuf};
 
 use swelkie_engine::journal::MAX_LOG_SIZE;
 use swelkie_engine::{Crash, Exit, LoggedPanic};
+use swelkie_protocol::Time;
 use swelkie_protocol::text::strip_colors;
 use swelkie_store::regular_file;
 
-use super::crash;
+use super::crash::{self, Activity};
 use super::excerpt::{excerpt, truncate_log, without_passing_assertions};
 use super::logs::{LogBatch, LogLines, Stream};
 use super::panics::PanicFinder;
@@ -25,6 +26,7 @@ pub(crate) struct StderrLog {
     tail: Vec<u8>,
     panic: PanicFinder,
     lines: LogLines,
+    activity: Activity,
 }
 
 impl StderrLog {
@@ -46,6 +48,7 @@ impl StderrLog {
             tail: Vec::new(),
             panic: PanicFinder::default(),
             lines: LogLines::new(Stream::Stderr),
+            activity: Activity::default(),
         }
     }
 
@@ -84,8 +87,14 @@ impl StderrLog {
     }
 
     /// Returns the lines that a chunk completes, whether or not the log file is full.
-    pub(crate) fn lines(&mut self, chunk: &[u8]) -> LogBatch {
+    pub(crate) fn lines(&mut self, now: Time, chunk: &[u8]) -> LogBatch {
+        self.activity.record_log(now, chunk);
         self.lines.feed(chunk)
+    }
+
+    /// Records that the node has sent something, which shows that it has outlived its log so far.
+    pub(crate) fn record_send(&mut self, now: Time) {
+        self.activity.record_send(now);
     }
 
     /// Returns the last line of an incarnation, if that line lacks a newline.
@@ -104,8 +113,8 @@ impl StderrLog {
     }
 
     /// Returns the identity that the `exit` of this incarnation has if it is a crash.
-    pub(crate) fn identify_crash(&self, exit: Exit) -> Crash {
-        crash::identify(exit, &self.tail_text())
+    pub(crate) fn identify_crash(&self, now: Time, exit: Exit) -> Crash {
+        crash::identify(exit, &self.tail_text(), self.activity.last_line(now))
     }
 
     fn tail_text(&self) -> String {

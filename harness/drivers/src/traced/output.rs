@@ -37,12 +37,19 @@ impl Driver<'_> {
                     // before `now`. Messages are always sent at `now`. A line that follows a
                     // message therefore uses `now` too, so that it does not appear to precede it.
                     let time = if has_sent { self.now } else { Time(chunk.time) };
-                    let batch = self.nodes[process.id.node].files.stderr.lines(&chunk.bytes);
+                    let log = &mut self.nodes[process.id.node].files.stderr;
+                    let batch = log.lines(time, &chunk.bytes);
                     self.report_stderr(time, process.id, batch);
                 }
             }
         }
-        has_sent || has_sent_data
+
+        has_sent |= has_sent_data;
+        if has_sent {
+            let log = &mut self.nodes[process.id.node].files.stderr;
+            log.record_send(self.now);
+        }
+        has_sent
     }
 
     /// Reports the lines that `output` completes on stdout. Returns `true` if there were any.
@@ -67,12 +74,13 @@ impl Driver<'_> {
         self.finish_logs(process.id);
 
         let IncarnationId { node, incarnation } = process.id;
+        let log = &self.nodes[node].files.stderr;
         self.report(Input::Exited {
             node,
             incarnation,
             exit,
-            stderr_tail: self.nodes[node].files.stderr.tail_excerpt(),
-            crash: Some(Box::new(self.nodes[node].files.stderr.identify_crash(exit))),
+            stderr_tail: log.tail_excerpt(),
+            crash: Some(Box::new(log.identify_crash(self.now, exit))),
         });
     }
 

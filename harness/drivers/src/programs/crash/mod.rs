@@ -6,7 +6,10 @@
 //! 2. the location in the last error message, as in a failed C assertion,
 //! 3. the words of that message, and
 //! 4. the signal or the exit status.
+//!
+//! A message explains an exit only if the process [did not carry on](activity) after writing it.
 
+mod activity;
 mod message;
 #[cfg(test)]
 mod tests;
@@ -14,6 +17,8 @@ mod traces;
 
 use swelkie_engine::{Crash, Exit};
 
+pub(super) use activity::Activity;
+pub(crate) use activity::LastLine;
 pub(super) use traces::find as find_in_trace;
 
 /// The number of lines outside of stack frames that are searched at the end of stderr. An error
@@ -21,7 +26,7 @@ pub(super) use traces::find as find_in_trace;
 const MAX_PLAIN_LINES: usize = 12;
 
 /// Returns the identity of an `exit`. `stderr` is the end of the process's stderr, without colors.
-pub(crate) fn identify(mut exit: Exit, stderr: &str) -> Crash {
+pub(crate) fn identify(mut exit: Exit, stderr: &str, last_line: LastLine) -> Crash {
     let mut lines: Vec<&str> = stderr.lines().filter(|line| !is_blank(line)).collect();
 
     // A wrapper script would otherwise give all aborts of its program the same identity.
@@ -36,6 +41,7 @@ pub(crate) fn identify(mut exit: Exit, stderr: &str) -> Crash {
     let (earlier, last) = lines.split_at(start_of_last_words(&lines));
 
     let reported = match exit {
+        Exit::Code(_) if last_line == LastLine::Stale => traces::find(last),
         Exit::Code(_) => traces::find(last)
             .or_else(|| message::find_error(last))
             .or_else(|| message::find_farewell(earlier, last)),

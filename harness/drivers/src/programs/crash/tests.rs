@@ -1,3 +1,5 @@
+use swelkie_protocol::Time;
+
 use super::*;
 
 const ABORT: Exit = Exit::Signal(libc::SIGABRT);
@@ -8,7 +10,7 @@ fn identity(exit: Exit, output: &str) -> String {
     let log: String = (0..20)
         .map(|id| format!("n1 received {{\"type\":\"error\",\"id\":{id}}}\n"))
         .collect();
-    identify(exit, &format!("{log}{output}\n")).to_string()
+    identify(exit, &format!("{log}{output}\n"), LastLine::Fresh).to_string()
 }
 
 #[test]
@@ -147,11 +149,37 @@ fn message_is_identified_without_its_data() {
 #[test]
 fn unrelated_output_does_not_identify_a_crash() {
     assert_eq!(identity(FAILURE, "n2 received {}"), "exit-1");
-    assert_eq!(identify(Exit::Code(3), "").to_string(), "exit-3");
+    let silent = identify(Exit::Code(3), "", LastLine::Fresh);
+    assert_eq!(silent.to_string(), "exit-3");
 
     let handled =
         "Traceback (most recent call last):\n  File \"a.py\", line 4, in f\nKeyError: 1\n";
     assert_eq!(identity(Exit::Signal(libc::SIGSEGV), handled), "SIGSEGV");
     let long_ago = format!("{handled}{}", "sent 1\n".repeat(20));
     assert_eq!(identity(FAILURE, &long_ago), "exit-1");
+}
+
+fn millis(count: u64) -> Time {
+    Time(count * 1_000_000)
+}
+
+#[test]
+fn line_does_not_identify_the_exit_of_a_process_that_carried_on() {
+    const LINE: &str = "vote failed\n";
+    const ASSERTION: &[u8] = b"{\"assert\":\"always\",\"name\":\"a\",\"ok\":true}\n";
+
+    for (sent, exit, expected) in [
+        (0, 101, "vote-failed"),
+        (101, 400, "vote-failed"),
+        (300, 400, "exit-1"),
+        (0, 2000, "exit-1"),
+    ] {
+        let mut activity = Activity::default();
+        activity.record_log(millis(100), LINE.as_bytes());
+        activity.record_send(millis(sent));
+        activity.record_log(millis(exit), ASSERTION);
+
+        let crash = identify(FAILURE, LINE, activity.last_line(millis(exit)));
+        assert_eq!(crash.to_string(), expected);
+    }
 }

@@ -1,0 +1,58 @@
+//! Tells the last words of a process from a log line that merely happens to be its last.
+
+use std::time::Duration;
+
+use memchr::memrchr;
+use swelkie_protocol::Time;
+
+use crate::programs::logs::has_marker;
+
+/// The longest time from the last words of a process to its exit. A runtime may wait for its
+/// threads in between.
+const MAX_EXIT_DELAY: Duration = Duration::from_secs(1);
+/// The longest time from the last words of a process to its last message. An exit flushes stdout,
+/// and the two pipes of a live node are not read in order.
+const MAX_SEND_DELAY: Duration = Duration::from_millis(50);
+
+/// The relation between the last line on stderr and the exit of a process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum LastLine {
+    /// The exit followed the line directly.
+    Fresh,
+    /// The process carried on after the line.
+    Stale,
+}
+
+/// The times of the latest output of a process.
+#[derive(Default)]
+pub(crate) struct Activity {
+    logged: Time,
+    sent: Time,
+}
+
+impl Activity {
+    /// Records a chunk of stderr. Assertions do not count, because a crash is identified without
+    /// them.
+    pub(crate) fn record_log(&mut self, now: Time, chunk: &[u8]) {
+        let text = chunk.trim_ascii_end();
+        let start = memrchr(b'\n', text).map_or(0, |newline| newline + 1);
+        let last_line = &text[start..];
+        if !last_line.is_empty() && !has_marker(last_line) {
+            self.logged = now;
+        }
+    }
+
+    /// Records that the process has sent a message, or data on a socket.
+    pub(crate) fn record_send(&mut self, now: Time) {
+        self.sent = now;
+    }
+
+    /// Classifies the last line of a process that has exited at the time `exit`.
+    pub(crate) fn last_line(&self, exit: Time) -> LastLine {
+        if exit > self.logged + MAX_EXIT_DELAY || self.sent > self.logged + MAX_SEND_DELAY {
+            LastLine::Stale
+        } else {
+            LastLine::Fresh
+        }
+    }
+}
