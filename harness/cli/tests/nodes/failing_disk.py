@@ -7,6 +7,7 @@
   ignore        carries on, and acknowledges the element
   segfault      crashes in its error handling
   crash-later   waits, and crashes for another reason 8 s after its start
+  descriptors   syncs through other descriptors after a second, and logs the results as JSON
 
 With `calls`, it instead tries every call that writes, and logs the results as JSON on `add`.
 """
@@ -30,7 +31,26 @@ def on_error():
         os.abort()
     if MODE == "segfault":
         signal.raise_signal(signal.SIGSEGV)
+    if MODE == "descriptors" and descriptors:
+        time.sleep(1)
+        try_descriptors()
     time.sleep(0.1)
+
+
+def try_sync(fd):
+    try:
+        os.fsync(fd)
+        return "ok"
+    except OSError as error:
+        return errno.errorcode[error.errno]
+
+
+def try_descriptors():
+    os.close(descriptors["reopened"])
+    assert os.open("log", os.O_WRONLY) == descriptors["reopened"]
+    results = {name: [try_sync(fd), try_sync(fd)] for name, fd in descriptors.items()}
+    print(json.dumps(results), file=sys.stderr, flush=True)
+    descriptors.clear()
 
 
 def store(record):
@@ -90,6 +110,13 @@ elements = recover()
 if MODE == "calls":
     with open("source", "wb") as file:
         file.write(DATA)
+if MODE == "descriptors":
+    descriptors = {
+        "same": log,
+        "duplicate": os.dup(log),
+        "separate": os.open("log", os.O_RDONLY),
+        "reopened": os.open("log", os.O_WRONLY),
+    }
 
 for line in sys.stdin:
     assert MODE != "crash-later" or time.monotonic() < STARTED + 8

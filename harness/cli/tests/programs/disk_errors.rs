@@ -143,6 +143,23 @@ fn ignored_sync_failure_loses_data_at_the_next_restart() {
 
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn failed_sync_is_reported_once_to_each_open_file_description() {
+    let run = node("descriptors").schedule(&failing_syncs());
+    assert_valid(&run.report());
+
+    let log = run.bytes("nodes/n0.stderr.log");
+    let results: serde_json::Value = serde_json::from_slice(&log).unwrap();
+    let expected = serde_json::json!({
+        "same": ["ok", "ok"],
+        "duplicate": ["ok", "ok"],
+        "separate": ["EIO", "ok"],
+        "reopened": ["ok", "ok"],
+    });
+    assert_eq!(results, expected);
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn triggers_select_a_single_call() {
     let schedule = disk_error(&[
         "error = 'short-write'",

@@ -282,6 +282,16 @@ pub(crate) fn fd_metadata(tid: Tid, fd: i32) -> Option<fs::Metadata> {
     fs::metadata(fd_path(tid, fd)).ok()
 }
 
+/// Iterates over the file descriptors of a process, with the metadata of their files.
+pub(crate) fn open_files(process: Tid) -> impl Iterator<Item = (i32, fs::Metadata)> {
+    let entries = fs::read_dir(format!("/proc/{process}/fd"));
+    let entries = entries.into_iter().flatten().flatten();
+    entries.filter_map(|entry| {
+        let fd = entry.file_name().to_str()?.parse().ok()?;
+        Some((fd, fs::metadata(entry.path()).ok()?))
+    })
+}
+
 /// Returns the inode of a thread's file descriptor, if it is a socket.
 pub(crate) fn socket_inode(tid: Tid, fd: i32) -> Option<u64> {
     inode_if_socket(&fd_path(tid, fd))

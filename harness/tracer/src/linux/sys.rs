@@ -460,6 +460,27 @@ pub(crate) fn duplicate_fd(pidfd: &OwnedFd, fd: i32) -> Option<OwnedFd> {
     rustix::process::pidfd_getfd(pidfd, fd, PidfdGetfdFlags::empty()).ok()
 }
 
+/// Returns `true` if two file descriptors, each given with its process, share an open file
+/// description. Returns `false` if the system denies `kcmp`.
+pub(crate) fn is_same_open_file(first: (Tid, i32), second: (Tid, i32)) -> bool {
+    const KCMP_FILE: c_int = 0;
+
+    let (first_process, first_fd) = first;
+    let (second_process, second_fd) = second;
+    // SAFETY: With `KCMP_FILE`, the call takes only integers.
+    let order = unsafe {
+        libc::syscall(
+            libc::SYS_kcmp,
+            first_process,
+            second_process,
+            KCMP_FILE,
+            c_long::from(first_fd),
+            c_long::from(second_fd),
+        )
+    };
+    order == 0
+}
+
 /// Opens a pidfd for a process.
 pub(crate) fn pidfd(process: Tid) -> io::Result<OwnedFd> {
     let pid = rustix::process::Pid::from_raw(process).ok_or(io::ErrorKind::InvalidInput)?;

@@ -12,6 +12,7 @@ mod model;
 mod outside;
 mod syncs;
 mod tree;
+mod unreported;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fs::{File, Metadata};
@@ -25,7 +26,7 @@ use std::path::{Path, PathBuf};
 use swelkie_protocol::Rng;
 use swelkie_protocol::text::excerpt;
 
-use crate::UnmodeledStorage;
+use crate::{DiskFailure, UnmodeledStorage};
 use contents::Contents;
 use model::{Change, Entries, FileId, MAX_BUFFERED_BYTES, Model, Target};
 use outside::OutsideFiles;
@@ -35,6 +36,7 @@ pub(crate) use data_dir::DataDir;
 pub(crate) use effect::{Cut, DelayedCall, DiskEffect, DiskWatch, Handling, OpenKind};
 pub(crate) use model::display;
 pub(crate) use tree::open;
+pub(crate) use unreported::Descriptor;
 
 /// The number of files without a name that are tracked. If an older one is given a name, its
 /// contents count as durable.
@@ -51,6 +53,8 @@ pub(crate) struct Disk {
     untracked: BTreeSet<Inode>,
     /// The files whose latest sync relied on the recorded writes.
     unverified: BTreeSet<FileId>,
+    /// The errors that the descriptors of the current incarnation have yet to report.
+    unreported: BTreeMap<Descriptor, (Inode, DiskFailure)>,
     /// The first change that the model could not record.
     unmodeled: Option<UnmodeledStorage>,
     pub(crate) outside: OutsideFiles,
@@ -83,6 +87,7 @@ impl Disk {
             unnamed: VecDeque::new(),
             untracked: BTreeSet::new(),
             unverified: BTreeSet::new(),
+            unreported: BTreeMap::new(),
             unmodeled: None,
             outside: OutsideFiles::default(),
         };

@@ -113,6 +113,9 @@ impl Disk {
 
     /// Draws for each file whether the writes whose sync has failed vanish, and undoes them if so.
     pub(crate) fn discard_failed_writes(&mut self, rng: &mut Rng) -> io::Result<Vec<LostWrites>> {
+        // The node is down, so its descriptors are closed.
+        self.unreported.clear();
+
         let mut losses = Vec::new();
         for (id, name) in self.named_files() {
             let mut writes = self.model.take_failed_writes(id);

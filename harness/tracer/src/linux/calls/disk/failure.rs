@@ -1,10 +1,13 @@
 //! Makes writes and syncs fail on request.
 
+use std::collections::BTreeSet;
+use std::path::Path;
+
 use rand::RngExt as _;
 use swelkie_protocol::{DiskError, FailedCall, FallibleCall};
 
 use crate::system::call::{Call, ThreadId};
-use crate::system::disk::{self, Cut, DelayedCall, DiskEffect};
+use crate::system::disk::{self, Cut, DelayedCall, Descriptor, DiskEffect};
 use crate::system::thread::{ThreadState, Wait};
 use crate::system::{Tracer, proc, sys};
 use crate::{DiskEvent, DiskFailure};
@@ -28,33 +31,71 @@ impl Tracer {
     /// `errno`, or `None` if the call takes effect.
     pub(super) fn inject_error(&mut self, id: ThreadId, delayed: &DelayedCall) -> Option<i32> {
         let failure = delayed.failure?;
-        let errno = match failure.error {
-            DiskError::Eio => libc::EIO,
-            DiskError::Enospc => libc::ENOSPC,
-            DiskError::ShortWrite => return None,
-        };
+        let errno = errno(failure.error)?;
 
         let call = self.threads[id].current_call();
         let node = call.node;
         match &delayed.effect {
             DiskEffect::Write { .. } => {}
-            DiskEffect::Sync(paths) if call.is_sync() => self.with_disk(node, |disk| {
+            DiskEffect::Sync(paths) if call.is_sync() => {
                 for path in paths {
-                    disk.record_failed_sync(Some(&path.metadata()?), failure.tag);
+                    self.fail_sync(id, Some(path), failure);
                 }
-                Ok(())
-            }),
+            }
             DiskEffect::SyncAll if call.number() == libc::SYS_syncfs => {
-                if let Some(disk) = self.tracked_disk(node) {
-                    disk.record_failed_sync(None, failure.tag);
-                }
+                self.fail_sync(id, None, failure);
             }
             _ => return None,
         }
 
         let written = 0;
-        self.report_failure(node, delayed, written);
+        self.report_failure(node, delayed, failure, written);
         Some(errno)
+    }
+
+    /// Records that a thread's sync of the file at `path`, or else of all files, has failed.
+    fn fail_sync(&mut self, id: ThreadId, path: Option<&Path>, failure: DiskFailure) {
+        let node = self.threads[id].node;
+        let threads = self.threads.of_node(node);
+        let processes: BTreeSet<_> = threads.map(|thread| thread.process).collect();
+        let caller = self.synced_descriptor(id);
+
+        self.with_disk(node, |disk| {
+            let file = path.map(Path::metadata).transpose()?;
+            disk.record_failed_sync(file.as_ref(), failure.tag);
+            disk.spread_error(file.as_ref(), &processes, failure);
+            // The call that fails now is the report for its own descriptor.
+            if let Some(caller) = caller {
+                disk.take_error(caller);
+            }
+            Ok(())
+        });
+    }
+
+    /// Returns the `errno` for a sync that has taken effect, if an earlier sync of its file has
+    /// failed through another open file description.
+    pub(super) fn report_earlier_error(
+        &mut self,
+        id: ThreadId,
+        delayed: &DelayedCall,
+    ) -> Option<i32> {
+        let node = self.threads[id].node;
+        let descriptor = self.synced_descriptor(id)?;
+        let failure = self.tracked_disk(node)?.take_error(descriptor)?;
+
+        let written = 0;
+        self.report_failure(node, delayed, failure, written);
+        errno(failure.error)
+    }
+
+    /// Returns the argument of a thread's current call, if that is `fsync` or `fdatasync`.
+    fn synced_descriptor(&self, id: ThreadId) -> Option<Descriptor> {
+        let thread = &self.threads[id];
+        let call = thread.current_call();
+        matches!(call.number(), libc::SYS_fsync | libc::SYS_fdatasync).then(|| Descriptor {
+            process: thread.process,
+            fd: call.int_argument(0),
+        })
     }
 
     /// Changes the arguments of a write that must be short. Returns `None` for any other call.
@@ -89,12 +130,19 @@ impl Tracer {
         }
         // A copy may have run out of input before it reached the limit.
         if u64::try_from(result) == Ok(cut.limit) {
-            self.report_failure(call.node, delayed, cut.limit);
+            let failure = delayed.failure.expect("a failure was requested");
+            self.report_failure(call.node, delayed, failure, cut.limit);
         }
     }
 
-    fn report_failure(&mut self, node: usize, delayed: &DelayedCall, written: u64) {
-        let DiskFailure { error, tag } = delayed.failure.expect("a failure was requested");
+    fn report_failure(
+        &mut self,
+        node: usize,
+        delayed: &DelayedCall,
+        failure: DiskFailure,
+        written: u64,
+    ) {
+        let DiskFailure { error, tag } = failure;
         let call = FailedCall {
             call: FallibleCall::at(delayed.kind).expect("only writes and syncs fail"),
             file: disk::display(&delayed.path),
@@ -102,6 +150,15 @@ impl Tracer {
             written,
         };
         self.nodes[node].halt_at(DiskEvent::Failure { tag, call });
+    }
+}
+
+/// Returns the `errno` of a call that fails with `error`, or `None` if the call succeeds in part.
+fn errno(error: DiskError) -> Option<i32> {
+    match error {
+        DiskError::Eio => Some(libc::EIO),
+        DiskError::Enospc => Some(libc::ENOSPC),
+        DiskError::ShortWrite => None,
     }
 }
 

@@ -17,7 +17,7 @@ use swelkie_protocol::CallPhase;
 
 use crate::system::call::{Call, ThreadId};
 use crate::system::clock::Deadline;
-use crate::system::disk::{self, DelayedCall, Disk, DiskEffect, Handling, OpenKind};
+use crate::system::disk::{self, DelayedCall, Descriptor, Disk, DiskEffect, Handling, OpenKind};
 use crate::system::thread::{CallAction, Continuation, Flow, Resume, Wait};
 use crate::system::{Tracer, proc};
 use crate::{DiskEvent, UnmodeledStorage};
@@ -173,6 +173,9 @@ impl Tracer {
                 return self.resume(id, Resume::Run);
             }
         }
+        if let Some(errno) = self.report_earlier_error(id, &delayed) {
+            return self.resume_unless_halting(id, Resume::fail(errno));
+        }
         self.observe_phase(node, &delayed, CallPhase::Completed);
         self.resume_unless_halting(id, after_sync)
     }
@@ -321,7 +324,9 @@ impl Tracer {
             return;
         }
 
+        let process = self.threads[call.thread].process;
         self.with_disk(call.node, |disk| {
+            disk.forget_error(Descriptor { process, fd });
             if kind == OpenKind::Unnamed {
                 disk.record_unnamed(disk::open(&path)?)?;
             } else if disk.name_of(&metadata).is_none() {
