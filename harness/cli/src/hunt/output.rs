@@ -25,6 +25,10 @@ assertions in the node find them sooner (see \"Assertions\" in the guide)";
 const NEEDS_REORDERING: &str = "this run does not fail unless messages are reordered; if the node \
 may assume that links keep their order, as with TCP, pass --fifo";
 
+/// The note on a finding that only shows that a node stores nothing.
+const OMIT_CRASHES: &str = "if the node need not survive crashes, name the faults that it must \
+survive, as in --nemesis partition,one-way,hold,slow,loss,pause";
+
 /// Describes the hunt of `spec` for the terminal and the HTML page.
 pub(super) fn summary(
     report: &HuntReport,
@@ -153,6 +157,9 @@ fn notes(finding: &Finding, spec: &RunSpec) -> Vec<String> {
             Hazard::ServiceFault => "faults between nodes and services",
         };
         notes.push(format!("the rest of the search injected no {faults}"));
+        if hazard == Hazard::DisklessCrash {
+            notes.push(OMIT_CRASHES.to_owned());
+        }
     }
 
     if finding.needs_reordering {

@@ -1,5 +1,8 @@
 //! Tests of what remains of a run after shrinking: single messages and single operations.
 
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+
 use serde_json::Value;
 
 use crate::common::project::Project;
@@ -86,6 +89,15 @@ fn lost_update_needs_few_transactions() {
 }
 
 #[test]
+fn reused_offset_needs_few_operations() {
+    let flags = "-w kafka --builtin broken-kafka-reuses-offsets --node-count 2 --time-limit 3 \
+                 --rate 50 --latency 10";
+    let schedule = minimized_schedule(&Project::new(), flags);
+    let operations = schedule["operation"].as_array().unwrap();
+    assert!(operations.len() <= 5, "{schedule:#}");
+}
+
+#[test]
 fn result_does_not_depend_on_jobs() {
     let project = Project::new();
     project.run(
@@ -99,7 +111,7 @@ fn result_does_not_depend_on_jobs() {
         let sizes = shrunk.stdout.lines().next().unwrap().to_owned();
         (
             sizes,
-            std::fs::read_to_string(run.join("regression.toml")).unwrap(),
+            fs::read_to_string(run.join("regression.toml")).unwrap(),
         )
     });
     assert_eq!(results[0], results[1]);
@@ -129,4 +141,29 @@ fn two_assertions_are_two_findings() {
         causes,
         ["crashed/assert@fragile.c:20", "crashed/assert@fragile.c:21"]
     );
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn note_on_reordering_needs_a_decided_rerun() {
+    let project = Project::new();
+    let node = fragile_node(&project);
+    project.write(
+        "late.toml",
+        "fault = [{ kind = 'slow', delay = '80ms', from = 'n0', to = 'n1', count = 1 }]",
+    );
+    let undecided = project.path("undecided");
+    project.write("undecided", "#!/bin/sh\nexit 2\n");
+    fs::set_permissions(undecided, fs::Permissions::from_mode(0o755)).unwrap();
+
+    for (checker, has_note) in [("", true), ("--checker ./undecided ", false)] {
+        let hunt = project.run(&format!(
+            "hunt {node} --json --seed 1 --budget 10m --stress-count 1 --time-limit 200ms \
+             --latency 0 --recovery 1 --faults late.toml --nemesis clock {checker}-- order"
+        ));
+        let finding = &hunt.json()["findings"][0];
+        assert_eq!(finding["cause"], "crashed/assert@fragile.c:18", "{hunt}");
+        let notes = finding["notes"].to_string();
+        assert_eq!(notes.contains("--fifo"), has_note, "{hunt}");
+    }
 }

@@ -162,7 +162,18 @@ fn diskless_node_is_crashed_only_once() {
     assert_eq!(finding["runs"], 1);
     let note = finding["notes"][0].as_str().unwrap();
     assert!(note.contains("data directory"), "{note}");
+    assert!(finding["notes"].to_string().contains("--nemesis"));
     assert!(results["coverage"]["runs"].as_u64() > Some(2));
+}
+
+#[test]
+fn partition_of_nodes_that_use_only_services_warns_only_if_it_was_named() {
+    let directory = tempfile::tempdir().unwrap();
+    for (nemesis, has_warning) in [("", false), (" --nemesis partition", true)] {
+        let flags = format!("-w lin-kv --builtin lin-kv-proxy --stress-count 1 --rate 20{nemesis}");
+        let warnings = hunt(directory.path(), &flags)["warnings"].to_string();
+        assert_eq!(warnings.contains("tested nothing"), has_warning, "{flags}");
+    }
 }
 
 #[test]

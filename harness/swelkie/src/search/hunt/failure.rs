@@ -7,6 +7,7 @@
 use serde::{Deserialize, Serialize};
 use swelkie_checkers::counterexample::Counterexample;
 use swelkie_checkers::{AnomalyKind, Crash};
+use swelkie_store::ExitStatus;
 use swelkie_store::report::{Cause, Report};
 
 use super::hazard::Hazard;
@@ -20,6 +21,15 @@ const LIVENESS_KINDS: [AnomalyKind; 6] = [
     AnomalyKind::Unavailable,
     AnomalyKind::Assertion,
     AnomalyKind::NeverSucceeded,
+];
+
+/// The kinds of anomaly that leave a run undecided only because there was too little to check.
+const UNEXERCISED_KINDS: [AnomalyKind; 5] = [
+    AnomalyKind::NothingChecked,
+    AnomalyKind::NoOperations,
+    AnomalyKind::NeverSucceeded,
+    AnomalyKind::NeverRead,
+    AnomalyKind::NotPolled,
 ];
 
 /// A group of anomalies among which the kind rarely tells two bugs apart.
@@ -113,6 +123,24 @@ impl Failure {
     /// Returns `true` if another run has this failure too.
     pub(super) fn occurs_in(&self, report: &Report) -> bool {
         Failure::all(report).any(|other| self.resembles(&other))
+    }
+
+    /// Returns `true` if another run would have shown this failure, and does not. A run that is
+    /// undecided or fails in another way may only hide the failure.
+    pub(super) fn is_ruled_out_by(&self, report: &Report) -> bool {
+        // These failures show without any client, so their minimized runs may have no operations.
+        let is_crash = self.crash.is_some() && !self.is_liveness();
+        let is_reported_by_node =
+            is_crash || self.family == Family::Kind(AnomalyKind::NodeAssertion);
+
+        let mut kinds = report.anomalies.iter().map(|anomaly| &anomaly.kind);
+        match report.exit_status {
+            ExitStatus::Success => true,
+            ExitStatus::Inconclusive => {
+                is_reported_by_node && kinds.all(|kind| UNEXERCISED_KINDS.contains(kind))
+            }
+            _ => false,
+        }
     }
 
     /// Returns `true` if the failures are repetitions of one finding.

@@ -5,8 +5,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
+use swelkie_faults::FaultKind;
 use swelkie_store::ExitStatus;
-use swelkie_store::report::Report;
+use swelkie_store::report::{Report, WarningKind};
 
 use super::budget::SearchBudget;
 use super::failure::Failure;
@@ -118,14 +119,29 @@ impl<'a> Hunter<'a> {
         }
     }
 
+    /// Returns `true` if `stage` partitions nodes that talk only to services. The stages are chosen
+    /// before the node is profiled, and other runs disturb the links that such nodes do use.
+    fn is_needless_partition(&self, stage: Stage) -> bool {
+        let Swarm { given, profile } = self.swarm;
+        let user_chose_faults = given.nemesis.is_some() || given.faults.is_some();
+        let uses_only_services = !profile.has_peer_traffic && !profile.services.is_empty();
+        stage == Stage::Single(FaultKind::Partition) && uses_only_services && !user_chose_faults
+    }
+
     /// Executes a run. Returns its report and its failures.
     fn run(
         &self,
         run: RunId,
         watcher: &mut dyn Watcher,
     ) -> Result<(Report, Vec<Failure>), RunError> {
-        let spec = self.swarm.draw(self.stages[run.stage], run.seed).spec;
-        let report = run_trial(spec.clone(), self.harness, watcher)?;
+        let stage = self.stages[run.stage];
+        let spec = self.swarm.draw(stage, run.seed).spec;
+        let mut report = run_trial(spec.clone(), self.harness, watcher)?;
+        if self.is_needless_partition(stage) {
+            let warnings = &mut report.warnings;
+            warnings.retain(|warning| warning.kind != WarningKind::IneffectiveFaults);
+        }
+
         let failures = Failure::reportable(&report);
         if failures.is_empty() {
             return Ok((report, failures));

@@ -4,7 +4,8 @@
 //! disappear. If latencies are random, a single run that passes with `--fifo` therefore shows
 //! nothing, and other seeds have to confirm the difference.
 
-use swelkie_network::Sampler;
+use swelkie_faults::{self as faults, Action};
+use swelkie_network::{Latency, LinkFault, Sampler};
 use swelkie_protocol::Seed;
 use swelkie_spec::RunSpec;
 use swelkie_store::ExitStatus;
@@ -42,7 +43,7 @@ impl OrderExperiment<'_> {
         if !is_comparable || !self.passes_in_order(seed) {
             return false;
         }
-        !has_random_latency(setup) || self.is_confirmed_by_other_seeds(seed)
+        !has_random_latency(plan) || self.is_confirmed_by_other_seeds(seed)
     }
 
     fn is_confirmed_by_other_seeds(&mut self, first: Seed) -> bool {
@@ -64,12 +65,12 @@ impl OrderExperiment<'_> {
         false
     }
 
-    /// Returns `true` if the run with `seed` and ordered links ends without the failure.
+    /// Returns `true` if the run with `seed` and ordered links shows that the failure is gone.
     fn passes_in_order(&mut self, seed: Seed) -> bool {
         let mut ordered = self.failing.setup.clone();
         ordered.faults.plan.network.fifo = Some(true);
         let report = self.run(&ordered, seed);
-        report.is_some_and(|report| !self.failure.occurs_in(&report))
+        report.is_some_and(|report| self.failure.is_ruled_out_by(&report))
     }
 
     /// Returns the report of a repetition, or `None` if it was interrupted or could not be run.
@@ -87,8 +88,63 @@ impl OrderExperiment<'_> {
     }
 }
 
-fn has_random_latency(setup: &Setup) -> bool {
-    let network = &setup.faults.plan.network;
-    let mut latencies = network.latency.iter().chain(&network.client_latency);
-    latencies.any(|latency| !matches!(latency.sampler(), Sampler::Constant(_)))
+/// Returns `true` if the time that any message takes depends on the seed.
+fn has_random_latency(plan: &faults::Plan) -> bool {
+    let network = &plan.network;
+    let mut defaults = network.latency.iter().chain(&network.client_latency);
+    let mut permanent = network.permanent.iter();
+    let mut scheduled = plan.schedule.faults.iter();
+
+    defaults.any(is_random)
+        || permanent.any(|condition| delays_randomly(&condition.fault))
+        || scheduled.any(|fault| match &fault.action {
+            Action::Link { fault, .. } => delays_randomly(fault),
+            Action::Process { .. } => false,
+        })
+}
+
+fn delays_randomly(fault: &LinkFault) -> bool {
+    match fault {
+        LinkFault::Delay(latency) | LinkFault::Latency(latency) => is_random(latency),
+        LinkFault::Reorder { probability, delay } => *probability < 1.0 || is_random(delay),
+        LinkFault::Partition
+        | LinkFault::Hold
+        | LinkFault::Loss(_)
+        | LinkFault::Duplicate(_)
+        | LinkFault::Bandwidth(_)
+        | LinkFault::Reset => false,
+    }
+}
+
+fn is_random(latency: &Latency) -> bool {
+    !matches!(latency.sampler(), Sampler::Constant(_))
+}
+
+#[cfg(test)]
+mod tests {
+    use swelkie_spec::InputFile;
+
+    use super::*;
+    use crate::plan::Plan;
+
+    #[test]
+    fn latency_of_single_links_and_faults_can_be_random() {
+        for (fault, expected) in [
+            ("kind = 'latency', latency = '9ms'", false),
+            ("kind = 'latency', latency = '9ms exponential'", true),
+            ("kind = 'slow', delay = '9ms exponential'", true),
+            ("kind = 'reorder', probability = '9%', delay = '9ms'", true),
+        ] {
+            let schedule = format!("fault = [{{ {fault}, from = 'n0', to = 'n1' }}]");
+            let spec = RunSpec {
+                workload: Some("echo".to_owned()),
+                builtin: Some("echo".to_owned()),
+                node_count: Some(2),
+                faults: Some(InputFile::from_text("faults.toml", schedule).into()),
+                ..RunSpec::default()
+            };
+            let setup = Setup::from_plan(&Plan::new(&spec).unwrap());
+            assert_eq!(has_random_latency(&setup.faults.plan), expected, "{fault}");
+        }
+    }
 }
