@@ -251,6 +251,10 @@ pub enum UsageError {
         /// The command that simulates the same test in a Linux container.
         container_command: String,
     },
+    /// A simulated program, or Swelkie itself, is built for another architecture. This can also be
+    /// found during a run, when a node starts such a program.
+    #[error("{0}")]
+    WrongArchitecture(BoxError),
     /// An option that only simulated programs support was given for other nodes.
     #[error("{key} requires --sim and --bin: {reason}")]
     RequiresSimulatedProgram {
@@ -345,7 +349,9 @@ impl UsageError {
             Self::ClientWithWorkload(_) => &[Key::Client, Key::Workload],
             Self::LinearizabilityUnsupported(_) => &[Key::ConsistencyModels, Key::Workload],
             Self::RpcTimeoutTooShort { .. } => &[Key::RpcTimeout, Key::ClientLatency],
-            Self::TracerUnavailable { .. } => &[Key::Sim, Key::Bin, Key::Client],
+            Self::TracerUnavailable { .. } | Self::WrongArchitecture(_) => {
+                &[Key::Sim, Key::Bin, Key::Client]
+            }
             Self::ProcessOnlyNode(_) | Self::NoNodeProgram(_) => &[Key::Sim, Key::Builtin],
             Self::TraceInSimulation => &[Key::Trace, Key::Sim],
             Self::TraceWithoutStore => &[Key::Trace, Key::NoStore],

@@ -5,8 +5,8 @@
 //! the node's earliest timeout, so that the caller can advance the clock without sleeping.
 //!
 //! Only one thread runs at a time. The tracer intercepts the system calls that block, read a clock
-//! or return random bytes (see `linux/calls/`). All other system calls run natively. Only x86-64
-//! Linux is supported; on other platforms, [`Tracer::new`] returns an error.
+//! or return random bytes (see `linux/calls/`). All other system calls run natively. Only Linux on
+//! x86-64 and aarch64 is supported; on other platforms, [`Tracer::new`] returns an error.
 //!
 //! The tracer also emulates the IPv4 sockets of a node. The caller carries their traffic, with
 //! [`Tracer::take_socket_commands`] and [`Tracer::handle_socket_event`].
@@ -18,10 +18,16 @@
 //!   child processes. When the thread exits for any reason, the kernel kills all tracees.
 //! - That thread must not spawn processes after [`Tracer::run`], unless [`Tracer::poll_tick`] has
 //!   returned `true` since. They would inherit a setting that makes reading the clock fault.
-//! - The first tracer installs a SIGSEGV handler, which passes real faults to its predecessor.
+//! - On x86-64, the first tracer installs a SIGSEGV handler, which passes real faults to its
+//!   predecessor.
 //! - Computation takes no virtual time. Reading the clock, writing output and changing the data
 //!   directory take a small amount.
 //! - [`Tracer::nondeterminism`] lists the events that may make the run irreproducible.
+//!
+//! # Ticks
+//! A timer interrupts the tracer every 10 ms of real time, so that it can inspect a thread that does
+//! not stop by itself. On a very slow machine, such as an emulated one, ticks are proportionally
+//! longer. A budget of ticks therefore allows about the same work everywhere.
 //!
 //! # Examples
 //!
@@ -44,10 +50,16 @@
 //! }
 //! ```
 
-#[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
+#[cfg(not(all(
+    target_os = "linux",
+    any(target_arch = "x86_64", target_arch = "aarch64")
+)))]
 #[path = "unsupported.rs"]
 mod system;
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#[cfg(all(
+    target_os = "linux",
+    any(target_arch = "x86_64", target_arch = "aarch64")
+))]
 #[path = "linux/mod.rs"]
 mod system;
 
@@ -62,10 +74,10 @@ use std::sync::Arc;
 use swelkie_protocol::socket::Command;
 use swelkie_protocol::{CallPhase, CrashPoint, DiskError, FailedCall, NodeId, Rng, Time};
 
-pub use system::{Tracer, spawn};
+pub use system::{Tracer, cpu_limits, is_emulated, spawn};
 
-/// `true` on the platform that the tracer supports, x86-64 Linux.
-pub const IS_SUPPORTED: bool = cfg!(all(target_os = "linux", target_arch = "x86_64"));
+/// `true` on the platforms that the tracer supports: Linux on x86-64 and aarch64.
+pub const IS_SUPPORTED: bool = system::IS_SUPPORTED;
 
 /// A random number generator that fills a buffer with bytes.
 pub type RandomSource = Box<dyn FnMut(&mut [u8])>;
@@ -302,7 +314,7 @@ pub struct ClosedStreams {
 }
 
 /// The result of [`Tracer::run`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stop {
     /// The reason why the node stopped running.
     pub halt: Halt,
@@ -311,7 +323,7 @@ pub struct Stop {
 }
 
 /// The reason why [`Tracer::run`] returned.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Halt {
     /// The node has exited, or has nothing to do until a later time or more input, or has
     /// [halted after output](Tracee::halt_after_output) or
@@ -347,10 +359,48 @@ pub enum Halt {
         /// The error of the system call that failed, if one did.
         errno: Option<i32>,
     },
+    /// A process of the node is about to run a program for another architecture.
+    Foreign(ForeignProgram),
     /// A process of the node has exceeded the memory limit of 2 GiB.
     MemoryLimit,
     /// The caller's callback returned `false`.
     Interrupted,
+}
+
+/// A program for another architecture, which the tracer cannot control even if the system runs it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ForeignProgram {
+    /// The path of the program, as the node knows it.
+    pub path: PathBuf,
+    /// The name of its architecture, such as `x86-64`.
+    pub architecture: &'static str,
+}
+
+/// A reason why programs can observe the host's CPU. See [`cpu_limits`].
+///
+/// It is displayed as a clause about the machine.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CpuLimit {
+    /// The x86-64 CPU or its hypervisor cannot make `cpuid` fault.
+    NoCpuidFaulting,
+    /// The x86-64 CPU lacks a feature of the emulated one.
+    MissingFeatures,
+    /// The CPU is an aarch64 one, whose ID registers the kernel emulates without the tracer.
+    IdRegisters,
+    /// The aarch64 kernel cannot make reads of the counter fault. Runs are then
+    /// [not certain to be reproducible](Nondeterminism::RealCounter).
+    RealCounter,
+}
+
+impl fmt::Display for CpuLimit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::NoCpuidFaulting => "the CPU or its hypervisor cannot intercept `cpuid`",
+            Self::MissingFeatures => "the CPU lacks features of x86-64-v3",
+            Self::IdRegisters => "Linux cannot hide the model of an aarch64 CPU",
+            Self::RealCounter => "Linux before 6.12 cannot intercept the aarch64 cycle counter",
+        })
+    }
 }
 
 /// The exit status of a process.
@@ -369,6 +419,8 @@ pub enum Nondeterminism {
     HostPids,
     /// The system does not allow ASLR to be disabled.
     Aslr,
+    /// Programs can read the real cycle counter, and the tracer cannot tell whether they do.
+    RealCounter,
     /// A timerfd could not be emulated, because `pidfd_getfd` is denied.
     RealTimerfd,
     /// A program made i386 or x32 system calls.
@@ -399,6 +451,7 @@ impl fmt::Display for Nondeterminism {
         match self {
             Self::HostPids => f.write_str("programs see the host's PIDs"),
             Self::Aslr => f.write_str("address space layout randomization cannot be disabled"),
+            Self::RealCounter => f.write_str("programs can read the real cycle counter"),
             Self::RealTimerfd => f.write_str("a timerfd used the real clock"),
             Self::ForeignCalls => f.write_str("a program made 32-bit system calls"),
             Self::LongComputation => {

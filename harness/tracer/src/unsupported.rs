@@ -1,4 +1,4 @@
-//! A stub for platforms other than x86-64 Linux, on which the tracer is not supported.
+//! A stub for the platforms on which the tracer is not supported.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -10,9 +10,23 @@ use std::process::Command;
 use swelkie_protocol::{CallPhase, Rng, socket};
 
 use crate::{
-    ClosedStreams, DebugSettings, DiskEvent, DiskFailure, Exit, LostWrites, Nondeterminism,
-    Refusals, Stop, Tracee, UnmodeledStorage,
+    ClosedStreams, CpuLimit, DebugSettings, DiskEvent, DiskFailure, Exit, LostWrites,
+    Nondeterminism, Refusals, Stop, Tracee, UnmodeledStorage,
 };
+
+pub(crate) const IS_SUPPORTED: bool = false;
+
+/// Returns no limits, because no program is traced on this platform.
+#[must_use]
+pub fn cpu_limits() -> Vec<CpuLimit> {
+    Vec::new()
+}
+
+/// Returns `false`, because emulation makes no difference on this platform.
+#[must_use]
+pub fn is_emulated() -> bool {
+    false
+}
 
 /// Starts nothing on this platform.
 ///
@@ -35,7 +49,7 @@ pub struct Tracer(Infallible);
 )]
 impl Tracer {
     pub fn new() -> io::Result<Tracer> {
-        let message = "simulating programs is only supported on x86-64 Linux";
+        let message = "simulating programs is only supported on Linux, on x86-64 and aarch64";
         Err(io::Error::new(io::ErrorKind::Unsupported, message))
     }
     pub fn attach(&mut self, _: Tracee) -> io::Result<usize> {
@@ -141,9 +155,6 @@ impl Tracer {
         match self.0 {}
     }
     pub fn set_clock(&mut self, _: usize, _: u64, _: i128, _: i64) {
-        match self.0 {}
-    }
-    pub fn emulates_cpuid(&self) -> bool {
         match self.0 {}
     }
     pub fn nondeterminism(&self) -> &BTreeMap<Nondeterminism, u64> {

@@ -1,6 +1,9 @@
 //! Checks that a program that uses every kind of blocking call behaves the same traced and
 //! natively.
-#![cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#![cfg(all(
+    target_os = "linux",
+    any(target_arch = "x86_64", target_arch = "aarch64")
+))]
 
 use std::io::{Read, Write};
 use std::os::fd::{AsFd, OwnedFd};
@@ -89,7 +92,8 @@ fn trace(program: &Path) -> (Vec<(u64, Vec<u8>)>, u64) {
         }
         if let Some(exit) = tracer.exit_status(node) {
             assert_eq!(exit, Exit::Code(9));
-            let sources: Vec<_> = tracer.nondeterminism().keys().collect();
+            let mut sources: Vec<_> = tracer.nondeterminism().keys().collect();
+            sources.retain(|&source| *source != Nondeterminism::RealCounter);
             assert_eq!(sources, [&Nondeterminism::HostPids]);
             return (chunks, now);
         }

@@ -30,7 +30,7 @@ or delete them before each run.
 
 const DIVERGENT_MESSAGES_HELP: &str = "\
 The message depends on something outside the run: a file that is not in $SWELKIE_DATA, kernel metadata
-about files and processes (timestamps, inodes, free ports, memory), or hardware random numbers (RDRAND).
+about files and processes (timestamps, inodes, free ports, memory), or the CPU's random numbers or counter.
 help: remove that dependency, or get the time and random numbers from the operating system.
 ";
 

@@ -11,8 +11,8 @@ use swelkie::ExitStatus;
 use swelkie::Harness;
 use swelkie::RunError;
 use swelkie::RunSpec;
-use swelkie_drivers::traced;
-use swelkie_store::report::Determinism;
+use swelkie_drivers::traced::{self, CpuLimit};
+use swelkie_store::report::{Determinism, Warning, WarningKind};
 
 use super::arguments::TestArguments;
 use super::{print, terminal};
@@ -39,6 +39,14 @@ address.
       then have the powers of root on the host.
   sudo swelkie …
       fixes this outside a container, on systems where users cannot create namespaces.
+";
+
+const REAL_COUNTER: &str = "\
+Simulation works on this machine, but programs that read the CPU's cycle counter are not
+deterministic. Most programs only read the system's clocks, and `swelkie doctor audit` checks yours.
+
+  Linux 6.12 or later
+      fixes this. In a container on a Mac, the kernel comes with the container engine, so update that.
 ";
 
 const UNAVAILABLE: &str = "\
@@ -110,14 +118,36 @@ fn check_machine() -> Result<ExitStatus> {
         .run
         .virtual_time
         .map_or(Determinism::BestEffort, |time| time.determinism);
-    let (explanation, status) = if level == Determinism::BestEffort {
-        (PARTLY_DETERMINISTIC, ExitStatus::Failure)
-    } else {
-        (DETERMINISTIC, ExitStatus::Success)
-    };
+    let cpu_limits = traced::cpu_limits();
+    let explanations = explain(&report.warnings, &cpu_limits);
     print(&format!(
-        "{explanation}\ndeterminism: {}\n",
+        "{}\ndeterminism: {}\n",
+        explanations.join("\n"),
         level.description()
     ))?;
-    Ok(status)
+    for limit in cpu_limits {
+        print(&format!("not exact, because {limit}\n"))?;
+    }
+
+    Ok(if level == Determinism::BestEffort {
+        ExitStatus::Failure
+    } else {
+        ExitStatus::Success
+    })
+}
+
+/// Returns the paragraphs that describe a machine on which the test run had these `warnings`.
+fn explain(warnings: &[Warning], cpu_limits: &[CpuLimit]) -> Vec<&'static str> {
+    let source_count = warnings
+        .iter()
+        .filter(|warning| warning.kind == WarningKind::Nondeterminism)
+        .count();
+
+    // A real counter accounts for one of the sources.
+    match (cpu_limits.contains(&CpuLimit::RealCounter), source_count) {
+        (false, 0) => vec![DETERMINISTIC],
+        (false, _) => vec![PARTLY_DETERMINISTIC],
+        (true, 0 | 1) => vec![REAL_COUNTER],
+        (true, _) => vec![PARTLY_DETERMINISTIC, REAL_COUNTER],
+    }
 }

@@ -10,6 +10,7 @@
 #include <sys/ioctl.h>
 #include <sys/resource.h>
 #include <sys/select.h>
+#include <sys/sem.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
@@ -56,6 +57,17 @@ static void wait_unusually(void) {
     if MODE("counter") for (release_later(); !released;) read_cycle_counter();
     if MODE("syscall") for (release_later(); !released;) getrusage(RUSAGE_SELF, &(struct rusage){});
     if MODE("alarm") for (signal(SIGALRM, on_alarm), alarm(3); !released;) {}
+    if MODE("exchange") {
+        // On an aarch64 CPU without LSE, each iteration has a load-exclusive and a store-exclusive.
+        for (release_later(); !__atomic_exchange_n(&released, 0, __ATOMIC_SEQ_CST);) {}
+    }
+    if MODE("semaphore") {
+        // The watchdog's interruption makes `semop` fail with EINTR, which the program must not see.
+        int id = semget(IPC_PRIVATE, 1, 0600);
+        if (fork() == 0) _exit(usleep(2000) || semop(id, &(struct sembuf){0, 1, 0}, 1));
+        if (semop(id, &(struct sembuf){0, -1, 0}, 1) != 0) _exit(1);
+        semctl(id, 0, IPC_RMID);
+    }
     if MODE("counting") {
         for (int round = 0; round < 20; round++) {
             release_later();

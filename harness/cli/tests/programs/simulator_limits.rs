@@ -1,12 +1,15 @@
 //! A simulated run either agrees with a live run or reports a simulator limit.
 
+use std::fs::Permissions;
+use std::os::unix::fs::PermissionsExt as _;
+
 use swelkie_checkers::Validity;
 use swelkie_protocol::Seed;
 use swelkie_store::archive::Archive;
 use swelkie_store::report::Report;
 
 use crate::common::runtimes::prepare;
-use crate::common::{Run, report_json, swelkie};
+use crate::common::{Run, report_json, swelkie, text};
 
 /// Simulates `waiting.c` with the given flags and mode, and checks the verdict.
 fn assert_verdict(arguments: &str, validity: Validity, kinds: &[&str]) -> Report {
@@ -66,7 +69,7 @@ fn nodes_see_several_cpus() {
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn spin_loops_are_released() {
-    for mode in ["counter", "syscall", "alarm"] {
+    for mode in ["counter", "syscall", "alarm", "exchange"] {
         assert_verdict(mode, Validity::Valid, &[]);
     }
 }
@@ -96,6 +99,41 @@ fn unmodeled_call_is_unknown() {
         live.contains("--bin ./node") && !live.contains("--sim") && !live.contains("clock"),
         "{live}"
     );
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn unmodeled_call_that_ends_is_not_interrupted() {
+    assert_verdict("semaphore", Validity::Valid, &[]);
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn foreign_program_is_a_usage_error() {
+    const RISC_V_HEADER: &[u8] = b"\x7fELF\x02\x01\x01\0\0\0\0\0\0\0\0\0\x02\0\xf3\0";
+
+    let directory = tempfile::tempdir().unwrap();
+    let foreign = directory.path().join("foreign");
+    std::fs::write(&foreign, RISC_V_HEADER).unwrap();
+    std::fs::set_permissions(&foreign, Permissions::from_mode(0o755)).unwrap();
+    let emulator = directory.path().join("qemu-riscv64");
+    std::os::unix::fs::symlink("/bin/sh", &emulator).unwrap();
+
+    let run = |script: String| {
+        let line = "test -w none --sim --node-count 1 --time-limit 1 --no-store --bin sh -- -c";
+        let arguments: Vec<&str> = line.split(' ').chain([script.as_str()]).collect();
+        swelkie(directory.path(), &arguments)
+    };
+    for launcher in ["env".to_owned(), format!("{emulator:?} -e")] {
+        let output = run(format!("sleep 0.1; {launcher} {foreign:?}"));
+        let error = text(&output.stderr);
+        assert_eq!(output.status.code(), Some(254), "{error}");
+        assert!(error.contains("foreign\" is built for another"), "{error}");
+    }
+
+    // A native program may read the file.
+    let output = run(format!("wc {foreign:?} >&2"));
+    assert_eq!(output.status.code(), Some(1), "{output:?}");
 }
 
 #[test]

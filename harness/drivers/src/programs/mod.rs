@@ -144,12 +144,30 @@ pub struct Hooks<'a, C> {
 pub struct Error {
     context: String,
     source: io::Error,
+    is_wrong_architecture: bool,
 }
 
 impl Error {
+    /// Returns `true` if a program, or Swelkie itself, is not built for this machine's architecture.
+    /// The user can fix that.
+    #[must_use]
+    pub fn is_wrong_architecture(&self) -> bool {
+        self.is_wrong_architecture
+    }
+
     pub(crate) fn new(context: impl Into<String>, source: io::Error) -> Error {
-        let context = context.into();
-        Error { context, source }
+        Error {
+            context: context.into(),
+            source,
+            is_wrong_architecture: false,
+        }
+    }
+
+    pub(crate) fn wrong_architecture(context: impl Into<String>, reason: String) -> Error {
+        Error {
+            is_wrong_architecture: true,
+            ..Error::new(context, io::Error::other(reason))
+        }
     }
 
     /// Returns the error for a node that the system has no resources to start.

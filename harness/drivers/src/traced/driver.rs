@@ -211,8 +211,7 @@ impl<'a> Driver<'a> {
             self.report_disk_events(&process);
             self.nodes[node].process = Some(process);
         }
-        self.report_halt(node, halt);
-        Ok(())
+        self.report_halt(node, halt)
     }
 
     /// Returns the phases of the node's disk calls that the engine currently needs to see.

@@ -1,14 +1,16 @@
 //! Ends a run that cannot continue: through a node's fault, or at a limit of the simulator.
 
+use std::env::consts::ARCH;
 use std::io;
 use std::time::Duration;
 
 use swelkie_engine::{Exit, Input};
 use swelkie_protocol::Time;
-use swelkie_tracer::{Halt, RefusedCall};
+use swelkie_tracer::{ForeignProgram, Halt, RefusedCall};
 
 use super::driver::Driver;
 use super::node::TracedProcess;
+use crate::programs::Error;
 use crate::sim::describe_full_network;
 
 /// The maximum number of steps at one instant of virtual time. More indicates an endless storm.
@@ -23,6 +25,22 @@ pub(super) struct TcpWatch {
     next_check: Time,
     /// `true` if a connection was stalled at the last inspection.
     was_stalled: bool,
+}
+
+/// Returns an error if Swelkie runs under an emulator.
+pub(super) fn check_emulation() -> Result<(), Error> {
+    if !swelkie_tracer::is_emulated() {
+        return Ok(());
+    }
+    let reason = format!(
+        "this build of Swelkie is for {ARCH}, and runs under an emulator such as Rosetta or QEMU\n\
+         help: use the build or the container image for this machine's own architecture, or omit \
+         --sim to run in real time"
+    );
+    Err(Error::wrong_architecture(
+        "cannot simulate programs",
+        reason,
+    ))
 }
 
 impl Driver<'_> {
@@ -77,7 +95,10 @@ impl Driver<'_> {
     }
 
     /// Ends the run unless the node can continue after `halt`.
-    pub(super) fn report_halt(&mut self, node: usize, halt: Halt) {
+    ///
+    /// # Errors
+    /// Returns an error if the node is about to run a program for another architecture.
+    pub(super) fn report_halt(&mut self, node: usize, halt: Halt) -> Result<(), Error> {
         match halt {
             Halt::Idle | Halt::Interrupted => {}
             Halt::InfiniteLoop => self.report_runaway(
@@ -123,7 +144,20 @@ impl Driver<'_> {
                 let reason = format!("the virtual clock cannot be installed in a program{cause}");
                 self.report_limit(node, reason);
             }
+            Halt::Foreign(program) => return Err(self.foreign_program_error(node, &program)),
         }
+        Ok(())
+    }
+
+    fn foreign_program_error(&self, node: usize, program: &ForeignProgram) -> Error {
+        let ForeignProgram { path, architecture } = program;
+        let reason = format!(
+            "{path:?} is built for {architecture}, and only native programs can be simulated, not \
+             those under Rosetta or QEMU\n\
+             help: build it for {ARCH} Linux, or omit --sim to run in real time"
+        );
+        let context = format!("cannot simulate {}", self.nodes[node].files.name);
+        Error::wrong_architecture(context, reason)
     }
 
     /// Ends the run, and blames the node for its `behavior`.

@@ -31,7 +31,7 @@ use swelkie_store::report::Warning;
 use crate::programs::{Error, Hooks, ProgramSettings};
 use driver::Driver;
 
-pub use swelkie_tracer::{DebugFrontend, DebugSettings};
+pub use swelkie_tracer::{CpuLimit, DebugFrontend, DebugSettings, cpu_limits};
 
 /// A node that gdb debugs.
 #[derive(Clone, Debug)]
@@ -55,7 +55,8 @@ pub struct TracedReport {
     pub stacks: BTreeMap<usize, String>,
 }
 
-/// Returns `true` if this platform can simulate programs, which only x86-64 Linux can.
+/// Returns `true` if this platform can simulate programs, which only Linux on x86-64 and aarch64
+/// can.
 ///
 /// A system's security policy may still deny `ptrace`, in which case [`run`] returns an error.
 #[must_use]
@@ -67,13 +68,15 @@ pub fn is_available() -> bool {
 /// this function returns or panics.
 ///
 /// # Errors
-/// Returns an error if the system does not permit `ptrace`, if the run directory cannot be written,
-/// or if a hook fails.
+/// Returns an error if the system does not permit `ptrace`, if Swelkie or a node's program is built
+/// for another architecture, if the run directory cannot be written, or if a hook fails.
 pub fn run<'a>(
     engine: &'a mut Engine,
     settings: &'a ProgramSettings,
     hooks: Hooks<'a, Engine>,
 ) -> Result<TracedReport, Error> {
+    limits::check_emulation()?;
+
     let mut driver = Driver::start(engine, settings, hooks)?;
     driver.event_loop()?;
     driver.shut_down()

@@ -12,7 +12,7 @@ use super::driver::Driver;
 use super::node::TracedProcess;
 use crate::programs::Error;
 
-/// The real time that all nodes together may compute during shutdown, in watchdog ticks of 10 ms.
+/// The real time that all nodes together may compute during shutdown, in the tracer's ticks.
 const SHUTDOWN_TICKS: u32 = 50;
 /// The number of nodes that a warning names.
 const MAX_LISTED_NODES: usize = 5;
@@ -119,7 +119,7 @@ impl Driver<'_> {
     fn determinism(&self) -> Determinism {
         if !self.tracer.nondeterminism().is_empty() {
             Determinism::BestEffort
-        } else if self.tracer.emulates_cpuid() {
+        } else if swelkie_tracer::cpu_limits().is_empty() {
             Determinism::Exact
         } else {
             Determinism::SameMachine

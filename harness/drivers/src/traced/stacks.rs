@@ -12,7 +12,7 @@ use crate::programs::stacks::{self, MAX_NODES, MAX_PROCESSES, Runtime, StackDump
 
 /// The virtual time that a process has to print its stacks.
 const TIMEOUT: Duration = Duration::from_secs(3);
-/// The real time that a process may compute meanwhile, in watchdog ticks of 10 ms.
+/// The real time that a process may compute meanwhile, in the tracer's ticks.
 const MAX_TICKS: u32 = 500;
 
 impl Driver<'_> {

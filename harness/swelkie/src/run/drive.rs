@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 
-use swelkie_drivers::programs::{Hooks, NodeSettings, ProgramSettings};
+use swelkie_drivers::programs::{self, Hooks, NodeSettings, ProgramSettings};
 use swelkie_drivers::sim::{Limits, Simulation};
 use swelkie_drivers::trace::Trace;
 use swelkie_drivers::{live, traced};
@@ -16,6 +16,7 @@ use swelkie_store::store::Store;
 
 use super::console_log::ConsoleLog;
 use super::recorder::{Recorder, Watcher};
+use crate::error::{RunError, UsageError};
 use crate::plan::{Nodes, Resolved};
 
 /// The results of a run that has not been checked yet.
@@ -48,7 +49,7 @@ pub(super) fn execute(
     resolved: &Resolved,
     store: &mut Store,
     watcher: &mut dyn Watcher,
-) -> io::Result<Execution> {
+) -> Result<Execution, RunError> {
     let mut engine = Engine::new(config);
     let mut recorder = Recorder::new(
         store,
@@ -56,7 +57,9 @@ pub(super) fn execute(
         ConsoleLog::new(&resolved.spec, resolved.logged_node.clone()),
     );
     let result = match &resolved.nodes {
-        Nodes::InProcess(node) => simulate(&mut engine, resolved, node, &mut recorder),
+        Nodes::InProcess(node) => {
+            simulate(&mut engine, resolved, node, &mut recorder).map_err(RunError::from)
+        }
         Nodes::Processes(nodes) => run_processes(&mut engine, resolved, nodes, &mut recorder),
     };
     // The records are stored even if the driver failed.
@@ -129,7 +132,7 @@ fn run_processes(
     resolved: &Resolved,
     nodes: &[NodeSettings],
     recorder: &mut Recorder,
-) -> io::Result<DriverReport> {
+) -> Result<DriverReport, RunError> {
     let mut processes = nodes.to_vec();
     if let Some(command) = &resolved.client {
         processes.extend(engine.client_programs().map(|name| NodeSettings {
@@ -180,7 +183,7 @@ fn drive_processes(
     resolved: &Resolved,
     settings: &ProgramSettings,
     recorder: &mut Recorder,
-) -> io::Result<DriverReport> {
+) -> Result<DriverReport, RunError> {
     let spec = &resolved.spec;
     let hooks = Hooks {
         tick: &mut |engine: &mut Engine, now| {
@@ -197,13 +200,13 @@ fn drive_processes(
 
     let mut driver = DriverReport::default();
     if spec.sim() {
-        let report = traced::run(engine, settings, hooks).map_err(io::Error::other)?;
+        let report = traced::run(engine, settings, hooks).map_err(to_run_error)?;
         driver.virtual_time = Some(report.time);
         driver.panics = report.panics;
         driver.stacks = report.stacks;
         driver.warnings = report.warnings;
     } else {
-        let report = live::run(engine, settings, hooks).map_err(io::Error::other)?;
+        let report = live::run(engine, settings, hooks).map_err(to_run_error)?;
         driver.trace = settings.trace.clone();
         driver.panics = report.panics;
         driver.stacks = report.stacks;
@@ -219,4 +222,12 @@ fn drive_processes(
         driver.warnings.push(warning);
     }
     Ok(driver)
+}
+
+fn to_run_error(error: programs::Error) -> RunError {
+    if error.is_wrong_architecture() {
+        UsageError::WrongArchitecture(error.into()).into()
+    } else {
+        io::Error::other(error).into()
+    }
 }

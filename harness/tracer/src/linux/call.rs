@@ -8,11 +8,12 @@ use std::rc::Rc;
 
 use libc::pollfd;
 
+use crate::system::arch::{LegacyCall, Registers};
 use crate::system::calls::OpenSocket;
 use crate::system::clock::SECOND;
 use crate::system::disk::Handling;
 use crate::system::proc;
-use crate::system::sys::{self, Registers, Tid};
+use crate::system::sys::{self, Tid};
 
 /// A thread identifier that is assigned in creation order. Unlike a TID, it is deterministic.
 pub(crate) type ThreadId = u64;
@@ -38,6 +39,11 @@ pub(crate) struct Call {
 impl Call {
     pub(crate) fn number(&self) -> libc::c_long {
         self.registers.syscall_number()
+    }
+
+    /// Returns the call if it is one that not every architecture has.
+    pub(crate) fn legacy(&self) -> Option<LegacyCall> {
+        LegacyCall::from_number(self.number())
     }
 
     /// Returns the name of an intercepted call.
@@ -89,7 +95,9 @@ impl Call {
         let name = self.name();
         let [first, second, third, ..] = self.registers.arguments();
         match self.number() {
-            libc::SYS_open => format!("{name}({:?}, {second:#x})", self.read_string(first)),
+            _ if self.legacy() == Some(LegacyCall::Open) => {
+                format!("{name}({:?}, {second:#x})", self.read_string(first))
+            }
             libc::SYS_openat => format!("{name}({:?}, {third:#x})", self.read_string(second)),
             _ => format!("{name}({first:#x}, {second:#x}, {third:#x})"),
         }
@@ -158,26 +166,8 @@ impl Call {
     }
 
     pub(crate) fn read_string(&self, address: u64) -> String {
-        String::from_utf8_lossy(&self.read_c_string(address)).into_owned()
-    }
-
-    /// Reads a NUL-terminated path from the thread's memory.
-    pub(crate) fn read_c_string(&self, address: u64) -> Vec<u8> {
-        // Read page by page, as the next page may be unmapped. A path spans at most two pages.
-        let mut bytes = Vec::new();
-        for _ in 0..2 {
-            let position = address + bytes.len() as u64;
-            let mut chunk = vec![0; (sys::PAGE_SIZE - position % sys::PAGE_SIZE) as usize];
-            if !sys::read(self.tid, position, &mut chunk) {
-                break;
-            }
-            if let Some(end) = chunk.iter().position(|&byte| byte == 0) {
-                bytes.extend_from_slice(&chunk[..end]);
-                break;
-            }
-            bytes.extend_from_slice(&chunk);
-        }
-        bytes
+        let path = sys::read_path(self.tid, address);
+        path.to_string_lossy().into_owned()
     }
 
     /// Reads a time as nanoseconds. Unmapped memory and negative fields count as zero.

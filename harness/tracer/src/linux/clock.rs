@@ -94,7 +94,7 @@ impl Clock {
     pub(crate) const START: u64 = 1_000_000_000_000;
     /// The maximum time by which a node may be ahead of the run.
     const MAX_LEAD: u64 = 1_000_000;
-    /// The time that one clock read takes. The assembly in `vdso.rs` duplicates this value.
+    /// The time that one clock read takes. The assembly in `arch` duplicates this value.
     const READ_COST: u64 = 1_100;
     /// The units of work that are free during startup, and after startup. Beyond the allowance, the
     /// cost of a unit doubles with every tenth of the allowance, up to about 1 ms.

@@ -10,39 +10,11 @@ use crate::system::sys::{self, ERESTARTSYS, StopReason, Tid, Until};
 use crate::system::thread::{
     CallAction, Continuation, Flow, RETRY_INTERVAL, Resume, Thread, ThreadState, Wait,
 };
-use crate::system::{Tracer, cpuid, proc, space};
+use crate::system::{Tracer, arch, foreign, proc, space};
 use crate::{Exit, Halt, Nondeterminism, UnmodeledStorage};
 
 /// The number of intercepted system calls after which a thread yields to other ready threads.
 const SYSCALLS_PER_SLICE: u32 = 400;
-
-/// An instruction that faults in a traced program, so that the tracer can emulate it.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Instruction {
-    Rdtsc,
-    Rdtscp,
-    Cpuid,
-}
-
-impl Instruction {
-    /// The length of the longest opcode in bytes.
-    const MAX_LENGTH: usize = 3;
-
-    /// Returns the instruction with which `code` starts, if it is emulated.
-    fn decode(code: &[u8]) -> Option<Instruction> {
-        [Instruction::Rdtsc, Instruction::Rdtscp, Instruction::Cpuid]
-            .into_iter()
-            .find(|instruction| code.starts_with(instruction.opcode()))
-    }
-
-    fn opcode(self) -> &'static [u8] {
-        match self {
-            Instruction::Rdtsc => &[0x0f, 0x31],
-            Instruction::Rdtscp => &[0x0f, 0x01, 0xf9],
-            Instruction::Cpuid => &[0x0f, 0xa2],
-        }
-    }
-}
 
 impl Tracer {
     /// Dispatches a ptrace stop of the running thread.
@@ -358,6 +330,12 @@ impl Tracer {
         host.timers.disarm_process(process);
         host.refusals.observe_start(process);
 
+        if let Some(program) = foreign::find_program(tid) {
+            host.pending_halt = Some(Halt::Foreign(program));
+            self.threads[id].state = ThreadState::Waiting(Wait::Retry(Resume::Run), NEVER);
+            return Flow::Descheduled;
+        }
+
         // The new program has a new address space, which needs the virtual clock.
         let page = match space::prepare(tid, &mut host.random) {
             Ok(page) => page,
@@ -391,7 +369,7 @@ impl Tracer {
     /// Handles a signal that is about to be delivered. A fault of an emulated instruction is hidden
     /// from the program, as is every SIGTRAP if the node has an explorer.
     fn handle_signal(&mut self, id: ThreadId, signal: i32) -> Flow {
-        let Thread { tid, node, .. } = self.threads[id];
+        let node = self.threads[id].node;
 
         // `abort_python` sends SIGABRT only to stop a thread, which then prints Python's stacks.
         if signal == libc::SIGABRT
@@ -401,7 +379,7 @@ impl Tracer {
         }
 
         if signal == libc::SIGSEGV && self.emulate_instruction(id) {
-            // A loop around `rdtsc` must let time pass and other threads run.
+            // A loop that reads the counter must let time pass and other threads run.
             let clock = &mut self.nodes[node].clock;
             clock.charge_work(1);
             if clock.is_ahead() {
@@ -411,53 +389,45 @@ impl Tracer {
             return self.continue_thread(id);
         }
 
-        if signal == libc::SIGTRAP
-            && let Some(explorer) = &mut self.nodes[node].explorer
-        {
-            let address = sys::registers(tid).instruction_pointer();
-            if let Some(delay) = explorer.handle_breakpoint(address) {
-                self.suspend(id, Resume::Run, delay);
-                return Flow::Descheduled;
-            }
-            // The hit is one to skip, or the trap has another cause, such as a pending single step.
-            return self.continue_thread(id);
+        if signal == libc::SIGTRAP && self.nodes[node].explorer.is_some() {
+            return self.handle_explorer_trap(id);
         }
 
         self.continue_with_signal(id, signal)
     }
 
-    /// Emulates `rdtsc`, `rdtscp` or `cpuid`. Returns `false` if another instruction caused the
-    /// fault.
-    fn emulate_instruction(&mut self, id: ThreadId) -> bool {
-        /// The frequency of the time stamp counter, which matches `/proc/cpuinfo`.
-        const CYCLES_PER_NANOSECOND: u64 = 2;
+    /// Handles a SIGTRAP in a node that has an explorer.
+    fn handle_explorer_trap(&mut self, id: ThreadId) -> Flow {
+        let Thread { tid, node, .. } = self.threads[id];
+        let address = sys::registers(tid).instruction_pointer();
+        let explorer = self.nodes[node].explorer.as_mut();
+        if let Some(delay) = explorer.and_then(|explorer| explorer.handle_breakpoint(address)) {
+            self.suspend(id, Resume::Run, delay);
+            return Flow::Descheduled;
+        }
 
-        let thread = &self.threads[id];
-        let mut registers = sys::registers(thread.tid);
-        let mut code = [0; Instruction::MAX_LENGTH];
-        sys::read(thread.tid, registers.instruction_pointer(), &mut code);
-        let Some(instruction) = Instruction::decode(&code) else {
-            return false;
-        };
-
-        match instruction {
-            Instruction::Cpuid => {
-                let (leaf, subleaf) = registers.cpuid_inputs();
-                registers.set_cpuid_outputs(cpuid::emulate(leaf, subleaf));
-            }
-            Instruction::Rdtsc | Instruction::Rdtscp => {
-                let now = self.nodes[thread.node].clock.read();
-                registers.set_timestamp(now * CYCLES_PER_NANOSECOND);
-                if instruction == Instruction::Rdtscp {
-                    registers.set_processor_id(0);
-                }
+        // The hit is one to skip, or the trap has another cause, such as a pending single step.
+        if arch::BREAKPOINT_REPEATS && self.threads[id].breakpoint == Some(address) {
+            let result = self.step_thread(id);
+            self.sync_clock_reads(id);
+            if let Err(event) = result {
+                return self.handle_stop(id, event);
             }
         }
-        registers.skip_instruction(instruction.opcode().len());
-        sys::set_registers(thread.tid, &registers);
+        self.continue_thread(id)
+    }
+
+    /// Emulates an instruction that reads the cycle counter or identifies the CPU. Returns `false`
+    /// if another instruction caused the fault.
+    fn emulate_instruction(&mut self, id: ThreadId) -> bool {
+        let thread = &mut self.threads[id];
+        if !arch::cpu::emulate_instruction(thread.tid, &mut self.nodes[thread.node].clock) {
+            return false;
+        }
 
         // The fault may have reset the program's handler for SIGSEGV.
         if let Some(handler) = &self.processes[&thread.process].segv_handler {
+            thread.lift_repeating_breakpoint();
             space::restore_segv_handler(thread.tid, handler);
         }
         true
@@ -545,6 +515,8 @@ fn prepare_return(thread: &mut Thread, call: &Call, continuation: &Continuation)
     let result = original.result();
     let mut registers = original;
     registers.set_arguments(call.registers.arguments());
+    // The result may share its register with an argument.
+    registers.set_result(result);
 
     // After its last chunk, a split write returns the total of all chunks.
     if *continuation == Continuation::ContinueWrite {

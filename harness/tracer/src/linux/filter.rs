@@ -1,5 +1,6 @@
 //! The seccomp filter that sends the system calls in [`calls::intercepted`] to the tracer. All
-//! other calls run at full speed.
+//! other calls run at full speed. Calls of another ABI, such as i386 or x32, are traced too, so that
+//! the tracer can report them.
 //!
 //! The filter is a binary search over the call number. Whenever a process installs a filter, the
 //! kernel compiles it, and evaluates it for every number to find the calls that are always allowed.
@@ -12,13 +13,8 @@ use std::sync::LazyLock;
 use libc::{BPF_ABS, BPF_ALU, BPF_AND, BPF_JEQ, BPF_JGE, BPF_JMP, BPF_LD, BPF_RET, BPF_W};
 use libc::{c_long, seccomp_data, sock_filter};
 
+use crate::system::arch::{AUDIT_ARCH, FIRST_FOREIGN_NUMBER};
 use crate::system::{calls, standard_fds};
-
-/// `AUDIT_ARCH_X86_64`. Every call of another architecture, such as i386, is traced, so that the
-/// tracer can report it.
-const NATIVE_ARCH: u32 = 0xc000_003e;
-/// The first number of the x32 calls, which are traced for the same reason.
-const FIRST_FOREIGN_NUMBER: u32 = 0x4000_0000;
 
 const ALLOW: sock_filter = instruction(BPF_RET, libc::SECCOMP_RET_ALLOW);
 const TRACE: sock_filter = instruction(BPF_RET, libc::SECCOMP_RET_TRACE);
@@ -67,7 +63,7 @@ fn rules() -> BTreeMap<c_long, Rule> {
     };
     rules.insert(libc::SYS_mmap, maps_shared_file);
 
-    for (number, index) in standard_fds::CLOSING_CALLS {
+    for (number, index) in standard_fds::closing_calls() {
         rules.insert(number, Rule::if_one_of(index, &standard_fds::FDS));
     }
     rules
@@ -92,10 +88,10 @@ fn intervals() -> Vec<Interval> {
         })
         .collect();
     intervals.dedup_by_key(|interval| interval.rule);
-    intervals.push(Interval {
-        start: FIRST_FOREIGN_NUMBER,
+    intervals.extend(FIRST_FOREIGN_NUMBER.map(|start| Interval {
+        start,
         rule: Rule::Always,
-    });
+    }));
     intervals
 }
 
@@ -108,7 +104,7 @@ pub(crate) fn program() -> &'static [sock_filter] {
 fn compile() -> Vec<sock_filter> {
     let mut program = vec![
         load(offset_of!(seccomp_data, arch)),
-        skip_if(BPF_JEQ, NATIVE_ARCH, 1),
+        skip_if(BPF_JEQ, AUDIT_ARCH, 1),
         TRACE,
         load(offset_of!(seccomp_data, nr)),
     ];
@@ -181,6 +177,7 @@ fn skip_if(comparison: u32, value: u32, count: usize) -> sock_filter {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::system::arch::LegacyCall;
 
     const AUDIT_ARCH_I386: u32 = 0x4000_0003;
 
@@ -227,8 +224,9 @@ mod tests {
                 flags & libc::MAP_SHARED != 0 && flags & libc::MAP_ANONYMOUS == 0
             }
             libc::SYS_close | libc::SYS_close_range => arguments[0] as u32 <= 2,
-            libc::SYS_dup2 | libc::SYS_dup3 => arguments[1] as u32 <= 2,
-            0x4000_0000.. => true,
+            libc::SYS_dup3 => arguments[1] as u32 <= 2,
+            number if Some(number) == LegacyCall::Dup2.number() => arguments[1] as u32 <= 2,
+            _ if FIRST_FOREIGN_NUMBER.is_some_and(|first| number >= first) => true,
             number => calls::intercepted().any(|intercepted| intercepted == number),
         }
     }
@@ -255,7 +253,7 @@ mod tests {
         for number in (0..1024).chain(extremes) {
             for &arguments in &argument_lists {
                 assert_eq!(
-                    is_traced(program, NATIVE_ARCH, number, arguments),
+                    is_traced(program, AUDIT_ARCH, number, arguments),
                     should_trace(number, arguments),
                     "call {number} with {arguments:x?}"
                 );

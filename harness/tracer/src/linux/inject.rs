@@ -12,7 +12,7 @@ use crate::system::vdso;
 pub(crate) const SCRATCH_LEN: u64 = 2_048;
 /// Memory of every tracee for the arguments of injected calls: the unused end of its clock page.
 /// The stack is no safe place, because a goroutine's may end a few bytes below the stack pointer.
-pub(crate) const SCRATCH: u64 = vdso::DATA_ADDRESS + sys::PAGE_SIZE - SCRATCH_LEN;
+pub(crate) const SCRATCH: u64 = vdso::DATA_ADDRESS + sys::MIN_PAGE_SIZE - SCRATCH_LEN;
 
 /// A thread that was stopped at the entry of `call`. Injected calls must not block.
 pub(crate) struct Injector<'a> {
@@ -91,7 +91,7 @@ impl<'a> Injector<'a> {
 
         let tid = self.call.tid;
         let mut registers = self.call.registers;
-        registers.rewind_syscall(self.call.number());
+        registers.rewind_syscall();
         sys::set_registers(tid, &registers);
 
         // The thread passes through user mode, where a signal handler must not run. Blocking the
@@ -107,7 +107,7 @@ impl<'a> Injector<'a> {
         let tid = self.call.tid;
         let mut was_stopped = false;
         // The exit of a killed thread must be left for the scheduler to collect.
-        while sys::signal_code(tid).is_some() {
+        while sys::signal_info(tid).is_some() {
             sys::resume(tid, until);
             let stop = sys::wait_for_thread(tid);
             // SIGSTOP cannot be blocked, so it is discarded here and sent again afterward.

@@ -3,6 +3,7 @@
 
 use std::fmt::Write as _;
 
+use crate::system::arch::cpu::DESCRIPTION;
 use crate::system::clock::{Clock, SECOND};
 use crate::{CPU_COUNT, RandomSource};
 
@@ -77,14 +78,8 @@ fn meminfo() -> String {
 }
 
 fn cpuinfo() -> String {
-    const DETAILS: &str = "vendor_id\t: GenuineIntel\n\
-                           model name\t: Swelkie\n\
-                           cpu MHz\t\t: 2000.000\n\
-                           physical id\t: 0\n\
-                           cpu cores\t: 4\n\
-                           flags\t\t: fpu sse sse2\n";
     let entries: Vec<String> = (0..CPU_COUNT)
-        .map(|cpu| format!("processor\t: {cpu}\n{DETAILS}"))
+        .map(|cpu| format!("processor\t: {cpu}\n{DESCRIPTION}"))
         .collect();
     entries.join("\n")
 }

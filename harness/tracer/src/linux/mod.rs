@@ -1,17 +1,17 @@
-//! The tracer for x86-64 Linux: its state and public API.
+//! The tracer for Linux: its state and public API.
 
 mod affinity;
+mod arch;
 mod call;
 mod calls;
 mod clock;
-mod cpuid;
 mod debugger;
 mod disk;
 mod elf;
 mod events;
 mod explore;
-mod faulting;
 mod filter;
+mod foreign;
 mod futexes;
 mod inject;
 mod job_control;
@@ -25,6 +25,7 @@ mod proc;
 mod python;
 mod refusals;
 mod schedule;
+mod slowdown;
 mod sockets;
 mod space;
 mod spawn;
@@ -48,15 +49,15 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use swelkie_protocol::{CallPhase, Rng};
 
 use crate::{
-    ClosedStreams, DiskEvent, DiskSettings, Exit, LostWrites, Nondeterminism, OutputChunk,
-    Refusals, Tracee, UnmodeledStorage,
+    ClosedStreams, CpuLimit, DiskEvent, DiskSettings, Exit, LostWrites, Nondeterminism,
+    OutputChunk, Refusals, Tracee, UnmodeledStorage,
 };
 use affinity::PinnedCpu;
+use arch::cpu::Faulting;
 use call::ThreadId;
 use calls::AbstractNames;
 use debugger::Debugger;
 use disk::Disk;
-use faulting::Faulting;
 use futexes::Futexes;
 use node::VirtualHost;
 use pipes::Pipes;
@@ -67,7 +68,17 @@ use thread::{Resume, Thread, ThreadState, Threads, Wait};
 use timers::PosixTimer;
 use watchdog::Stagnation;
 
+pub use foreign::is_emulated;
 pub use spawn::spawn;
+
+pub(crate) const IS_SUPPORTED: bool = true;
+
+/// Returns the reasons why programs can observe this machine's CPU. Without any, programs see the
+/// same CPU on every host.
+#[must_use]
+pub fn cpu_limits() -> Vec<CpuLimit> {
+    arch::cpu::limits()
+}
 
 /// A traced process.
 struct Process {
@@ -113,7 +124,6 @@ pub struct Tracer {
     pidfd_getfd_denied: bool,
     uses_sockets: bool,
     abstract_names: AbstractNames,
-    emulates_cpuid: bool,
     cpu: PinnedCpu,
     faulting: Faulting,
     watchdog: Watchdog,
@@ -143,7 +153,6 @@ impl Tracer {
             pidfd_getfd_denied: false,
             uses_sockets: false,
             abstract_names: AbstractNames::new(),
-            emulates_cpuid: cpuid::is_supported(),
             cpu: PinnedCpu::acquire(),
             faulting: Faulting::new(),
             watchdog: Watchdog::new()?,
@@ -204,9 +213,12 @@ impl Tracer {
         if proc::has_aslr(process) {
             self.record_nondeterminism(Nondeterminism::Aslr);
         }
+        if cpu_limits().contains(&CpuLimit::RealCounter) {
+            self.record_nondeterminism(Nondeterminism::RealCounter);
+        }
     }
 
-    /// Returns `true` once every 10 ms of real time. The caller should then do its periodic work,
+    /// Returns `true` once per [tick](crate#ticks). The caller should then do its periodic work,
     /// because reading the clock between two calls of [`Tracer::run`] is slow. Until the next such
     /// call, the thread may also spawn processes.
     pub fn poll_tick(&mut self) -> bool {
@@ -417,12 +429,6 @@ impl Tracer {
     #[must_use]
     pub fn nondeterminism(&self) -> &BTreeMap<Nondeterminism, u64> {
         &self.nondeterminism
-    }
-
-    /// Returns `true` if `cpuid` is emulated, so that programs see the same CPU on every host.
-    #[must_use]
-    pub fn emulates_cpuid(&self) -> bool {
-        self.emulates_cpuid
     }
 
     fn record_nondeterminism(&mut self, source: Nondeterminism) {

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::{Mode, OFlags};
 
-use crate::system::sys::{PAGE_SIZE, Tid, signal_bit};
+use crate::system::sys::{Tid, page_size, signal_bit};
 
 /// Reads `/proc/<tid>/<name>`. The text is empty if the thread does not exist.
 fn read(tid: Tid, name: &str) -> String {
@@ -54,7 +54,22 @@ pub(crate) fn thread_name(tid: Tid) -> String {
 
 /// Returns the path of a thread's executable. The path is empty if the thread does not exist.
 pub(crate) fn executable(tid: Tid) -> PathBuf {
-    fs::read_link(format!("/proc/{tid}/exe")).unwrap_or_default()
+    fs::read_link(executable_link(tid)).unwrap_or_default()
+}
+
+/// Returns the path of a thread's executable in procfs.
+pub(crate) fn executable_link(tid: Tid) -> PathBuf {
+    format!("/proc/{tid}/exe").into()
+}
+
+/// Returns the command line of a thread's program, with each argument taken as a path.
+pub(crate) fn arguments(tid: Tid) -> Vec<PathBuf> {
+    let bytes = fs::read(format!("/proc/{tid}/cmdline")).unwrap_or_default();
+    bytes
+        .split(|&byte| byte == 0)
+        .filter(|argument| !argument.is_empty())
+        .map(|argument| OsStr::from_bytes(argument).into())
+        .collect()
 }
 
 /// Returns the bytes of the auxiliary vector that the kernel has passed to a thread's program.
@@ -69,7 +84,7 @@ pub(crate) fn cpu_time(tid: Tid) -> u64 {
 
 /// Returns the resident set size of a thread's process in bytes.
 pub(crate) fn resident_bytes(tid: Tid) -> u64 {
-    numeric_column(&read(tid, "statm"), 1).unwrap_or(0) * PAGE_SIZE
+    numeric_column(&read(tid, "statm"), 1).unwrap_or(0) * page_size()
 }
 
 /// Returns the PID that a pidfd refers to, in the tracer's PID namespace.

@@ -8,6 +8,7 @@
 use std::ffi::CStr;
 use std::{fs, io};
 
+use crate::system::arch::RED_ZONE;
 use crate::system::call::ThreadId;
 use crate::system::sys::{self, Tid};
 use crate::system::thread::Flow;
@@ -15,8 +16,6 @@ use crate::system::{Tracer, elf, proc};
 
 const FUNCTION: &str = "Py_FatalError";
 const MESSAGE: &CStr = c"aborted by Swelkie";
-/// The number of bytes below the stack pointer that a running function may use on x86-64.
-const RED_ZONE: u64 = 128;
 
 impl Tracer {
     /// Makes a Python `process` of `node` print its stacks to stderr and abort when the node next

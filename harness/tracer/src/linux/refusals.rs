@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use rustix::io::Errno;
 use swelkie_protocol::envelope::Envelope;
 
+use crate::system::arch::LegacyCall;
 use crate::system::call::{Call, ThreadId};
 use crate::system::calls::CloneArguments;
 use crate::system::pipes::Pipes;
@@ -140,9 +141,9 @@ fn resumes_work(call: &Call) -> bool {
         libc::SYS_clone | libc::SYS_clone3 => {
             CloneArguments::read(call.tid, &call.registers).has_flag(libc::CLONE_THREAD)
         }
-        libc::SYS_epoll_wait | libc::SYS_epoll_pwait | libc::SYS_epoll_pwait2 => true,
+        libc::SYS_epoll_pwait | libc::SYS_epoll_pwait2 => true,
         libc::SYS_socket => call.int_argument(0) == libc::AF_INET,
-        _ => is_stdin_read(call),
+        _ => call.legacy() == Some(LegacyCall::EpollWait) || is_stdin_read(call),
     }
 }
 

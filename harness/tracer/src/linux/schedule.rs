@@ -11,14 +11,13 @@ use std::ops::ControlFlow;
 
 use swelkie_protocol::Time;
 
-use crate::system::Tracer;
 use crate::system::call::{Call, ThreadId};
 use crate::system::explore::{Explorer, Stall};
 use crate::system::spin_loop::SpinLoop;
 use crate::system::sys::{self, ERESTARTSYS, StopReason, Tid, Until, WaitStatus};
 use crate::system::thread::{Flow, Resume, Thread, ThreadState, Wait};
-use crate::system::vdso;
 use crate::system::watchdog::Observation;
+use crate::system::{Tracer, arch, vdso};
 use crate::{Exit, Halt, Nondeterminism, Stop};
 
 impl Tracer {
@@ -26,8 +25,8 @@ impl Tracer {
     ///
     /// As long as the node produces no output, the tracer skips ahead to its next wakeup, up to
     /// `until`. The caller must ensure that no other event is due before `until`. `keep_running` is
-    /// called every 10 ms of real time while a thread computes, and can return `false` to interrupt
-    /// the node.
+    /// called at every [tick](crate#ticks) while a thread computes, and can return `false` to
+    /// interrupt the node.
     pub fn run(
         &mut self,
         node: usize,
@@ -380,8 +379,8 @@ impl Tracer {
             Resume::Disk(call) => return self.execute_disk_call(id, call),
             Resume::Return(result) => thread.set_result(result),
             Resume::Restart => {
-                let mut registers = sys::registers(thread.tid);
-                registers.rewind_syscall(thread.current_call().number());
+                let mut registers = thread.current_call().registers;
+                registers.rewind_syscall();
                 sys::set_registers(thread.tid, &registers);
             }
             Resume::Interrupted => {
@@ -457,7 +456,7 @@ impl Tracer {
         let breakpoint = explorer.and_then(Explorer::breakpoint);
         if thread.breakpoint != breakpoint {
             thread.breakpoint = breakpoint;
-            sys::set_breakpoint(thread.tid, breakpoint);
+            arch::set_breakpoint(thread.tid, breakpoint);
         }
     }
 

@@ -8,9 +8,9 @@ use std::rc::Rc;
 
 use rustc_hash::FxHashMap;
 
-use crate::system::cpuid;
+use crate::system::arch::{self, Registers, SYSCALL_INSTRUCTION};
 use crate::system::proc;
-use crate::system::sys::{self, Registers, SharedPage, StopReason, Tid, Until};
+use crate::system::sys::{self, MIN_PAGE_SIZE, SharedPage, StopReason, Tid, Until};
 use crate::system::vdso;
 
 /// The bytes of the kernel's `struct sigaction`, which starts with the address of the handler.
@@ -47,23 +47,12 @@ pub(crate) fn prepare(tid: Tid, random: &mut dyn FnMut(&mut [u8])) -> io::Result
     Ok(page)
 }
 
-/// Makes `rdtsc` and, if possible, `cpuid` fault, so that the tracer can emulate them.
+/// Makes the program see the emulated CPU, as far as the host allows.
 fn emulate_cpu(injector: &mut Injector, auxv: &AuxiliaryVector) -> io::Result<()> {
-    injector.syscall(
-        libc::SYS_prctl,
-        &[libc::PR_SET_TSC as u64, libc::PR_TSC_SIGSEGV as u64],
-    )?;
-    if !cpuid::is_supported() {
-        return Ok(());
+    for call in arch::cpu::setup_calls() {
+        injector.syscall(call.number, call.arguments)?;
     }
-    injector.syscall(libc::SYS_arch_prctl, &[sys::ARCH_SET_CPUID, 0])?;
-
-    // The kernel also describes the CPU in the auxiliary vector.
-    for (kind, value) in [
-        (libc::AT_HWCAP, u64::from(cpuid::HWCAP)),
-        (libc::AT_HWCAP2, 0),
-        (libc::AT_MINSIGSTKSZ, cpuid::MIN_SIGNAL_STACK_SIZE),
-    ] {
+    for (kind, value) in arch::cpu::auxiliary_entries() {
         if let Some(entry) = auxv.get(&kind) {
             sys::write(injector.tid, entry.value_address, &value.to_le_bytes());
         }
@@ -130,7 +119,7 @@ fn map_clock(injector: &mut Injector) -> io::Result<Rc<SharedPage>> {
     file.set_len(vdso::DATA_LEN)?;
     let page = SharedPage::map(&file)?;
 
-    let arguments = [vdso::DATA_ADDRESS, sys::PAGE_SIZE, PROTECTION, FLAGS, fd, 0];
+    let arguments = [vdso::DATA_ADDRESS, MIN_PAGE_SIZE, PROTECTION, FLAGS, fd, 0];
     injector.syscall(libc::SYS_mmap, &arguments)?;
     injector.syscall(libc::SYS_close, &[fd])?;
     Ok(Rc::new(page))
@@ -144,7 +133,7 @@ fn map_code(injector: &mut Injector) -> io::Result<()> {
 
     let arguments = [
         vdso::CODE_ADDRESS,
-        sys::PAGE_SIZE,
+        MIN_PAGE_SIZE,
         PROTECTION,
         FLAGS,
         NO_FD,
@@ -194,7 +183,7 @@ fn read_auxv(tid: Tid, stack: u64) -> io::Result<AuxiliaryVector> {
     }
 }
 
-/// A reader of consecutive words on the stack of a thread, which fetches a page at a time.
+/// A reader of consecutive words on the stack of a thread, which fetches a block at a time.
 struct StackWords {
     tid: Tid,
     /// The address of the next word.
@@ -214,7 +203,7 @@ impl StackWords {
 
     fn read(&mut self) -> io::Result<u64> {
         if self.fetched.is_empty() {
-            let mut bytes = vec![0; (sys::PAGE_SIZE - self.address % sys::PAGE_SIZE) as usize];
+            let mut bytes = vec![0; (MIN_PAGE_SIZE - self.address % MIN_PAGE_SIZE) as usize];
             if sys::read(self.tid, self.address, &mut bytes) {
                 let (words, _) = bytes.as_chunks();
                 self.fetched = words.iter().copied().map(u64::from_le_bytes).collect();
@@ -230,16 +219,15 @@ impl StackWords {
 struct Injector {
     tid: Tid,
     registers: Registers,
-    /// The original bytes that the `syscall` instruction has overwritten.
-    original_code: [u8; 2],
+    /// The original bytes that the system call instruction has overwritten.
+    original_code: [u8; SYSCALL_INSTRUCTION.len()],
 }
 
 impl Injector {
     fn new(tid: Tid, registers: Registers) -> Injector {
-        const SYSCALL: [u8; 2] = [0x0f, 0x05];
-        let mut original_code = [0; 2];
+        let mut original_code = [0; SYSCALL_INSTRUCTION.len()];
         sys::read(tid, registers.instruction_pointer(), &mut original_code);
-        sys::patch(tid, registers.instruction_pointer(), &SYSCALL);
+        sys::patch(tid, registers.instruction_pointer(), &SYSCALL_INSTRUCTION);
         Injector {
             tid,
             registers,
@@ -249,7 +237,9 @@ impl Injector {
 
     /// Copies a few bytes below the red zone of the thread's stack, and returns their address.
     fn write_to_stack(&self, bytes: &[u8]) -> u64 {
-        let address = self.registers.stack_pointer() - 2 * sys::RED_ZONE;
+        const MAX_LEN: u64 = 128;
+
+        let address = self.registers.stack_pointer() - arch::RED_ZONE - MAX_LEN;
         sys::write(self.tid, address, bytes);
         address
     }
@@ -259,11 +249,9 @@ impl Injector {
         let mut padded = [0; 6];
         padded[..arguments.len()].copy_from_slice(arguments);
 
-        // The thread is about to execute the `syscall` instruction that `new` has patched in, which
-        // takes its number from `rax`. `skip_syscall` sets `rax`, and keeps the kernel from
-        // restarting an earlier call.
+        // The thread is about to execute the instruction that `new` has patched in.
         let mut registers = self.registers;
-        registers.skip_syscall(number);
+        registers.prepare_syscall(number);
         registers.set_arguments(padded);
         sys::set_registers(self.tid, &registers);
 

@@ -8,7 +8,8 @@
 //! A spinning thread does not need to run again until another thread of its node has run. Parking
 //! it costs no virtual time, so the run does not depend on when the loop was detected.
 
-use crate::system::sys::{self, FpRegisters, Registers, StopReason, Tid};
+use crate::system::arch::{self, FpRegisters, Registers, Step};
+use crate::system::sys::{self, StopReason, Tid};
 
 /// The maximum number of instructions in one iteration of a spin loop.
 const MAX_LOOP_LEN: u32 = 8_192;
@@ -16,10 +17,6 @@ const MAX_LOOP_LEN: u32 = 8_192;
 const STACK_SNAPSHOT_LEN: usize = 4_096;
 /// The number of steps after which the search takes its second snapshot.
 const INITIAL_SEARCH_LEN: u32 = 64;
-
-/// A function that lets the inspected thread execute one instruction. It returns the stop reason as
-/// an error if the thread stops for any reason other than the single step.
-type Step<'a> = &'a mut dyn FnMut() -> Result<(), StopReason>;
 
 /// A loop that a thread cannot leave unless another thread writes to memory.
 pub(crate) struct SpinLoop {
@@ -30,14 +27,14 @@ pub(crate) struct SpinLoop {
 /// The thread-private state that determines what a thread does next.
 struct Snapshot {
     registers: Registers,
-    fp_registers: FpRegisters,
+    fp_registers: Option<FpRegisters>,
     stack: Vec<u8>,
 }
 
 impl Snapshot {
     fn capture(tid: Tid, registers: Registers) -> Snapshot {
         let mut stack = vec![0; STACK_SNAPSHOT_LEN];
-        sys::read(tid, registers.stack_pointer() - sys::RED_ZONE, &mut stack);
+        sys::read(tid, registers.stack_pointer() - arch::RED_ZONE, &mut stack);
         Snapshot {
             registers,
             fp_registers: sys::fp_registers(tid),
@@ -89,7 +86,7 @@ impl SpinLoop {
 /// Returns any other stop of the thread as the error.
 pub(crate) fn makes_system_calls(tid: Tid, step: Step) -> Result<bool, StopReason> {
     for _ in 0..MAX_LOOP_LEN {
-        if sys::registers(tid).syscall_number() >= 0 {
+        if arch::is_at_system_call(tid) {
             return Ok(true);
         }
         step()?;

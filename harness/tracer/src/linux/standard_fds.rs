@@ -6,6 +6,7 @@
 
 use libc::c_long;
 
+use crate::system::arch::LegacyCall;
 use crate::system::call::{Call, ThreadId};
 use crate::system::pipes::Pipes;
 use crate::system::sys::Tid;
@@ -14,17 +15,22 @@ use crate::system::{Tracer, proc};
 /// The standard file descriptors.
 pub(crate) const FDS: [u32; 3] = [0, 1, 2];
 
-/// The calls that close file descriptors, each with the index of the argument that holds the lowest
-/// one. Only a call on one of [`FDS`] is intercepted, and it has no effect on scheduling.
-pub(crate) const CLOSING_CALLS: [(c_long, usize); 4] = [
-    (libc::SYS_close, 0),
-    (libc::SYS_close_range, 0),
-    (libc::SYS_dup2, 1),
-    (libc::SYS_dup3, 1),
-];
+/// Iterates over the calls that close file descriptors, each with the index of the argument that
+/// holds the lowest one. Only a call on one of [`FDS`] is intercepted, and it has no effect on
+/// scheduling.
+pub(crate) fn closing_calls() -> impl Iterator<Item = (c_long, usize)> {
+    let dup2 = LegacyCall::Dup2.number().map(|number| (number, 1));
+    [
+        (libc::SYS_close, 0),
+        (libc::SYS_close_range, 0),
+        (libc::SYS_dup3, 1),
+    ]
+    .into_iter()
+    .chain(dup2)
+}
 
 pub(crate) fn is_closing_call(number: c_long) -> bool {
-    CLOSING_CALLS.iter().any(|&(closing, _)| closing == number)
+    closing_calls().any(|(closing, _)| closing == number)
 }
 
 /// For each standard file descriptor of a process, `true` if it is known to refer to its pipe.
@@ -48,7 +54,8 @@ impl StandardFds {
         let closed = match call.number() {
             libc::SYS_close => first..=first,
             libc::SYS_close_range => first..=second,
-            libc::SYS_dup2 | libc::SYS_dup3 => second..=second,
+            libc::SYS_dup3 => second..=second,
+            _ if call.legacy() == Some(LegacyCall::Dup2) => second..=second,
             _ => return,
         };
 

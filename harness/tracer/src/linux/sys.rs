@@ -8,11 +8,13 @@
 //! signal number is involved: nodes and the [`Watchdog`] use real-time signals, which nix's
 //! `Signal` cannot represent.
 
+use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, IoSlice, IoSliceMut};
-use std::mem::{offset_of, size_of};
 use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::unix::ffi::OsStringExt as _;
 use std::os::unix::fs::FileExt;
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use libc::{c_int, c_long, pid_t};
@@ -28,138 +30,37 @@ use rustix::process::{PidfdFlags, PidfdGetfdFlags};
 use rustix::time::{Itimerspec, TimerfdTimerFlags, Timespec};
 
 use crate::Exit;
+use crate::system::arch::{FpRegisters, Registers};
+use crate::system::slowdown;
 
 /// A thread ID in the tracer's PID namespace.
 pub(crate) type Tid = pid_t;
 
 /// The TID that stands for the calling thread.
 pub(crate) const CALLING_THREAD: Tid = 0;
-pub(crate) const PAGE_SIZE: u64 = 4096;
-/// The number of bytes below the stack pointer that a program may be using.
-pub(crate) const RED_ZONE: u64 = 128;
+/// A divisor of every page size. An aligned block of this size is mapped entirely or not at all.
+pub(crate) const MIN_PAGE_SIZE: u64 = 4096;
 /// The kernel's internal error for an interrupted system call that may be restarted.
 pub(crate) const ERESTARTSYS: i64 = 512;
-/// Like [`ERESTARTSYS`], but the call is restarted only if no signal handler runs.
-pub(crate) const ERESTARTNOHAND: i64 = 514;
-/// The period of the [`Watchdog`] in nanoseconds.
+/// The period of the [`Watchdog`] in nanoseconds, on a machine without a [`slowdown`].
 pub(crate) const TICK_PERIOD: u64 = 10_000_000;
+
+/// Returns the kernel's page size in bytes.
+pub(crate) fn page_size() -> u64 {
+    // SAFETY: `getauxval` has no preconditions.
+    unsafe { libc::getauxval(libc::AT_PAGESZ) }
+}
 
 /// Returns the bit that represents `signal` in a signal mask.
 pub(crate) const fn signal_bit(signal: c_int) -> u64 {
     1 << (signal - 1)
 }
 
-/// Returns the name of an x86-64 system call.
+/// Returns the name of a native system call.
 pub(crate) fn syscall_name(number: c_long) -> Option<&'static str> {
     let call = syscalls::Sysno::new(number.try_into().ok()?)?;
     Some(call.name())
 }
-
-/// The general-purpose registers of a thread.
-#[derive(Clone, Copy, PartialEq)]
-pub(crate) struct Registers(libc::user_regs_struct);
-
-impl Registers {
-    /// Returns the number of the current system call (`orig_rax`), or -1 outside a system call.
-    pub(crate) fn syscall_number(&self) -> i64 {
-        self.0.orig_rax.cast_signed()
-    }
-
-    pub(crate) fn set_syscall_number(&mut self, number: i64) {
-        self.0.orig_rax = number.cast_unsigned();
-    }
-
-    pub(crate) fn arguments(&self) -> [u64; 6] {
-        let raw = &self.0;
-        [raw.rdi, raw.rsi, raw.rdx, raw.r10, raw.r8, raw.r9]
-    }
-
-    pub(crate) fn argument(&self, index: usize) -> u64 {
-        self.arguments()[index]
-    }
-
-    pub(crate) fn set_arguments(&mut self, arguments: [u64; 6]) {
-        let raw = &mut self.0;
-        [raw.rdi, raw.rsi, raw.rdx, raw.r10, raw.r8, raw.r9] = arguments;
-    }
-
-    pub(crate) fn set_argument(&mut self, index: usize, value: u64) {
-        let mut arguments = self.arguments();
-        arguments[index] = value;
-        self.set_arguments(arguments);
-    }
-
-    pub(crate) fn result(&self) -> i64 {
-        self.0.rax.cast_signed()
-    }
-
-    pub(crate) fn set_result(&mut self, result: i64) {
-        self.0.rax = result.cast_unsigned();
-    }
-
-    /// Returns the inputs of `cpuid`: `eax` and `ecx`.
-    pub(crate) fn cpuid_inputs(&self) -> (u32, u32) {
-        (self.0.rax as u32, self.0.rcx as u32)
-    }
-
-    /// Sets the outputs of `cpuid`: `eax`, `ebx`, `ecx` and `edx`.
-    pub(crate) fn set_cpuid_outputs(&mut self, outputs: [u32; 4]) {
-        let raw = &mut self.0;
-        [raw.rax, raw.rbx, raw.rcx, raw.rdx] = outputs.map(u64::from);
-    }
-
-    /// Sets the output of `rdtsc`: `edx:eax`.
-    pub(crate) fn set_timestamp(&mut self, cycles: u64) {
-        self.0.rax = cycles & u64::from(u32::MAX);
-        self.0.rdx = cycles >> 32;
-    }
-
-    /// Sets the additional output of `rdtscp`: `ecx`.
-    pub(crate) fn set_processor_id(&mut self, id: u32) {
-        self.0.rcx = id.into();
-    }
-
-    /// Returns the address of the next instruction.
-    pub(crate) fn instruction_pointer(&self) -> u64 {
-        self.0.rip
-    }
-
-    pub(crate) fn skip_instruction(&mut self, length: usize) {
-        self.0.rip += length as u64;
-    }
-
-    /// Makes the kernel skip the current system call, and leave `result` in `rax`.
-    pub(crate) fn skip_syscall(&mut self, result: i64) {
-        self.set_syscall_number(-1);
-        self.set_result(result);
-    }
-
-    /// Rewinds to the `syscall` instruction, so that the thread executes system call `number`
-    /// again.
-    pub(crate) fn rewind_syscall(&mut self, number: i64) {
-        const SYSCALL_INSTRUCTION_LEN: u64 = 2;
-        self.skip_syscall(number);
-        self.0.rip -= SYSCALL_INSTRUCTION_LEN;
-    }
-
-    /// Continues at the start of a function that never returns, with its stack below `stack_top`.
-    pub(crate) fn enter_function(&mut self, address: u64, stack_top: u64) {
-        const STACK_ALIGNMENT: u64 = 16;
-        const RETURN_ADDRESS_LEN: u64 = 8;
-
-        // Otherwise, the kernel would move `rip` back to restart an interrupted system call.
-        self.set_syscall_number(-1);
-        self.0.rip = address;
-        self.0.rsp = stack_top - stack_top % STACK_ALIGNMENT - RETURN_ADDRESS_LEN;
-    }
-
-    pub(crate) fn stack_pointer(&self) -> u64 {
-        self.0.rsp
-    }
-}
-
-/// A thread's floating-point and vector registers, or `None` if the thread has died.
-pub(crate) type FpRegisters = Option<libc::user_fpregs_struct>;
 
 /// A state change of a tracee, as reported by `waitpid`. See ptrace(2).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -256,9 +157,14 @@ fn waitpid(tid: Tid, flags: c_int) -> Option<(Tid, StopReason)> {
 /// # Safety
 /// If `request` treats `address` or `data` as a pointer into this process, it must point to a
 /// buffer of the size that `request` needs.
-unsafe fn request(request: libc::c_uint, tid: Tid, address: usize, data: usize) {
+pub(crate) unsafe fn request(request: libc::c_uint, tid: Tid, address: usize, data: usize) {
     // SAFETY: the caller guarantees that any pointer is valid.
     unsafe { libc::ptrace(request, tid, address, data) };
+}
+
+/// Returns `true` if the `ptrace` system call is not implemented.
+pub(crate) fn lacks_ptrace() -> bool {
+    ptrace::getevent(Pid::from_raw(CALLING_THREAD)) == Err(Errno::ENOSYS)
 }
 
 /// Attaches to a process with `PTRACE_SEIZE`. The kernel kills it when the calling thread exits.
@@ -301,9 +207,9 @@ pub(crate) fn resume_with_signal(tid: Tid, until: Until, signal: Option<c_int>) 
     unsafe { request(kind, tid, 0, signal.unwrap_or(0) as usize) };
 }
 
-/// Returns the `si_code` of the signal at which a thread has stopped.
-pub(crate) fn signal_code(tid: Tid) -> Option<c_int> {
-    Some(ptrace::getsiginfo(Pid::from_raw(tid)).ok()?.si_code)
+/// Returns the signal at which a thread has stopped, or `None` if the thread is not stopped.
+pub(crate) fn signal_info(tid: Tid) -> Option<libc::siginfo_t> {
+    ptrace::getsiginfo(Pid::from_raw(tid)).ok()
 }
 
 /// Lets a stopped thread execute one instruction.
@@ -316,31 +222,6 @@ pub(crate) fn step(tid: Tid) -> Result<(), StopReason> {
         StopReason::Signal(libc::SIGTRAP) => Ok(()),
         event => Err(event),
     }
-}
-
-/// Sets or clears the hardware breakpoint of a stopped thread, which raises SIGTRAP.
-pub(crate) fn set_breakpoint(tid: Tid, address: Option<u64>) {
-    // DR0 holds the address of the breakpoint, and DR7 enables it.
-    set_debug_register(tid, 7, 0);
-    if let Some(address) = address {
-        set_debug_register(tid, 0, address);
-        set_debug_register(tid, 7, 1);
-    }
-}
-
-/// Returns a debug register of a stopped thread, or 0 if the thread has died.
-pub(crate) fn debug_register(tid: Tid, index: usize) -> u64 {
-    let value = ptrace::read_user(Pid::from_raw(tid), debug_register_offset(index));
-    value.unwrap_or(0).cast_unsigned()
-}
-
-pub(crate) fn set_debug_register(tid: Tid, index: usize, value: u64) {
-    let offset = debug_register_offset(index);
-    _ = ptrace::write_user(Pid::from_raw(tid), offset, value.cast_signed());
-}
-
-fn debug_register_offset(index: usize) -> AddressType {
-    (offset_of!(libc::user, u_debugreg) + index * size_of::<c_long>()) as AddressType
 }
 
 /// Stops a running or sleeping thread. [`wait`] then reports [`StopReason::Interrupted`].
@@ -367,21 +248,18 @@ pub(crate) fn set_signal_mask(tid: Tid, mask: u64) {
     unsafe { request(libc::PTRACE_SETSIGMASK, tid, 8, (&raw const mask) as usize) };
 }
 
-pub(crate) fn fp_registers(tid: Tid) -> FpRegisters {
+/// Returns a thread's floating-point and vector registers, or `None` if the thread has died.
+pub(crate) fn fp_registers(tid: Tid) -> Option<FpRegisters> {
     ptrace::getregset::<regset::NT_PRFPREG>(Pid::from_raw(tid)).ok()
 }
 
 /// Returns a thread's registers, or zeros if the thread has died.
 pub(crate) fn registers(tid: Tid) -> Registers {
-    match ptrace::getregs(Pid::from_raw(tid)) {
-        Ok(registers) => Registers(registers),
-        // SAFETY: `user_regs_struct` contains only integers, so all-zero bytes are a valid value.
-        Err(_) => Registers(unsafe { std::mem::zeroed() }),
-    }
+    Registers::read(tid).unwrap_or_else(Registers::zeroed)
 }
 
 pub(crate) fn set_registers(tid: Tid, registers: &Registers) {
-    _ = ptrace::setregs(Pid::from_raw(tid), registers.0);
+    registers.write(tid);
 }
 
 /// Reads a thread's memory. Returns `false` if part of the range is not mapped.
@@ -398,6 +276,25 @@ pub(crate) fn read(tid: Tid, address: u64, buffer: &mut [u8]) -> bool {
             .is_ok(),
         result => result == Ok(len),
     }
+}
+
+/// Reads a NUL-terminated path from a thread's memory.
+pub(crate) fn read_path(tid: Tid, address: u64) -> PathBuf {
+    // Read block by block, as the next page may be unmapped. A path spans at most two blocks.
+    let mut bytes = Vec::new();
+    for _ in 0..2 {
+        let position = address + bytes.len() as u64;
+        let mut chunk = vec![0; (MIN_PAGE_SIZE - position % MIN_PAGE_SIZE) as usize];
+        if !read(tid, position, &mut chunk) {
+            break;
+        }
+        if let Some(end) = chunk.iter().position(|&byte| byte == 0) {
+            bytes.extend_from_slice(&chunk[..end]);
+            break;
+        }
+        bytes.extend_from_slice(&chunk);
+    }
+    OsString::from_vec(bytes).into()
 }
 
 /// Writes to a thread's memory. Returns `false` if part of the range is not writable.
@@ -568,14 +465,20 @@ pub(crate) fn disarm_timerfd(timer: &OwnedFd) {
 
 /// Makes a timerfd readable.
 pub(crate) fn expire_timerfd(timer: &OwnedFd) {
-    const TIMEOUT: Timespec = Timespec {
+    const MAX_POLLS: u32 = 100;
+    const POLL_TIMEOUT: Timespec = Timespec {
         tv_sec: 0,
-        tv_nsec: 100_000_000,
+        tv_nsec: 10_000_000,
     };
 
-    // Even a timer of 1 ns expires only when the kernel gets to it.
+    // Even a timer of 1 ns expires only when the kernel gets to it. A tick may end a poll.
     set_timerfd(timer, 1);
-    _ = poll(&mut [PollFd::new(timer, PollFlags::IN)], Some(&TIMEOUT));
+    let mut readable = [PollFd::new(timer, PollFlags::IN)];
+    for _ in 0..MAX_POLLS {
+        if poll(&mut readable, Some(&POLL_TIMEOUT)) == Ok(1) {
+            return;
+        }
+    }
 }
 
 fn set_timerfd(timer: &OwnedFd, nanos: i64) {
@@ -626,19 +529,20 @@ thread_local! {
     static HAS_TICKED: AtomicBool = const { AtomicBool::new(false) };
 }
 
-/// A POSIX timer that interrupts [`wait`] every 10 ms, by signaling the thread that created it.
+/// A POSIX timer that interrupts [`wait`] periodically, by signaling the thread that created it.
 pub(crate) struct Watchdog(libc::timer_t);
 
 impl Watchdog {
-    /// Starts a timer that interrupts the calling thread with a signal every [`TICK_PERIOD`].
+    /// Starts a timer that interrupts the calling thread with a signal every [`TICK_PERIOD`], times
+    /// the machine's [`slowdown`].
     pub(crate) fn new() -> io::Result<Watchdog> {
-        const PERIOD: libc::timespec = libc::timespec {
+        let period = libc::timespec {
             tv_sec: 0,
-            tv_nsec: TICK_PERIOD as i64,
+            tv_nsec: (TICK_PERIOD * slowdown::factor()).cast_signed(),
         };
-        const SETTING: libc::itimerspec = libc::itimerspec {
-            it_interval: PERIOD,
-            it_value: PERIOD,
+        let setting = libc::itimerspec {
+            it_interval: period,
+            it_value: period,
         };
 
         let signal = libc::SIGRTMAX();
@@ -660,7 +564,7 @@ impl Watchdog {
             return Err(io::Error::last_os_error());
         }
         // SAFETY: the timer exists, and the pointer for the old setting may be null.
-        unsafe { libc::timer_settime(timer, 0, &SETTING, std::ptr::null_mut()) };
+        unsafe { libc::timer_settime(timer, 0, &raw const setting, std::ptr::null_mut()) };
         Ok(Watchdog(timer))
     }
 
@@ -692,28 +596,11 @@ impl Drop for Watchdog {
     }
 }
 
-/// The `arch_prctl` operation that enables or disables `cpuid`.
-pub(crate) const ARCH_SET_CPUID: u64 = 0x1012;
-
-/// Enables or disables `cpuid` for the calling thread. Returns `false` without CPUID faulting.
-pub(crate) fn allow_cpuid(allowed: bool) -> bool {
-    // SAFETY: `ARCH_SET_CPUID` takes only an integer argument and does not access memory.
-    unsafe { libc::syscall(libc::SYS_arch_prctl, ARCH_SET_CPUID, u64::from(allowed)) == 0 }
-}
-
-/// Executes `cpuid` on the host CPU.
-#[allow(unused_unsafe, reason = "the intrinsic is unsafe in older compilers")]
-pub(crate) fn cpuid(leaf: u32, subleaf: u32) -> [u32; 4] {
-    // SAFETY: every x86-64 CPU supports `cpuid`.
-    let result = unsafe { std::arch::x86_64::__cpuid_count(leaf, subleaf) };
-    [result.eax, result.ebx, result.ecx, result.edx]
-}
-
 /// A page of memory that is shared between the tracer and a tracee.
 pub(crate) struct SharedPage(*mut AtomicU64);
 
 impl SharedPage {
-    pub(crate) const SIZE: usize = PAGE_SIZE as usize;
+    pub(crate) const SIZE: usize = MIN_PAGE_SIZE as usize;
 
     /// Maps the first page of `file`.
     pub(crate) fn map(file: &impl AsRawFd) -> io::Result<SharedPage> {
@@ -757,17 +644,17 @@ impl Drop for SharedPage {
     }
 }
 
-/// Returns the first page of this process's vDSO, or an empty slice if there is no vDSO.
+/// Returns the ELF image of this process's vDSO, or an empty slice if there is no vDSO.
 pub(crate) fn vdso() -> &'static [u8] {
-    // SAFETY: the vDSO is at least one page long, and stays mapped read-only until the process
-    // exits.
+    // SAFETY: the kernel maps the whole image, which ends with its section headers. It stays mapped
+    // read-only until the process exits.
     unsafe {
-        let address = libc::getauxval(libc::AT_SYSINFO_EHDR) as *const u8;
-        if address.is_null() {
-            &[]
-        } else {
-            std::slice::from_raw_parts(address, SharedPage::SIZE)
-        }
+        let address = libc::getauxval(libc::AT_SYSINFO_EHDR) as *const libc::Elf64_Ehdr;
+        let Some(header) = address.as_ref() else {
+            return &[];
+        };
+        let table_len = usize::from(header.e_shnum) * usize::from(header.e_shentsize);
+        std::slice::from_raw_parts(address.cast(), header.e_shoff as usize + table_len)
     }
 }
 

@@ -16,13 +16,14 @@ use std::rc::Rc;
 
 use rustix::event::PollFlags;
 
+use crate::system::arch::{self, Registers};
 use crate::system::call::{Call, ThreadId};
 use crate::system::calls::{EncodedNames, OpenSocket};
 use crate::system::clock::{Deadline, MILLISECOND};
 use crate::system::disk::{DelayedCall, Handling};
 use crate::system::network::stack::{SocketId, Stack};
 use crate::system::spin_loop::SpinLoop;
-use crate::system::sys::{self, Registers, StopReason, Tid};
+use crate::system::sys::{self, StopReason, Tid};
 
 /// The retry interval in nanoseconds for conditions of which the tracer is not notified.
 pub(crate) const RETRY_INTERVAL: u64 = MILLISECOND;
@@ -136,6 +137,14 @@ impl Thread {
         // An error is reported only if nothing was written before it.
         let written = std::mem::take(&mut self.written).cast_signed();
         Some(if written > 0 { written } else { result })
+    }
+
+    /// Removes the explorer's breakpoint if it would keep the thread from executing its next
+    /// instruction. The scheduler restores the breakpoint when it resumes the thread.
+    pub(crate) fn lift_repeating_breakpoint(&mut self) {
+        if arch::BREAKPOINT_REPEATS && self.breakpoint.take().is_some() {
+            arch::set_breakpoint(self.tid, None);
+        }
     }
 
     /// Discards what referred to the previous program.

@@ -7,7 +7,7 @@ use std::path::Path;
 
 use crate::system::call::field;
 use crate::system::proc;
-use crate::system::sys::{PAGE_SIZE, Tid};
+use crate::system::sys::{Tid, page_size};
 
 /// The virtual and the resident size of every process in bytes.
 const VIRTUAL_SIZE: u64 = 1 << 30;
@@ -62,7 +62,7 @@ fn hide_in_stat(line: &str) -> String {
         .map(|(number, value)| match number {
             3 if value == "t" => "R".to_owned(),
             23 => VIRTUAL_SIZE.to_string(),
-            24 => (RESIDENT_SIZE / PAGE_SIZE).to_string(),
+            24 => (RESIDENT_SIZE / page_size()).to_string(),
             // Page faults and CPU times, the start time, the last CPU, and I/O and guest times.
             10..=17 | 22 | 39 | 42..=44 => "0".to_owned(),
             _ => value.to_owned(),
@@ -72,10 +72,10 @@ fn hide_in_stat(line: &str) -> String {
 }
 
 fn statm() -> String {
-    let resident = RESIDENT_SIZE / PAGE_SIZE;
+    let resident = RESIDENT_SIZE / page_size();
     format!(
         "{} {resident} 0 0 0 {resident} 0\n",
-        VIRTUAL_SIZE / PAGE_SIZE
+        VIRTUAL_SIZE / page_size()
     )
 }
 
@@ -142,9 +142,10 @@ mod tests {
     #[test]
     fn stat_keeps_everything_but_usage() {
         let line = "7 (a) b) t 1 7 7 0 -1 64 10 11 12 13 14 15 16 17 20 0 3 0 22 23 24 25\n";
+        let pages = (64 << 20) / page_size();
         assert_eq!(
             hide_in_stat(line),
-            "7 (a) b) R 1 7 7 0 -1 64 0 0 0 0 0 0 0 0 20 0 3 0 0 1073741824 16384 25\n"
+            format!("7 (a) b) R 1 7 7 0 -1 64 0 0 0 0 0 0 0 0 20 0 3 0 0 1073741824 {pages} 25\n")
         );
     }
 

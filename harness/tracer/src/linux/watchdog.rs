@@ -3,12 +3,14 @@
 //!
 //! A timer interrupts the tracer's `waitpid` every 10 ms of real time. The tracer then inspects the
 //! thread through procfs, and stops it with `PTRACE_INTERRUPT` if it has to act.
+//!
+//! All real times and CPU times here are those of a machine without a [`slowdown`].
 
 use crate::system::call::ThreadId;
 use crate::system::clock::{Clock, MILLISECOND, NEVER, SECOND};
 use crate::system::spin_loop::{SpinLoop, makes_system_calls};
 use crate::system::thread::{RETRY_INTERVAL, Resume, Thread, ThreadState, Wait};
-use crate::system::{Tracer, proc, sys};
+use crate::system::{Tracer, arch, proc, slowdown, sys};
 use crate::{Halt, Nondeterminism};
 
 /// The number of ticks without a ptrace stop after which a thread is inspected.
@@ -164,7 +166,7 @@ impl Tracer {
 
     fn sample_cpu_time(&mut self, id: ThreadId) {
         let thread = &mut self.threads[id];
-        let cpu_time = proc::cpu_time(thread.tid);
+        let cpu_time = proc::cpu_time(thread.tid) / slowdown::factor();
         let used = cpu_time.saturating_sub(thread.cpu_time);
         thread.cpu_time = cpu_time;
         self.stagnation.sample(&self.nodes[thread.node].clock, used);
@@ -312,21 +314,20 @@ impl Tracer {
     /// waited in the kernel too often.
     fn retry_later(&mut self, id: ThreadId) -> Option<Halt> {
         let tid = self.threads[id].tid;
-        let mut registers = sys::registers(tid);
-        let number = registers.syscall_number();
-        let call = sys::syscall_name(number);
+        let interrupted = arch::interrupted_call(tid);
+        let number = interrupted.map(|call| call.number);
+        let result = interrupted.map_or(0, |call| call.result);
+        let call = number.and_then(sys::syscall_name);
 
         // Some calls, such as `semop`, would report the tracer's interruption to the program as
-        // `EINTR`. Make the kernel restart them instead.
-        let is_in_known_syscall = call.is_some();
-        if is_in_known_syscall && registers.result() == -i64::from(libc::EINTR) {
-            registers.set_result(-sys::ERESTARTNOHAND);
-            sys::set_registers(tid, &registers);
+        // `EINTR`. They must be restarted instead.
+        if call.is_some() && result == -i64::from(libc::EINTR) {
+            arch::restart_interrupted_call(tid);
         }
 
         // A wait in the kernel depends on real time. Writes are exempt: blocking on a full pipe is
         // deterministic, and programs expect short writes.
-        let is_write = matches!(number, libc::SYS_write | libc::SYS_writev);
+        let is_write = matches!(number, Some(libc::SYS_write | libc::SYS_writev));
         if !is_write {
             self.record_nondeterminism(Nondeterminism::BlockedInRealTime { call });
         }
@@ -335,9 +336,9 @@ impl Tracer {
         // The interruption truncated a transfer, which would not happen in a live run.
         let is_transfer = matches!(
             number,
-            libc::SYS_sendto | libc::SYS_sendmsg | libc::SYS_recvfrom | libc::SYS_recvmsg
+            Some(libc::SYS_sendto | libc::SYS_sendmsg | libc::SYS_recvfrom | libc::SYS_recvmsg)
         );
-        let is_truncated = is_transfer && registers.result() > 0;
+        let is_truncated = is_transfer && result > 0;
         if is_truncated || self.native_waits > MAX_NATIVE_WAITS {
             return Some(Halt::Blocked { call });
         }

@@ -19,6 +19,7 @@ use std::sync::LazyLock;
 
 use libc::c_long;
 
+use crate::system::arch::{LEGACY_CALLS, LegacyCall};
 use crate::system::call::Call;
 use crate::system::thread::CallAction;
 use crate::system::{Tracer, standard_fds};
@@ -38,7 +39,6 @@ const HANDLERS: &[(c_long, Handler)] = &[
     (libc::SYS_clock_gettime, time::clock_gettime),
     (libc::SYS_clock_getres, time::clock_getres),
     (libc::SYS_gettimeofday, time::gettimeofday),
-    (libc::SYS_time, time::time),
     (libc::SYS_times, time::times),
     (libc::SYS_getrusage, time::getrusage),
     (libc::SYS_sysinfo, time::sysinfo),
@@ -46,16 +46,12 @@ const HANDLERS: &[(c_long, Handler)] = &[
     (libc::SYS_nanosleep, sleep::nanosleep),
     (libc::SYS_clock_nanosleep, sleep::clock_nanosleep),
     (libc::SYS_sched_yield, sleep::sched_yield),
-    (libc::SYS_pause, sleep::pause),
     (libc::SYS_rt_sigsuspend, sleep::rt_sigsuspend),
     (libc::SYS_rt_sigtimedwait, sleep::rt_sigtimedwait),
     (libc::SYS_restart_syscall, sleep::restart_syscall),
     // Waiting for file descriptors
-    (libc::SYS_poll, polling::poll),
     (libc::SYS_ppoll, polling::ppoll),
-    (libc::SYS_select, polling::select),
     (libc::SYS_pselect6, polling::pselect6),
-    (libc::SYS_epoll_wait, polling::epoll_wait),
     (libc::SYS_epoll_pwait, polling::epoll_wait),
     (libc::SYS_epoll_pwait2, polling::epoll_pwait2),
     // Reading and writing
@@ -63,7 +59,6 @@ const HANDLERS: &[(c_long, Handler)] = &[
     (libc::SYS_readv, files::wait_until_readable),
     (libc::SYS_write, files::write),
     (libc::SYS_writev, files::writev),
-    (libc::SYS_open, files::open),
     (libc::SYS_openat, files::openat),
     (libc::SYS_getrandom, files::getrandom),
     (libc::SYS_statfs, files::statfs),
@@ -105,12 +100,9 @@ const HANDLERS: &[(c_long, Handler)] = &[
     (libc::SYS_timer_delete, timer::timer_delete),
     (libc::SYS_setitimer, timer::setitimer),
     (libc::SYS_getitimer, timer::getitimer),
-    (libc::SYS_alarm, timer::alarm),
     // Processes and threads
     (libc::SYS_clone, process::clone),
     (libc::SYS_clone3, process::clone),
-    (libc::SYS_fork, process::clone),
-    (libc::SYS_vfork, process::clone),
     (libc::SYS_kill, process::kill),
     (libc::SYS_tkill, process::kill),
     (libc::SYS_tgkill, process::kill),
@@ -130,30 +122,50 @@ const HANDLERS: &[(c_long, Handler)] = &[
     (libc::SYS_sched_setaffinity, process::sched_setaffinity),
 ];
 
+/// Like [`HANDLERS`], for the calls that not every architecture has.
+const LEGACY_HANDLERS: &[(LegacyCall, Handler)] = &[
+    (LegacyCall::Time, time::time),
+    (LegacyCall::Pause, sleep::pause),
+    (LegacyCall::Poll, polling::poll),
+    (LegacyCall::Select, polling::select),
+    (LegacyCall::EpollWait, polling::epoll_wait),
+    (LegacyCall::Open, files::open),
+    (LegacyCall::Alarm, timer::alarm),
+    (LegacyCall::Fork, process::clone),
+    (LegacyCall::Vfork, process::clone),
+];
+
 /// The system calls that are intercepted only because they may affect the data directory.
 const DISK_ONLY: &[c_long] = &[
-    libc::SYS_creat,
     libc::SYS_openat2,
     libc::SYS_truncate,
     libc::SYS_ftruncate,
     libc::SYS_fallocate,
     libc::SYS_splice,
-    libc::SYS_mkdir,
     libc::SYS_mkdirat,
-    libc::SYS_mknod,
     libc::SYS_mknodat,
-    libc::SYS_link,
     libc::SYS_linkat,
-    libc::SYS_symlink,
     libc::SYS_symlinkat,
-    libc::SYS_unlink,
     libc::SYS_unlinkat,
-    libc::SYS_rmdir,
-    libc::SYS_rename,
     libc::SYS_renameat,
     libc::SYS_renameat2,
     libc::SYS_ioctl,
     libc::SYS_mmap,
+];
+
+/// Like [`DISK_ONLY`], for the calls that not every architecture has.
+const LEGACY_DISK_ONLY: &[LegacyCall] = &[
+    LegacyCall::Creat,
+    LegacyCall::Mkdir,
+    LegacyCall::Mknod,
+    LegacyCall::Link,
+    LegacyCall::Symlink,
+    LegacyCall::Unlink,
+    LegacyCall::Rmdir,
+    LegacyCall::Rename,
+    LegacyCall::Chmod,
+    LegacyCall::Chown,
+    LegacyCall::Lchown,
 ];
 
 /// The `ioctl` requests `FS_IOC_SETFLAGS`, `FS_IOC_SETVERSION` and `FS_IOC_FSSETXATTR`. An inode
@@ -173,14 +185,27 @@ pub(crate) fn intercepted() -> impl Iterator<Item = c_long> {
     HANDLERS
         .iter()
         .map(|&(number, _)| number)
+        .chain(LEGACY_CALLS.iter().map(|&(number, _)| number))
         .chain(DISK_ONLY.iter().copied())
         .chain(disk::ATTRIBUTE_CALLS)
-        .chain(standard_fds::CLOSING_CALLS.map(|(number, _)| number))
+        .chain(standard_fds::closing_calls().map(|(number, _)| number))
         .chain(sockets::SOCKET_ONLY.iter().copied())
 }
 
 fn is_disk_only(number: c_long) -> bool {
-    DISK_ONLY.contains(&number) || disk::ATTRIBUTE_CALLS.contains(&number)
+    DISK_ONLY.contains(&number)
+        || disk::ATTRIBUTE_CALLS.contains(&number)
+        || LegacyCall::from_number(number).is_some_and(|call| LEGACY_DISK_ONLY.contains(&call))
+}
+
+/// Returns the handler of a call that the scheduler sees.
+fn scheduled_handler(call: &Call) -> Option<Handler> {
+    if let Some(&(_, handler)) = HANDLERS.iter().find(|entry| entry.0 == call.number()) {
+        return Some(handler);
+    }
+    let legacy = call.legacy()?;
+    let &(_, handler) = LEGACY_HANDLERS.iter().find(|entry| entry.0 == legacy)?;
+    Some(handler)
 }
 
 /// Returns `true` if a call needs no handling, unless it has a
@@ -195,8 +220,8 @@ impl Tracer {
         if let Some(handler) = self.socket_handler(call) {
             return Some(handler);
         }
-        match HANDLERS.iter().find(|entry| entry.0 == call.number()) {
-            Some(&(_, handler)) => Some(handler),
+        match scheduled_handler(call) {
+            Some(handler) => Some(handler),
             None if is_only_observed(call) => Some(sockets::run_natively),
             None if is_disk_only(call.number()) => Some(disk::delay),
             None => None,

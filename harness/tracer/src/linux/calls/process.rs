@@ -4,9 +4,10 @@
 use std::mem::offset_of;
 use std::num::NonZeroU64;
 
+use crate::system::arch::{self, LegacyCall, Registers};
 use crate::system::call::{Call, field};
 use crate::system::space::SignalAction;
-use crate::system::sys::{self, Registers, Tid};
+use crate::system::sys::{self, Tid};
 use crate::system::thread::{CallAction, Continuation};
 use crate::system::{Tracer, proc};
 
@@ -22,7 +23,7 @@ impl CloneArguments {
         match registers.syscall_number() {
             libc::SYS_clone => CloneArguments {
                 flags: registers.argument(0),
-                child_tid: registers.argument(3),
+                child_tid: registers.argument(arch::CLONE_CHILD_TID_INDEX),
             },
             libc::SYS_clone3 => {
                 // `struct clone_args` starts with the 64-bit fields flags, pidfd and child_tid.
@@ -33,10 +34,12 @@ impl CloneArguments {
                     child_tid: u64::from_le_bytes(field(&bytes, 16)),
                 }
             }
-            libc::SYS_vfork => CloneArguments {
-                flags: (libc::CLONE_VM | libc::CLONE_VFORK) as u64,
-                child_tid: 0,
-            },
+            number if LegacyCall::from_number(number) == Some(LegacyCall::Vfork) => {
+                CloneArguments {
+                    flags: (libc::CLONE_VM | libc::CLONE_VFORK) as u64,
+                    child_tid: 0,
+                }
+            }
             // `fork` takes no arguments.
             _ => CloneArguments {
                 flags: 0,

@@ -1,6 +1,7 @@
 //! System calls that sleep or wait for a signal.
 
 use crate::system::Tracer;
+use crate::system::arch::LegacyCall;
 use crate::system::call::{Call, TimeFormat};
 use crate::system::clock::{Deadline, NEVER};
 use crate::system::thread::{CallAction, Wait};
@@ -63,13 +64,13 @@ pub(super) fn restart_syscall(_: &mut Tracer, _: &Call) -> CallAction {
 /// would compute that value from the real clock.
 fn remaining_time_location(call: &Call) -> Option<(u64, TimeFormat)> {
     let (argument, format) = match call.number() {
-        libc::SYS_select => (4, TimeFormat::Timeval),
         libc::SYS_pselect6 => (4, TimeFormat::Timespec),
         libc::SYS_ppoll => (2, TimeFormat::Timespec),
         libc::SYS_nanosleep => (1, TimeFormat::Timespec),
         libc::SYS_clock_nanosleep if call.int_argument(1) & libc::TIMER_ABSTIME == 0 => {
             (3, TimeFormat::Timespec)
         }
+        _ if call.legacy() == Some(LegacyCall::Select) => (4, TimeFormat::Timeval),
         _ => return None,
     };
     Some((call.pointer_argument(argument)?, format))

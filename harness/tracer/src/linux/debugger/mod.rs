@@ -14,8 +14,6 @@
 //! gdb sees one process. Its threads are those of all processes of the node that run the selected
 //! [`program`], in any incarnation. Without ASLR, they all have the same addresses.
 
-#[path = "x86_64.rs"]
-mod arch;
 mod connection;
 mod files;
 mod program;
@@ -29,6 +27,7 @@ use std::sync::Arc;
 
 use swelkie_protocol::Time;
 
+use crate::system::arch::{self, LegacyCall, debug};
 use crate::system::call::ThreadId;
 use crate::system::sys::{self, StopReason, Until};
 use crate::system::thread::{Thread, Threads};
@@ -39,17 +38,18 @@ use session::{Cause, Ending, Session};
 use target::{Debuggee, StoppedThread};
 use traps::{Trap, Traps};
 
-/// The system calls after which a thread may be gone, or blocked outside a ptrace stop. A step ends
-/// at their entry, while gdb can still inspect the thread.
-const CALLS_THAT_END_A_STEP: [i64; 7] = [
-    libc::SYS_exit,
-    libc::SYS_exit_group,
-    libc::SYS_execve,
-    libc::SYS_execveat,
-    libc::SYS_vfork,
-    libc::SYS_clone,
-    libc::SYS_clone3,
-];
+pub(crate) use traps::Watchpoint;
+
+/// Returns `true` for the system calls after which a thread may be gone, or blocked outside a ptrace
+/// stop. A step ends at their entry, while gdb can still inspect the thread.
+fn ends_step(number: libc::c_long) -> bool {
+    match number {
+        libc::SYS_exit | libc::SYS_exit_group => true,
+        libc::SYS_execve | libc::SYS_execveat => true,
+        libc::SYS_clone | libc::SYS_clone3 => true,
+        _ => LegacyCall::from_number(number) == Some(LegacyCall::Vfork),
+    }
+}
 
 pub(crate) struct Debugger {
     frontend: Arc<dyn DebugFrontend>,
@@ -91,16 +91,19 @@ impl Tracer {
         }
     }
 
-    /// Lets a stopped thread execute one instruction.
+    /// Advances a stopped thread by one [step](arch::step).
     ///
     /// # Errors
     /// Returns the stop reason if the thread stops for any reason other than the single step.
     pub(super) fn step_thread(&mut self, id: ThreadId) -> Result<(), StopReason> {
         self.nodes[self.threads[id].node].pipes.invalidate();
-        match &mut self.debugger {
+        self.threads[id].lift_repeating_breakpoint();
+
+        let tid = self.threads[id].tid;
+        arch::step(tid, &mut || match &mut self.debugger {
             Some(debugger) => debugger.step(&self.threads, id),
-            None => sys::step(self.threads[id].tid),
-        }
+            None => sys::step(tid),
+        })
     }
 }
 
@@ -255,6 +258,7 @@ impl Debugger {
             match self.observe_stop(threads, id, event) {
                 // The instruction has not been executed yet.
                 Some(Trap::Breakpoint | Trap::Interrupt) => {}
+                Some(Trap::Watchpoint(_)) if debug::WATCHPOINT_PRECEDES_ACCESS => {}
                 _ => return result,
             }
         }
@@ -332,12 +336,12 @@ impl Debugger {
         }
 
         let thread = &threads[id];
-        let number = sys::registers(thread.tid).syscall_number();
-        if session.is_stepping(id) && CALLS_THAT_END_A_STEP.contains(&number) {
+        let registers = sys::registers(thread.tid);
+        if session.is_stepping(id) && ends_step(registers.syscall_number()) {
             self.stop(threads, id, Cause::Step);
         }
         // The scheduler may execute the instruction again, to find out whether the call would block.
-        self.traps.lift(thread, arch::syscall_address(thread.tid));
+        self.traps.lift(thread, registers.syscall_address());
     }
 
     /// Reports a stop that no particular thread has caused. Does nothing while the node is down.
@@ -439,7 +443,7 @@ impl Debugger {
         let mut stopped = Vec::new();
         for (id, thread) in threads.iter() {
             // A zombie or the parent of a `vfork` is not stopped, and its registers are unreadable.
-            if self.traps.covers(thread) && arch::registers(thread.tid).is_some() {
+            if self.traps.covers(thread) && debug::gdb_registers(thread.tid).is_some() {
                 stopped.push(StoppedThread {
                     id,
                     tid: thread.tid,

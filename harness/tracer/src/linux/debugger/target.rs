@@ -20,12 +20,12 @@ use gdbstub::target::ext::thread_extra_info::{ThreadExtraInfo, ThreadExtraInfoOp
 use gdbstub::target::{Target, TargetError, TargetResult};
 use swelkie_protocol::Time;
 
-use super::arch;
 use super::files::OpenFiles;
 use super::traps::{WantedTraps, Watchpoint};
+use crate::system::arch::debug;
 use crate::system::call::ThreadId;
 use crate::system::proc;
-use crate::system::sys::{self, PAGE_SIZE, Tid};
+use crate::system::sys::{self, MIN_PAGE_SIZE, Tid};
 
 /// The answer to a write, which would change the execution.
 const READ_ONLY: TargetError<Infallible> = TargetError::Errno(libc::EPERM as u8);
@@ -112,7 +112,7 @@ fn copy_prefix(source: &[u8], buffer: &mut [u8]) -> usize {
 }
 
 impl Target for Debuggee {
-    type Arch = arch::Arch;
+    type Arch = debug::Arch;
     type Error = Infallible;
 
     fn base_ops(&mut self) -> BaseOps<'_, Self::Arch, Self::Error> {
@@ -139,15 +139,19 @@ impl Target for Debuggee {
 impl MultiThreadBase for Debuggee {
     fn read_registers(
         &mut self,
-        registers: &mut arch::Registers,
+        registers: &mut debug::GdbRegisters,
         id: GdbThreadId,
     ) -> TargetResult<(), Self> {
         let thread = self.find(id).ok_or(TargetError::NonFatal)?;
-        *registers = arch::registers(thread.tid).ok_or(TargetError::NonFatal)?;
+        *registers = debug::gdb_registers(thread.tid).ok_or(TargetError::NonFatal)?;
         Ok(())
     }
 
-    fn write_registers(&mut self, _: &arch::Registers, _: GdbThreadId) -> TargetResult<(), Self> {
+    fn write_registers(
+        &mut self,
+        _: &debug::GdbRegisters,
+        _: GdbThreadId,
+    ) -> TargetResult<(), Self> {
         Err(READ_ONLY)
     }
 
@@ -164,7 +168,7 @@ impl MultiThreadBase for Debuggee {
         }
 
         // The range may extend into a page that is not mapped.
-        let rest_of_page = (PAGE_SIZE - address % PAGE_SIZE) as usize;
+        let rest_of_page = (MIN_PAGE_SIZE - address % MIN_PAGE_SIZE) as usize;
         if rest_of_page < buffer.len() && sys::read(tid, address, &mut buffer[..rest_of_page]) {
             return Ok(rest_of_page);
         }
@@ -287,14 +291,13 @@ impl HwWatchpoint for Debuggee {
         length: u64,
         kind: WatchKind,
     ) -> TargetResult<bool, Self> {
-        let Some(parts) = Watchpoint::split(address, length, kind) else {
+        let capacity = debug::watchpoint_count(self.any_tid());
+        let free = capacity.saturating_sub(self.traps.watchpoints.len());
+        let Some(parts) = Watchpoint::split(address, length, kind, free) else {
             return Ok(false);
         };
-        let fits = self.traps.watchpoints.len() + parts.len() <= arch::WATCHPOINT_COUNT;
-        if fits {
-            self.traps.watchpoints.extend(parts);
-        }
-        Ok(fits)
+        self.traps.watchpoints.extend(parts);
+        Ok(true)
     }
 
     fn remove_hw_watchpoint(
@@ -305,7 +308,8 @@ impl HwWatchpoint for Debuggee {
     ) -> TargetResult<bool, Self> {
         // Two watched ranges can share a part, so remove each part only once.
         let watchpoints = &mut self.traps.watchpoints;
-        for part in Watchpoint::split(address, length, kind).unwrap_or_default() {
+        let parts = Watchpoint::split(address, length, kind, watchpoints.len());
+        for part in parts.unwrap_or_default() {
             if let Some(index) = watchpoints.iter().position(|&other| other == part) {
                 watchpoints.remove(index);
             }

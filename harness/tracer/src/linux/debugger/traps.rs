@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gdbstub::target::ext::breakpoints::WatchKind;
 
-use super::arch::{self, BREAKPOINT};
 use super::target::StoppedThread;
+use crate::system::arch::debug::{self, BREAKPOINT};
 use crate::system::call::ThreadId;
 use crate::system::proc;
 use crate::system::sys::{self, Tid};
@@ -22,7 +22,7 @@ type Code = [u8; BREAKPOINT.len()];
 pub(super) enum Trap {
     /// The thread is at a breakpoint, before the instruction.
     Breakpoint,
-    /// The thread has accessed watched memory. `None` if the watchpoint was removed since.
+    /// The thread accesses watched memory. `None` if the watchpoint was removed since.
     Watchpoint(Option<Watchpoint>),
     /// The thread has executed an instruction, or entered a signal handler.
     Step,
@@ -34,20 +34,25 @@ pub(super) enum Trap {
 
 /// An aligned range of 1, 2, 4 or 8 bytes that the CPU watches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Watchpoint {
-    pub(super) address: u64,
-    pub(super) length: u64,
-    pub(super) kind: WatchKind,
+pub(crate) struct Watchpoint {
+    pub(crate) address: u64,
+    pub(crate) length: u64,
+    pub(crate) kind: WatchKind,
 }
 
 impl Watchpoint {
-    /// Splits a range into watchpoints. Returns `None` if the CPU cannot watch it.
-    pub(super) fn split(start: u64, length: u64, kind: WatchKind) -> Option<Vec<Watchpoint>> {
+    /// Splits a range into at most `limit` watchpoints. Returns `None` if the CPU cannot watch it.
+    pub(super) fn split(
+        start: u64,
+        length: u64,
+        kind: WatchKind,
+        limit: usize,
+    ) -> Option<Vec<Watchpoint>> {
         let end = start.checked_add(length)?;
         let mut watchpoints = Vec::new();
         let mut address = start;
         while address < end {
-            if watchpoints.len() == arch::WATCHPOINT_COUNT {
+            if watchpoints.len() == limit {
                 return None;
             }
             let length = [8, 4, 2, 1]
@@ -60,7 +65,7 @@ impl Watchpoint {
             });
             address += length;
         }
-        arch::can_watch(kind).then_some(watchpoints)
+        debug::can_watch(kind).then_some(watchpoints)
     }
 }
 
@@ -128,7 +133,7 @@ impl Traps {
             explorer_breakpoint: thread.breakpoint,
         };
         if self.watching.get(&id) != Some(&registers) {
-            arch::set_watchpoints(thread.tid, &wanted.watchpoints);
+            debug::set_watchpoints(thread.tid, &wanted.watchpoints);
             self.watching.insert(id, registers);
         }
     }
@@ -179,7 +184,7 @@ impl Traps {
                 restore_code(tid, address, original);
             }
             if self.watching.remove(&id).is_some() {
-                arch::set_watchpoints(tid, &[]);
+                debug::set_watchpoints(tid, &[]);
             }
         }
     }
@@ -187,28 +192,25 @@ impl Traps {
     /// Returns the trap that has raised the SIGTRAP at which a thread is stopped, or `None` if the
     /// signal is the program's or the explorer's. Moves the thread back to a breakpoint.
     pub(super) fn identify(&self, id: ThreadId, thread: &Thread) -> Option<Trap> {
-        let code = sys::signal_code(thread.tid)?;
+        let signal = sys::signal_info(thread.tid)?;
 
-        if code == arch::BREAKPOINT_CODE
+        if signal.si_code == debug::BREAKPOINT_CODE
             && self
                 .known_addresses
-                .contains(&arch::breakpoint_address(thread.tid))
+                .contains(&debug::breakpoint_address(thread.tid))
         {
-            arch::rewind_breakpoint(thread.tid, thread.breakpoint);
+            debug::rewind_breakpoint(thread.tid, thread.breakpoint);
             return Some(Trap::Breakpoint);
         }
 
-        // A single step can trigger a watchpoint too.
-        if matches!(code, libc::TRAP_HWBKPT | libc::TRAP_TRACE)
-            && let Some(index) = arch::triggered_watchpoint(thread.tid)
-        {
-            let registers = self.watching.get(&id);
-            let watchpoint = registers.and_then(|registers| registers.watchpoints.get(index));
-            return Some(Trap::Watchpoint(watchpoint.copied()));
+        let registers = self.watching.get(&id);
+        let watchpoints = registers.map_or(&[][..], |registers| &registers.watchpoints);
+        if let Some(index) = debug::triggered_watchpoint(thread.tid, &signal, watchpoints) {
+            return Some(Trap::Watchpoint(watchpoints.get(index).copied()));
         }
 
-        match code {
-            arch::SYSCALL_STEP_CODE => Some(Trap::SyscallStep),
+        match signal.si_code {
+            _ if debug::is_syscall_step(&signal) => Some(Trap::SyscallStep),
             // A step into a signal handler has the code `TRAP_UNK`.
             libc::TRAP_TRACE | libc::TRAP_UNK => Some(Trap::Step),
             _ => None,
@@ -233,7 +235,7 @@ mod tests {
     use super::*;
 
     fn lengths(start: u64, length: u64) -> Option<Vec<u64>> {
-        let watchpoints = Watchpoint::split(start, length, WatchKind::Write)?;
+        let watchpoints = Watchpoint::split(start, length, WatchKind::Write, 3)?;
         Some(
             watchpoints
                 .iter()

@@ -1,16 +1,16 @@
 //! Determines whether and how a system call affects the data directory.
 
-use std::ffi::OsString;
 use std::fs::Metadata;
-use std::os::unix::ffi::OsStringExt as _;
 use std::path::{Path, PathBuf};
 
 use swelkie_protocol::CrashPoint;
 
 use crate::UnmodeledStorage;
+use crate::system::arch::LegacyCall;
 use crate::system::call::Call;
 use crate::system::disk::{DataDir, DelayedCall, Disk, DiskEffect, Handling, OpenKind};
 use crate::system::proc::{self, Mapping};
+use crate::system::sys;
 
 /// A system call, with the state that is needed to find its files.
 pub(super) struct Classifier<'a> {
@@ -43,12 +43,7 @@ impl Classifier<'_> {
                 self.write(call.int_argument(2), NO_FLAGS)
             }
 
-            libc::SYS_open => self.open(call.int_argument(1), || path(call, 0)),
             libc::SYS_openat => self.open(call.int_argument(2), || path_at(call, 0)),
-            libc::SYS_creat => {
-                let flags = libc::O_CREAT | libc::O_WRONLY | libc::O_TRUNC;
-                self.open(flags, || path(call, 0))
-            }
             libc::SYS_openat2 => {
                 // The flags are the first field of `struct open_how`.
                 let flags = call.read_u32(call.argument(2))?.cast_signed();
@@ -59,14 +54,10 @@ impl Classifier<'_> {
             libc::SYS_ftruncate => self.resize(fd, DiskEffect::Resize),
             libc::SYS_fallocate => self.fallocate(fd, call.int_argument(1)),
 
-            libc::SYS_mkdir | libc::SYS_mknod => self.entries(Create, &[path(call, 0)]),
             libc::SYS_mkdirat | libc::SYS_mknodat => self.entries(Create, &[path_at(call, 0)]),
-            libc::SYS_link | libc::SYS_symlink => self.entries(Create, &[path(call, 1)]),
             libc::SYS_linkat => self.entries(Create, &[path_at(call, 2)]),
             libc::SYS_symlinkat => self.entries(Create, &[path_at(call, 1)]),
-            libc::SYS_unlink | libc::SYS_rmdir => self.entries(Remove, &[path(call, 0)]),
             libc::SYS_unlinkat => self.entries(Remove, &[path_at(call, 0)]),
-            libc::SYS_rename => self.entries(Rename, &[path(call, 0), path(call, 1)]),
             libc::SYS_renameat | libc::SYS_renameat2 => {
                 self.entries(Rename, &[path_at(call, 0), path_at(call, 2)])
             }
@@ -79,6 +70,28 @@ impl Classifier<'_> {
 
             libc::SYS_ioctl => self.set_inode_flags(fd),
             number if ATTRIBUTE_CALLS.contains(&number) => self.observe(DiskEffect::Entries),
+            _ => self.classify_legacy(call.legacy()?),
+        }
+    }
+
+    /// Like [`Classifier::classify`], for a call that not every architecture has.
+    fn classify_legacy(&mut self, legacy: LegacyCall) -> Option<Handling> {
+        use CrashPoint::{Create, Remove, Rename};
+
+        let call = self.call;
+        match legacy {
+            LegacyCall::Open => self.open(call.int_argument(1), || path(call, 0)),
+            LegacyCall::Creat => {
+                let flags = libc::O_CREAT | libc::O_WRONLY | libc::O_TRUNC;
+                self.open(flags, || path(call, 0))
+            }
+            LegacyCall::Mkdir | LegacyCall::Mknod => self.entries(Create, &[path(call, 0)]),
+            LegacyCall::Link | LegacyCall::Symlink => self.entries(Create, &[path(call, 1)]),
+            LegacyCall::Unlink | LegacyCall::Rmdir => self.entries(Remove, &[path(call, 0)]),
+            LegacyCall::Rename => self.entries(Rename, &[path(call, 0), path(call, 1)]),
+            LegacyCall::Chmod | LegacyCall::Chown | LegacyCall::Lchown => {
+                self.observe(DiskEffect::Entries)
+            }
             _ => None,
         }
     }
@@ -259,13 +272,10 @@ impl Classifier<'_> {
 }
 
 /// The calls that change the mode, the owner or the extended attributes of a file.
-pub(crate) const ATTRIBUTE_CALLS: [libc::c_long; 13] = [
-    libc::SYS_chmod,
+pub(crate) const ATTRIBUTE_CALLS: [libc::c_long; 10] = [
     libc::SYS_fchmod,
     libc::SYS_fchmodat,
-    libc::SYS_chown,
     libc::SYS_fchown,
-    libc::SYS_lchown,
     libc::SYS_fchownat,
     libc::SYS_setxattr,
     libc::SYS_fsetxattr,
@@ -295,7 +305,7 @@ fn path_at(call: &Call, index: usize) -> PathBuf {
 }
 
 fn resolve(call: &Call, dir_fd: i32, address: u64) -> PathBuf {
-    let path = PathBuf::from(OsString::from_vec(call.read_c_string(address)));
+    let path = sys::read_path(call.tid, address);
     if path.is_absolute() {
         proc::rooted(call.tid, &path)
     } else if dir_fd == libc::AT_FDCWD {

@@ -1,50 +1,69 @@
-//! The parts of the debugger that are specific to x86-64: registers, the breakpoint instruction and
-//! the debug registers. See volume 3B, chapter 18 of Intel's Software Developer's Manual.
+//! The registers that gdb sees, the breakpoint instruction and the debug registers. See volume 3B,
+//! chapter 18 of Intel's Software Developer's Manual.
+
+use std::mem::offset_of;
 
 use gdbstub::target::ext::breakpoints::WatchKind;
 use gdbstub_arch::x86::reg::{X86_64CoreRegs, X86SegmentRegs, X87FpuInternalRegs};
-use nix::sys::ptrace;
+use libc::c_long;
+use nix::sys::ptrace::{self, AddressType};
 use nix::unistd::Pid;
 
-use super::traps::Watchpoint;
+use crate::system::debugger::Watchpoint;
 use crate::system::sys::{self, Tid};
 
-pub(super) type Arch = gdbstub_arch::x86::X86_64_SSE;
-pub(super) type Registers = X86_64CoreRegs;
+pub(crate) type Arch = gdbstub_arch::x86::X86_64_SSE;
+pub(crate) type GdbRegisters = X86_64CoreRegs;
 
 /// The instruction that raises SIGTRAP, `int3`.
-pub(super) const BREAKPOINT: [u8; 1] = [0xcc];
+pub(crate) const BREAKPOINT: [u8; 1] = [0xcc];
 /// The `si_code` of that SIGTRAP.
-pub(super) const BREAKPOINT_CODE: i32 = libc::SI_KERNEL;
-/// The `si_code` of the SIGTRAP that a single step raises when a system call returns.
-pub(super) const SYSCALL_STEP_CODE: i32 = libc::TRAP_BRKPT;
+pub(crate) const BREAKPOINT_CODE: i32 = libc::SI_KERNEL;
+/// `true` if a watchpoint stops a thread before the instruction that accesses the memory.
+pub(crate) const WATCHPOINT_PRECEDES_ACCESS: bool = false;
 
 /// The number of watchpoints, which use DR1 to DR3. DR0 belongs to the explorer.
-pub(super) const WATCHPOINT_COUNT: usize = 3;
+const WATCHPOINT_COUNT: usize = 3;
 const FIRST_WATCH_REGISTER: usize = 1;
 const STATUS_REGISTER: usize = 6;
 const CONTROL_REGISTER: usize = 7;
 
+/// Sets or clears the hardware breakpoint of a stopped thread, which raises SIGTRAP.
+pub(crate) fn set_breakpoint(tid: Tid, address: Option<u64>) {
+    // DR0 holds the address of the breakpoint, and DR7 enables it.
+    set_debug_register(tid, CONTROL_REGISTER, 0);
+    if let Some(address) = address {
+        set_debug_register(tid, 0, address);
+        set_debug_register(tid, CONTROL_REGISTER, 1);
+    }
+}
+
+/// Returns a debug register of a stopped thread, or 0 if the thread has died.
+fn debug_register(tid: Tid, index: usize) -> u64 {
+    let value = ptrace::read_user(Pid::from_raw(tid), debug_register_offset(index));
+    value.unwrap_or(0).cast_unsigned()
+}
+
+fn set_debug_register(tid: Tid, index: usize, value: u64) {
+    let offset = debug_register_offset(index);
+    _ = ptrace::write_user(Pid::from_raw(tid), offset, value.cast_signed());
+}
+
+fn debug_register_offset(index: usize) -> AddressType {
+    (offset_of!(libc::user, u_debugreg) + index * size_of::<c_long>()) as AddressType
+}
+
 /// Returns the address of the breakpoint instruction that a thread has just executed.
-pub(super) fn breakpoint_address(tid: Tid) -> u64 {
+pub(crate) fn breakpoint_address(tid: Tid) -> u64 {
     sys::registers(tid)
         .instruction_pointer()
         .wrapping_sub(BREAKPOINT.len() as u64)
 }
 
-/// Returns the address of the `syscall` instruction in which a thread is stopped.
-pub(super) fn syscall_address(tid: Tid) -> u64 {
-    const SYSCALL_LEN: u64 = 2;
-
-    sys::registers(tid)
-        .instruction_pointer()
-        .wrapping_sub(SYSCALL_LEN)
-}
-
 /// Moves a thread back to the breakpoint instruction that it has just executed.
 ///
 /// A `hardware_breakpoint` at the same address has fired already, and must not fire again.
-pub(super) fn rewind_breakpoint(tid: Tid, hardware_breakpoint: Option<u64>) {
+pub(crate) fn rewind_breakpoint(tid: Tid, hardware_breakpoint: Option<u64>) {
     const RESUME_FLAG: u64 = 1 << 16;
 
     let Ok(mut registers) = ptrace::getregs(Pid::from_raw(tid)) else {
@@ -57,25 +76,35 @@ pub(super) fn rewind_breakpoint(tid: Tid, hardware_breakpoint: Option<u64>) {
     _ = ptrace::setregs(Pid::from_raw(tid), registers);
 }
 
+/// Returns `true` if a single step has raised the SIGTRAP `signal` when a system call returned.
+pub(crate) fn is_syscall_step(signal: &libc::siginfo_t) -> bool {
+    signal.si_code == libc::TRAP_BRKPT
+}
+
+/// Returns the number of watchpoints that a stopped thread can have.
+pub(crate) fn watchpoint_count(_: Tid) -> usize {
+    WATCHPOINT_COUNT
+}
+
 /// Returns `true` if the CPU can watch for this kind of access.
-pub(super) fn can_watch(kind: WatchKind) -> bool {
+pub(crate) fn can_watch(kind: WatchKind) -> bool {
     kind != WatchKind::Read
 }
 
 /// Replaces the watchpoints of a stopped thread.
-pub(super) fn set_watchpoints(tid: Tid, watchpoints: &[Watchpoint]) {
+pub(crate) fn set_watchpoints(tid: Tid, watchpoints: &[Watchpoint]) {
     /// The bit of DR7 that enables DR0.
     const EXPLORER_ENABLED: u64 = 1;
 
     // The kernel checks each new address against the old length, so disable them first.
-    let mut control = sys::debug_register(tid, CONTROL_REGISTER) & EXPLORER_ENABLED;
-    sys::set_debug_register(tid, CONTROL_REGISTER, control);
+    let mut control = debug_register(tid, CONTROL_REGISTER) & EXPLORER_ENABLED;
+    set_debug_register(tid, CONTROL_REGISTER, control);
 
     for (register, watchpoint) in (FIRST_WATCH_REGISTER..).zip(watchpoints) {
-        sys::set_debug_register(tid, register, watchpoint.address);
+        set_debug_register(tid, register, watchpoint.address);
         control |= control_bits(register, watchpoint);
     }
-    sys::set_debug_register(tid, CONTROL_REGISTER, control);
+    set_debug_register(tid, CONTROL_REGISTER, control);
 }
 
 /// Returns the bits of DR7 that enable `watchpoint` in an address `register`.
@@ -96,14 +125,23 @@ fn control_bits(register: usize, watchpoint: &Watchpoint) -> u64 {
     enable | condition
 }
 
-/// Returns the index of the watchpoint that has caused a thread's last debug exception.
-pub(super) fn triggered_watchpoint(tid: Tid) -> Option<usize> {
-    let status = sys::debug_register(tid, STATUS_REGISTER);
+/// Returns the index of the one of a thread's watchpoints that has raised the SIGTRAP `signal`.
+/// The watchpoint may have been removed since.
+pub(crate) fn triggered_watchpoint(
+    tid: Tid,
+    signal: &libc::siginfo_t,
+    _: &[Watchpoint],
+) -> Option<usize> {
+    // A single step can trigger a watchpoint too.
+    if !matches!(signal.si_code, libc::TRAP_HWBKPT | libc::TRAP_TRACE) {
+        return None;
+    }
+    let status = debug_register(tid, STATUS_REGISTER);
     (0..WATCHPOINT_COUNT).find(|index| status & (1 << (FIRST_WATCH_REGISTER + index)) != 0)
 }
 
 /// Returns the registers of a thread as gdb expects them, or `None` if the thread is not stopped.
-pub(super) fn registers(tid: Tid) -> Option<Registers> {
+pub(crate) fn gdb_registers(tid: Tid) -> Option<GdbRegisters> {
     let general = ptrace::getregs(Pid::from_raw(tid)).ok()?;
     let floating = sys::fp_registers(tid)?;
 
@@ -123,7 +161,7 @@ pub(super) fn registers(tid: Tid) -> Option<Registers> {
         fop: floating.fop.into(),
     };
 
-    Some(Registers {
+    Some(GdbRegisters {
         regs: integer_registers(&general),
         eflags: general.eflags as u32,
         rip: general.rip,

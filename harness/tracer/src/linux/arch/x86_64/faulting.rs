@@ -15,7 +15,6 @@ use libc::{c_int, c_void, siginfo_t};
 use nix::errno::Errno;
 
 use super::cpuid;
-use crate::system::sys;
 
 /// The action for SIGSEGV that [`handle_fault`] has replaced, such as Rust's report of a stack
 /// overflow.
@@ -76,7 +75,7 @@ fn set_enabled(enabled: bool) {
     let emulates_cpuid = cpuid::is_supported();
     // SAFETY: `PR_SET_TSC` takes only an integer argument and does not access memory.
     if unsafe { libc::prctl(libc::PR_SET_TSC, setting) } == 0 && emulates_cpuid {
-        sys::allow_cpuid(!enabled);
+        cpuid::allow(!enabled);
     }
 }
 
@@ -123,7 +122,7 @@ mod tests {
     #[test]
     fn faulting_instruction_runs_again() {
         let faulting = Faulting::new();
-        let vendor = sys::cpuid(0, 0);
+        let vendor = cpuid::execute(0, 0);
         faulting.set(true);
         assert!(is_enabled());
         // SAFETY: every x86-64 CPU supports `rdtsc`.
@@ -131,7 +130,7 @@ mod tests {
         assert!(!is_enabled());
         faulting.set(true);
         assert!(is_enabled());
-        assert_eq!(sys::cpuid(0, 0), vendor);
+        assert_eq!(cpuid::execute(0, 0), vendor);
     }
 
     #[test]

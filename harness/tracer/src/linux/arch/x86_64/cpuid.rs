@@ -6,7 +6,7 @@
 
 use std::sync::LazyLock;
 
-use crate::system::sys;
+use crate::CpuLimit;
 
 /// The inputs `(eax, ecx)` of `cpuid`, and its outputs `[eax, ebx, ecx, edx]`.
 type Leaf = ((u32, u32), [u32; 4]);
@@ -23,12 +23,12 @@ const FEATURES: [Leaf; 4] = [
     ((0x8000_0001, 0), [0, 0, 0x21, 0x2810_0800]),
 ];
 /// The feature bits in `edx` of leaf 1, which the kernel also passes as `AT_HWCAP`.
-pub(crate) const HWCAP: u32 = 0x078b_fbff;
+pub(super) const HWCAP: u32 = 0x078b_fbff;
 /// The bit for the virtual-8086 extensions. Some hypervisors hide it, and no program can use it.
 const VME: u32 = 1 << 1;
 /// The value of `AT_MINSIGSTKSZ`: the size of a signal frame with the largest existing register
 /// set.
-pub(crate) const MIN_SIGNAL_STACK_SIZE: u64 = 11_952;
+pub(super) const MIN_SIGNAL_STACK_SIZE: u64 = 11_952;
 
 const DESCRIPTION: [Leaf; 17] = [
     // The highest basic leaf, and "GenuineIntel".
@@ -56,7 +56,7 @@ const DESCRIPTION: [Leaf; 17] = [
 ];
 
 /// Returns the output of `cpuid` for a leaf and subleaf.
-pub(crate) fn emulate(leaf: u32, subleaf: u32) -> [u32; 4] {
+pub(super) fn emulate(leaf: u32, subleaf: u32) -> [u32; 4] {
     let has_subleaves = [4, 7, 0xd].contains(&leaf);
     let input = (leaf, if has_subleaves { subleaf } else { 0 });
 
@@ -71,15 +71,42 @@ pub(crate) fn emulate(leaf: u32, subleaf: u32) -> [u32; 4] {
     merged
 }
 
-/// Returns `true` if the host has all emulated features and supports CPUID faulting.
-pub(crate) fn is_supported() -> bool {
-    static SUPPORTED: LazyLock<bool> = LazyLock::new(|| {
-        FEATURES.iter().all(host_supports) && sys::allow_cpuid(false) && sys::allow_cpuid(true)
+/// Returns the reason why `cpuid` cannot be emulated on this host, if there is one.
+pub(super) fn limit() -> Option<CpuLimit> {
+    static LIMIT: LazyLock<Option<CpuLimit>> = LazyLock::new(|| {
+        if !FEATURES.iter().all(host_supports) {
+            Some(CpuLimit::MissingFeatures)
+        } else if allow(false) && allow(true) {
+            None
+        } else {
+            Some(CpuLimit::NoCpuidFaulting)
+        }
     });
-    *SUPPORTED
+    *LIMIT
+}
+
+pub(super) fn is_supported() -> bool {
+    limit().is_none()
 }
 
 fn host_supports(&((leaf, subleaf), required): &Leaf) -> bool {
-    let mut registers = sys::cpuid(leaf, subleaf).into_iter().zip(required);
+    let mut registers = execute(leaf, subleaf).into_iter().zip(required);
     registers.all(|(host, required)| host & required == required)
+}
+
+/// The `arch_prctl` operation that enables or disables `cpuid`.
+pub(super) const ARCH_SET_CPUID: u64 = 0x1012;
+
+/// Enables or disables `cpuid` for the calling thread. Returns `false` without CPUID faulting.
+pub(super) fn allow(allowed: bool) -> bool {
+    // SAFETY: `ARCH_SET_CPUID` takes only an integer argument and does not access memory.
+    unsafe { libc::syscall(libc::SYS_arch_prctl, ARCH_SET_CPUID, u64::from(allowed)) == 0 }
+}
+
+/// Executes `cpuid` on the host CPU.
+#[allow(unused_unsafe, reason = "the intrinsic is unsafe in older compilers")]
+pub(super) fn execute(leaf: u32, subleaf: u32) -> [u32; 4] {
+    // SAFETY: every x86-64 CPU supports `cpuid`.
+    let result = unsafe { std::arch::x86_64::__cpuid_count(leaf, subleaf) };
+    [result.eax, result.ebx, result.ecx, result.edx]
 }
