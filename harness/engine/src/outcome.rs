@@ -52,7 +52,8 @@ pub struct FinishedRun {
     /// The nodes' use of simulated sockets.
     pub sockets: SocketUsage,
     /// The nodes that restarted, but did not reply to `init` while a peer was down for good. They
-    /// use sockets and may have been waiting for that peer, so they were stopped without blame.
+    /// had socket traffic and may have been waiting for that peer, so they were stopped without
+    /// blame.
     pub stranded: Vec<usize>,
     /// Number of times that a node came up again after being killed.
     pub restarts: u64,

@@ -169,7 +169,7 @@ fn preliminary_verdict(
     let mut verdict = run
         .assertions
         .check()
-        .merge(violations::check(run, requirements.strict))
+        .merge(violations::check(run, requirements))
         .merge(termination::check(run));
 
     let mut workload_verdict = None;
@@ -181,6 +181,8 @@ fn preliminary_verdict(
         workload_verdict = Some(checked.summary);
         ignored = checked.ignored;
     }
+
+    sockets::check_stranded(run, &mut verdict);
 
     if matches!(run.end_reason, EndReason::Interrupted { .. }) {
         let anomaly = termination::interruption(run, &ignored, requirements.assertions.len());
@@ -196,6 +198,9 @@ fn add_evidence(run: &FinishedRun, analysis: &mut JournalAnalysis, anomaly: &mut
         && let Some(path) = propagation.explain(anomaly, &run.faults, run.milestones.healed)
     {
         let _ = write!(anomaly.text, "\n{path}");
+    }
+    if let Some(faults) = sockets::describe_faults(run, anomaly) {
+        let _ = write!(anomaly.text, "\n{faults}");
     }
     if anomaly.kind == AnomalyKind::MessageStorm
         && let (EndReason::Storm(evidence), Some(stats)) = (&run.end_reason, &analysis.storm)

@@ -1,18 +1,35 @@
-//! Reports nodes that needed something beyond the simulated network, or a peer that was gone.
+//! Reports nodes that needed something beyond their network, or a peer that was gone.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use swelkie_checkers::{Anomaly, AnomalyKind, Validity, Verdict};
-use swelkie_engine::{Destination, DropReason, EndReason, FailedAttempt, FinishedRun};
+use swelkie_engine::{Destination, DropReason, EndReason, FailedAttempt, FaultRecord, FinishedRun};
+use swelkie_protocol::Time;
 use swelkie_protocol::text::{list, short};
+use swelkie_protocol::units::timestamp;
 use swelkie_store::report::{Warning, WarningKind};
+
+use crate::faults::{format_faults, overlaps};
+use crate::propagation::is_missing_value;
 
 /// The maximum number of nodes or addresses in a list.
 const MAX_LISTED: usize = 3;
 
-const HELP: &str = "a simulated node has its own localhost, and reaches only its peers, by their \
-                    node ids; pass --host-network to use the host's network instead";
+/// The words in which C libraries and runtimes report that a host name does not resolve.
+const LOOKUP_ERRORS: [&str; 9] = [
+    "name or service not known",
+    "temporary failure in name resolution",
+    "name does not resolve",
+    "nodename nor servname",
+    "failed to lookup address",
+    "no such host",
+    "getaddrinfo",
+    "unknownhostexception",
+    "unresolvedaddressexception",
+];
+/// The words in which they report that a port is taken.
+const BIND_ERRORS: [&str; 3] = ["address already in use", "address in use", "eaddrinuse"];
 
 /// Returns the warnings about the use of sockets in a run with this final `verdict`.
 pub(super) fn warnings(run: &FinishedRun, verdict: &Verdict) -> Vec<Warning> {
@@ -22,21 +39,97 @@ pub(super) fn warnings(run: &FinishedRun, verdict: &Verdict) -> Vec<Warning> {
     let is_limit = anomalies.any(|anomaly| anomaly.kind == AnomalyKind::SimulatorLimit);
     let is_reported = is_limit && may_be_limited(run);
     if !is_reported && let Some(attempts) = describe_attempts(run) {
-        let text = format!("{attempts}: {HELP}");
+        let text = format!("{attempts}: {}", advice(run));
         warnings.push(Warning::new(WarningKind::UnreachableAddress, text));
     }
 
-    if !run.stranded.is_empty() {
-        let nodes = run.stranded.iter();
-        let names: Vec<&str> = nodes.map(|&node| run.nodes[node].as_str()).collect();
-        let text = format!(
-            "{} restarted, but did not reply to init while a peer was down for good; a node with \
-             sockets may be waiting for its cluster, so it is stopped and not checked",
-            list(&names, MAX_LISTED)
-        );
+    // Otherwise, `check_stranded` has reported these nodes.
+    if verdict.validity == Validity::Invalid
+        && let Some(text) = describe_stranded(run)
+    {
         warnings.push(Warning::new(WarningKind::StrandedNode, text));
     }
     warnings
+}
+
+/// Makes a run unknown if a node never came up again, but may have been waiting for a peer.
+pub(super) fn check_stranded(run: &FinishedRun, verdict: &mut Verdict) {
+    // An inconclusive anomaly would only dilute a violation.
+    if verdict.validity == Validity::Invalid {
+        return;
+    }
+    let Some(mut text) = describe_stranded(run) else {
+        return;
+    };
+    text.push_str(
+        "\nthis does not prove a bug, because a node with sockets may wait for its cluster\n\
+         help: let every node restart to find out whether the cluster recovers",
+    );
+    verdict.add_anomaly(
+        Validity::Unknown,
+        Anomaly::new(AnomalyKind::NoProgress, text),
+    );
+}
+
+fn describe_stranded(run: &FinishedRun) -> Option<String> {
+    if run.stranded.is_empty() {
+        return None;
+    }
+    let nodes = run.stranded.iter();
+    let names: Vec<&str> = nodes.map(|&node| run.nodes[node].as_str()).collect();
+    Some(format!(
+        "{} restarted, but did not reply to init while a peer was down for good, and had to be \
+         stopped",
+        list(&names, MAX_LISTED)
+    ))
+}
+
+/// Returns a sentence about the faults since the first operation of a missing value, if the nodes
+/// talk over sockets. The path of the value is then unknown, so the sentence blames no fault.
+pub(super) fn describe_faults(run: &FinishedRun, anomaly: &Anomaly) -> Option<String> {
+    if !run.sockets.is_between_nodes || !is_missing_value(anomaly) {
+        return None;
+    }
+    let operations = anomaly.operations.iter();
+    let since = operations
+        .filter_map(|&index| run.history.operations.get(index))
+        .map(|operation| operation.invoked)
+        .min()?;
+    let until = run.milestones.healed.unwrap_or(Time::MAX).nanos();
+
+    let active: Vec<&FaultRecord> = run
+        .faults
+        .iter()
+        .filter(|fault| fault.affected > 0 && overlaps(fault, since, until))
+        .collect();
+    let faults = if active.is_empty() {
+        "none".to_owned()
+    } else {
+        format_faults(&active)
+    };
+    Some(format!(
+        "Faults in effect since {}: {faults}.",
+        timestamp(since)
+    ))
+}
+
+/// Returns advice for a failed node with real sockets, if the end of its `stderr` names an error
+/// that nodes get from sharing one host. The advice does not claim that the error was fatal.
+pub(super) fn suggest_simulation(stderr: &str) -> Option<&'static str> {
+    let stderr = stderr.to_lowercase();
+    if LOOKUP_ERRORS.iter().any(|error| stderr.contains(error)) {
+        Some(
+            "its stderr mentions a failed host lookup; node ids resolve only with --sim, and \
+             without --host-network",
+        )
+    } else if BIND_ERRORS.iter().any(|error| stderr.contains(error)) {
+        Some(
+            "its stderr mentions an address that is in use; each node has its own ports only with \
+             --sim, and without --host-network",
+        )
+    } else {
+        None
+    }
 }
 
 /// Returns the verdict that replaces the failure of a run without faults, if the run may have
@@ -50,8 +143,10 @@ pub(super) fn excuse(run: &FinishedRun, verdict: &Verdict) -> Option<Verdict> {
     let mut text = describe_attempts(run)?;
     let _ = write!(
         text,
-        ". That may be why the run failed without any fault\n{}: {}\nhelp: {HELP}",
-        failure.kind, failure.text
+        ". That may be why the run failed without any fault\n{}: {}\nhelp: {}",
+        failure.kind,
+        failure.text,
+        advice(run)
     );
 
     let mut excused = Verdict::valid();
@@ -59,6 +154,20 @@ pub(super) fn excuse(run: &FinishedRun, verdict: &Verdict) -> Option<Verdict> {
     let anomaly = Anomaly::new(AnomalyKind::SimulatorLimit, text);
     excused.add_anomaly(Validity::Unknown, anomaly);
     Some(excused)
+}
+
+/// Returns advice on the addresses that nodes could not reach.
+fn advice(run: &FinishedRun) -> &'static str {
+    let mut attempts = run.sockets.failed_attempts();
+    if attempts.any(|attempt| matches!(attempt.destination, Destination::Local(..))) {
+        // A server that has rejected its configuration looks just like one that is on the host.
+        "if the node starts that server itself, see the node's log for why it did not listen on \
+         that port. If the server runs on the host, pass --host-network, because a simulated node \
+         has its own localhost"
+    } else {
+        "a simulated node reaches only its peers, by their node ids; pass --host-network to use \
+         the host's network instead"
+    }
 }
 
 /// Returns `false` for the anomalies that concern the test rather than the nodes.
@@ -122,5 +231,25 @@ fn describe_destination(destination: &Destination) -> String {
             format!("{address} ({protocol}, outside the cluster)")
         }
         Destination::Host(name) => format!("the host `{}` (outside the cluster)", short(name)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn simulation_is_suggested_only_for_errors_of_a_shared_host() {
+        for (stderr, expected) in [
+            ("OSError: [Errno -2] Name or service not known", "lookup"),
+            ("dial tcp: lookup n1 on 10.1.1.1:53: no such host", "lookup"),
+            ("java.net.UnknownHostException: n1", "lookup"),
+            ("Error: getaddrinfo ENOTFOUND n1", "lookup"),
+            ("listen tcp :7000: bind: address already in use", "in use"),
+        ] {
+            let advice = suggest_simulation(stderr).unwrap();
+            assert!(advice.contains(expected), "{stderr}: {advice}");
+        }
+        assert_eq!(suggest_simulation("KeyError: 'n1'"), None);
     }
 }

@@ -6,14 +6,20 @@ use swelkie_checkers::{Anomaly, Validity, Verdict};
 use swelkie_engine::{FinishedRun, Violation};
 use swelkie_store::report::ViolationReport;
 
-use super::stderr;
+use super::{Requirements, sockets, stderr};
 
-/// Returns the verdict on protocol violations: fatal ones, or all of them if `strict` is set.
-pub(super) fn check(run: &FinishedRun, strict: bool) -> Verdict {
+/// Returns the verdict on protocol violations: fatal ones, or all of them in a strict run.
+pub(super) fn check(run: &FinishedRun, requirements: &Requirements) -> Verdict {
     let mut verdict = Verdict::valid();
     for violation in run.violations.iter() {
-        if violation.kind.is_fatal() || (strict && violation.kind.blames_node()) {
+        if violation.kind.is_fatal() || (requirements.strict && violation.kind.blames_node()) {
             let mut anomaly = Anomaly::new(violation.kind.as_str(), describe(violation));
+            if requirements.has_real_sockets
+                && let Some(advice) = sockets::suggest_simulation(&violation.stderr_tail)
+            {
+                let _ = write!(anomaly.text, "\nhelp: {advice}");
+            }
+
             anomaly.node = Some(violation.node);
             anomaly.time = Some(violation.first_time.nanos());
             anomaly.crash.clone_from(&violation.crash);

@@ -197,7 +197,7 @@ impl Propagation {
 }
 
 /// Returns `true` if the anomaly reports a value that is missing on a node.
-fn is_missing_value(anomaly: &Anomaly) -> bool {
+pub(crate) fn is_missing_value(anomaly: &Anomaly) -> bool {
     matches!(
         anomaly.kind,
         AnomalyKind::Lost | AnomalyKind::Partial | AnomalyKind::Vanished

@@ -123,6 +123,26 @@ def database_until_killed():
     os.mkdir("started")
 
 
+def greet():
+    socket.socket(type=socket.SOCK_DGRAM).sendto(b"hello", ("n0", PORT))
+
+
+def hang_on_restart():
+    """Binds a UDP socket, and hangs after a restart. With `greet`, also sends a datagram."""
+    udp = socket.socket(type=socket.SOCK_DGRAM)
+    udp.bind(("", PORT))
+    if "greet" in sys.argv:
+        greet()
+    if outcome(os.mkdir, "started") == "EEXIST":
+        threading.Event().wait()
+
+
+def listen_on_the_host():
+    """Opens one port twice, as two nodes that share a host do."""
+    listener = socket.create_server(("127.0.0.1", 0))
+    socket.create_server(listener.getsockname())
+
+
 def usage():
     # The amount of memory differs between the runs of a test.
     ballast = b"x" * int(sys.argv[2])
@@ -161,5 +181,8 @@ else:
 for line in sys.stdin:
     message = json.loads(line)
     body = message["body"]
+    # As a set, the node forgets every element.
+    if body["type"] == "read":
+        body["value"] = []
     body.update(type=body["type"] + "_ok", in_reply_to=body.pop("msg_id"))
     print(json.dumps({"src": message["dest"], "dest": message["src"], "body": body}), flush=True)

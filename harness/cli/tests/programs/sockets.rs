@@ -3,6 +3,7 @@
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
+use swelkie::RunSpec;
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
@@ -11,13 +12,15 @@ use super::unmodeled::{assert_invalid, assert_limit, assert_valid};
 use super::virtual_time::{DOCKER, with_denied_syscalls};
 use crate::common::{Run, nodes_directory, text, warning_text};
 
+fn simulate(options: &mut RunSpec) {
+    options.sim = Some(true);
+    options.seed = Some(Seed(1));
+    options.rate = Some(Rate::PerSecond(5.0));
+    options.time_limit = Some(Duration::from_secs(4));
+}
+
 fn simulated(script: &str, args: &[&str]) -> Run {
-    Run::script("echo", script, args).nodes(1).with(|options| {
-        options.sim = Some(true);
-        options.seed = Some(Seed(1));
-        options.rate = Some(Rate::PerSecond(5.0));
-        options.time_limit = Some(Duration::from_secs(4));
-    })
+    Run::script("echo", script, args).nodes(1).with(simulate)
 }
 
 fn peers(args: &[&str]) -> Run {
@@ -131,7 +134,9 @@ fn faults_end_connections_as_on_real_machines() {
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn unreachable_address_excuses_only_a_failure_without_faults() {
     let address = "127.0.0.1:5432 (TCP, on which it never listened)";
-    assert_limit(&peers(&["database"]).report(), address);
+    let unreachable = peers(&["database"]).report();
+    assert_limit(&unreachable, address);
+    assert_limit(&unreachable, "help: if the node starts that server itself");
 
     let late = peers(&["database", "late"]).report();
     assert_valid(&late);
@@ -141,6 +146,43 @@ fn unreachable_address_excuses_only_a_failure_without_faults() {
     let restarted = peers(&["database_until_killed"]).schedule(restart).report();
     assert_invalid(&restarted, "crashed");
     assert!(warning_text(&restarted).contains(address));
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn node_that_hangs_while_a_peer_is_gone_is_never_valid() {
+    let schedule = "[[fault]]\nkind = 'kill'\ntargets = ['n0']\nat = '1s'\nforever = true\n\
+                    [[fault]]\nkind = 'restart'\ntargets = ['n1']\nat = '2s'\n";
+
+    // The third node works, so the workload alone would be valid.
+    let run = peers(&["hang_on_restart", "greet"]).nodes(3);
+    let stranded = run.schedule(schedule).report();
+    assert_eq!(stranded.validity, Validity::Unknown);
+    assert_eq!(stranded.headline, "no-progress");
+
+    // A socket that has never had any traffic is no excuse.
+    let run = peers(&["hang_on_restart"]).nodes(2);
+    assert_invalid(&run.schedule(schedule).report(), "init-timeout");
+}
+
+#[test]
+fn live_crash_on_a_shared_port_suggests_simulation() {
+    let run = peers(&["listen_on_the_host"]).with(|options| options.sim = Some(false));
+    let report = run.report();
+    assert_invalid(&report, "crashed");
+    assert!(report.anomalies[0].text.contains("only with --sim"));
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn lost_value_lists_the_faults_since_it_was_added() {
+    let schedule = "[[fault]]\nkind = 'pause'\ntargets = ['n0']\nat = '3s'\nfor = '200ms'\n";
+    let run = Run::script("g-set", "socket_peers.py", &["greet"]).with(simulate);
+    let report = run.nodes(2).schedule(schedule).report();
+    assert_invalid(&report, "lost");
+
+    let text = &report.anomalies[0].text;
+    assert!(text.contains("Faults in effect since") && text.contains("pause n0"));
 }
 
 #[test]

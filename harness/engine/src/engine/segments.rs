@@ -29,6 +29,9 @@ impl Engine {
         if process >= fleet.len() || !fleet.is_current(process, incarnation) {
             return;
         }
+        if let Command::Connect { to, .. } | Command::SendDatagram { to, .. } = &command {
+            fleet.note_peer_traffic([process, to.node]);
+        }
         if involves_peers(&command) {
             fleet.note_peer_socket(process, &mut self.cx);
             self.apply_effects(now);

@@ -137,6 +137,13 @@ impl Fleet {
         self.spawn_queued(cx);
     }
 
+    /// Records that one of two `nodes` has tried to reach the other through a socket.
+    pub(crate) fn note_peer_traffic(&mut self, nodes: [usize; 2]) {
+        for node in nodes {
+            self.nodes[node].has_peer_traffic = true;
+        }
+    }
+
     /// Sets a node's status, which may free a spawn slot.
     fn set_status(&mut self, node: usize, status: NodeStatus) {
         let previous = std::mem::replace(&mut self.nodes[node].status, status);

@@ -8,7 +8,8 @@
 //! before then ends the run. A node that fails to restart later is considered permanently crashed.
 //!
 //! A node that has sockets may wait for its cluster before it replies. After a restart, its timeout
-//! therefore counts only while no fault is active.
+//! therefore counts only while no fault is active. If a peer is down for good, a node that has had
+//! socket traffic is *stranded*: it is stopped without blame, and the run is inconclusive.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -270,7 +271,7 @@ impl Fleet {
             self.control.postpone(node, now + self.init_timeout);
         } else if (may_await_peers || may_await_service) && now < last_fault + self.init_timeout {
             self.control.postpone(node, last_fault + self.init_timeout);
-        } else if may_await_peers && self.has_lost_node() {
+        } else if may_await_peers && state.has_peer_traffic && self.has_lost_node() {
             self.control.close(request);
             self.strand(node, cx);
         } else if self.has_no_output(node, cx) {

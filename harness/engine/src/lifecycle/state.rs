@@ -107,8 +107,10 @@ pub(super) struct NodeState {
     pub has_stored_data: bool,
     pub disk_error: Option<LatestDiskError>,
 
-    /// `true` if the node has ever connected to a peer, or listened for one.
+    /// `true` if the node has ever had a socket that a peer could reach, or that reached for one.
     pub has_peer_sockets: bool,
+    /// `true` if a connection or a datagram has ever been addressed from or to the node.
+    pub has_peer_traffic: bool,
 
     pub stdin: Stdin,
     pub partial_line: Option<PartialLine>,

@@ -248,7 +248,7 @@ impl Transport {
             Tcp::Frame { seq, .. } => (sender, seq),
             Tcp::Ack { seq } | Tcp::Reset { seq: Some(seq), .. } => (sender.peer(), seq),
             Tcp::Accept => (sender.peer(), CONNECT_SEQ),
-            Tcp::Probe | Tcp::ProbeAck | Tcp::Reset { seq: None, .. } => return,
+            Tcp::Probe | Tcp::ProbeAck { .. } | Tcp::Reset { seq: None, .. } => return,
         };
         self.update(now, end, |socket, _| socket.on_loss(now, seq));
     }
@@ -414,7 +414,7 @@ fn reject(tcp: &Tcp, cause: ResetCause, out: &mut Outbox) -> DropReason {
             seq: Some(seq),
         }),
         Tcp::Probe => out.send(Tcp::Reset { cause, seq: None }),
-        Tcp::Ack { .. } | Tcp::Accept | Tcp::ProbeAck | Tcp::Reset { .. } => {}
+        Tcp::Ack { .. } | Tcp::Accept | Tcp::ProbeAck { .. } | Tcp::Reset { .. } => {}
     }
     DropReason::NoSocket
 }

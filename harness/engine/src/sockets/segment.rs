@@ -69,7 +69,10 @@ pub(super) enum Tcp {
     Accept,
     /// Asks if the peer still knows the connection.
     Probe,
-    ProbeAck,
+    ProbeAck {
+        /// `true` if the node has read anything since the previous probe.
+        has_read: bool,
+    },
     Reset {
         cause: ResetCause,
         /// The frame that the reset answers.
@@ -182,7 +185,7 @@ impl Segment {
             },
             Tcp::Accept => Some(SegmentKind::TcpAccept),
             Tcp::Reset { .. } => Some(SegmentKind::TcpReset),
-            Tcp::Ack { .. } | Tcp::Probe | Tcp::ProbeAck => None,
+            Tcp::Ack { .. } | Tcp::Probe | Tcp::ProbeAck { .. } => None,
         }
     }
 

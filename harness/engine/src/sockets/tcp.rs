@@ -74,10 +74,14 @@ pub(super) struct Socket {
 
     /// The bytes that were sent, and for which the peer has not returned credit.
     window_used: usize,
+    /// The time since which the window has been full without a sign that the peer is reading.
+    closed_since: Option<Time>,
     /// The bytes that the node was given, and has not consumed.
     unconsumed: usize,
     /// The bytes that the node has consumed, and for which no credit has been returned.
     consumed: usize,
+    /// `true` if the node has consumed anything since the peer's last probe.
+    has_read: bool,
 
     timeouts: Timeouts,
     last_heard: Time,
@@ -95,8 +99,10 @@ impl Socket {
             receiver: Receiver::new(),
             has_sent_fin: false,
             window_used: 0,
+            closed_since: None,
             unconsumed: 0,
             consumed: 0,
+            has_read: false,
             timeouts: Timeouts::default(),
             last_heard: now,
             probes: 0,
@@ -147,6 +153,10 @@ impl Socket {
             return;
         }
         self.window_used += data.len();
+        if self.window_used >= WINDOW {
+            self.closed_since.get_or_insert(now);
+        }
+
         while !data.is_empty() {
             let piece = data.split_to(data.len().min(MAX_SEGMENT_LEN));
             self.sender.push(now, Frame::Data(piece));
@@ -157,6 +167,7 @@ impl Socket {
         let len = len.min(self.unconsumed);
         self.unconsumed -= len;
         self.consumed += len;
+        self.has_read = true;
         if self.consumed >= CREDIT_BATCH {
             let credit = std::mem::take(&mut self.consumed);
             self.sender.push(now, Frame::Credit(credit));
@@ -209,7 +220,14 @@ impl Socket {
                 self.sender.push(now, Frame::Established);
                 out.notify(Event::Connected { id: self.id });
             }
-            Tcp::Probe => out.send(Tcp::ProbeAck),
+            Tcp::Probe => {
+                let has_read = std::mem::take(&mut self.has_read);
+                out.send(Tcp::ProbeAck { has_read });
+            }
+            // Linux would have opened the window for a slow reader, whose credit is still batched.
+            Tcp::ProbeAck { has_read: true } if self.closed_since.is_some() => {
+                self.closed_since = Some(now);
+            }
             Tcp::Reset { .. } if self.is_connecting() => self.fail(ConnectionError::Refused, out),
             // These answer a duplicate of the connect.
             Tcp::Accept
@@ -218,7 +236,7 @@ impl Socket {
                 ..
             } => {}
             Tcp::Reset { .. } => self.fail(ConnectionError::Reset, out),
-            Tcp::ProbeAck => {}
+            Tcp::ProbeAck { .. } => {}
         }
     }
 
@@ -238,7 +256,8 @@ impl Socket {
             return;
         }
 
-        if self.give_up_at().is_some_and(|time| time <= now) {
+        let limits = [self.give_up_at(), self.window_expires_at()];
+        if limits.into_iter().flatten().any(|time| time <= now) {
             self.time_out(out);
             return;
         }
@@ -256,6 +275,7 @@ impl Socket {
             self.receiver.resume_at(),
             self.sender.next_retry(),
             self.give_up_at(),
+            self.window_expires_at(),
             self.next_probe(),
         ];
         deadlines.into_iter().flatten().min()
@@ -273,6 +293,7 @@ impl Socket {
             }
             Frame::Credit(len) => {
                 self.window_used -= len;
+                self.closed_since = (self.window_used >= WINDOW).then_some(self.last_heard);
                 out.notify(Event::Credit { id, len });
             }
             Frame::Fin => out.notify(Event::Eof { id }),
@@ -305,6 +326,16 @@ impl Socket {
             DATA_TIMEOUT
         };
         Some(self.sender.unacked_since()? + self.timeouts.user_timeout.unwrap_or(default))
+    }
+
+    /// Returns the time at which the connection fails unless the peer reads. As in Linux, the user
+    /// timeout also applies to a peer that answers probes, but keeps its window closed.
+    fn window_expires_at(&self) -> Option<Time> {
+        // A closed socket sends no probes, so it could not tell a slow reader from a stuck one.
+        if !self.is_established() {
+            return None;
+        }
+        Some(self.closed_since? + self.timeouts.user_timeout?)
     }
 
     /// Returns the timing of probes. There are none while retransmissions test the peer anyway.

@@ -121,7 +121,7 @@ fn some_reads_are_split_depending_on_the_seed() {
 #[test]
 fn full_window_waits_for_the_reader_without_failing() {
     let mut world = World::connected();
-    world.set_timeouts(Some(KEEPALIVE), Some(3));
+    world.set_timeouts(Some(KEEPALIVE), None);
     world.write(CLIENT, WINDOW);
     world.run_secs(60);
     assert_eq!(world.peers[CLIENT].credit, 0);
@@ -130,6 +130,34 @@ fn full_window_waits_for_the_reader_without_failing() {
     world.run_secs(1);
     assert_eq!(world.peers[CLIENT].credit, WINDOW);
     assert!(world.is_in_sync());
+}
+
+#[test]
+fn user_timeout_ends_a_connection_whose_window_stays_closed() {
+    let mut world = World::connected();
+    world.set_timeouts(None, Some(3));
+    world.write(CLIENT, WINDOW);
+    world.run_secs(60);
+
+    let timeout = (at_secs(3), ConnectionError::TimedOut);
+    assert_eq!(world.peers[CLIENT].failure, Some(timeout));
+    assert_eq!(world.peers[SERVER].error(), Some(ConnectionError::Reset));
+}
+
+#[test]
+fn user_timeout_spares_a_slow_reader_and_an_open_window() {
+    let mut world = World::connected();
+    world.set_timeouts(None, Some(3));
+    world.write(CLIENT, WINDOW);
+    for _ in 0..10 {
+        world.run_secs(2);
+        world.command(SERVER, |id| Command::Consumed { id, len: 1000 });
+    }
+    assert_eq!(world.peers[CLIENT].credit, 0);
+
+    world.consume(SERVER);
+    world.run_secs(60);
+    assert_eq!(world.peers[CLIENT].failure, None);
 }
 
 #[test]
