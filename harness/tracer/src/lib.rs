@@ -423,6 +423,8 @@ pub enum Nondeterminism {
     RealCounter,
     /// A timerfd could not be emulated, because `pidfd_getfd` is denied.
     RealTimerfd,
+    /// The tracer could not start to intercept the calls that report the times of files.
+    FileMetadata,
     /// A program made i386 or x32 system calls.
     ForeignCalls,
     /// A thread was preempted after a period of real time.
@@ -453,6 +455,7 @@ impl fmt::Display for Nondeterminism {
             Self::Aslr => f.write_str("address space layout randomization cannot be disabled"),
             Self::RealCounter => f.write_str("programs can read the real cycle counter"),
             Self::RealTimerfd => f.write_str("a timerfd used the real clock"),
+            Self::FileMetadata => f.write_str("a program can see the real times of its files"),
             Self::ForeignCalls => f.write_str("a program made 32-bit system calls"),
             Self::LongComputation => {
                 f.write_str("a thread ran for a long time without a system call")

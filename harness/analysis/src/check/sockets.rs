@@ -97,20 +97,24 @@ pub(super) fn describe_faults(run: &FinishedRun, anomaly: &Anomaly) -> Option<St
         .min()?;
     let until = run.milestones.healed.unwrap_or(Time::MAX).nanos();
 
-    let active: Vec<&FaultRecord> = run
-        .faults
-        .iter()
-        .filter(|fault| fault.affected > 0 && overlaps(fault, since, until))
-        .collect();
-    let faults = if active.is_empty() {
-        "none".to_owned()
-    } else {
-        format_faults(&active)
-    };
-    Some(format!(
-        "Faults in effect since {}: {faults}.",
-        timestamp(since)
-    ))
+    let effective = run.faults.iter().filter(|fault| fault.affected > 0);
+    let (active, others): (Vec<&FaultRecord>, Vec<&FaultRecord>) =
+        effective.partition(|fault| overlaps(fault, since, until));
+    let time = timestamp(since);
+    if !active.is_empty() {
+        let active = format_faults(&active);
+        return Some(format!("Faults in effect since {time}: {active}."));
+    }
+
+    // An earlier fault may have broken a connection for good.
+    let earlier = others.into_iter().filter(|fault| overlaps(fault, 0, since));
+    Some(match earlier.max_by_key(|fault| fault.end) {
+        Some(last) => format!(
+            "No fault was in effect since {time}. The last earlier fault: {}.",
+            format_faults(&[last])
+        ),
+        None => "No fault affected a node or a message.".to_owned(),
+    })
 }
 
 /// Returns advice for a failed node with real sockets, if the end of its `stderr` names an error

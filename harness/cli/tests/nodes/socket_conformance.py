@@ -369,6 +369,8 @@ def edge_after_connect():
 def large_transfers():
     payload = bytes(range(256)) * (LARGE // 256)
     halves = [payload[:999], payload[999:]]
+    file = tempfile.TemporaryFile(buffering=0)
+    file.write(payload)
     for make_pair in [tcp_pair, socket.socketpair]:
         sender, receiver = make_pair()
         for name, send in [
@@ -376,6 +378,7 @@ def large_transfers():
             ("sendmsg", lambda: sender.sendmsg(halves)),
             ("write", lambda: os.write(sender.fileno(), payload)),
             ("writev", lambda: os.writev(sender.fileno(), halves)),
+            ("sendfile", lambda: os.sendfile(sender.fileno(), file.fileno(), 0, LARGE)),
         ]:
             received = []
             with later(lambda: received.append(receive_exactly(receiver, LARGE))):

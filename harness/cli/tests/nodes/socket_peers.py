@@ -63,6 +63,10 @@ def describe():
         log(host, socket.create_connection((host, PORT)).getsockname()[0])
     listener.close()
 
+    for process in ["self", os.getpid(), f"self/task/{os.getpid()}"]:
+        assert open(f"/proc/{process}/net/route").read() == open("/proc/net/route").read()
+        assert outcome(open, f"/proc/{process}/net/tcp") == "ENOENT"
+
     log("IPv6", outcome(socket.socket, socket.AF_INET6))
     log("outside", outcome(socket.create_connection, ("192.0.2.1", 80)))
     log("lookup", outcome(socket.gethostbyname, "db.example.com"))
@@ -154,8 +158,23 @@ def usage():
 
 
 def abstract():
+    # The name stays bound while the other nodes start.
+    global listener
     listener = socket.socket(socket.AF_UNIX)
     listener.bind("\0" + sys.argv[2])
+
+
+def full_unix_socket():
+    """Makes small writes to a socket whose reader starts late."""
+    sender, receiver = socket.socketpair()
+    threading.Timer(2, receiver.recv, [1_000_000, socket.MSG_WAITALL]).start()
+    start = time.monotonic()
+    written = sum(os.write(sender.fileno(), bytes(4000)) for _ in range(250))
+    log(written, round(time.monotonic() - start))
+
+
+def namespaces():
+    log(os.readlink("/proc/self/ns/pid"), os.readlink("/proc/self/ns/ipc"))
 
 
 def raw():

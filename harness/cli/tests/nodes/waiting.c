@@ -56,6 +56,11 @@ static void read_cycle_counter(void) {
 static void wait_unusually(void) {
     if MODE("counter") for (release_later(); !released;) read_cycle_counter();
     if MODE("syscall") for (release_later(); !released;) getrusage(RUSAGE_SELF, &(struct rusage){});
+    if MODE("stat") {
+        // Only a node that has changed a file has its queries intercepted.
+        mkdir("changed", 0700);
+        for (release_later(); !released;) stat("changed", &(struct stat){});
+    }
     if MODE("alarm") for (signal(SIGALRM, on_alarm), alarm(3); !released;) {}
     if MODE("exchange") {
         // On an aarch64 CPU without LSE, each iteration has a load-exclusive and a store-exclusive.

@@ -6,6 +6,7 @@ mod causes;
 mod client_programs;
 mod disk;
 mod disk_errors;
+mod file_metadata;
 mod gdb;
 mod glomers;
 mod hierarchy;

@@ -69,7 +69,7 @@ fn nodes_see_several_cpus() {
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn spin_loops_are_released() {
-    for mode in ["counter", "syscall", "alarm", "exchange"] {
+    for mode in ["counter", "syscall", "stat", "alarm", "exchange"] {
         assert_verdict(mode, Validity::Valid, &[]);
     }
 }

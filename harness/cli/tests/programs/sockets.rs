@@ -176,13 +176,19 @@ fn live_crash_on_a_shared_port_suggests_simulation() {
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn lost_value_lists_the_faults_since_it_was_added() {
-    let schedule = "[[fault]]\nkind = 'pause'\ntargets = ['n0']\nat = '3s'\nfor = '200ms'\n";
-    let run = Run::script("g-set", "socket_peers.py", &["greet"]).with(simulate);
-    let report = run.nodes(2).schedule(schedule).report();
-    assert_invalid(&report, "lost");
+    for (start, heading) in [
+        ("3s", "Faults in effect since"),
+        ("0s", "last earlier fault"),
+    ] {
+        let schedule =
+            format!("[[fault]]\nkind = 'pause'\ntargets = ['n0']\nat = '{start}'\nfor = '1ms'\n");
+        let run = Run::script("g-set", "socket_peers.py", &["greet"]).with(simulate);
+        let report = run.nodes(2).schedule(&schedule).report();
+        assert_invalid(&report, "lost");
 
-    let text = &report.anomalies[0].text;
-    assert!(text.contains("Faults in effect since") && text.contains("pause n0"));
+        let mut texts = report.anomalies.iter().map(|anomaly| &anomaly.text);
+        assert!(texts.any(|text| text.contains(heading) && text.contains("pause n0")));
+    }
 }
 
 #[test]
@@ -209,14 +215,36 @@ fn real_usage_of_memory_and_disk_is_hidden() {
 #[test]
 #[cfg(target_os = "linux")]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
-fn abstract_socket_names_are_private_to_a_run() {
+fn abstract_socket_names_are_private_to_a_node() {
     use std::os::linux::net::SocketAddrExt as _;
     use std::os::unix::net::{SocketAddr, UnixListener};
 
     let name = format!("swelkie-test-{}", std::process::id());
     let address = SocketAddr::from_abstract_name(&name).unwrap();
     let _taken = UnixListener::bind_addr(&address).unwrap();
-    assert_valid(&peers(&["abstract", &name]).report());
+    assert_valid(&peers(&["abstract", &name]).nodes(2).report());
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn small_write_to_a_full_unix_socket_waits_in_virtual_time() {
+    let run = peers(&["full_unix_socket"]);
+    assert_valid(&run.report());
+    assert_eq!(log(&run, "n0"), "1000000 2\n");
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn system_v_objects_are_private_wherever_pids_are() {
+    let run = peers(&["namespaces"]);
+    assert_valid(&run.report());
+
+    let namespaces = log(&run, "n0");
+    let [shares_pids, shares_objects] = ["pid", "ipc"].map(|kind| {
+        let own = std::fs::read_link(format!("/proc/self/ns/{kind}")).unwrap();
+        namespaces.contains(own.to_str().unwrap())
+    });
+    assert_eq!(shares_objects, shares_pids);
 }
 
 #[test]

@@ -195,6 +195,11 @@ pub(crate) fn field<const N: usize>(bytes: &[u8], offset: usize) -> [u8; N] {
         .expect("the field is within the struct")
 }
 
+/// Stores `value` at `offset` in a C struct.
+pub(crate) fn set_field(bytes: &mut [u8], offset: usize, value: &[u8]) {
+    bytes[offset..offset + value.len()].copy_from_slice(value);
+}
+
 /// A C struct that holds a time as seconds and a fraction of a second.
 #[derive(Clone, Copy)]
 pub(crate) enum TimeFormat {

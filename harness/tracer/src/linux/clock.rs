@@ -135,6 +135,11 @@ impl Clock {
         self.base + Clock::READ_COST * self.reads
     }
 
+    /// Like [`Clock::now`], but returns the wall-clock time.
+    pub(crate) fn wall_time(&self) -> u64 {
+        self.now() + self.wall_offset
+    }
+
     /// Advances the clock by the cost of one read and returns the new time.
     pub(crate) fn read(&mut self) -> u64 {
         self.reads += 1;

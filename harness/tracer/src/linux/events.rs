@@ -92,8 +92,12 @@ impl Tracer {
             node.idle_count = 0;
         }
 
+        let halts_after_output = node.halt_after_output;
+        if matches!(action, CallAction::Native | CallAction::Then(_)) {
+            self.observe_file_change(call);
+        }
         match action {
-            CallAction::Native if node.halt_after_output && call.is_write() => {
+            CallAction::Native if halts_after_output && call.is_write() => {
                 CallAction::Then(Continuation::HaltAfterOutput)
             }
             CallAction::Native => match self.encode_abstract_names(call) {
@@ -204,7 +208,7 @@ impl Tracer {
             Continuation::Hostname if result == 0 => {
                 calls::write_hostname(call, self.nodes[call.node].hostname());
             }
-            Continuation::DecodeNames(names) => self.abstract_names.decode(call, names, result),
+            Continuation::DecodeNames(names) => self.decode_abstract_names(call, names, result),
             Continuation::AwaitKilled => calls::await_killed(self, call),
             Continuation::FileSystemUsage if result == 0 => calls::write_file_system_usage(call),
             Continuation::FillFile(text) if result >= 0 => {
@@ -262,6 +266,7 @@ impl Tracer {
             process
         } else {
             self.add_process(child).ok()?;
+            self.process_mut(child).stops_at_queries = self.processes[&process].stops_at_queries;
             self.nodes[node].refusals.observe_start(child);
             if arguments.has_flag(libc::CLONE_FILES) {
                 // The child can close its parent's file descriptors.

@@ -14,6 +14,7 @@ use libc::{BPF_ABS, BPF_ALU, BPF_AND, BPF_JEQ, BPF_JGE, BPF_JMP, BPF_LD, BPF_RET
 use libc::{c_long, seccomp_data, sock_filter};
 
 use crate::system::arch::{AUDIT_ARCH, FIRST_FOREIGN_NUMBER};
+use crate::system::calls::metadata;
 use crate::system::{calls, standard_fds};
 
 const ALLOW: sock_filter = instruction(BPF_RET, libc::SECCOMP_RET_ALLOW);
@@ -101,6 +102,15 @@ pub(crate) fn program() -> &'static [sock_filter] {
     &PROGRAM
 }
 
+/// Returns an additional filter, which sends the [`metadata::queries`] to the tracer. It need not
+/// check the architecture, because [`program`] already traces all foreign calls.
+pub(crate) fn query_program() -> Vec<sock_filter> {
+    let numbers: Vec<u32> = metadata::queries().map(|number| number as u32).collect();
+    let mut program = vec![load(offset_of!(seccomp_data, nr))];
+    program.extend(trace_if_one_of(&numbers));
+    program
+}
+
 fn compile() -> Vec<sock_filter> {
     let mut program = vec![
         load(offset_of!(seccomp_data, arch)),
@@ -139,15 +149,21 @@ fn compile_rule(rule: Rule) -> Vec<sock_filter> {
             // The arguments are little-endian, so the low half comes first.
             let offset = offset_of!(seccomp_data, args) + index * size_of::<u64>();
             let mut code = vec![load(offset), instruction(BPF_ALU | BPF_AND, mask)];
-
-            // A match skips the remaining comparisons and `ALLOW`.
-            for (position, &value) in values.iter().enumerate() {
-                code.push(skip_if(BPF_JEQ, value, values.len() - position));
-            }
-            code.extend([ALLOW, TRACE]);
+            code.extend(trace_if_one_of(values));
             code
         }
     }
+}
+
+/// Returns code that traces the call if the loaded word is one of `values`.
+fn trace_if_one_of(values: &[u32]) -> Vec<sock_filter> {
+    let mut code = Vec::new();
+    // A match skips the remaining comparisons and `ALLOW`.
+    for (position, &value) in values.iter().enumerate() {
+        code.push(skip_if(BPF_JEQ, value, values.len() - position));
+    }
+    code.extend([ALLOW, TRACE]);
+    code
 }
 
 const fn instruction(code: u32, operand: u32) -> sock_filter {

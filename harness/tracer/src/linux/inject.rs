@@ -1,9 +1,11 @@
 //! Makes a thread execute other system calls in place of the one at which it is stopped.
 
-use libc::c_long;
+use std::mem::offset_of;
+
+use libc::{c_long, sock_fprog};
 use rustix::io::{Errno, Result};
 
-use crate::system::call::Call;
+use crate::system::call::{Call, set_field};
 use crate::system::sys::{self, StopReason, Until};
 use crate::system::thread::CallAction;
 use crate::system::vdso;
@@ -66,6 +68,32 @@ impl<'a> Injector<'a> {
             &[fd as u64, level, name as u64, value, len],
         )?;
         self.call.read(value).ok_or(Errno::FAULT)
+    }
+
+    /// Adds a seccomp filter to all threads of the process.
+    pub(crate) fn install_filter(&mut self, program: &[libc::sock_filter]) -> Result<u64> {
+        const HEADER_LEN: usize = size_of::<sock_fprog>();
+
+        let mut bytes = vec![0; HEADER_LEN];
+        let len = (program.len() as u16).to_ne_bytes();
+        let address = (SCRATCH + HEADER_LEN as u64).to_ne_bytes();
+        set_field(&mut bytes, offset_of!(sock_fprog, len), &len);
+        set_field(&mut bytes, offset_of!(sock_fprog, filter), &address);
+        for instruction in program {
+            bytes.extend(instruction.code.to_ne_bytes());
+            bytes.extend([instruction.jt, instruction.jf]);
+            bytes.extend(instruction.k.to_ne_bytes());
+        }
+
+        let mode = libc::SECCOMP_SET_MODE_FILTER.into();
+        let arguments = [mode, libc::SECCOMP_FILTER_FLAG_TSYNC, self.stage(&bytes)];
+        self.syscall(libc::SYS_seccomp, &arguments)
+    }
+
+    /// Moves the thread to the exit of its call. Returns the result, unless the thread is dead.
+    pub(crate) fn execute_call(self) -> Option<i64> {
+        let is_alive = self.run_to(Until::SyscallExit, StopReason::SyscallExit);
+        is_alive.then(|| sys::registers(self.call.tid).result())
     }
 
     /// Moves the thread to the exit of its call without executing the call.

@@ -14,6 +14,7 @@ mod filter;
 mod foreign;
 mod futexes;
 mod inject;
+mod inodes;
 mod job_control;
 mod machine;
 mod network;
@@ -55,10 +56,10 @@ use crate::{
 use affinity::PinnedCpu;
 use arch::cpu::Faulting;
 use call::ThreadId;
-use calls::AbstractNames;
 use debugger::Debugger;
 use disk::Disk;
 use futexes::Futexes;
+use inodes::Inodes;
 use node::VirtualHost;
 use pipes::Pipes;
 use space::SignalAction;
@@ -88,6 +89,8 @@ struct Process {
     /// The action for SIGSEGV, if the program has installed a handler.
     segv_handler: Option<SignalAction>,
     standard_fds: StandardFds,
+    /// `true` if the process has the [filter for queries](filter::query_program).
+    stops_at_queries: bool,
 }
 
 impl Process {
@@ -111,6 +114,7 @@ pub struct Tracer {
     futexes: Futexes<ThreadId>,
     /// The simulated disks by data directory. They persist across the incarnations of a node.
     disks: FxHashMap<PathBuf, Disk>,
+    inodes: Inodes,
     /// New threads whose first stop was reported before their parent's `clone` event.
     early_children: FxHashSet<Tid>,
     next_id: u64,
@@ -123,7 +127,6 @@ pub struct Tracer {
     /// `true` if `pidfd_getfd` is unavailable, so the tracer cannot poll tracees' file descriptors.
     pidfd_getfd_denied: bool,
     uses_sockets: bool,
-    abstract_names: AbstractNames,
     cpu: PinnedCpu,
     faulting: Faulting,
     watchdog: Watchdog,
@@ -144,6 +147,7 @@ impl Tracer {
             spaces: FxHashMap::default(),
             futexes: Futexes::new(),
             disks: FxHashMap::default(),
+            inodes: Inodes::new(),
             early_children: FxHashSet::default(),
             next_id: 0,
             nondeterminism: BTreeMap::new(),
@@ -152,7 +156,6 @@ impl Tracer {
             stagnation: Stagnation::default(),
             pidfd_getfd_denied: false,
             uses_sockets: false,
-            abstract_names: AbstractNames::new(),
             cpu: PinnedCpu::acquire(),
             faulting: Faulting::new(),
             watchdog: Watchdog::new()?,
@@ -176,6 +179,7 @@ impl Tracer {
 
         let start_ns = tracee.start_ns;
         let mut host = VirtualHost::new(process, tracee);
+        self.inherit_files(&mut host, start_ns);
         run_to_exec(process, &mut host.pipes)?;
         let start = host.clock.deadline_at(start_ns);
 
@@ -201,6 +205,24 @@ impl Tracer {
                 .insert(directory.clone(), Disk::new(directory.clone())?);
         }
         Ok(())
+    }
+
+    /// Prepares the virtual metadata of the files with which an incarnation starts at `start_ns`.
+    fn inherit_files(&mut self, host: &mut VirtualHost, start_ns: u64) {
+        let Some(data_dir) = &host.data_dir else {
+            return;
+        };
+        let directory = data_dir.settings.directory.as_path();
+        let previous = self
+            .nodes
+            .iter()
+            .rfind(|other| other.directory() == Some(directory));
+
+        if previous.is_none() || data_dir.settings.is_wiped {
+            let time = host.clock.wall_time() + start_ns;
+            self.inodes.reset_directory(directory, time);
+        }
+        host.has_changed_files = previous.is_some_and(|previous| previous.has_changed_files);
     }
 
     /// Finds out from a new `process` which of the tracer's controls the system denies.
@@ -332,6 +354,13 @@ impl Tracer {
         if let Some(network) = &mut host.network {
             network.close_all();
         }
+
+        // The caller may now empty the data directory, for a wipe or a power failure.
+        self.inodes.finish_creation();
+        if let Some(directory) = host.tracked_directory() {
+            self.inodes
+                .save_directory(directory, host.clock.wall_time());
+        }
     }
 
     /// Returns the time at which a node next becomes runnable, or `None` if it only waits for
@@ -419,6 +448,7 @@ impl Tracer {
             return Ok(Vec::new());
         };
         let undone = disk.lose_power(rng)?;
+        self.inodes.restore_directory(directory);
         let rebuilt = Disk::new(directory.to_owned())?;
         self.disks.insert(directory.to_owned(), rebuilt);
         Ok(undone)
@@ -452,6 +482,7 @@ impl Tracer {
             timers: FxHashMap::default(),
             segv_handler: None,
             standard_fds: StandardFds::default(),
+            stops_at_queries: false,
         };
         self.processes.insert(process, state);
         Ok(())
@@ -490,6 +521,8 @@ fn run_to_exec(process: Tid, pipes: &mut Pipes) -> io::Result<()> {
 impl Drop for Tracer {
     fn drop(&mut self) {
         for node in 0..self.nodes.len() {
+            // No power failure can follow, so there is nothing to save.
+            self.nodes[node].data_dir = None;
             self.kill(node);
         }
         if let Some(debugger) = self.debugger.take() {

@@ -49,6 +49,8 @@ pub(crate) struct VirtualHost {
     pub(crate) halt_after_output: bool,
     pub(crate) disk_watch: DiskWatch,
     pub(crate) data_dir: Option<DataDir>,
+    /// `true` if this or an earlier incarnation has created or changed a file.
+    pub(crate) has_changed_files: bool,
 
     /// `None` if the node uses the host's network.
     pub(crate) network: Option<Network>,
@@ -112,6 +114,7 @@ impl VirtualHost {
             halt_after_output: tracee.halt_after_output,
             disk_watch: DiskWatch::default(),
             data_dir: tracee.disk.map(DataDir::new),
+            has_changed_files: false,
 
             network: tracee.network.map(Network::new),
             pipes: Pipes::new(tracee.stdin, tracee.stdout, tracee.stderr, watched_texts),
@@ -202,6 +205,10 @@ impl VirtualHost {
     /// Returns `true` if the node has sent data to another node, and must halt after output.
     pub(crate) fn must_report_send(&self) -> bool {
         self.halt_after_output && self.socket_commands().iter().any(crate::is_send)
+    }
+
+    pub(crate) fn directory(&self) -> Option<&Path> {
+        Some(&self.data_dir.as_ref()?.settings.directory)
     }
 
     /// Returns the data directory if its unsynced changes are tracked.

@@ -12,6 +12,7 @@ use std::ops::ControlFlow;
 use swelkie_protocol::Time;
 
 use crate::system::call::{Call, ThreadId};
+use crate::system::calls::metadata;
 use crate::system::explore::{Explorer, Stall};
 use crate::system::spin_loop::SpinLoop;
 use crate::system::sys::{self, ERESTARTSYS, StopReason, Tid, Until, WaitStatus};
@@ -198,7 +199,7 @@ impl Tracer {
     /// A parked thread is woken whenever memory may have changed. One iteration of its loop shows
     /// whether the thread can leave it.
     fn resume_parked(&mut self, id: ThreadId, spin_loop: SpinLoop) -> Flow {
-        match spin_loop.is_still_spinning(self.threads[id].tid, &mut || self.step_thread(id)) {
+        match spin_loop.is_still_spinning(self.threads[id].tid, &mut || self.step_in_loop(id)) {
             Ok(true) => {
                 self.park_spinning(id, spin_loop);
                 Flow::Descheduled
@@ -268,10 +269,20 @@ impl Tracer {
             return ControlFlow::Continue(Flow::Running);
         }
 
+        self.sync_clock_reads(id);
         let call = (event == StopReason::SyscallEntry).then(|| self.read_call(id));
+        if let Some(call) = &call {
+            self.intercept_queries(call);
+        }
         if let Some(call) = &call
             && self.ignores(call)
         {
+            if metadata::is_query(call) {
+                self.execute_query(call);
+            } else {
+                self.observe_file_change(call);
+            }
+
             // This stop has canceled any interrupt from the watchdog, so request it again.
             if observation.interruption.is_some() {
                 sys::interrupt(call.tid);
@@ -280,7 +291,6 @@ impl Tracer {
             return ControlFlow::Continue(Flow::Running);
         }
 
-        self.sync_clock_reads(id);
         if event == StopReason::Interrupted
             && let Some(interruption) = observation.interruption
         {
@@ -495,7 +505,7 @@ impl Tracer {
                     if !self.ignores(&call) {
                         return Err(StopReason::SyscallEntry);
                     }
-                    self.step_thread(id)?;
+                    self.step_over(&call)?;
                 }
                 result => result?,
             }
@@ -503,6 +513,30 @@ impl Tracer {
             let explorer = self.nodes[node].explorer.as_mut();
             let explorer = explorer.expect("only an explorer requests stalls");
             explorer.record_address(sys::registers(tid).instruction_pointer());
+        }
+        Ok(())
+    }
+
+    /// Like [`Tracer::step_thread`], for a thread that may be in a spin loop. Such a loop may poll
+    /// the status of a file, so a query counts as one instruction.
+    pub(super) fn step_in_loop(&mut self, id: ThreadId) -> Result<(), StopReason> {
+        let result = self.step_thread(id);
+        if result == Err(StopReason::SyscallEntry) {
+            let call = self.read_call(id);
+            if metadata::is_query(&call) {
+                return self.step_over(&call);
+            }
+        }
+        result
+    }
+
+    /// Single-steps a thread through an [ignored](Tracer::ignores) call, at whose entry it is.
+    fn step_over(&mut self, call: &Call) -> Result<(), StopReason> {
+        self.sync_clock_reads(call.thread);
+        self.observe_file_change(call);
+        self.step_thread(call.thread)?;
+        if metadata::is_query(call) {
+            self.finish_query(call, sys::registers(call.tid).result());
         }
         Ok(())
     }

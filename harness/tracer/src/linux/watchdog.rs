@@ -227,7 +227,7 @@ impl Tracer {
     ///
     /// Returns a halt if the thread has entered more spin loops than its allowance.
     fn park_if_spinning(&mut self, id: ThreadId) -> Option<Halt> {
-        let detection = SpinLoop::detect(self.threads[id].tid, &mut || self.step_thread(id));
+        let detection = SpinLoop::detect(self.threads[id].tid, &mut || self.step_in_loop(id));
         let thread = &mut self.threads[id];
         let spin_loop = match detection {
             Ok(Some(spin_loop)) => spin_loop,
@@ -304,7 +304,7 @@ impl Tracer {
         if handles_sigio || self.has_concurrency(thread.node) {
             return Ok(true);
         }
-        makes_system_calls(thread.tid, &mut || self.step_thread(id))
+        makes_system_calls(thread.tid, &mut || self.step_in_loop(id))
     }
 
     /// Suspends a thread that was blocked in the kernel. Its call restarts after

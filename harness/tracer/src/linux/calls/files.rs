@@ -117,9 +117,11 @@ pub(super) fn write(tracer: &mut Tracer, call: &Call) -> CallAction {
         return write_output(tracer, call, &[buffer]);
     }
 
-    let may_block = buffer.length > disk::SMALL_WRITE.into()
-        && proc::is_pipe_or_socket(call.process, fd)
-        && !call.fd_has_flag(fd, libc::O_NONBLOCK);
+    let may_block = if buffer.length > disk::SMALL_WRITE.into() {
+        proc::is_pipe_or_socket(call.process, fd) && !call.fd_has_flag(fd, libc::O_NONBLOCK)
+    } else {
+        may_wait_for_socket(tracer, call)
+    };
     if !may_block {
         disk::delay(tracer, call)
     } else if host::may_block(call) {
@@ -127,6 +129,15 @@ pub(super) fn write(tracer: &mut Tracer, call: &Call) -> CallAction {
     } else {
         write_chunk(tracer, call, fd, buffer)
     }
+}
+
+/// Returns `true` if a small write has waited for room in a real socket, or may have to.
+pub(super) fn may_wait_for_socket(tracer: &mut Tracer, call: &Call) -> bool {
+    // Most small writes go to the disk, or wake another thread, so the cheap tests come first.
+    let has_waited = tracer.threads[call.thread].transfer.is_some();
+    tracer.disk_handling(call).is_none()
+        && (has_waited || !host::is_writable(call))
+        && host::may_block(call)
 }
 
 /// Writes the next part of a large buffer to a pipe, once that cannot block.
@@ -162,6 +173,14 @@ pub(super) fn writev(tracer: &mut Tracer, call: &Call) -> CallAction {
         .map(|index| Buffer::from_iovec(call, call.argument(1) + index * IOVEC_SIZE))
         .collect();
     write_output(tracer, call, &buffers)
+}
+
+pub(super) fn sendfile(tracer: &mut Tracer, call: &Call) -> CallAction {
+    if host::may_block(call) {
+        host::send_file(tracer, call)
+    } else {
+        disk::delay(tracer, call)
+    }
 }
 
 /// Handles a write to a standard stream.
@@ -200,7 +219,10 @@ fn write_output(tracer: &mut Tracer, call: &Call, buffers: &[Buffer]) -> CallAct
     if tracer.is_standard_pipe(call, call.int_argument(0)) {
         return CallAction::Native;
     }
-    // The node may have redirected the stream to a file.
+    // The node may have redirected the stream to a socket or a file.
+    if host::may_block(call) {
+        return host::send(tracer, call);
+    }
     disk::delay(tracer, call)
 }
 

@@ -7,6 +7,7 @@
 mod disk;
 mod files;
 mod futex;
+pub(crate) mod metadata;
 mod polling;
 mod process;
 mod refused;
@@ -81,7 +82,7 @@ const HANDLERS: &[(c_long, Handler)] = &[
     (libc::SYS_pwrite64, disk::delay),
     (libc::SYS_pwritev, disk::delay),
     (libc::SYS_pwritev2, disk::delay),
-    (libc::SYS_sendfile, disk::delay),
+    (libc::SYS_sendfile, files::sendfile),
     (libc::SYS_copy_file_range, disk::delay),
     // Futexes, and calls that are not modeled
     (libc::SYS_futex, futex::futex),
@@ -180,7 +181,7 @@ pub(crate) static IOCTL_REQUESTS: LazyLock<Vec<u32>> = LazyLock::new(|| {
         .collect()
 });
 
-/// Iterates over the numbers of all intercepted system calls.
+/// Iterates over the numbers of the system calls that are intercepted from the start.
 pub(crate) fn intercepted() -> impl Iterator<Item = c_long> {
     HANDLERS
         .iter()
@@ -190,6 +191,8 @@ pub(crate) fn intercepted() -> impl Iterator<Item = c_long> {
         .chain(disk::ATTRIBUTE_CALLS)
         .chain(standard_fds::closing_calls().map(|(number, _)| number))
         .chain(sockets::SOCKET_ONLY.iter().copied())
+        .chain([libc::SYS_utimensat])
+        .filter(|&number| metadata::queries().all(|query| query != number))
 }
 
 fn is_disk_only(number: c_long) -> bool {
@@ -211,7 +214,10 @@ fn scheduled_handler(call: &Call) -> Option<Handler> {
 /// Returns `true` if a call needs no handling, unless it has a
 /// [socket handler](Tracer::socket_handler).
 fn is_only_observed(call: &Call) -> bool {
-    sockets::is_socket_only(call) || standard_fds::is_closing_call(call.number())
+    sockets::is_socket_only(call)
+        || standard_fds::is_closing_call(call.number())
+        || metadata::is_query(call)
+        || call.number() == libc::SYS_utimensat
 }
 
 impl Tracer {
@@ -229,10 +235,11 @@ impl Tracer {
     }
 
     /// Returns `true` if a call is intercepted only in case it concerns a socket or the data
-    /// directory, and does not, or if it only closes a standard stream. It must then run as if it
-    /// had not been intercepted, without any effect on scheduling.
+    /// directory, and does not, or if it only closes a standard stream or concerns
+    /// [`metadata`]. It must then run without any effect on scheduling.
     pub(crate) fn ignores(&mut self, call: &Call) -> bool {
-        self.socket_handler(call).is_none()
-            && (is_only_observed(call) || self.is_ignored_by_disk(call))
+        let is_ignorable = self.socket_handler(call).is_none()
+            && (is_only_observed(call) || self.is_ignored_by_disk(call));
+        is_ignorable && !(call.is_write() && files::may_wait_for_socket(self, call))
     }
 }

@@ -30,12 +30,12 @@ use crate::{DiskFailure, UnmodeledStorage};
 use contents::Contents;
 use model::{Change, Entries, FileId, MAX_BUFFERED_BYTES, Model, Target};
 use outside::OutsideFiles;
-use tree::{Inode, read_contents};
+use tree::read_contents;
 
 pub(crate) use data_dir::DataDir;
 pub(crate) use effect::{Cut, DelayedCall, DiskEffect, DiskWatch, Handling, OpenKind};
 pub(crate) use model::display;
-pub(crate) use tree::open;
+pub(crate) use tree::{Inode, open, walk};
 pub(crate) use unreported::Descriptor;
 
 /// The number of files without a name that are tracked. If an older one is given a name, its

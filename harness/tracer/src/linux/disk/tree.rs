@@ -22,14 +22,14 @@ use crate::system::sys;
 pub(super) const UNNAMED: &str = "(unnamed)";
 
 /// The identity of a file on the host.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Inode {
-    device: u64,
-    pub(super) number: u64,
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) struct Inode {
+    pub(crate) device: u64,
+    pub(crate) number: u64,
 }
 
 impl Inode {
-    pub(super) fn of(file: &Metadata) -> Inode {
+    pub(crate) fn of(file: &Metadata) -> Inode {
         Inode {
             device: file.dev(),
             number: file.ino(),
@@ -46,7 +46,7 @@ pub(super) fn without_inode_number(mut path: PathBuf, file: &Metadata) -> PathBu
 }
 
 /// Calls `visit` with the path and metadata of `path` and of everything below it, in sorted order.
-pub(super) fn walk(
+pub(crate) fn walk(
     path: &Path,
     visit: &mut impl FnMut(&Path, &Metadata) -> io::Result<()>,
 ) -> io::Result<()> {

@@ -14,6 +14,7 @@ mod names;
 mod placeholder;
 pub(crate) mod stack;
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use rustc_hash::FxHashMap;
@@ -23,6 +24,7 @@ use swelkie_protocol::socket::{Command, Event};
 
 use crate::NetworkSettings;
 use crate::system::call::Call;
+use crate::system::calls::AbstractNames;
 use crate::system::inject::Injector;
 use crate::system::sys::Tid;
 use crate::system::{Tracer, proc};
@@ -34,6 +36,7 @@ const MAX_NEW_DETACHED: usize = 64;
 
 pub(crate) struct Network {
     pub(crate) stack: Stack,
+    pub(crate) abstract_names: AbstractNames,
     /// `None` until the node creates its first socket.
     switchboard: Option<Switchboard>,
     /// The placeholders of the sockets that the program has created or accepted.
@@ -52,6 +55,7 @@ impl Network {
     pub(crate) fn new(settings: NetworkSettings) -> Network {
         Network {
             stack: Stack::new(settings),
+            abstract_names: AbstractNames::new(),
             switchboard: None,
             placeholders: BTreeMap::new(),
             inodes: FxHashMap::default(),
@@ -67,8 +71,9 @@ impl Network {
 
     /// Returns the contents of `path` if it describes the network or its names.
     pub(crate) fn emulated_file(&self, path: &str) -> Option<String> {
-        names::emulated_file(path, &self.stack.settings)
-            .or_else(|| interfaces::emulated_file(path, self.stack.ip()))
+        let path = without_process(path);
+        names::emulated_file(&path, &self.stack.settings)
+            .or_else(|| interfaces::emulated_file(&path, self.stack.ip()))
     }
 
     /// Returns `true` if `path` describes the host's network, and should appear not to exist unless
@@ -76,10 +81,11 @@ impl Network {
     pub(crate) fn hides(path: &str) -> bool {
         const PREFIXES: [&str; 4] = [
             "/proc/net/",
-            "/proc/self/net/",
             "/proc/sys/net/ipv6",
             "/sys/class/net",
+            "/sys/devices/virtual/net",
         ];
+        let path = without_process(path);
         PREFIXES.iter().any(|prefix| path.starts_with(prefix))
     }
 
@@ -221,6 +227,24 @@ impl Network {
             self.stack.close(id);
         }
     }
+}
+
+/// Returns the path in `/proc/net` for a path in the `net` directory of a process or a thread, and
+/// any other path unchanged.
+fn without_process(path: &str) -> Cow<'_, str> {
+    let parts = path
+        .strip_prefix("/proc/")
+        .and_then(|rest| rest.split_once("/net/"));
+    match parts {
+        Some((owner, name)) if owner.split('/').all(names_process) => {
+            format!("/proc/net/{name}").into()
+        }
+        _ => path.into(),
+    }
+}
+
+fn names_process(component: &str) -> bool {
+    matches!(component, "self" | "thread-self" | "task") || component.parse::<u32>().is_ok()
 }
 
 /// Adds the flags that mean the same as `POLLIN` and `POLLOUT` on a socket.

@@ -295,12 +295,12 @@ fn delay(kind: CrashPoint, path: PathBuf, effect: DiskEffect) -> Handling {
 }
 
 /// Returns a path through procfs for the path in argument `index`.
-fn path(call: &Call, index: usize) -> PathBuf {
+pub(crate) fn path(call: &Call, index: usize) -> PathBuf {
     resolve(call, libc::AT_FDCWD, call.argument(index))
 }
 
 /// Like [`path`], but for a directory file descriptor in argument `index` and a path in the next.
-fn path_at(call: &Call, index: usize) -> PathBuf {
+pub(crate) fn path_at(call: &Call, index: usize) -> PathBuf {
     resolve(call, call.int_argument(index), call.argument(index + 1))
 }
 

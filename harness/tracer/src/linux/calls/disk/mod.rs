@@ -23,9 +23,10 @@ use crate::system::{Tracer, proc};
 use crate::{DiskEvent, UnmodeledStorage};
 use classify::Classifier;
 
-pub(super) use classify::ATTRIBUTE_CALLS;
+pub(super) use classify::{ATTRIBUTE_CALLS, path, path_at};
 
-/// The size up to which a write is assumed not to block, unless it goes to stdout or stderr.
+/// The size up to which a write is assumed not to block, unless it goes to stdout, to stderr or to
+/// a full socket.
 pub(super) const SMALL_WRITE: u32 = 4_096;
 
 /// Delays or observes the call if it affects the data directory.
@@ -85,7 +86,7 @@ impl Tracer {
         })
     }
 
-    fn disk_handling<'a>(&mut self, call: &'a Call) -> Option<&'a Handling> {
+    pub(super) fn disk_handling<'a>(&mut self, call: &'a Call) -> Option<&'a Handling> {
         call.disk_handling
             .get_or_init(|| {
                 self.observe_mapping(call);
@@ -169,6 +170,8 @@ impl Tracer {
             }
             DiskEffect::SyncAll => self.with_disk(node, Disk::record_sync_all),
             _ => {
+                let call = call.clone();
+                self.observe_file_change(&call);
                 self.prepare_change(id, delayed);
                 return self.resume(id, Resume::Run);
             }

@@ -1,8 +1,8 @@
-//! Keeps the abstract names of Unix sockets private to a run. See unix(7).
+//! Keeps the abstract names of Unix sockets private to a node. See unix(7).
 //!
-//! These names belong to the whole host, so parallel runs of one program would collide. For the
-//! duration of a call, the tracer XORs the start of each name with a random key of the run. That
-//! keeps the length, so the name can be replaced in the program's memory.
+//! These names belong to the whole host, so the nodes of a run would collide, as would parallel
+//! runs. For the duration of a call, the tracer XORs the start of each name with a random key of the
+//! node. That keeps the length, so the name can be replaced in the program's memory.
 
 use std::hash::{BuildHasher as _, RandomState};
 use std::mem::offset_of;
@@ -17,7 +17,7 @@ use crate::system::sys;
 const NAME_OFFSET: usize = offset_of!(libc::sockaddr_un, sun_path) + 1;
 const KEY_LEN: usize = 8;
 
-/// The key of a run.
+/// The key of one incarnation of a node.
 pub(crate) struct AbstractNames {
     key: [u8; KEY_LEN],
     /// `true` once a program has passed a name to the kernel. Only then can calls return one.

@@ -117,12 +117,20 @@ pub(crate) fn may_block(call: &Call) -> bool {
     }
 }
 
+/// Returns `true` if the file to which a call writes is known to have room.
+pub(crate) fn is_writable(call: &Call) -> bool {
+    let Some(duplicate) = sys::duplicate_fd(&call.pidfd, call.int_argument(0)) else {
+        return false;
+    };
+    sys::poll_ready([(&duplicate, libc::POLLOUT)].into_iter()) != [0]
+}
+
 /// Handles a variant of `write` or `send` that [may block](may_block).
 pub(crate) fn send(tracer: &mut Tracer, call: &Call) -> CallAction {
     let names = tracer.encode_abstract_names(call);
     let action = transfer_all(tracer, call, Direction::Send);
     if let Some(names) = names {
-        tracer.abstract_names.decode(call, names, 0);
+        tracer.decode_abstract_names(call, names, 0);
     }
     action
 }
@@ -130,6 +138,41 @@ pub(crate) fn send(tracer: &mut Tracer, call: &Call) -> CallAction {
 /// Handles a variant of `recv` that [may block](may_block), and has `MSG_WAITALL`.
 pub(crate) fn receive_all(tracer: &mut Tracer, call: &Call) -> CallAction {
     transfer_all(tracer, call, Direction::Receive)
+}
+
+/// Handles a `sendfile` that [may block](may_block).
+pub(crate) fn send_file(tracer: &mut Tracer, call: &Call) -> CallAction {
+    let previous = tracer.threads[call.thread].transfer;
+    let mut done = previous.map_or(0, |transfer| transfer.done);
+
+    let mut injector = Injector::new(call);
+    loop {
+        let len = match send_part_of_file(call, &mut injector, done) {
+            Ok(len) => len,
+            Err(Errno::AGAIN) => return suspend(tracer, call, injector, Direction::Send, done),
+            // An error is reported only if nothing was transferred before it.
+            Err(_) if done > 0 => 0,
+            Err(error) => return CallAction::fail(error.raw_os_error()),
+        };
+        done += len;
+        if len == 0 || done >= call.argument(3) {
+            return CallAction::Return(done.cast_signed());
+        }
+    }
+}
+
+/// Continues a `sendfile` after its first `done` bytes, as far as is possible without blocking.
+fn send_part_of_file(call: &Call, injector: &mut Injector, done: u64) -> Result<u64, Errno> {
+    const SET_FLAGS: u64 = libc::F_SETFL as u64;
+
+    // The call has no `MSG_DONTWAIT`. No other thread runs while the socket is nonblocking.
+    let [fd, input, offset, len, ..] = call.registers.arguments();
+    let flags = injector.syscall(libc::SYS_fcntl, &[fd, libc::F_GETFL as u64])?;
+    let nonblocking = flags | libc::O_NONBLOCK as u64;
+    injector.syscall(libc::SYS_fcntl, &[fd, SET_FLAGS, nonblocking])?;
+    let result = injector.syscall(libc::SYS_sendfile, &[fd, input, offset, len - done]);
+    injector.syscall(libc::SYS_fcntl, &[fd, SET_FLAGS, flags])?;
+    result
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -152,7 +195,7 @@ fn transfer_all(tracer: &mut Tracer, call: &Call, direction: Direction) -> CallA
     loop {
         let len = match transfer_part(call, &mut injector, &message, direction, done) {
             Ok(len) => len,
-            Err(Errno::AGAIN) => break,
+            Err(Errno::AGAIN) => return suspend(tracer, call, injector, direction, done),
             // An error is reported only if nothing was transferred before it.
             Err(_) if done > 0 => 0,
             Err(error) => return CallAction::fail(error.raw_os_error()),
@@ -162,12 +205,22 @@ fn transfer_all(tracer: &mut Tracer, call: &Call, direction: Direction) -> CallA
             return CallAction::Return(done.cast_signed());
         }
     }
+}
 
+/// Makes a call that has transferred `done` bytes wait until it can continue.
+fn suspend(
+    tracer: &mut Tracer,
+    call: &Call,
+    mut injector: Injector,
+    direction: Direction,
+    done: u64,
+) -> CallAction {
+    let fd = call.int_argument(0);
     let (events, timeout_option) = match direction {
         Direction::Send => (PollFlags::OUT, libc::SO_SNDTIMEO),
         Direction::Receive => (PollFlags::IN, libc::SO_RCVTIMEO),
     };
-    let deadline = match previous {
+    let deadline = match tracer.threads[call.thread].transfer {
         Some(transfer) => transfer.deadline,
         None => {
             let timeout = timeout(&mut injector, fd, timeout_option);

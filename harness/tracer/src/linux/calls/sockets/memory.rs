@@ -6,7 +6,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use libc::{iovec, msghdr, sockaddr_in};
 use rustix::io::{Errno, Result};
 
-use crate::system::call::{Call, field};
+use crate::system::call::{Call, field, set_field};
 use crate::system::sys;
 
 /// The contents of a `struct sockaddr`.
@@ -320,8 +320,4 @@ pub(super) fn header_for(iovecs: u64, count: u64) -> Vec<u8> {
 /// Returns the pointer or `size_t` at `offset` in a C struct.
 fn word(bytes: &[u8], offset: usize) -> u64 {
     u64::from_ne_bytes(field(bytes, offset))
-}
-
-fn set_field(bytes: &mut [u8], offset: usize, value: &[u8]) {
-    bytes[offset..offset + value.len()].copy_from_slice(value);
 }

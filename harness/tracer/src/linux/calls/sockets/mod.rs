@@ -113,7 +113,8 @@ pub(crate) struct OpenSocket {
 impl Tracer {
     /// Returns the handler of a call that the socket layer must handle.
     pub(crate) fn socket_handler(&self, call: &Call) -> Option<Handler> {
-        let is_simulated = self.nodes[call.node].network.is_some();
+        let network = self.nodes[call.node].network.as_ref();
+        let is_simulated = network.is_some();
         if self.resumed_socket(call).is_some() || self.simulated_socket(call).is_some() {
             return Some(emulate);
         }
@@ -125,8 +126,8 @@ impl Tracer {
                 Some(control::query_interfaces)
             }
             libc::SYS_sendto | libc::SYS_sendmsg if host::may_block(call) => Some(host::send),
-            _ if is_simulated && is_socket_only(call) => {
-                let has_name = self.abstract_names.find(call).is_some();
+            _ if is_socket_only(call) => {
+                let has_name = network?.abstract_names.find(call).is_some();
                 has_name.then_some(run_natively)
             }
             _ => None,
@@ -135,8 +136,14 @@ impl Tracer {
 
     /// Encodes the abstract names of a call that the kernel is about to execute, if it has any.
     pub(crate) fn encode_abstract_names(&mut self, call: &Call) -> Option<EncodedNames> {
-        self.nodes[call.node].network.as_ref()?;
-        self.abstract_names.encode(call)
+        let network = self.nodes[call.node].network.as_mut()?;
+        network.abstract_names.encode(call)
+    }
+
+    /// Decodes the `names` of a call that has returned `result`.
+    pub(crate) fn decode_abstract_names(&mut self, call: &Call, names: EncodedNames, result: i64) {
+        let network = self.nodes[call.node].simulated_network();
+        network.abstract_names.decode(call, names, result);
     }
 
     /// Returns the simulated socket that an emulated call names in its arguments.

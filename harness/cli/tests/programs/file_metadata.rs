@@ -1,0 +1,53 @@
+//! Tests of the virtual times, inode numbers and order of the files that nodes create.
+
+use std::time::Duration;
+
+use swelkie_engine::Rate;
+use swelkie_protocol::Seed;
+
+use super::unmodeled::assert_valid;
+use crate::common::{Run, text};
+
+fn in_directory(directory: &str) -> Run {
+    let run = Run::script("echo", "file_metadata.py", &[directory]);
+    run.nodes(1).with(|options| {
+        options.sim = Some(true);
+        options.seed = Some(Seed(1));
+        options.rate = Some(Rate::PerSecond(5.0));
+        options.time_limit = Some(Duration::from_secs(2));
+    })
+}
+
+/// Executes `run`, and returns the lines of its log that start with `label`.
+fn logged(run: &Run, label: &str) -> Vec<String> {
+    assert_valid(&run.report());
+    let log = text(&run.bytes("nodes/n0.stderr.log"));
+    let lines = log.lines().filter(|line| line.starts_with(label));
+    lines.map(str::to_owned).collect()
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn files_age_in_virtual_time_in_any_directory() {
+    let outside = tempfile::tempdir().unwrap();
+    for directory in [".", outside.path().to_str().unwrap()] {
+        let lines = logged(&in_directory(directory), "");
+        let expected = [
+            "ages [6, 5, 4, 3, 2, 1] 1",
+            "ages [0, 0, 0, 3] 0",
+            "chosen 5.0 7.0",
+            "order ceabfg",
+        ];
+        assert_eq!(lines[..4], expected, "{directory}");
+    }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn metadata_is_reproducible_and_survives_a_power_failure() {
+    let schedule = "[[fault]]\nkind = 'power'\ntargets = 'all'\nat = '500ms'\nfor = '100ms'\n";
+    let run = in_directory(".").schedule(schedule);
+    let statuses = logged(&run, "status");
+    assert_eq!(statuses[0], statuses[1]);
+    assert_eq!(logged(&run, "status"), statuses);
+}
