@@ -67,6 +67,8 @@ pub(crate) struct VirtualHost {
     pub(crate) opened_random_device: bool,
     /// `true` if the node has connected to a loopback address, other than to look up a name.
     pub(crate) has_connected_locally: bool,
+    /// `true` if the node has created a real socket in blocking mode.
+    pub(crate) has_blocking_sockets: bool,
     pub(crate) libstdcxx_patch: Option<PendingPatch>,
 }
 
@@ -127,6 +129,7 @@ impl VirtualHost {
             opened_watched_file: false,
             opened_random_device: false,
             has_connected_locally: false,
+            has_blocking_sockets: false,
             libstdcxx_patch: None,
         }
     }

@@ -135,7 +135,8 @@ pub(super) fn write(tracer: &mut Tracer, call: &Call) -> CallAction {
 pub(super) fn may_wait_for_socket(tracer: &mut Tracer, call: &Call) -> bool {
     // Most small writes go to the disk, or wake another thread, so the cheap tests come first.
     let has_waited = tracer.threads[call.thread].transfer.is_some();
-    tracer.disk_handling(call).is_none()
+    tracer.nodes[call.node].has_blocking_sockets
+        && tracer.disk_handling(call).is_none()
         && (has_waited || !host::is_writable(call))
         && host::may_block(call)
 }

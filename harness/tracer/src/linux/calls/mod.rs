@@ -240,6 +240,9 @@ impl Tracer {
     pub(crate) fn ignores(&mut self, call: &Call) -> bool {
         let is_ignorable = self.socket_handler(call).is_none()
             && (is_only_observed(call) || self.is_ignored_by_disk(call));
+        if is_ignorable && sockets::host::creates_blocking_socket(call) {
+            self.nodes[call.node].has_blocking_sockets = true;
+        }
         is_ignorable && !(call.is_write() && files::may_wait_for_socket(self, call))
     }
 }

@@ -117,6 +117,12 @@ pub(crate) fn may_block(call: &Call) -> bool {
     }
 }
 
+/// Returns `true` if a call creates a socket, or a pair of them, without `SOCK_NONBLOCK`.
+pub(crate) fn creates_blocking_socket(call: &Call) -> bool {
+    matches!(call.number(), libc::SYS_socket | libc::SYS_socketpair)
+        && call.int_argument(1) & libc::SOCK_NONBLOCK == 0
+}
+
 /// Returns `true` if the file to which a call writes is known to have room.
 pub(crate) fn is_writable(call: &Call) -> bool {
     let Some(duplicate) = sys::duplicate_fd(&call.pidfd, call.int_argument(0)) else {

@@ -29,6 +29,7 @@ pub(crate) use control::ioctl_requests;
 /// The system calls that are intercepted only because they may concern a socket.
 pub(super) const SOCKET_ONLY: &[c_long] = &[
     libc::SYS_socket,
+    libc::SYS_socketpair,
     libc::SYS_shutdown,
     libc::SYS_getsockname,
     libc::SYS_getpeername,
