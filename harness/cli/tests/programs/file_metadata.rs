@@ -9,8 +9,11 @@ use super::unmodeled::assert_valid;
 use crate::common::{Run, text};
 
 fn in_directory(directory: &str) -> Run {
-    let run = Run::script("echo", "file_metadata.py", &[directory]);
-    run.nodes(1).with(|options| {
+    simulated("file_metadata.py", directory).nodes(1)
+}
+
+fn simulated(script: &str, path: &str) -> Run {
+    Run::script("echo", script, &[path]).with(|options| {
         options.sim = Some(true);
         options.seed = Some(Seed(1));
         options.rate = Some(Rate::PerSecond(5.0));
@@ -50,4 +53,13 @@ fn metadata_is_reproducible_and_survives_a_power_failure() {
     let statuses = logged(&run, "status");
     assert_eq!(statuses[0], statuses[1]);
     assert_eq!(logged(&run, "status"), statuses);
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn a_file_that_nodes_share_keeps_its_inode_number() {
+    let outside = tempfile::tempdir().unwrap();
+    let path = outside.path().join("shared");
+    let run = simulated("shared_file.py", path.to_str().unwrap()).nodes(2);
+    assert_valid(&run.report());
 }

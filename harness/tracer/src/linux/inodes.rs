@@ -65,7 +65,7 @@ pub(crate) struct Inodes {
     pub(crate) real_start: u64,
     /// `true` if a node may have opened a file for writing.
     pub(crate) has_writers: bool,
-    has_changed: bool,
+    has_changes: bool,
 }
 
 impl Inodes {
@@ -79,13 +79,13 @@ impl Inodes {
             next_number: FIRST_NUMBER,
             real_start: real_start.cast_unsigned() * SECOND,
             has_writers: false,
-            has_changed: false,
+            has_changes: false,
         }
     }
 
-    /// Returns `true` if a change of a file has been recorded since the previous call.
-    pub(crate) fn take_has_changed(&mut self) -> bool {
-        std::mem::take(&mut self.has_changed)
+    /// Returns `true` if a change of a file has been recorded in this run.
+    pub(crate) fn has_changes(&self) -> bool {
+        self.has_changes
     }
 
     /// Returns the record of the file with this `inode` and `mode`, if it has one.
@@ -101,7 +101,7 @@ impl Inodes {
     pub(crate) fn modify(&mut self, file: &Metadata, time: u64) {
         if file.is_file() || file.is_dir() {
             self.set_modified(file, time);
-            self.has_changed = true;
+            self.has_changes = true;
         }
     }
 
@@ -131,7 +131,7 @@ impl Inodes {
         };
         let mut options = File::options();
         options.read(true).custom_flags(libc::O_PATH);
-        self.has_changed = true;
+        self.has_changes = true;
         self.creation = options.open(parent).ok().map(|directory| Creation {
             directory,
             name: name.to_owned(),
@@ -167,7 +167,7 @@ impl Inodes {
     }
 
     /// Records that the caller of the tracer has made an empty data `directory` at `time`. It keeps
-    /// its real number, which a node can see before it has changed any file.
+    /// its real number, which a node can see before any file has changed.
     pub(crate) fn reset_directory(&mut self, directory: &Path, time: u64) {
         if let Ok(file) = directory.metadata() {
             let record = FileRecord {

@@ -179,7 +179,7 @@ impl Tracer {
 
         let start_ns = tracee.start_ns;
         let mut host = VirtualHost::new(process, tracee);
-        self.inherit_files(&mut host, start_ns);
+        self.record_new_directory(&host, start_ns);
         run_to_exec(process, &mut host.pipes)?;
         let start = host.clock.deadline_at(start_ns);
 
@@ -207,22 +207,19 @@ impl Tracer {
         Ok(())
     }
 
-    /// Prepares the virtual metadata of the files with which an incarnation starts at `start_ns`.
-    fn inherit_files(&mut self, host: &mut VirtualHost, start_ns: u64) {
+    /// Gives the data directory of an incarnation the virtual time `start_ns`, if it is new.
+    fn record_new_directory(&mut self, host: &VirtualHost, start_ns: u64) {
         let Some(data_dir) = &host.data_dir else {
             return;
         };
         let directory = data_dir.settings.directory.as_path();
-        let previous = self
-            .nodes
-            .iter()
-            .rfind(|other| other.directory() == Some(directory));
+        let mut others = self.nodes.iter();
+        let is_inherited = others.any(|other| other.directory() == Some(directory));
 
-        if previous.is_none() || data_dir.settings.is_wiped {
+        if !is_inherited || data_dir.settings.is_wiped {
             let time = host.clock.wall_time() + start_ns;
             self.inodes.reset_directory(directory, time);
         }
-        host.has_changed_files = previous.is_some_and(|previous| previous.has_changed_files);
     }
 
     /// Finds out from a new `process` which of the tracer's controls the system denies.

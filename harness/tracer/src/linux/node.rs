@@ -49,8 +49,6 @@ pub(crate) struct VirtualHost {
     pub(crate) halt_after_output: bool,
     pub(crate) disk_watch: DiskWatch,
     pub(crate) data_dir: Option<DataDir>,
-    /// `true` if this or an earlier incarnation has created or changed a file.
-    pub(crate) has_changed_files: bool,
 
     /// `None` if the node uses the host's network.
     pub(crate) network: Option<Network>,
@@ -116,7 +114,6 @@ impl VirtualHost {
             halt_after_output: tracee.halt_after_output,
             disk_watch: DiskWatch::default(),
             data_dir: tracee.disk.map(DataDir::new),
-            has_changed_files: false,
 
             network: tracee.network.map(Network::new),
             pipes: Pipes::new(tracee.stdin, tracee.stdout, tracee.stderr, watched_texts),

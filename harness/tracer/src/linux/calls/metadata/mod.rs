@@ -1,8 +1,9 @@
 //! The system calls that change or report the [virtual metadata](crate::system::inodes) of files.
 //!
-//! Interpreters make hundreds of queries while they start, so queries are not intercepted until a
-//! node first changes a file. Its processes then get a second seccomp filter. Either way, a query
-//! takes no virtual time, and has no effect on scheduling.
+//! Interpreters make hundreds of queries while they start, so queries are not intercepted until the
+//! first change of a file. The processes of all nodes then get a second seccomp filter, because nodes
+//! can share files, and none may see two inode numbers for one file. Either way, a query takes no
+//! virtual time, and has no effect on scheduling.
 
 mod results;
 
@@ -47,6 +48,8 @@ impl Tracer {
         if call.is_write() && self.is_standard_pipe(call, call.int_argument(0)) {
             return;
         }
+
+        let had_changes = self.inodes.has_changes();
         let mut change = Change {
             call,
             inodes: &mut self.inodes,
@@ -54,12 +57,12 @@ impl Tracer {
         };
         change.record();
 
-        let has_changed = self.inodes.take_has_changed();
-        if has_changed && !self.nodes[call.node].has_changed_files {
-            self.nodes[call.node].has_changed_files = true;
+        if self.inodes.has_changes() && !had_changes {
             self.intercept_queries(call);
-            for blocked_call in self.blocked_calls(call.node) {
-                self.intercept_queries(&blocked_call);
+            for node in 0..self.nodes.len() {
+                for blocked_call in self.blocked_calls(node) {
+                    self.intercept_queries(&blocked_call);
+                }
             }
         }
     }
@@ -81,9 +84,9 @@ impl Tracer {
     }
 
     /// Makes the process of a thread that is at the entry of `call` stop at queries from now on,
-    /// provided that its node has changed a file.
+    /// provided that any node has changed a file.
     pub(crate) fn intercept_queries(&mut self, call: &Call) {
-        if !self.nodes[call.node].has_changed_files {
+        if !self.inodes.has_changes() {
             return;
         }
         let process = self.process_mut(call.process);
