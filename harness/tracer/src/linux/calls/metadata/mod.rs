@@ -7,10 +7,11 @@
 
 mod results;
 
+use std::mem::offset_of;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
-use libc::c_long;
+use libc::{c_long, timespec};
 
 use super::disk::{path, path_at};
 use crate::Nondeterminism;
@@ -165,6 +166,7 @@ impl Change<'_> {
             | libc::SYS_ftruncate
             | libc::SYS_fallocate => self.write(call.int_argument(0)),
             libc::SYS_copy_file_range | libc::SYS_splice => self.write(call.int_argument(2)),
+            libc::SYS_utimensat if omits_modification_time(call) => {}
             libc::SYS_utimensat if call.argument(1) == 0 => self.modify_fd(call.int_argument(0)),
             libc::SYS_utimensat => self.modify(&path_at(call, 0)),
             libc::SYS_truncate => self.modify(&path(call, 0)),
@@ -257,6 +259,15 @@ impl Change<'_> {
         self.remove(from);
         self.link(to);
     }
+}
+
+/// Returns `true` if a call of `utimensat` leaves the modification time alone, as `touch -a` does.
+fn omits_modification_time(call: &Call) -> bool {
+    // The argument is null, or an array of the access time and the modification time.
+    const OFFSET: usize = size_of::<timespec>() + offset_of!(timespec, tv_nsec);
+
+    let address = call.argument(2).wrapping_add(OFFSET as u64);
+    call.read(address) == Some(libc::UTIME_OMIT.to_ne_bytes())
 }
 
 /// Returns `true` if an `open` with these flags can change a file, or lets the program do so.
