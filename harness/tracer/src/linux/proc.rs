@@ -37,9 +37,33 @@ fn state(tid: Tid) -> Option<char> {
     rest.chars().next()
 }
 
-/// Returns `true` if a thread is in an interruptible sleep in the kernel.
+/// Returns `true` if a thread that sleeps in this kernel `function` waits for a FUSE file system.
+fn is_fuse_wait(function: &str) -> bool {
+    // The compiler may add a suffix to the name, or inline the function into its callers.
+    function.starts_with("request_wait_answer") || function.contains("fuse_")
+}
+
+/// Returns `true` if a thread is in an interruptible sleep in the kernel, other than for file I/O.
+///
+/// File I/O is normally uninterruptible, but not with FUSE. That includes virtiofs, through which a
+/// container sees the directories of a Mac.
 pub(crate) fn is_asleep(tid: Tid) -> bool {
-    state(tid) == Some('S')
+    const MAX_ATTEMPTS: usize = 4;
+
+    for _ in 0..MAX_ATTEMPTS {
+        if state(tid) != Some('S') {
+            return false;
+        }
+        let function = read(tid, "wchan");
+        if !matches!(function.as_str(), "" | "0") {
+            return !is_fuse_wait(&function);
+        }
+
+        // Some kernels never show a function. The others show none while the thread is still in
+        // the run queue, and reading this file waits until the thread has left it.
+        read(tid, "syscall");
+    }
+    true
 }
 
 /// Returns `true` if a thread is a zombie or gone.
@@ -336,4 +360,16 @@ pub(crate) fn is_random_device(process: Tid, fd: i32) -> bool {
 pub(crate) fn is_pipe_or_socket(process: Tid, fd: i32) -> bool {
     fd_metadata(process, fd)
         .is_some_and(|file| file.file_type().is_fifo() || file.file_type().is_socket())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn recognizes_waits_for_fuse() {
+        assert!(is_fuse_wait("request_wait_answer"));
+        assert!(is_fuse_wait("__fuse_simple_request"));
+        assert!(!is_fuse_wait("do_semtimedop"));
+    }
 }

@@ -153,7 +153,7 @@ impl Tracer {
         }
         observation.ticks += 1;
 
-        // Uninterruptible disk I/O may take arbitrarily long, so it does not count as sleep.
+        // File I/O may take arbitrarily long, so it does not count as sleep.
         let is_asleep = !has_transferred && proc::is_asleep(tid);
         if is_asleep && !observation.has_slept {
             observation.has_slept = true;
