@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::{Mode, OFlags};
 
+use crate::system::machine::CLOCK_TICK;
 use crate::system::sys::{Tid, page_size, signal_bit};
 
 /// Reads `/proc/<tid>/<name>`. The text is empty if the thread does not exist.
@@ -103,7 +104,21 @@ pub(crate) fn auxiliary_vector(tid: Tid) -> Vec<u8> {
 
 /// Returns the CPU time of a thread in nanoseconds.
 pub(crate) fn cpu_time(tid: Tid) -> u64 {
-    numeric_column(&read(tid, "schedstat"), 0).unwrap_or(0)
+    // Only a kernel with `CONFIG_SCHED_INFO` has the precise value.
+    numeric_column(&read(tid, "schedstat"), 0)
+        .or_else(|| parse_cpu_time(&read(tid, &format!("task/{tid}/stat"))))
+        .unwrap_or(0)
+}
+
+/// Returns the sum of the user time and the system time in a `stat` line, in nanoseconds.
+fn parse_cpu_time(line: &str) -> Option<u64> {
+    // The columns count from the state, which follows the name of the program.
+    const USER_TIME: usize = 11;
+    const SYSTEM_TIME: usize = 12;
+
+    let (_, columns) = line.rsplit_once(") ")?;
+    let ticks = numeric_column(columns, USER_TIME)? + numeric_column(columns, SYSTEM_TIME)?;
+    Some(ticks * CLOCK_TICK)
 }
 
 /// Returns the resident set size of a thread's process in bytes.
@@ -371,5 +386,12 @@ mod tests {
         assert!(is_fuse_wait("request_wait_answer"));
         assert!(is_fuse_wait("__fuse_simple_request"));
         assert!(!is_fuse_wait("do_semtimedop"));
+    }
+
+    #[test]
+    fn adds_user_time_and_system_time() {
+        let line = "7 (a) b) R 1 7 7 0 -1 4194304 90 0 0 0 120 30 5 6 20 0 1";
+        assert_eq!(parse_cpu_time(line), Some(1_500_000_000));
+        assert_eq!(parse_cpu_time(""), None);
     }
 }
