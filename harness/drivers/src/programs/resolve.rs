@@ -8,6 +8,9 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::Access;
 
+/// The first bytes of a 64-bit executable for macOS.
+const MACH_O_MAGIC: &[u8] = b"\xcf\xfa\xed\xfe";
+
 /// The reason why a program cannot be found or executed.
 #[derive(Debug, thiserror::Error)]
 pub enum ProgramError {
@@ -53,6 +56,12 @@ pub enum ProgramError {
          with a shebang line such as #!/usr/bin/env python3"
     )]
     UnknownFormat(PathBuf),
+    /// The file is a macOS executable, and this system is not macOS.
+    #[error(
+        "{0} is built for macOS, expected a program for Linux; the guide's page \"Using a Mac\" \
+         explains how to build one"
+    )]
+    BuiltForMacos(PathBuf),
     /// The shebang line ends with a carriage return.
     #[error(
         "{0} has Windows line endings (CRLF), so its shebang line names an interpreter that \
@@ -199,7 +208,11 @@ fn check_format(file: &Path) -> Result<(), ProgramError> {
         Err(ProgramError::EmptyFile(file.to_owned()))
     } else if let Some(rest) = header.strip_prefix(b"#!") {
         check_shebang(file, rest)
-    } else if is_native_executable(&header) || has_binfmt_misc_formats() {
+    } else if is_native_executable(&header) {
+        Ok(())
+    } else if header.starts_with(MACH_O_MAGIC) {
+        Err(ProgramError::BuiltForMacos(file.to_owned()))
+    } else if has_binfmt_misc_formats() {
         Ok(())
     } else {
         Err(ProgramError::UnknownFormat(file.to_owned()))
@@ -229,11 +242,7 @@ fn check_shebang(file: &Path, rest: &[u8]) -> Result<(), ProgramError> {
 fn is_native_executable(header: &[u8]) -> bool {
     let magic_numbers: &[&[u8]] = if cfg!(target_vendor = "apple") {
         // 64-bit Mach-O, and universal binaries with 32-bit or 64-bit offsets.
-        &[
-            b"\xcf\xfa\xed\xfe",
-            b"\xca\xfe\xba\xbe",
-            b"\xca\xfe\xba\xbf",
-        ]
+        &[MACH_O_MAGIC, b"\xca\xfe\xba\xbe", b"\xca\xfe\xba\xbf"]
     } else {
         &[b"\x7fELF"]
     };
@@ -295,6 +304,16 @@ mod tests {
     #[test]
     fn accepts_native_executables() {
         check_format(&std::env::current_exe().unwrap()).unwrap();
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn recognizes_macos_executables() {
+        let dir = tempfile::tempdir().unwrap();
+        write_file(dir.path(), "node", MACH_O_MAGIC, 0o755);
+
+        let result = check_format(&dir.path().join("node"));
+        assert!(matches!(result, Err(ProgramError::BuiltForMacos(_))));
     }
 
     #[test]
