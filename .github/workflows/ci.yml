@@ -32,6 +32,15 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - uses: ./.github/actions/setup
+      # The ARM runner has no browser, and Ubuntu packages Chromium only as a snap.
+      - name: Install Chromium
+        if: runner.arch == 'ARM64'
+        working-directory: harness/report/tests/browser
+        run: |
+          npm ci --no-audit --no-fund
+          npx playwright-core install --with-deps --no-shell chromium
+          browser=$(node --print 'require("playwright-core").chromium.executablePath()')
+          sudo ln --symbolic --force "$browser" /usr/bin/chromium
       - run: .ci/run
 
   macos:
