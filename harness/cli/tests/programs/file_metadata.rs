@@ -9,11 +9,11 @@ use super::unmodeled::assert_valid;
 use crate::common::{Run, text};
 
 fn in_directory(directory: &str) -> Run {
-    simulated("file_metadata.py", directory).nodes(1)
+    simulated("file_metadata.py", &[directory]).nodes(1)
 }
 
-fn simulated(script: &str, path: &str) -> Run {
-    Run::script("echo", script, &[path]).with(|options| {
+fn simulated(script: &str, arguments: &[&str]) -> Run {
+    Run::script("echo", script, arguments).with(|options| {
         options.sim = Some(true);
         options.seed = Some(Seed(1));
         options.rate = Some(Rate::PerSecond(5.0));
@@ -60,6 +60,12 @@ fn metadata_is_reproducible_and_survives_a_power_failure() {
 fn a_file_that_nodes_share_keeps_its_inode_number() {
     let outside = tempfile::tempdir().unwrap();
     let path = outside.path().join("shared");
-    let run = simulated("shared_file.py", path.to_str().unwrap()).nodes(2);
+    let run = simulated("shared_file.py", &[path.to_str().unwrap()]).nodes(2);
     assert_valid(&run.report());
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn a_runnable_process_sees_the_virtual_number_of_the_first_file() {
+    assert_valid(&simulated("first_file.py", &[]).nodes(1).report());
 }

@@ -20,7 +20,7 @@ use crate::system::call::Call;
 use crate::system::disk::Inode;
 use crate::system::inject::Injector;
 use crate::system::inodes::Inodes;
-use crate::system::thread::Wait;
+use crate::system::thread::{Resume, ThreadState, Wait};
 use crate::system::{Tracer, filter};
 use results::{Status, replace_entries, replace_status};
 
@@ -60,28 +60,30 @@ impl Tracer {
 
         if self.inodes.has_changes() && !had_changes {
             self.intercept_queries(call);
-            for node in 0..self.nodes.len() {
-                for blocked_call in self.blocked_calls(node) {
-                    self.intercept_queries(&blocked_call);
-                }
+            for pending_call in self.pending_calls() {
+                self.intercept_queries(&pending_call);
             }
         }
     }
 
-    /// Returns the calls at whose entry threads of a node wait. Such a thread may continue with a
-    /// query. The other threads make an intercepted call soon, as `wait4` does when it restarts.
-    fn blocked_calls(&self, node: usize) -> Vec<Call> {
-        let at_entry = self.threads.blocked(node).filter(|blocked| {
-            matches!(
-                blocked.wait,
-                Wait::Time | Wait::Futex | Wait::Files(_) | Wait::Socket(_)
-            )
-        });
-        let stopped = &self.nodes[node].stopped;
-        at_entry
-            .filter(|blocked| !stopped.contains_key(&blocked.thread.process))
-            .map(|blocked| blocked.thread.current_call().clone())
-            .collect()
+    /// Returns the calls at whose entry threads wait. Such a thread may continue with a query. The
+    /// other threads make an intercepted call soon, as `wait4` does when it restarts.
+    fn pending_calls(&self) -> Vec<Call> {
+        let mut calls = Vec::new();
+        for (_, thread) in self.threads.iter() {
+            let is_at_entry = matches!(
+                thread.state,
+                ThreadState::Waiting(
+                    Wait::Time | Wait::Futex | Wait::Files(_) | Wait::Socket(_),
+                    _
+                ) | ThreadState::Ready(Resume::Return(_) | Resume::Reenter)
+            );
+            let stopped = &self.nodes[thread.node].stopped;
+            if is_at_entry && !stopped.contains_key(&thread.process) {
+                calls.push(thread.current_call().clone());
+            }
+        }
+        calls
     }
 
     /// Makes the process of a thread that is at the entry of `call` stop at queries from now on,
