@@ -67,7 +67,8 @@ impl ResolvedFaults {
     }
 }
 
-fn read_schedule(spec: &RunSpec) -> Result<Cow<'_, ScheduleSpec>, UsageError> {
+/// Returns the schedule of `spec`, which is empty if `spec` has none.
+pub(crate) fn read_schedule(spec: &RunSpec) -> Result<Cow<'_, ScheduleSpec>, UsageError> {
     match &spec.faults {
         None => Ok(Cow::Owned(ScheduleSpec::default())),
         Some(Faults::Schedule(schedule)) => Ok(Cow::Borrowed(schedule)),

@@ -33,7 +33,7 @@ use crate::harness::Harness;
 use crate::harness::container_command;
 
 pub(crate) use assertions::effective_assertions;
-pub(crate) use faults::ResolvedFaults;
+pub(crate) use faults::{ResolvedFaults, read_schedule};
 pub use labels::ValueLabels;
 pub(crate) use programs::Nodes;
 pub use programs::node_command;

@@ -4,6 +4,18 @@ use std::time::Duration;
 
 use super::failure::Failure;
 
+/// The number of budgets that profiling may take.
+const PROFILING_BUDGETS: u32 = 3;
+/// The time that profiling may take however small the budget is.
+const MIN_PROFILING_LIMIT: Duration = Duration::from_secs(180);
+
+/// Returns the time after which a hunt with the `requested` budget gives up profiling.
+pub(super) fn profiling_limit(requested: Duration) -> Duration {
+    requested
+        .saturating_mul(PROFILING_BUDGETS)
+        .max(MIN_PROFILING_LIMIT)
+}
+
 /// The time for the search and for shrinking together.
 #[derive(Clone, Copy)]
 pub(super) struct SearchBudget {

@@ -27,7 +27,7 @@ use swelkie_lab::experiment::shard::Shard;
 use swelkie_spec::RunSpec;
 use swelkie_store::ExitStatus;
 
-use self::budget::{SearchBudget, shrinking_share};
+use self::budget::{SearchBudget, profiling_limit, shrinking_share};
 use self::finding::Investigator;
 use self::hunter::{Hunter, Tally};
 use super::coverage::Coverage;
@@ -147,7 +147,13 @@ impl Hunt {
     #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
     pub fn run(&self, observer: &dyn Observer) -> Result<HuntReport, RunError> {
         let start = Instant::now();
-        let profile = self.profile(observer)?;
+        let Some(profile) = self.profile(start, observer)? else {
+            return Ok(HuntReport {
+                is_budget_too_short: true,
+                signal: observer.stop(),
+                ..HuntReport::default()
+            });
+        };
         let swarm = Swarm {
             given: &self.spec,
             profile: &profile,
@@ -194,20 +200,33 @@ impl Hunt {
         Budget { start, total }
     }
 
-    fn profile(&self, observer: &dyn Observer) -> Result<Profile, RunError> {
+    /// Profiles the node in a hunt that began at `start`. Returns `None` if that takes too long.
+    ///
+    /// A partial profile is of no use, because the meaning of a seed would depend on the speed of the
+    /// machine.
+    fn profile(
+        &self,
+        start: Instant,
+        observer: &dyn Observer,
+    ) -> Result<Option<Profile>, RunError> {
         let swarm = Swarm {
             given: &self.spec,
-            profile: &Profile::default(),
+            profile: &Profile::unmeasured(&self.spec)?,
         };
         let spec = swarm.draw(Stage::FaultFree, PROFILE_SEED).spec;
         let needs_recovery_time = self.spec.recovery.is_none();
         let recovery_wait = (needs_recovery_time && !spec.sim()).then_some(MAX_LIVE_RECOVERY);
 
+        let limit = profiling_limit(self.options.budget(&self.spec));
+        let mut is_expired = false;
         let mut watcher = StopWatcher(|| {
             observer.on_event(Event::Profiling { recovery_wait });
-            observer.stop()
+            // Live runs end by their own time limits.
+            is_expired = spec.sim() && start.elapsed() >= limit;
+            observer.stop().or(is_expired.then_some(libc::SIGTERM))
         });
-        Profile::measure(&self.spec, &spec, &self.harness, &mut watcher)
+        let profile = Profile::measure(&self.spec, &spec, &self.harness, &mut watcher)?;
+        Ok((!is_expired).then_some(profile))
     }
 
     /// Executes runs until the seeds or the search's part of the `budget` are exhausted.

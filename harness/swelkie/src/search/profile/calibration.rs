@@ -6,18 +6,19 @@ use std::time::Duration;
 
 use itertools::Itertools as _;
 use swelkie_engine::Rate;
-use swelkie_faults::format::{Document, FaultTable, Selection};
-use swelkie_faults::{FaultKind, ScheduleSpec};
+use swelkie_faults::FaultKind;
+use swelkie_faults::format::{FaultTable, Selection};
 use swelkie_protocol::Time;
 use swelkie_protocol::units::HumanDuration;
-use swelkie_spec::{Concurrency, Faults, Keep, RunSpec};
+use swelkie_spec::{Concurrency, Keep, RunSpec};
 use swelkie_store::ExitStatus;
 use swelkie_store::archive::Archive;
 
+use super::delays::Delays;
 use super::journal::Traffic;
 use super::outage::{Attempt, Outage, Service};
 use super::{Profile, median};
-use crate::error::RunError;
+use crate::error::{RunError, UsageError};
 use crate::harness::Harness;
 use crate::plan::Plan;
 use crate::run::Watcher;
@@ -63,8 +64,10 @@ pub(super) struct Baseline {
 }
 
 /// The behavior of a cluster that loses one node at a time.
+#[derive(Default)]
 pub(super) struct Losses {
-    pub traffic: Traffic,
+    /// The messages of each run, in the order of their growing pauses.
+    pub traffic: Vec<Traffic>,
     /// The typical time until the other nodes serve their clients again. It is `None` if they never
     /// stop to do so, or if they cannot do without some node.
     pub failover: Option<Duration>,
@@ -94,6 +97,7 @@ pub(super) struct Calibration<'a> {
     given: &'a RunSpec,
     /// The run without faults, from which the other runs are derived.
     fault_free: RunSpec,
+    delays: Delays,
     harness: &'a Harness,
     watcher: &'a mut dyn Watcher,
 }
@@ -104,10 +108,11 @@ impl<'a> Calibration<'a> {
         first_run: &RunSpec,
         harness: &'a Harness,
         watcher: &'a mut dyn Watcher,
-    ) -> Calibration<'a> {
+    ) -> Result<Calibration<'a>, UsageError> {
+        let delays = Delays::read(given)?;
         let mut fault_free = RunSpec {
             no_messages: None,
-            faults: None,
+            faults: delays.schedule(Vec::new()),
             nemesis: None,
             checker: None,
             explore: None,
@@ -119,12 +124,13 @@ impl<'a> Calibration<'a> {
             fault_free.concurrency = Some(Concurrency::PerNode(CLIENTS_PER_NODE));
         }
 
-        Calibration {
+        Ok(Calibration {
             given,
             fault_free,
+            delays,
             harness,
             watcher,
-        }
+        })
     }
 
     /// Executes a run without faults. If it is undecided, for example because no leader was elected
@@ -164,8 +170,11 @@ impl<'a> Calibration<'a> {
         })
     }
 
-    /// Pauses each node in turn for the `expected` failover time, and once more for much longer if
-    /// that was not enough.
+    /// Pauses each node in turn for the `expected` failover time. The first node for which that was
+    /// not enough is then paused alone, for much longer.
+    ///
+    /// The later nodes are not tried again, because their outages may be aftereffects of the first
+    /// one. For example, Redis Sentinel takes no part in a failover for 30 s after it was paused.
     ///
     /// Unlike a partition, a pause also keeps a node from renewing a lease with a service. Unlike a
     /// kill, it does no harm to a node that stores nothing.
@@ -182,48 +191,33 @@ impl<'a> Calibration<'a> {
         let limit = self.given.time_limit.unwrap_or(Duration::MAX);
         let lengths = lengths.into_iter().map(|length| length.min(limit));
 
-        let mut traffic = Traffic::default();
+        let mut nodes = self.fault_free.nodes();
+        nodes.truncate(MAX_PAUSED_NODES);
+
+        let mut losses = Losses::default();
+        let mut outages = Vec::new();
         for length in lengths.dedup().filter(|length| !length.is_zero()) {
-            let pauses = self.plan_pauses(baseline.startup_time, length);
+            let pauses = plan_pauses(nodes, baseline.startup_time, length);
             let records = self.run(self.pausing_spec(&pauses))?;
-            let outages: Option<Vec<Duration>> = pauses
-                .iter()
-                .map(|pause| records.outage_during(pause, baseline))
-                .collect();
 
-            traffic = records.traffic;
-            if let Some(mut outages) = outages {
-                // The loss of a follower goes unnoticed.
-                outages.retain(|outage| !outage.is_zero());
-                let failover = if baseline.rejects_requests {
-                    // A few rejections in a row look like a short outage.
-                    outages.into_iter().max()
-                } else {
-                    median(&outages)
-                };
-                return Ok(Losses { traffic, failover });
+            let mut first_missed = None;
+            for pause in pauses {
+                match records.outage_during(&pause, baseline) {
+                    // The loss of a follower goes unnoticed.
+                    Some(Duration::ZERO) => {}
+                    Some(outage) => outages.push(outage),
+                    None => first_missed = first_missed.or(Some(pause.node)),
+                }
             }
-        }
+            losses.traffic.push(records.traffic);
 
-        Ok(Losses {
-            traffic,
-            failover: None,
-        })
-    }
-
-    /// Returns pauses of the given `length`, between which a node has time to catch up.
-    fn plan_pauses(&self, startup_time: Duration, length: Duration) -> Vec<Pause> {
-        let mut pauses = Vec::new();
-        let mut start = startup_time + length / 4;
-        for node in self.fault_free.nodes().into_iter().take(MAX_PAUSED_NODES) {
-            pauses.push(Pause {
-                node,
-                start,
-                length,
-            });
-            start += length + length / 4;
+            let Some(node) = first_missed else {
+                losses.failover = typical_outage(&outages, baseline);
+                break;
+            };
+            nodes = vec![node];
         }
-        pauses
+        Ok(losses)
     }
 
     /// Returns a run with `pauses` and then a restart, which shows the messages of recovery.
@@ -242,7 +236,7 @@ impl<'a> Calibration<'a> {
         faults.push(FaultTable::new(FaultKind::Restart, restart_time, targets));
 
         RunSpec {
-            faults: Some(schedule(faults)),
+            faults: self.delays.schedule(faults),
             time_limit: Some(restart_time + last.length / 4),
             rate: Some(self.rate(OPERATIONS_PER_PAUSE, last.length)),
             // Only the main phase is measured, so a cluster that stays broken is not waited for.
@@ -264,7 +258,7 @@ impl<'a> Calibration<'a> {
         let targets = Selection::targets("one");
         let partition = FaultTable::new(FaultKind::Partition, profile.startup_time, targets);
         let time_limit = profile.startup_time + spec.time_limit() / RECOVERY_RUN_TIME_DIVISOR;
-        spec.faults = Some(schedule(vec![partition]));
+        spec.faults = self.delays.schedule(vec![partition]);
         spec.time_limit = Some(time_limit);
 
         // A fixed recovery phase would read only at its end, and hide when the nodes agreed.
@@ -377,6 +371,31 @@ impl Records {
     }
 }
 
+/// Returns a pause of the given `length` for each of the `nodes`, with time to catch up in between.
+fn plan_pauses(nodes: Vec<String>, startup_time: Duration, length: Duration) -> Vec<Pause> {
+    let mut pauses = Vec::new();
+    let mut start = startup_time + length / 4;
+    for node in nodes {
+        pauses.push(Pause {
+            node,
+            start,
+            length,
+        });
+        start += length + length / 4;
+    }
+    pauses
+}
+
+/// Returns the failover time that `outages` show, or `None` if there are none.
+fn typical_outage(outages: &[Duration], baseline: &Baseline) -> Option<Duration> {
+    if baseline.rejects_requests {
+        // A few rejections in a row look like a short outage.
+        outages.iter().copied().max()
+    } else {
+        median(outages)
+    }
+}
+
 /// Returns the time after which an answer is late, given the `response_times` without faults.
 fn patience(response_times: &[Duration]) -> Duration {
     /// The allowance for nodes that answer at once, whose times vary with their start-up work.
@@ -384,15 +403,6 @@ fn patience(response_times: &[Duration]) -> Duration {
 
     let slowest = response_times.iter().copied().max().unwrap_or_default();
     (slowest * 2).max(MIN_PATIENCE)
-}
-
-fn schedule(faults: Vec<FaultTable>) -> Faults {
-    let document = Document {
-        fault: faults,
-        ..Document::default()
-    };
-    let schedule = ScheduleSpec::new(document).expect("the faults of a calibration are valid");
-    schedule.into()
 }
 
 /// Returns `true` if `node` left anything in its data directory in the run at `directory`.

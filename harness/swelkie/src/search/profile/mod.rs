@@ -10,6 +10,7 @@
 //! from the runs of the search would make the meaning of a seed depend on `--jobs` and `--shard`.
 
 mod calibration;
+mod delays;
 mod journal;
 mod outage;
 #[cfg(test)]
@@ -20,10 +21,12 @@ use std::time::Duration;
 
 use swelkie_spec::RunSpec;
 use swelkie_store::ExitStatus;
+use tracing::info;
 
 use self::calibration::{Baseline, Calibration};
+use self::delays::Delays;
 use self::journal::Traffic;
-use crate::error::RunError;
+use crate::error::{RunError, UsageError};
 use crate::harness::Harness;
 use crate::run::Watcher;
 
@@ -55,6 +58,8 @@ pub(super) struct Profile {
     /// The time within which nodes may expect to hear from each other. It is shorter than the time
     /// scale if a failover takes many heartbeats.
     pub message_scale: Duration,
+    /// The mean latency of the slowest link in the user's schedule, or zero if it sets none.
+    pub scheduled_latency: Duration,
     /// The time from the first operation until the cluster serves its clients.
     pub startup_time: Duration,
     /// `true` if the loss of a node interrupts the service for a while, as that of a leader does.
@@ -94,6 +99,7 @@ impl Default for Profile {
         Profile {
             time_scale: Profile::DEFAULT_TIME_SCALE,
             message_scale: Profile::DEFAULT_TIME_SCALE,
+            scheduled_latency: Duration::ZERO,
             startup_time: Duration::ZERO,
             has_failover: false,
             recovery_time: Duration::ZERO,
@@ -112,6 +118,17 @@ impl Profile {
     /// The time scale of a node that shows no timers and no failover.
     pub(super) const DEFAULT_TIME_SCALE: Duration = Duration::from_millis(200);
 
+    /// Returns the profile that is known before any run, from the user's options in `given`.
+    ///
+    /// # Errors
+    /// Returns an error if the user's schedule cannot be read.
+    pub(super) fn unmeasured(given: &RunSpec) -> Result<Profile, UsageError> {
+        Ok(Profile {
+            scheduled_latency: Delays::read(given)?.longest_latency(),
+            ..Profile::default()
+        })
+    }
+
     /// Executes the calibration runs, and returns the profile of their nodes.
     ///
     /// `given` has the user's options, and `first_run` completes them. Unless `given` sets
@@ -125,13 +142,13 @@ impl Profile {
         harness: &Harness,
         watcher: &mut dyn Watcher,
     ) -> Result<Profile, RunError> {
-        let mut calibration = Calibration::new(given, first_run, harness, watcher);
+        let mut calibration = Calibration::new(given, first_run, harness, watcher)?;
         let baseline = calibration.run_baseline()?;
         let mut timing = Timing::new(&baseline);
         let mut profile = Profile {
             startup_time: baseline.startup_time,
             is_diskless: baseline.is_diskless,
-            ..Profile::default()
+            ..Profile::unmeasured(given)?
         };
         profile.add_usual_traffic(&baseline.traffic);
 
@@ -140,8 +157,12 @@ impl Profile {
         let may_cooperate = first_run.sim() || profile.has_peer_traffic;
         if is_cluster && may_cooperate && baseline.is_working {
             let losses = calibration.run_losses(&baseline, timing.longest_expected_failover())?;
-            profile.add_fault_traffic(&losses.traffic);
-            timing.add_retry_timers(&losses.traffic);
+            for traffic in &losses.traffic {
+                profile.add_fault_traffic(traffic);
+            }
+            if let Some(traffic) = losses.traffic.last() {
+                timing.add_retry_timers(traffic);
+            }
             timing.failover = losses.failover;
         }
 
@@ -160,6 +181,8 @@ impl Profile {
         if given.recovery.is_none() && is_cluster && shares_state && is_valid {
             profile.recovery_time = calibration.measure_recovery(&profile)?;
         }
+
+        info!(?profile, "profiling finished");
         Ok(profile)
     }
 

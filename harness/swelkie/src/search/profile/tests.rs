@@ -34,6 +34,47 @@ fn time_scale_follows_the_election_timeout() {
 }
 
 #[test]
+fn failover_that_outlasts_the_first_pauses_is_measured() {
+    let given = RunSpec::builder("lin-kv")
+        .builtin("raft:election=2s")
+        .sim(true)
+        .node_count(3)
+        .build();
+    let harness = Harness::default();
+    let mut watcher = ();
+    let mut calibration = Calibration::new(&given, &given, &harness, &mut watcher).unwrap();
+    let baseline = calibration.run_baseline().unwrap();
+
+    let losses = calibration.run_losses(&baseline, millis(1500)).unwrap();
+    assert_eq!(losses.traffic.len(), 2);
+    assert!(
+        losses.failover > Some(millis(1500)),
+        "{:?}",
+        losses.failover
+    );
+}
+
+#[test]
+fn profile_includes_the_delays_of_the_users_schedule_but_not_its_faults() {
+    let schedule = r#"
+        network.latency = "300ms"
+        network.loss = "100%"
+        network.link = [{ from = "n0", slow = "100ms" }, { from = "n1", loss = "100%" }]
+        fault = [{ kind = "partition", targets = "n2" }]
+    "#;
+    let mut spec = RunSpec::builder("broadcast")
+        .builtin("flood-retry")
+        .sim(true)
+        .node_count(3)
+        .build();
+    spec.faults = Some(swelkie_faults::parse("faults", schedule).unwrap().into());
+
+    let profile = Profile::measure(&spec, &spec, &Harness::default(), &mut ()).unwrap();
+    assert_eq!(profile.scheduled_latency, millis(400));
+    assert!(profile.recovery_time >= millis(300), "{profile:?}");
+}
+
+#[test]
 fn node_without_timers_has_the_default_scale() {
     let profile = profile("broadcast", "flood");
     assert_eq!(profile.time_scale, Profile::DEFAULT_TIME_SCALE);

@@ -237,9 +237,10 @@ impl Swarm<'_> {
         self.stretch(self.profile.message_scale)
     }
 
-    /// Returns `scale` in seconds, or more if the user has set a high `--latency`.
+    /// Returns `scale` in seconds, or more if the user has set a high latency.
     fn stretch(self, scale: Duration) -> f64 {
         let latency = self.given.latency.unwrap_or_default();
+        let latency = latency.max(self.profile.scheduled_latency);
         scale.max(latency * 4).as_secs_f64()
     }
 
