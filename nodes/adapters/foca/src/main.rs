@@ -80,6 +80,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let mut timers = JoinSet::new();
     let mut announcements = tokio::time::interval(Duration::from_secs(1));
     let mut datagram = [0; 1500];
+    let mut is_active = false;
     let mut saw_failure = false;
     loop {
         let result = tokio::select! {
@@ -89,7 +90,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
             }
             Some(timer) = timers.join_next() => foca.handle_timer(timer?, &mut effects),
             // The library leaves it to the application to join, and to rejoin when it is alone.
-            _ = announcements.tick(), if foca.num_members() == 0 => {
+            _ = announcements.tick(), if !is_active => {
                 for peer in init.node_ids.iter().filter(|name| **name != init.node_id) {
                     foca.announce(Member::resolve(peer, 0)?, &mut effects)?;
                 }
@@ -110,7 +111,15 @@ async fn main() -> Result<(), Box<dyn Error>> {
             });
         }
         while let Some(notification) = effects.to_notify() {
-            saw_failure |= matches!(notification, OwnedNotification::MemberDown(_));
+            match notification {
+                OwnedNotification::Active => is_active = true,
+                // A member that renews its identity has no timers until it accepts a message. If all
+                // members do so at once, each discards the messages to its old identity, and foca 2.0
+                // stays silent for good. Only an announcement is accepted for any identity.
+                OwnedNotification::Idle | OwnedNotification::Rejoin(_) => is_active = false,
+                OwnedNotification::MemberDown(_) => saw_failure = true,
+                _ => {}
+            }
             eprintln!("{notification:?}");
         }
     }
