@@ -26,4 +26,7 @@ int main(void) {
     gethostname(line, sizeof line);
     fprintf(stderr, "%s, %ld processors\n", line, sysconf(_SC_NPROCESSORS_CONF));
     for (int i = 0; i < 5; i++) fputs(fgets(line, sizeof line, fopen(files[i], "r")), stderr);
+
+    FILE *mounts = fopen("/proc/self/mountinfo", "r");
+    while (fgets(line, sizeof line, mounts)) fputs(line, stderr);
 }

@@ -15,6 +15,13 @@ pub(crate) const FREE_MEMORY: u64 = 6 << 30;
 /// The length of a clock tick (`1 / USER_HZ`) in nanoseconds.
 pub(crate) const CLOCK_TICK: u64 = 10_000_000;
 
+/// The contents of `/proc/self/mountinfo`, in which runtimes look for cgroups. The real file has the
+/// path of the run's directory, and mount IDs that depend on the other processes of the host.
+const MOUNTS: &str = "\
+    2 1 8:1 / / rw,relatime - ext4 /dev/sda1 rw\n\
+    3 2 0:3 / /proc rw,relatime - proc proc rw\n\
+    4 2 0:4 / /sys rw,relatime - sysfs sysfs rw";
+
 /// Returns `true` if `path` should appear not to exist, unless [`emulated_file`] provides it. This
 /// hides the details of the host's cgroups and CPUs.
 pub(crate) fn is_hidden(path: &str) -> bool {
@@ -37,6 +44,7 @@ pub(crate) fn emulated_file(
             let centiseconds = clock.now() / CLOCK_TICK;
             format!("{}.{:02} 0.00", centiseconds / 100, centiseconds % 100)
         }
+        "/proc/self/mountinfo" => MOUNTS.to_owned(),
         "/proc/sys/kernel/hostname" => HOSTNAME.to_owned(),
         "/proc/sys/kernel/random/boot_id" => uuid([0; 16]),
         "/proc/sys/kernel/random/uuid" => {
