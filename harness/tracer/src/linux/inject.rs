@@ -98,7 +98,8 @@ impl<'a> Injector<'a> {
 
     /// Moves the thread to the exit of its call without executing the call.
     pub(crate) fn skip_call(mut self) {
-        _ = self.syscall(libc::SYS_getpid, &[]);
+        // The kernel may save the first argument of the substitute, to restart the call with.
+        _ = self.syscall(libc::SYS_getpid, &self.call.registers.arguments());
         sys::set_registers(self.call.tid, &self.call.registers);
     }
 

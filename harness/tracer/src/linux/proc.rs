@@ -67,6 +67,13 @@ pub(crate) fn is_asleep(tid: Tid) -> bool {
     true
 }
 
+/// Returns the first argument of the system call in which a thread is asleep.
+pub(crate) fn first_syscall_argument(tid: Tid) -> Option<u64> {
+    // The line starts with the number of the call, as in `193 0x5 0xffffd8`.
+    let line = read(tid, "syscall");
+    parse_hex(line.split(' ').nth(1)?.strip_prefix("0x")?)
+}
+
 /// Returns `true` if a thread is a zombie or gone.
 pub(crate) fn has_exited(tid: Tid) -> bool {
     matches!(state(tid), None | Some('Z' | 'X'))

@@ -30,7 +30,7 @@ use rustix::process::{PidfdFlags, PidfdGetfdFlags};
 use rustix::time::{Itimerspec, TimerfdTimerFlags, Timespec};
 
 use crate::Exit;
-use crate::system::arch::{FpRegisters, Registers};
+use crate::system::arch::{self, FpRegisters, Registers};
 use crate::system::slowdown;
 
 /// A thread ID in the tracer's PID namespace.
@@ -201,7 +201,10 @@ pub(crate) fn resume_with_signal(tid: Tid, until: Until, signal: Option<c_int>) 
     let kind = match until {
         Until::Event => libc::PTRACE_CONT,
         Until::SyscallExit => libc::PTRACE_SYSCALL,
-        Until::Step => libc::PTRACE_SINGLESTEP,
+        Until::Step => {
+            arch::prepare_single_step(tid);
+            libc::PTRACE_SINGLESTEP
+        }
     };
     // SAFETY: these requests take no pointers.
     unsafe { request(kind, tid, 0, signal.unwrap_or(0) as usize) };

@@ -45,7 +45,11 @@ pub(super) enum Interruption {
     /// The caller's callback returned `false`.
     Caller,
     /// The thread is blocked in a system call that the tracer does not emulate.
-    Blocked,
+    Blocked {
+        /// The first argument of the call, which its result may overwrite. `None` if the call has
+        /// just returned.
+        first_argument: Option<u64>,
+    },
     /// The thread may be in a spin loop.
     MaybeSpinning,
     /// The thread has used up its CPU time slice.
@@ -126,7 +130,9 @@ impl Tracer {
             // A wait may end by itself within a few ticks. Once the run has used up its allowance
             // of such waits, the thread gets no grace period.
             let is_blocked = is_overdue || self.native_waits > MAX_NATIVE_WAITS;
-            observation.interruption = is_blocked.then_some(Interruption::Blocked);
+            observation.interruption = is_blocked.then(|| Interruption::Blocked {
+                first_argument: proc::first_syscall_argument(self.threads[id].tid),
+            });
         } else if self.stagnation.cpu_time > MAX_STAGNATION {
             observation.interruption = Some(Interruption::Polling);
         } else if is_overdue || has_spun_before {
@@ -213,7 +219,9 @@ impl Tracer {
         let halt = match interruption {
             Interruption::MaybeSpinning => return self.park_if_spinning(id),
             Interruption::TimeSliceExpired => return self.preempt(id),
-            Interruption::Blocked => return self.retry_later(id),
+            Interruption::Blocked { first_argument } => {
+                return self.retry_later(id, first_argument);
+            }
             Interruption::Caller => Halt::Interrupted,
             Interruption::MemoryLimit => Halt::MemoryLimit,
             Interruption::Polling => Halt::BusyWait,
@@ -312,7 +320,7 @@ impl Tracer {
     ///
     /// Returns a halt if the interruption has truncated a transfer on a socket, or if the run has
     /// waited in the kernel too often.
-    fn retry_later(&mut self, id: ThreadId) -> Option<Halt> {
+    fn retry_later(&mut self, id: ThreadId, first_argument: Option<u64>) -> Option<Halt> {
         let tid = self.threads[id].tid;
         let interrupted = arch::interrupted_call(tid);
         let number = interrupted.map(|call| call.number);
@@ -321,8 +329,10 @@ impl Tracer {
 
         // Some calls, such as `semop`, would report the tracer's interruption to the program as
         // `EINTR`. They must be restarted instead.
-        if call.is_some() && result == -i64::from(libc::EINTR) {
-            arch::restart_interrupted_call(tid);
+        if result == -i64::from(libc::EINTR)
+            && let Some(argument) = first_argument
+        {
+            arch::restart_interrupted_call(tid, argument);
         }
 
         // A wait in the kernel depends on real time. Writes are exempt: blocking on a full pipe is

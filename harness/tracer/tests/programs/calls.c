@@ -210,6 +210,15 @@ static void signals(void) {
     if (fork() == 0) { sleep_ms(60); write(fds[1], "x", 1); _exit(0); }
     expect(read(fds[0], &byte, 1) == 1 && caught == SIGALRM, "read restarted by SA_RESTART");
     wait(0);
+    // The tracer interrupts these calls itself. On aarch64, that overwrites their first argument.
+    char word[2];
+    socketpair(AF_UNIX, SOCK_STREAM, 0, fds);
+    pid_t child = fork();
+    if (child == 0) { sleep_ms(40); write(fds[1], "ab", 2); sleep_ms(40); _exit(0); }
+    setitimer(ITIMER_REAL, &time, 0);
+    expect(recv(fds[0], word, 2, MSG_WAITALL) == 2, "recv restarted by SA_RESTART");
+    setitimer(ITIMER_REAL, &time, 0);
+    expect(waitpid(child, 0, 0) == child, "waitpid restarted by SA_RESTART");
     sigset_t set, old;
     sigemptyset(&set);
     sigaddset(&set, SIGALRM);

@@ -22,7 +22,8 @@ use libc::c_long;
 pub(crate) use native::{
     AUDIT_ARCH, BREAKPOINT_REPEATS, CLONE_CHILD_TID_INDEX, ELF_MACHINE, FIRST_FOREIGN_NUMBER,
     FpRegisters, LEGACY_CALLS, RED_ZONE, Registers, SYSCALL_INSTRUCTION, cpu, debug,
-    interrupted_call, is_at_system_call, restart_interrupted_call, set_breakpoint, step, vdso,
+    interrupted_call, is_at_system_call, prepare_single_step, restart_interrupted_call,
+    set_breakpoint, step, vdso,
 };
 
 use crate::system::sys::StopReason;

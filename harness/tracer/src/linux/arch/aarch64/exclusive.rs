@@ -95,19 +95,17 @@ impl Store {
 
 /// Advances a stopped thread by one instruction or one exclusive sequence, with `single_step`.
 pub(crate) fn step(tid: Tid, single_step: Step) -> Result<(), StopReason> {
-    let mut registers = sys::registers(tid);
-    let starts_sequence = Role::of_next_instruction(tid, &registers) == Role::Load;
-
-    // After a system call has been stepped, the kernel considers the next step complete as well.
-    // Writing the registers starts it afresh.
-    sys::set_registers(tid, &registers);
+    let registers = sys::registers(tid);
+    // A step from within a system call only completes that call.
+    let starts_sequence =
+        registers.syscall_number() < 0 && Role::of_next_instruction(tid, &registers) == Role::Load;
     single_step()?;
     if !starts_sequence {
         return Ok(());
     }
 
     for _ in 1..MAX_SEQUENCE_LEN {
-        registers = sys::registers(tid);
+        let registers = sys::registers(tid);
         match Role::of_next_instruction(tid, &registers) {
             Role::Store(store) => {
                 store.emulate(tid, registers);

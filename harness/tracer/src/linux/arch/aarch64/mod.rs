@@ -17,7 +17,7 @@ use crate::system::sys::{self, ERESTARTSYS, Tid};
 
 pub(crate) use debug::set_breakpoint;
 pub(crate) use exclusive::step;
-pub(crate) use registers::{FpRegisters, Registers};
+pub(crate) use registers::{FpRegisters, Registers, prepare_single_step};
 
 /// The `e_machine` of native programs.
 pub(crate) const ELF_MACHINE: u16 = libc::EM_AARCH64;
@@ -72,27 +72,12 @@ pub(crate) fn interrupted_call(tid: Tid) -> Option<InterruptedCall> {
     })
 }
 
-/// Makes a thread repeat an [interrupted call](interrupted_call) that has failed with `EINTR`.
-pub(crate) fn restart_interrupted_call(tid: Tid) {
-    // Only procfs shows the kernel's copy of the overwritten argument, and only during a call.
-    let original = sys::registers(tid);
-    let mut registers = original;
-    registers.set_syscall_number(original.requested_syscall());
+/// Makes a thread repeat an [interrupted call](interrupted_call) that has failed with `EINTR`. The
+/// error has overwritten the call's `first_argument`.
+pub(crate) fn restart_interrupted_call(tid: Tid, first_argument: u64) {
+    let mut registers = sys::registers(tid);
+    registers.set_syscall_number(registers.requested_syscall());
+    registers.set_argument(0, first_argument);
+    registers.rewind_syscall();
     sys::set_registers(tid, &registers);
-
-    match first_syscall_argument(tid) {
-        Some(argument) => {
-            registers.set_argument(0, argument);
-            registers.rewind_syscall();
-            sys::set_registers(tid, &registers);
-        }
-        None => sys::set_registers(tid, &original),
-    }
-}
-
-/// Reads the first argument of a thread's system call from a line such as `193 0x5 0xffffd8 …`.
-fn first_syscall_argument(tid: Tid) -> Option<u64> {
-    let line = std::fs::read_to_string(format!("/proc/{tid}/syscall")).ok()?;
-    let digits = line.split(' ').nth(1)?.strip_prefix("0x")?;
-    u64::from_str_radix(digits, 16).ok()
 }

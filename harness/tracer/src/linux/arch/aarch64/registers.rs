@@ -11,7 +11,7 @@ const NT_ARM_SYSTEM_CALL: usize = 0x404;
 /// The register in which a program passes the number of a system call.
 const NUMBER_REGISTER: usize = 8;
 const LINK_REGISTER: usize = 30;
-/// The bit of `pstate` that the kernel sets while it single-steps a thread.
+/// The bit of `pstate` that is set until a single step has executed its instruction.
 const SOFTWARE_STEP: u64 = 1 << 21;
 
 /// The floating-point and vector registers of a thread.
@@ -128,6 +128,19 @@ impl Registers {
             *register = value;
         }
         self.raw.pc += super::INSTRUCTION_LEN as u64;
+    }
+}
+
+/// Ensures that the next single step of a stopped thread executes an instruction.
+///
+/// After a step over a system call, the kernel leaves the step marked as complete, so the next one
+/// would end at once. Writing the registers resets that mark.
+pub(crate) fn prepare_single_step(tid: Tid) {
+    let pid = Pid::from_raw(tid);
+    if let Ok(raw) = ptrace::getregs(pid)
+        && raw.pstate & SOFTWARE_STEP == 0
+    {
+        _ = ptrace::setregs(pid, raw);
     }
 }
 

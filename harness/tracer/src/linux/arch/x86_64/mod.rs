@@ -57,6 +57,9 @@ pub(crate) const LEGACY_CALLS: &[(c_long, LegacyCall)] = &[
     (libc::SYS_vfork, LegacyCall::Vfork),
 ];
 
+/// Does nothing, because a single step needs no preparation.
+pub(crate) fn prepare_single_step(_: Tid) {}
+
 /// Advances a stopped thread by one instruction, with `single_step`.
 pub(crate) fn step(_: Tid, single_step: Step) -> Result<(), StopReason> {
     single_step()
@@ -78,7 +81,7 @@ pub(crate) fn interrupted_call(tid: Tid) -> Option<InterruptedCall> {
 }
 
 /// Makes a thread repeat an [interrupted call](interrupted_call) that has failed with `EINTR`.
-pub(crate) fn restart_interrupted_call(tid: Tid) {
+pub(crate) fn restart_interrupted_call(tid: Tid, _first_argument: u64) {
     /// The kernel's internal error for a call that it restarts unless a signal handler runs.
     const ERESTARTNOHAND: i64 = 514;
 
