@@ -10,6 +10,7 @@ use swelkie_spec::{Concurrency, RunSpec};
 use swelkie_workloads::recorded::Schema;
 
 use super::random::{log_uniform, pick, pick_weighted, round_time};
+use super::scenario::Scenario;
 use super::{Stage, Swarm};
 use crate::search::profile::Profile;
 use crate::search::trial::two_digits;
@@ -23,6 +24,8 @@ const FAULT_SCALES_PER_RUN: f64 = 15.0;
 /// The shortest fault scale, in time scales. Nodes must have the time to restart between crashes.
 const MIN_FAULT_SCALE: f64 = 0.1;
 
+/// The smallest number of operations of a scenario.
+const MIN_OPERATIONS: f64 = 25.0;
 /// The smallest number of operations of a bulk run.
 const MIN_BULK_OPERATIONS: f64 = 700.0;
 /// The probability that all operations of a bulk run arrive within a time scale or two, which
@@ -54,6 +57,8 @@ pub(super) enum Shape {
     Bulk,
     /// A long run with one long fault, during which retries run out and timeouts expire.
     LongOutage,
+    /// One pattern of faults, instead of the free mix that the other shapes have.
+    Scenario(Scenario),
 }
 
 /// The drawn parameters of a run, other than its faults.
@@ -100,17 +105,23 @@ impl Swarm<'_> {
     }
 
     fn draw_shape(self, rng: &mut Rng) -> Shape {
-        let mut shapes = vec![(Shape::Steady, 10.0), (Shape::LongOutage, 1.0)];
+        if let Some(scenario) = self.draw_scenario(rng) {
+            return Shape::Scenario(scenario);
+        }
+
+        // A cluster without a leader goes on serving during an outage, and has more to reconcile.
+        let has_leader = self.profile.has_failover;
+        let long_outage = if has_leader { 1.0 } else { 3.0 };
+        let mut shapes = vec![(Shape::Steady, 10.0), (Shape::LongOutage, long_outage)];
 
         // The other shapes need their own rates, at which live nodes could be overloaded.
         if self.given.rate.is_none() && self.given.has_operations() && self.given.sim() {
             // A leader orders concurrent operations, so its bugs need faults more than contention.
-            let has_leader = self.profile.has_failover;
             let brief = if has_leader { 1.0 } else { 4.0 };
-            let burst = if has_leader { 3.0 } else { 7.0 };
+            let burst = if has_leader { 3.0 } else { 5.0 };
             // A bulk run costs as much as five to ten others, unless operations need no messages.
             let is_cheap = self.profile.has_local_operations();
-            let bulk = if is_cheap { 4.0 } else { 0.75 };
+            let bulk = if is_cheap { 5.0 } else { 1.0 };
             shapes.extend([
                 (Shape::Brief, brief),
                 (Shape::Burst, burst),
@@ -122,8 +133,8 @@ impl Swarm<'_> {
 
     fn draw_extent(self, shape: Shape, rng: &mut Rng) -> Extent {
         let latency_scales = match shape {
-            Shape::Steady | Shape::Brief | Shape::LongOutage => LATENCY_SCALES,
             Shape::Burst => BURST_LATENCY_SCALES,
+            Shape::Steady | Shape::Brief | Shape::LongOutage | Shape::Scenario(_) => LATENCY_SCALES,
             Shape::Bulk => BULK_LATENCY_SCALES,
         };
         let latency =
@@ -158,12 +169,37 @@ impl Swarm<'_> {
                 paces = log_uniform(rng, 40.0, 160.0);
                 operations = log_uniform(rng, 150.0, 800.0);
             }
+            Shape::Scenario(scenario) => {
+                let (lengths, rates) = self.scenario_extent(scenario);
+                paces = log_uniform(rng, lengths.start, lengths.end);
+                operations = (paces * log_uniform(rng, rates.start, rates.end)).max(MIN_OPERATIONS);
+            }
         }
 
         Extent {
             length: paces * self.pace(),
             operations,
             latency,
+        }
+    }
+
+    /// Returns the ranges of the length of a scenario in paces, and of its operations per pace.
+    fn scenario_extent(self, scenario: Scenario) -> (Range<f64>, Range<f64>) {
+        match scenario {
+            // The first election is the most even, because all logs are equal.
+            Scenario::Bridge { .. } if self.profile.has_failover => (8.0..20.0, 1.5..5.0),
+            Scenario::Bridge { .. } => (8.0..25.0, 4.0..14.0),
+            Scenario::CrashLoop { .. } if self.orders_operations() => (6.0..20.0, 4.0..10.0),
+            Scenario::CrashLoop { .. } => (3.0..8.0, 4.0..12.0),
+            // These faults need many elections, but only a few operations for each.
+            Scenario::Churn { .. } => (20.0..50.0, 1.0..4.0),
+            Scenario::Cascade { .. } => (20.0..40.0, 3.0..8.0),
+            Scenario::Flapping { .. } => (25.0..50.0, 2.0..6.0),
+            Scenario::Jitter => (20.0..40.0, 5.0..10.0),
+            // A late response misleads a node only briefly, so it takes frequent operations to
+            // observe the mistake.
+            Scenario::LateResponses { .. } => (15.0..30.0, 7.0..18.0),
+            Scenario::DoubleFault { .. } => (12.0..40.0, 3.0..10.0),
         }
     }
 
@@ -238,6 +274,7 @@ impl Swarm<'_> {
 
         let key_counts: &[usize] = match shape {
             Shape::Burst => &[1, 2, 3, 5],
+            Shape::Scenario(_) => &[2, 2, 3, 5],
             _ => &[2, 4, 10, 10],
         };
         match self.schema() {
@@ -261,7 +298,7 @@ impl Swarm<'_> {
     fn client_counts(self, shape: Shape) -> &'static [usize] {
         if !matches!(self.schema(), Some(Schema::Registers)) {
             return match shape {
-                Shape::Burst | Shape::Bulk => &[2, 4, 8],
+                Shape::Burst | Shape::Bulk | Shape::Scenario(_) => &[2, 4, 8],
                 Shape::Steady | Shape::Brief | Shape::LongOutage => &[1, 4, 8],
             };
         }
@@ -272,6 +309,7 @@ impl Swarm<'_> {
             (Shape::Burst, false) => &[2, 2, 3],
             (Shape::Burst, true) => &[2, 3, 8, 16, 16],
             (Shape::Bulk, _) => &[4, 8],
+            (Shape::Scenario(_), false) => &[8, 16, 16],
             (_, false) => &[2, 4, 16],
             (_, true) => &[8, 16, 16, 16],
         }
@@ -282,7 +320,7 @@ impl Swarm<'_> {
         Some(workload.default_timeout().as_secs_f64())
     }
 
-    fn schema(self) -> Option<Schema> {
+    pub(super) fn schema(self) -> Option<Schema> {
         Some(self.given.default_workload()?.schema())
     }
 }

@@ -13,6 +13,7 @@ use swelkie_protocol::Rng;
 
 use super::SMALL_CLUSTER;
 use super::load::Shape;
+use super::scenario::Scenario;
 use super::schedule::Setting;
 
 /// The faults that cut a node off for a while, with relative weights.
@@ -40,21 +41,6 @@ const REACTIONS: [(FaultKind, f64); 6] = [
     (Kill, 0.2),
 ];
 
-/// The faults that make one end of a message restart, with relative weights.
-const DOUBLE_CRASHES: [(FaultKind, f64); 3] = [(Power, 3.0), (Restart, 1.0), (Kill, 0.5)];
-
-/// The faults that remove the other end of that message for a while, with relative weights.
-const DOUBLE_OUTAGES: [(FaultKind, f64); 5] = [
-    (Partition, 4.0),
-    (Hold, 1.5),
-    (OneWay, 0.5),
-    (Kill, 0.7),
-    (Power, 0.7),
-];
-
-/// The faults that make responses late, with relative weights.
-const DELAYS: [(FaultKind, f64); 2] = [(Slow, 1.5), (Hold, 1.0)];
-
 /// The faults that can outlast a node's retries and buffers, with relative weights.
 const LONG_OUTAGES: [(FaultKind, f64); 6] = [
     (Partition, 4.0),
@@ -79,20 +65,13 @@ const CONDITIONS: [(FaultKind, f64); 8] = [
 
 /// The probability of a condition in the runs that it suits best.
 const SUITED_CONDITION_CHANCE: f64 = 0.4;
+/// The factor by which other conditions are less likely in a scenario, which they could disturb.
+const SCENARIO_CONDITION_FACTOR: f64 = 0.5;
 
 /// The probability that a bulk run has a long outage, after which a node needs a snapshot.
 const BULK_OUTAGE_CHANCE: f64 = 0.25;
 /// The probability that a run with a long outage has no other faults, apart from conditions.
 const LONE_OUTAGE_CHANCE: f64 = 0.6;
-/// The probability of a double fault, which replaces the series of crashes and the reactions.
-const DOUBLE_FAULT_CHANCE: f64 = 0.3;
-/// The probability that a run without a double fault has late responses instead.
-const LATE_RESPONSE_CHANCE: f64 = 0.12;
-/// That probability in a burst. A late response misleads a node only briefly, so it takes frequent
-/// operations to observe the mistake.
-const BURST_LATE_RESPONSE_CHANCE: f64 = 0.3;
-/// The probability of a series of outages in addition to a double fault or late responses.
-const ADDED_OUTAGE_CHANCE: f64 = 0.5;
 /// The probability of crashes in the middle of snapshots and compactions.
 const MAINTENANCE_CRASH_CHANCE: f64 = 0.25;
 /// That probability in a bulk run, which is the most likely to have any snapshots.
@@ -108,13 +87,6 @@ const DISK_ERROR_CRASH_CHANCE: f64 = 0.85;
 /// The probabilities of a first and of a second reaction.
 const REACTION_CHANCES: [f64; 2] = [0.75, 0.2];
 
-/// The kinds of two faults that hit the two ends of one message.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct DoubleFault {
-    pub crash: FaultKind,
-    pub outage: FaultKind,
-}
-
 /// The kinds of fault in one run, by the way in which they are scheduled.
 #[derive(Debug, Default)]
 pub(super) struct Mix {
@@ -124,10 +96,8 @@ pub(super) struct Mix {
     pub series: Vec<FaultKind>,
     /// Faults that each react to a rare type of message.
     pub reactions: Vec<FaultKind>,
-    /// Two faults that repeatedly start on the same message.
-    pub double_fault: Option<DoubleFault>,
-    /// A fault that repeatedly delays the responses to a request.
-    pub late_responses: Option<FaultKind>,
+    /// A pattern of faults that replaces the outages, crashes and reactions.
+    pub scenario: Option<Scenario>,
     /// A crash that waits for the calls with which a node replaces its files.
     pub maintenance_crash: Option<FaultKind>,
     /// Faults that are active throughout the run.
@@ -139,7 +109,7 @@ pub(super) struct Mix {
 impl Mix {
     /// Draws a mix of the `available` kinds, which is empty only if `available` is.
     pub(super) fn draw(available: &[FaultKind], run: &Setting, rng: &mut Rng) -> Mix {
-        let mut chooser = Chooser { available, rng };
+        let mut chooser = Chooser::new(available, rng);
 
         // Every part of a mix is optional, but a run without faults would be wasted.
         let mut mix = Mix::default();
@@ -148,7 +118,7 @@ impl Mix {
         }
 
         // These crashes may never fire, so they are not enough for a run.
-        if run.has_disk {
+        if run.has_disk && mix.scenario.is_none() {
             let chance = if run.shape == Shape::Bulk {
                 BULK_MAINTENANCE_CRASH_CHANCE
             } else {
@@ -161,17 +131,17 @@ impl Mix {
 
     /// Draws each part of a mix with its own probability, so the result may be empty.
     fn draw_once(chooser: &mut Chooser, run: &Setting) -> Mix {
-        let long_outage_chance = match run.shape {
-            Shape::LongOutage => 1.0,
-            Shape::Bulk => BULK_OUTAGE_CHANCE,
-            Shape::Steady | Shape::Brief | Shape::Burst => 0.0,
-        };
-        let mut mix = Mix {
-            long_outage: chooser.choose(long_outage_chance, &LONG_OUTAGES),
-            ..Mix::default()
-        };
+        let mut mix = Mix::default();
+        match run.shape {
+            Shape::Scenario(scenario) => mix.scenario = Some(scenario),
+            Shape::LongOutage => mix.long_outage = chooser.pick(&LONG_OUTAGES),
+            Shape::Bulk => mix.long_outage = chooser.choose(BULK_OUTAGE_CHANCE, &LONG_OUTAGES),
+            Shape::Steady | Shape::Brief | Shape::Burst => {}
+        }
 
-        if mix.long_outage.is_none() || !chooser.rng.random_bool(LONE_OUTAGE_CHANCE) {
+        let has_lone_outage =
+            mix.long_outage.is_some() && chooser.rng.random_bool(LONE_OUTAGE_CHANCE);
+        if mix.scenario.is_none() && !has_lone_outage {
             mix.draw_repeating_faults(chooser, run);
         }
         mix.series.extend(chooser.choose(RESET_CHANCE, &RESETS));
@@ -180,6 +150,8 @@ impl Mix {
         for (kind, usual_chance) in CONDITIONS {
             let chance = if suits(kind, run) {
                 SUITED_CONDITION_CHANCE
+            } else if mix.scenario.is_some() && kind != DiskError {
+                usual_chance * SCENARIO_CONDITION_FACTOR
             } else {
                 usual_chance
             };
@@ -192,29 +164,8 @@ impl Mix {
         mix
     }
 
-    /// Draws a double fault, late responses, or else crashes and reactions, along with outages.
+    /// Draws series of outages and crashes, and reactions.
     fn draw_repeating_faults(&mut self, chooser: &mut Chooser, run: &Setting) {
-        if !run.profile.roles.is_empty()
-            && let Some(crash) = chooser.choose(DOUBLE_FAULT_CHANCE, &DOUBLE_CRASHES)
-            && let Some(outage) = chooser.choose(1.0, &DOUBLE_OUTAGES)
-        {
-            self.double_fault = Some(DoubleFault { crash, outage });
-        } else if !run.profile.requests().is_empty() {
-            let chance = if run.shape == Shape::Burst {
-                BURST_LATE_RESPONSE_CHANCE
-            } else {
-                LATE_RESPONSE_CHANCE
-            };
-            self.late_responses = chooser.choose(chance, &DELAYS);
-        }
-
-        // These patterns need a cluster that works most of the time.
-        if self.double_fault.is_some() || self.late_responses.is_some() {
-            self.series
-                .extend(chooser.choose(ADDED_OUTAGE_CHANCE, &OUTAGES));
-            return;
-        }
-
         // Each chance is a separate draw, which adds at most one fault.
         for chance in OUTAGE_CHANCES {
             self.series.extend(chooser.choose(chance, &OUTAGES));
@@ -236,11 +187,11 @@ impl Mix {
     }
 
     fn contains(&self, kind: FaultKind) -> bool {
-        let double_kinds = self.double_fault.map(|both| [both.crash, both.outage]);
         self.long_outage == Some(kind)
-            || self.late_responses == Some(kind)
             || self.maintenance_crash == Some(kind)
-            || double_kinds.is_some_and(|kinds| kinds.contains(&kind))
+            || self
+                .scenario
+                .is_some_and(|scenario| scenario.contains(kind))
             || self.series.contains(&kind)
             || self.reactions.contains(&kind)
             || self.conditions.contains(&kind)
@@ -255,25 +206,41 @@ fn suits(kind: FaultKind, run: &Setting) -> bool {
         Duplicate => run.nodes.len() > SMALL_CLUSTER,
         // A sequence number wraps if there are many operations while the clock is behind.
         Clock => run.shape == Shape::Bulk,
+        // A node may drop what it has acknowledged if an older request arrives late.
+        Reorder => matches!(run.shape, Shape::Scenario(Scenario::DoubleFault { .. })),
         _ => false,
     }
 }
 
 /// Draws kinds from weighted tables, leaving out those that are not available.
-struct Chooser<'a> {
+pub(super) struct Chooser<'a> {
     available: &'a [FaultKind],
-    rng: &'a mut Rng,
+    pub rng: &'a mut Rng,
 }
 
-impl Chooser<'_> {
-    /// With the given `probability`, returns an available kind from `table`, if there is one.
-    fn choose(&mut self, probability: f64, table: &[(FaultKind, f64)]) -> Option<FaultKind> {
+impl<'a> Chooser<'a> {
+    pub(super) fn new(available: &'a [FaultKind], rng: &'a mut Rng) -> Chooser<'a> {
+        Chooser { available, rng }
+    }
+
+    /// Returns an available kind from `table`, if there is one.
+    pub(super) fn pick(&mut self, table: &[(FaultKind, f64)]) -> Option<FaultKind> {
         let mut candidates = table.to_vec();
         candidates.retain(|(kind, _)| self.available.contains(kind));
         let (kind, _) = candidates
             .choose_weighted(self.rng, |(_, weight)| *weight)
             .ok()?;
-        self.rng.random_bool(probability).then_some(*kind)
+        Some(*kind)
+    }
+
+    /// Like [`Chooser::pick`], but returns a kind only with the given `probability`.
+    pub(super) fn choose(
+        &mut self,
+        probability: f64,
+        table: &[(FaultKind, f64)],
+    ) -> Option<FaultKind> {
+        let kind = self.pick(table)?;
+        self.rng.random_bool(probability).then_some(kind)
     }
 }
 

@@ -6,6 +6,13 @@
 //!   the user's RunSpec ─┘
 //! ```
 //!
+//! | module | draws |
+//! |---|---|
+//! | `scenario` | one pattern of faults that has the run to itself, or none |
+//! | `load` | the length of the run, its clients and its latency |
+//! | `mix` | the kinds of fault |
+//! | `schedule`, `disk`, `services` | the times, triggers and targets of the faults |
+//!
 //! Drawing is a pure function, so a seed means the same run for any `--jobs` and `--shard`. All
 //! times are in seconds, and are multiples of the node's [time scale](Profile::time_scale).
 //!
@@ -17,6 +24,7 @@ mod disk;
 mod load;
 mod mix;
 mod random;
+mod scenario;
 mod schedule;
 mod services;
 #[cfg(test)]
@@ -32,9 +40,10 @@ use swelkie_network::{LatencyShape, node_names};
 use swelkie_protocol::{Rng, Seed};
 use swelkie_spec::{Concurrency, Key, LatencyDistribution, RunSpec};
 
-use self::load::Load;
+use self::load::{Load, Shape};
 use self::mix::Mix;
 use self::random::{log_uniform, pick_weighted, round_time};
+use self::scenario::Scenario;
 use self::schedule::{MAX_CLOCK_STEP, ScheduleBuilder, Setting};
 use super::profile::{BACKLOG_OPERATIONS, Profile};
 
@@ -81,7 +90,16 @@ fn is_opt_in(kind: FaultKind) -> bool {
 /// The usual number of nodes, which is the smallest that tolerates a failure.
 const SMALL_CLUSTER: usize = 3;
 const LARGE_CLUSTER: usize = 5;
-const LARGE_CLUSTER_CHANCE: f64 = 0.18;
+
+/// Returns the probability of a large cluster, which doubles the cost of a run.
+fn large_cluster_chance(shape: Shape) -> f64 {
+    match shape {
+        // These scenarios leave a node with some peers, but too few for a quorum.
+        Shape::Scenario(Scenario::Bridge { .. } | Scenario::Flapping { .. }) => 0.2,
+        Shape::Scenario(_) => 0.04,
+        Shape::Steady | Shape::Brief | Shape::Burst | Shape::Bulk | Shape::LongOutage => 0.15,
+    }
+}
 
 /// The probability that a run of simulated programs also preempts their threads (`--explore`).
 const EXPLORE_CHANCE: f64 = 0.1;
@@ -144,8 +162,8 @@ impl Swarm<'_> {
     /// seed.
     pub(super) fn draw(self, stage: Stage, seed: u64) -> Draw {
         let rng = &mut Seed(seed).fork("swarm");
-        let nodes = self.draw_nodes(stage, rng);
         let load = self.draw_load(stage, rng);
+        let nodes = self.draw_nodes(stage, load.shape, rng);
         let setting = self.setting(&nodes, &load);
         let mix = self.draw_mix(stage, &setting, rng);
 
@@ -299,6 +317,7 @@ impl Swarm<'_> {
             shape: load.shape,
             scale: load.fault_scale,
             time_limit: load.time_limit,
+            orders_operations: self.orders_operations(),
             has_final_reads: self.given.has_final_reads(),
             has_disk: self.given.simulates_programs() && !self.profile.is_diskless,
         }
@@ -306,7 +325,7 @@ impl Swarm<'_> {
 
     /// Returns the names of the nodes. The swarm stage occasionally draws a large cluster, unless
     /// the user's options may depend on the number of nodes.
-    fn draw_nodes(self, stage: Stage, rng: &mut Rng) -> Vec<String> {
+    fn draw_nodes(self, stage: Stage, shape: Shape, rng: &mut Rng) -> Vec<String> {
         // Files and per-node programs may fit only one number of nodes.
         let may_name_nodes = self.given.faults.is_some()
             || self.given.topology.is_some()
@@ -315,8 +334,9 @@ impl Swarm<'_> {
                 .bin()
                 .iter()
                 .any(|program| program.node.is_some());
-        let is_large =
-            stage == Stage::Swarm && !may_name_nodes && rng.random_bool(LARGE_CLUSTER_CHANCE);
+        let is_large = stage == Stage::Swarm
+            && !may_name_nodes
+            && rng.random_bool(large_cluster_chance(shape));
         self.nodes(if is_large {
             LARGE_CLUSTER
         } else {

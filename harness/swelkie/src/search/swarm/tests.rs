@@ -1,5 +1,7 @@
 use std::collections::BTreeSet;
 
+use itertools::Itertools as _;
+use swelkie_faults::format::NameList;
 use swelkie_faults::{Action, ProcessFault};
 
 use super::*;
@@ -78,7 +80,7 @@ fn runs_vary_and_cover_every_kind() {
     assert!((110..150).contains(&count(&plans, |plan| plan.spec().nodes().len() == 3)));
     assert!((1..40).contains(&count(&plans, |plan| plan.spec().explore())));
     let react_to_votes = count(&plans, |plan| plan.schedule_toml().contains("\"vote\""));
-    assert!((70..130).contains(&react_to_votes), "{react_to_votes}");
+    assert!((40..100).contains(&react_to_votes), "{react_to_votes}");
 
     let faults = plans.iter().flat_map(|plan| &plan.schedule().faults);
     assert!(faults.filter_map(|fault| fault.duration).max() > Some(Duration::from_secs(15)));
@@ -245,7 +247,7 @@ fn some_runs_contend_for_one_key_and_a_few_are_large() {
         let has_one_key = spec.clients() < 4 * spec.nodes().len();
         has_one_key && operations_in(spec, spec.latency().mean) > 0.5
     });
-    assert!(contended.count() > 20);
+    assert!(contended.count() > 5);
 
     let large = specs
         .iter()
@@ -282,6 +284,78 @@ fn recovery_allows_for_the_backlog_of_a_large_run() {
         let backlogs = operations_in(&spec, spec.time_limit()) / BACKLOG_OPERATIONS;
         assert!(spec.recovery().timeout > profile.recovery_time.mul_f64(2.0 * backlogs));
     }
+}
+
+/// Draws the swarm runs of the first 200 seeds, and returns those that have a scenario.
+fn scenarios(given: &RunSpec, profile: &Profile) -> Vec<(Scenario, Draw)> {
+    let swarm = Swarm { given, profile };
+    let mut scenarios = Vec::new();
+    for seed in 0..200 {
+        let load = swarm.draw_load(Stage::Swarm, &mut Seed(seed).fork("swarm"));
+        if let Shape::Scenario(scenario) = load.shape {
+            scenarios.push((scenario, swarm.draw(Stage::Swarm, seed)));
+        }
+    }
+    scenarios
+}
+
+fn fault_tables(draw: &Draw) -> &[FaultTable] {
+    let Some(swelkie_spec::Faults::Schedule(schedule)) = &draw.spec.faults else {
+        panic!("the run has no schedule");
+    };
+    &schedule.document().fault
+}
+
+/// A hunt omits runs by their kinds, for example to spare a node that stores nothing.
+#[test]
+fn scenarios_inject_exactly_the_kinds_that_they_declare() {
+    let mut seen = Vec::new();
+    for has_failover in [false, true] {
+        let profile = Profile {
+            has_failover,
+            ..profile(200)
+        };
+        for (scenario, draw) in scenarios(&program("lin-kv").build(), &profile) {
+            let tables = fault_tables(&draw).iter();
+            let injected: BTreeSet<_> = tables.map(|fault| *fault.kind.get_ref()).collect();
+            assert_eq!(injected, BTreeSet::from_iter(draw.kinds), "{scenario:?}");
+            seen.push(std::mem::discriminant(&scenario));
+        }
+    }
+    assert_eq!(seen.iter().unique().count(), 8);
+}
+
+#[test]
+fn bridge_crashes_only_the_node_that_both_sides_reach() {
+    let mut crashes = 0;
+    for (scenario, draw) in scenarios(&program("lin-kv").build(), &profile(200)) {
+        let Scenario::Bridge { crash: Some(crash) } = scenario else {
+            continue;
+        };
+        let faults = fault_tables(&draw);
+        let sides = faults[0].between.as_ref().unwrap().get_ref();
+        let mut middle = draw.spec.nodes();
+        for side in sides {
+            let NameList::List(names) = side.get_ref() else {
+                panic!("a side is a list");
+            };
+            middle.retain(|node| names.iter().all(|name| name.get_ref() != node));
+        }
+        assert_eq!(middle.len(), 1);
+
+        for fault in faults.iter().filter(|fault| *fault.kind.get_ref() == crash) {
+            assert_eq!(fault.targets, Some(NameList::from(middle.clone()).into()));
+            crashes += 1;
+        }
+    }
+    assert!(crashes > 0);
+}
+
+#[test]
+fn users_time_between_faults_rules_out_scenarios() {
+    let mut given = program("lin-kv").build();
+    given.nemesis_interval = Some(Duration::from_secs(2));
+    assert!(scenarios(&given, &profile(200)).is_empty());
 }
 
 /// A drawn schedule is stored as a file, which must reproduce the run.

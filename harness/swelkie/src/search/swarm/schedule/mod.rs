@@ -6,6 +6,7 @@
 mod condition;
 mod parameters;
 mod reaction;
+mod scenario;
 
 use std::ops::Range;
 
@@ -75,6 +76,10 @@ enum Start {
 impl Start {
     /// Returns the trigger for the event after the first `skip`.
     fn trigger(&self, skip: usize) -> Option<Spanned<TriggerTable>> {
+        self.trigger_table(skip).map(Spanned::from)
+    }
+
+    fn trigger_table(&self, skip: usize) -> Option<TriggerTable> {
         let mut trigger = TriggerTable {
             skip: Some(skip as u64),
             ..TriggerTable::default()
@@ -99,7 +104,7 @@ impl Start {
             }
             Start::Disk(point) => trigger.disk = Some(*point),
         }
-        Some(trigger.into())
+        Some(trigger)
     }
 
     /// Returns the name of the node at the other end, if the event is a message between nodes.
@@ -143,6 +148,8 @@ pub(super) struct Setting<'a> {
     /// The unit of the durations of faults, which is at most the time scale.
     pub scale: f64,
     pub time_limit: f64,
+    /// `false` if nodes can execute operations without agreeing on an order.
+    pub orders_operations: bool,
     pub has_final_reads: bool,
     /// `true` if crashes can wait for a crash point.
     pub has_disk: bool,
@@ -181,7 +188,10 @@ impl<'a> ScheduleBuilder<'a> {
     /// Returns a schedule with the faults of `mix`. If `gap` is given, it is the typical time
     /// between the faults of a series.
     pub(super) fn random(mut self, mix: &Mix, gap: Option<f64>) -> ScheduleSpec {
-        if self.run.has_final_reads && self.rng.random_bool(LATE_FAULTS_CHANCE) {
+        // A scenario starts with the run, and may leave a cluster without a leader until it ends.
+        let needs_quiet_time = mix.scenario.is_some() && self.run.profile.has_failover;
+        if self.run.has_final_reads && !needs_quiet_time && self.rng.random_bool(LATE_FAULTS_CHANCE)
+        {
             self.end = self.run.time_limit;
         }
 
@@ -194,11 +204,8 @@ impl<'a> ScheduleBuilder<'a> {
         for &kind in &mix.reactions {
             self.add_reaction(kind);
         }
-        if let Some(kinds) = mix.double_fault {
-            self.add_double_fault(kinds);
-        }
-        if let Some(kind) = mix.late_responses {
-            self.add_late_responses(kind);
+        if let Some(scenario) = mix.scenario {
+            self.add_scenario(scenario);
         }
         for &kind in &mix.conditions {
             match kind {

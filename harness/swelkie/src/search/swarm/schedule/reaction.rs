@@ -10,7 +10,6 @@ use swelkie_network::Latency;
 
 use super::{ALL_NODES, Aim, MAX_REPETITIONS, SKIPPED_EVENTS, ScheduleBuilder, Start};
 use crate::search::profile::MessageRole;
-use crate::search::swarm::mix::DoubleFault;
 use crate::search::swarm::random::{log_uniform, pick, pick_weighted, round_time};
 
 /// The factor by which a response is more likely to be a trigger than another message. A response
@@ -35,7 +34,7 @@ const SUBJECT_CRASH_CHANCE: f64 = 0.85;
 const LATE_RESPONSE_FACTOR: f64 = 1.6;
 
 // The ranges of the typical durations of faults.
-const CRASH_SCALES: Range<f64> = 0.005..0.05;
+pub(super) const CRASH_SCALES: Range<f64> = 0.005..0.05;
 const OUTAGE_SCALES: Range<f64> = 1.0..5.0;
 
 /// A fault that is repeated on several occurrences of an event.
@@ -112,7 +111,7 @@ impl ScheduleBuilder<'_> {
             fault.on = start.trigger(skip);
             if kind == FaultKind::Slow {
                 // A delay that outlasted the fault would let newer messages arrive first.
-                fault.delay = Some(Latency::constant(round_time(0.8 * duration)));
+                fault.delay = Some(Latency::constant(round_time(0.65 * duration)));
             }
         }
     }
@@ -122,7 +121,7 @@ impl ScheduleBuilder<'_> {
     /// Replication hides what one node forgets, for as long as another node remembers it. A brief
     /// crash of a node that has just made a promise, together with an outage of the only node that
     /// knows of the promise, leaves the rest of the cluster to rely on the first node's disk.
-    pub(super) fn add_double_fault(&mut self, kinds: DoubleFault) {
+    pub(super) fn add_double_fault(&mut self, crash: FaultKind, outage: FaultKind) {
         let all = self.run.profile.roles.keys().collect_vec();
         let (messages, is_rare) = self.draw_rare_or_common(&all);
         let message = self.draw_message(&messages);
@@ -137,9 +136,9 @@ impl ScheduleBuilder<'_> {
             aims.reverse();
         }
         let passing_messages = 0..pick(self.rng, &[1, 1, 4]);
-        let crash = self.draw_crash(kinds.crash, aims[0]);
+        let crash = self.draw_crash(crash, aims[0]);
         let scales = self.decisive_outage_scales();
-        let outage = self.draw_outage(kinds.outage, aims[1], scales, passing_messages);
+        let outage = self.draw_outage(outage, aims[1], scales, passing_messages);
 
         // Two faults with equal triggers fire on the same event.
         for (at, skip) in self.draw_triggers(is_rare, outage.typical_duration) {
@@ -149,7 +148,7 @@ impl ScheduleBuilder<'_> {
     }
 
     /// Returns the range of the outages after which the other nodes have moved on.
-    fn decisive_outage_scales(&self) -> Range<f64> {
+    pub(super) fn decisive_outage_scales(&self) -> Range<f64> {
         if self.run.profile.has_failover {
             2.0..5.0
         } else {
@@ -159,7 +158,10 @@ impl ScheduleBuilder<'_> {
 
     /// Keeps either the rare or the common types among `messages`, which must not be empty. Returns
     /// those types, and `true` if they are the rare ones.
-    fn draw_rare_or_common<'m>(&mut self, messages: &[&'m String]) -> (Vec<&'m String>, bool) {
+    pub(super) fn draw_rare_or_common<'m>(
+        &mut self,
+        messages: &[&'m String],
+    ) -> (Vec<&'m String>, bool) {
         let all_rare = self.run.profile.rare_messages();
         let (rare, common): (Vec<&String>, Vec<&String>) = messages
             .iter()
