@@ -3,8 +3,8 @@
 //!
 //! An assertion is checked twice. Before the run, [`Assertion::verify`] uses the [`MetricCatalog`]
 //! to reject unknown metrics and mismatched units. After the run, [`Assertion::evaluate`] compares
-//! the measured value. A known metric that has no value in this run (such as the latency of reads
-//! that never succeeded) fails the assertion, because the condition was not shown to hold.
+//! the measured value. A known metric can have no value in a run, such as the latency of reads that
+//! never succeeded. The assertion is then undecided: it was shown neither to hold nor to fail.
 
 use std::fmt;
 use std::str::FromStr;
@@ -15,7 +15,7 @@ use swelkie_protocol::units::{UnitError, exact_fraction, parse_duration, parse_p
 use crate::catalog::{MetricCatalog, MetricKind, nearest};
 use crate::kinds::AnomalyKind;
 use crate::metrics::{Metric, Metrics};
-use crate::verdict::Anomaly;
+use crate::verdict::{Anomaly, Validity};
 
 /// A comparison operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -236,21 +236,35 @@ impl Assertion {
     /// Evaluates the assertion against the metrics of a run.
     ///
     /// # Errors
-    /// Returns an `assertion` anomaly if the condition is false, if the run has no value for the
-    /// metric, or if the unit does not fit.
+    /// Returns an `assertion` anomaly with the validity that it implies: [`Validity::Invalid`] if
+    /// the condition is false, and [`Validity::Unknown`] if the run has no value for the metric or
+    /// the unit does not fit.
     #[expect(clippy::result_large_err, reason = "evaluated once per run")]
-    pub fn evaluate(&self, metrics: &Metrics) -> Result<(), Anomaly> {
-        let reason = match metrics.get(&self.name) {
-            Some(metric) => match self.check_unit(metric.into()) {
-                Ok(()) if self.holds_for(metric) => return Ok(()),
-                Ok(()) => format!("measured {}", self.format_measured(metric)),
-                Err(mismatch) => mismatch.to_string(),
-            },
-            None => self.describe_unmeasured(metrics),
+    pub fn evaluate(&self, metrics: &Metrics) -> Result<(), (Validity, Anomaly)> {
+        let Some(metric) = metrics.get(&self.name) else {
+            return Err(self.undecided(self.describe_unmeasured(metrics)));
         };
+        if let Err(mismatch) = self.check_unit(metric.into()) {
+            return Err(self.undecided(mismatch));
+        }
+        if self.holds_for(metric) {
+            return Ok(());
+        }
 
-        let text = format!("`{}` does not hold: {reason}", short(&self.text));
-        Err(Anomaly::new(AnomalyKind::Assertion, text))
+        let measured = self.format_measured(metric);
+        let text = format!("`{}` does not hold: measured {measured}", short(&self.text));
+        Err((
+            Validity::Invalid,
+            Anomaly::new(AnomalyKind::Assertion, text),
+        ))
+    }
+
+    fn undecided(&self, reason: impl fmt::Display) -> (Validity, Anomaly) {
+        let text = format!("`{}` cannot be evaluated: {reason}", short(&self.text));
+        (
+            Validity::Unknown,
+            Anomaly::new(AnomalyKind::Assertion, text),
+        )
     }
 
     fn holds_for(&self, metric: Metric) -> bool {
@@ -429,10 +443,11 @@ mod tests {
     }
 
     #[test]
-    fn unmeasured_metric_fails_the_assertion() {
+    fn unmeasured_metric_leaves_the_assertion_undecided() {
         let assertion: Assertion = "ops.read.latency.p99 < 1s".parse().unwrap();
         assertion.verify(&catalog()).unwrap();
-        let anomaly = assertion.evaluate(&metrics()).unwrap_err();
+        let (validity, anomaly) = assertion.evaluate(&metrics()).unwrap_err();
+        assert_eq!(validity, Validity::Unknown);
         assert_eq!(anomaly.kind, "assertion");
         assert!(
             anomaly
@@ -446,11 +461,10 @@ mod tests {
     #[test]
     fn failure_reports_the_measured_value() {
         let evaluate = |text: &str| {
-            text.parse::<Assertion>()
-                .unwrap()
-                .evaluate(&metrics())
-                .unwrap_err()
-                .text
+            let assertion: Assertion = text.parse().unwrap();
+            let (validity, anomaly) = assertion.evaluate(&metrics()).unwrap_err();
+            assert_eq!(validity, Validity::Invalid);
+            anomaly.text
         };
         let text = evaluate("broadcast.stable-latency.p99 < 500ms");
         assert_eq!(

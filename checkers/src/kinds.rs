@@ -148,7 +148,7 @@ named_kinds! {
         NoFinalRead = "no-final-read",
         /// the cluster did not work again after the faults had healed.
         NoProgress = "no-progress",
-        /// a condition on a metric does not hold.
+        /// a condition on a metric does not hold, or the metric has no value.
         Assertion = "assertion",
         /// a node reported a failed assertion.
         NodeAssertion = "node-assertion",

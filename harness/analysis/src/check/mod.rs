@@ -258,7 +258,7 @@ fn can_evaluate_assertions(run: &FinishedRun) -> bool {
     run.milestones.zero.is_some() && !was_cut_short
 }
 
-/// Adds an anomaly for each assertion on a metric that does not hold.
+/// Adds an anomaly for each assertion on a metric that is not shown to hold.
 fn check_assertions(
     run: &FinishedRun,
     assertions: &[Assertion],
@@ -266,7 +266,7 @@ fn check_assertions(
     verdict: &mut Verdict,
 ) {
     for assertion in assertions {
-        let Err(mut anomaly) = assertion.evaluate(&verdict.metrics) else {
+        let Err((validity, mut anomaly)) = assertion.evaluate(&verdict.metrics) else {
             continue;
         };
         if let Some(propagation) = &analysis.propagation
@@ -275,7 +275,7 @@ fn check_assertions(
         {
             let _ = write!(anomaly.text, ". {breakdown}");
         }
-        verdict.add_anomaly(Validity::Invalid, anomaly);
+        verdict.add_anomaly(validity, anomaly);
     }
 }
 

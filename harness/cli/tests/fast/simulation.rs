@@ -277,6 +277,19 @@ fn run_without_operations_is_unknown() {
 }
 
 #[test]
+fn assertion_on_a_metric_without_a_value_is_inconclusive() {
+    let run = Run::sim("broadcast", "flood").with(|options| {
+        options.time_limit = Some(Duration::ZERO);
+        options.assert = Some(vec!["ops.broadcast.latency.p99 < 1s".to_owned()]);
+    });
+    let report = run.report();
+
+    let mut anomalies = report.anomalies.iter();
+    assert!(anomalies.any(|anomaly| anomaly.kind == "assertion"));
+    assert_eq!(report.validity, Validity::Unknown);
+}
+
+#[test]
 fn simulates_a_thousand_nodes() {
     let run = broadcast("flood", 1, &[]).nodes(1000).with(|options| {
         options.time_limit = Some(Duration::from_secs(2));
