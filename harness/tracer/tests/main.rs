@@ -122,3 +122,30 @@ fn traced_output_is_deterministic_and_matches_native() {
         "the second run differs from the first"
     );
 }
+
+#[test]
+fn signal_before_the_first_instruction_is_delivered() {
+    let mut tracer = Tracer::new().unwrap();
+    let node = tracer.attach(spawn(Path::new("/bin/cat"))).unwrap();
+    tracer.terminate(node);
+
+    assert_eq!(tracer.run(node, 0, 0, &mut || true).halt, Halt::Idle);
+    assert_eq!(tracer.exit_status(node), Some(Exit::Signal(libc::SIGTERM)));
+}
+
+#[test]
+fn nonblocking_poll_does_not_resolve_a_refusal() {
+    let directory = tempfile::tempdir().unwrap();
+    let program = compile("last_poll.c", directory.path());
+    let mut tracer = Tracer::new().unwrap();
+    let node = tracer.attach(spawn(&program)).unwrap();
+
+    let mut now = 0;
+    while tracer.exit_status(node).is_none() {
+        now = tracer.next_wakeup(node).unwrap().max(now);
+        assert_eq!(tracer.run(node, now, now, &mut || true).halt, Halt::Idle);
+    }
+
+    let refused = tracer.refusals(node).unresolved;
+    assert_eq!(refused.map(|call| call.name), Some("io_setup"));
+}

@@ -141,9 +141,20 @@ fn resumes_work(call: &Call) -> bool {
         libc::SYS_clone | libc::SYS_clone3 => {
             CloneArguments::read(call.tid, &call.registers).has_flag(libc::CLONE_THREAD)
         }
-        libc::SYS_epoll_pwait | libc::SYS_epoll_pwait2 => true,
         libc::SYS_socket => call.int_argument(0) == libc::AF_INET,
-        _ => call.legacy() == Some(LegacyCall::EpollWait) || is_stdin_read(call),
+        _ => is_blocking_epoll_wait(call) || is_stdin_read(call),
+    }
+}
+
+/// Returns `true` if `call` may wait on an epoll instance. A timeout of zero does not count,
+/// because Node.js polls its event loop once more while it exits on an uncaught error.
+fn is_blocking_epoll_wait(call: &Call) -> bool {
+    let has_millis =
+        call.number() == libc::SYS_epoll_pwait || call.legacy() == Some(LegacyCall::EpollWait);
+    if has_millis {
+        call.int_argument(3) != 0
+    } else {
+        call.number() == libc::SYS_epoll_pwait2
     }
 }
 

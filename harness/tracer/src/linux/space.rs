@@ -33,12 +33,18 @@ pub(crate) fn prepare(tid: Tid, random: &mut dyn FnMut(&mut [u8])) -> io::Result
         sys::write(tid, entry.value, &bytes);
     }
 
+    // A pending signal would interrupt the injected calls, so it has to wait for the program. Only
+    // the trap of the single step may arrive.
+    let blocked = sys::signal_mask(tid);
+    sys::set_signal_mask(tid, !sys::signal_bit(libc::SIGTRAP));
+
     let mut injector = Injector::new(tid, registers);
     // This comes first, because each stop is slow until the setting matches the tracer's.
     emulate_cpu(&mut injector, &auxv)?;
     let page = map_clock(&mut injector)?;
     map_code(&mut injector)?;
     drop(injector);
+    sys::set_signal_mask(tid, blocked);
 
     sys::patch(tid, vdso::CODE_ADDRESS, vdso::code());
     if let Some(vdso_base) = auxv.get(&libc::AT_SYSINFO_EHDR) {
