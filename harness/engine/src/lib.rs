@@ -106,7 +106,7 @@ pub use journal::{Journal, Omitted};
 pub use messaging::{Directory, DropReason, Traffic, Volume};
 pub use nemesis::{FaultNote, FaultRecord, MessageTypes, NoEffectReason, UnfiredFault};
 pub use outcome::{FinishedRun, Progress, Suspension};
-pub use sockets::{Destination, FailedAttempt, SocketUsage};
+pub use sockets::{ClosedPort, Destination, FailedAttempt, SocketUsage};
 pub use stage::{EndReason, Milestones, Stage};
 pub use swelkie_checkers::Crash;
 pub use swelkie_checkers::node_assertions::{

@@ -52,7 +52,8 @@ pub enum WarningKind {
     PossibleStorm,
     /// A simulated node did something that the seed does not determine.
     Nondeterminism,
-    /// A simulated node tried to reach an address that the simulation does not contain.
+    /// A simulated node tried to reach an address that the simulation does not contain, or a port
+    /// that was never open.
     UnreachableAddress,
     /// A restarted node may have been waiting for a peer that was down for good.
     StrandedNode,

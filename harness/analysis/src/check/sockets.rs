@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use swelkie_checkers::{Anomaly, AnomalyKind, Validity, Verdict};
-use swelkie_engine::{Destination, DropReason, EndReason, FailedAttempt, FaultRecord, FinishedRun};
+use swelkie_engine::{
+    ClosedPort, Destination, DropReason, EndReason, FailedAttempt, FaultRecord, FinishedRun,
+};
 use swelkie_protocol::Time;
 use swelkie_protocol::text::{list, short};
 use swelkie_protocol::units::timestamp;
@@ -40,6 +42,13 @@ pub(super) fn warnings(run: &FinishedRun, verdict: &Verdict) -> Vec<Warning> {
     let is_reported = is_limit && may_be_limited(run);
     if !is_reported && let Some(attempts) = describe_attempts(run) {
         let text = format!("{attempts}: {}", advice(run));
+        warnings.push(Warning::new(WarningKind::UnreachableAddress, text));
+    }
+
+    // Nodes may try ports that their peers do not need, so only a failure makes this worth a warning.
+    if verdict.validity != Validity::Valid
+        && let Some(text) = describe_closed_ports(run)
+    {
         warnings.push(Warning::new(WarningKind::UnreachableAddress, text));
     }
 
@@ -224,6 +233,41 @@ fn describe_attempts(run: &FinishedRun) -> Option<String> {
         let _ = write!(text, "; {others} made such attempts too");
     }
     Some(text)
+}
+
+/// Returns a sentence about the ports that nodes never opened to their peers, if there are any.
+fn describe_closed_ports(run: &FinishedRun) -> Option<String> {
+    let (loopback, others): (Vec<ClosedPort>, Vec<ClosedPort>) = run
+        .sockets
+        .closed_ports()
+        .partition(|port| port.is_loopback_only);
+
+    if !loopback.is_empty() {
+        Some(format!(
+            "peers tried to reach {}, where the server listened only on localhost; make it listen \
+             on 0.0.0.0 or on its node's id",
+            list_ports(run, &loopback)
+        ))
+    } else if !others.is_empty() {
+        let ports = list_ports(run, &others);
+        Some(format!(
+            "peers tried to reach {ports}, where nothing ever listened"
+        ))
+    } else {
+        None
+    }
+}
+
+fn list_ports(run: &FinishedRun, ports: &[ClosedPort]) -> String {
+    let mut names = Vec::new();
+    for ClosedPort {
+        protocol, address, ..
+    } in ports
+    {
+        let node = &run.nodes[address.node];
+        names.push(format!("{node}:{} ({protocol})", address.port));
+    }
+    list(&names, MAX_LISTED)
 }
 
 fn describe_destination(destination: &Destination) -> String {

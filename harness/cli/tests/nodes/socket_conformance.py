@@ -471,6 +471,25 @@ def shared_descriptors():
 
 
 @scenario
+def ended_connection_in_flight():
+    client, server = tcp_pair()
+    client.send(b"unread")
+    client.close()
+    server.shutdown(socket.SHUT_WR)
+    wait_for(server, select.POLLHUP)
+
+    near, far = socket.socketpair()
+    socket.send_fds(near, [b"."], [server.fileno()])
+    server.close()
+    # Before it assigns a port, the simulator looks for sockets that have been closed.
+    listening().close()
+
+    passed = socket.recv_fds(far, 1, 1)[1][0]
+    attempt("read", os.read, passed, 100)
+    os.close(passed)
+
+
+@scenario
 def file_transfers():
     client, server = tcp_pair()
     with tempfile.TemporaryFile() as file:

@@ -185,6 +185,26 @@ def ipv6():
     socket.socket(socket.AF_INET6)
 
 
+def hang_after_ipv6():
+    in_background(ipv6)
+    threading.Event().wait()
+
+
+def list_sockets():
+    """Opens the socket through which `ss` asks the kernel for its sockets."""
+    netlink_sock_diag = 4
+    outcome(socket.socket, socket.AF_NETLINK, socket.SOCK_RAW, netlink_sock_diag)
+
+
+def wait_for_n0():
+    """Waits for a port that n0 never opens. With `localhost`, n0 opens it only to itself."""
+    global listener
+    if socket.gethostname() != "n0":
+        connect_to_n0()
+    elif "localhost" in sys.argv:
+        listener = socket.create_server(("localhost", PORT))
+
+
 def crash_after_ipv6():
     outcome(ipv6)
     socket.socket()

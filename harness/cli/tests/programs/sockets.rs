@@ -166,6 +166,22 @@ fn node_that_hangs_while_a_peer_is_gone_is_never_valid() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn failed_run_names_the_port_that_peers_could_not_reach() {
+    for (argument, reason) in [
+        ("localhost", "the server listened only on localhost"),
+        ("nowhere", "nothing ever listened"),
+    ] {
+        let report = peers(&["wait_for_n0", argument]).nodes(2).report();
+        assert_invalid(&report, "init-timeout");
+
+        let warnings = warning_text(&report);
+        let expected = format!("n0:7000 (TCP), where {reason}");
+        assert!(warnings.contains(&expected), "{warnings}");
+    }
+}
+
+#[test]
 fn live_crash_on_a_shared_port_suggests_simulation() {
     let run = peers(&["listen_on_the_host"]).with(|options| options.sim = Some(false));
     let report = run.report();
@@ -252,5 +268,7 @@ fn system_v_objects_are_private_wherever_pids_are() {
 fn unmodeled_sockets_are_a_limit_of_the_simulator() {
     assert_limit(&peers(&["raw"]).report(), "`socket(SOCK_RAW)`");
     assert_limit(&peers(&["ipv6"]).report(), "`socket(AF_INET6)`");
+    assert_limit(&peers(&["hang_after_ipv6"]).report(), "`socket(AF_INET6)`");
+    assert_limit(&peers(&["list_sockets"]).report(), "NETLINK_SOCK_DIAG");
     assert_invalid(&peers(&["crash_after_ipv6"]).report(), "crashed");
 }

@@ -85,12 +85,20 @@ impl Driver<'_> {
         if has_fallback || was_asked_to_exit {
             return;
         }
-        if let (Some(exit), Some(RefusedCall { name, errno })) = (exit, refusals.unresolved) {
-            let error = errno_name(errno);
-            let reason = format!(
-                "it {exit} right after the simulator refused its `{name}` call with {error}"
-            );
+        if let (Some(exit), Some(call)) = (exit, refusals.unresolved) {
+            let reason = format!("it {exit} right after {}", describe_refusal(call));
             self.report_limit(process.id.node, reason);
+        }
+    }
+
+    /// Ends the run if a system call that the tracer refused may be the reason why a node has not
+    /// replied to `init`. The error may have ended only the thread that made the call.
+    pub(super) fn check_refusals_of_silent_node(&mut self, node: usize) {
+        if let Some(process) = &self.nodes[node].process
+            && let Some(call) = self.tracer.refusals(process.tracer_index).unresolved
+        {
+            let reason = format!("it did not reply to init after {}", describe_refusal(call));
+            self.report_limit(node, reason);
         }
     }
 
@@ -232,6 +240,11 @@ impl Driver<'_> {
             process.is_some_and(|process| process.tracer_index == tracer_index)
         })
     }
+}
+
+fn describe_refusal(RefusedCall { name, errno }: RefusedCall) -> String {
+    let error = errno_name(errno);
+    format!("the simulator refused its `{name}` call with {error}")
 }
 
 /// Returns the name of an error with which the tracer refuses calls.

@@ -76,7 +76,11 @@ impl Driver<'_> {
                     self.tracer.fail_disk_call(process.tracer_index, failure);
                 }
             }
-            Output::CloseStdin { node } => self.close_stdin(node),
+            Output::CloseStdin { node } => {
+                // The engine asks for this if a node has not answered its first `init`.
+                self.check_refusals_of_silent_node(node);
+                self.close_stdin(node);
+            }
             Output::Terminate { node } => self.terminate(node),
             Output::Pause { node } => self.nodes[node].paused = true,
             Output::Resume { node } => self.resume(node),

@@ -41,7 +41,7 @@ use tables::{Connection, End, EndState, Host, outbox};
 use tcp::{Outbox, Socket};
 
 pub(crate) use segment::Segment;
-pub use usage::{Destination, FailedAttempt, SocketUsage};
+pub use usage::{ClosedPort, Destination, FailedAttempt, SocketUsage};
 
 /// Something that the transport asks its caller to do.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -154,6 +154,19 @@ impl Transport {
         for end in std::mem::take(&mut host.open).into_values() {
             self.update(now, end, |socket, _| socket.close(now));
         }
+        self.forget_handshakes(node);
+    }
+
+    /// Keeps the next process of `node` from completing the handshakes that this one has begun.
+    fn forget_handshakes(&mut self, node: usize) {
+        for connection in self.connections.values_mut() {
+            let server = &mut connection.ends[Side::Server as usize];
+            if server.address.node == node
+                && let EndState::Handshake { is_answered } = &mut server.state
+            {
+                *is_answered = false;
+            }
+        }
     }
 
     /// Makes a node forget its connections without a word, and ignore all segments.
@@ -172,6 +185,7 @@ impl Transport {
         for id in on_node {
             self.discard(id);
         }
+        self.forget_handshakes(node);
     }
 
     pub(crate) fn power_on(&mut self, node: usize) {
@@ -263,7 +277,7 @@ impl Transport {
         let socket = Box::new(Socket::connect(now, id));
         let ends = [
             End::new(from, EndState::Live(socket)),
-            End::new(to, EndState::Handshake),
+            End::new(to, EndState::Handshake { is_answered: false }),
         ];
         self.connections.insert(end.connection, Connection { ends });
         self.hosts[from.node].open.insert(id, end);
@@ -281,25 +295,33 @@ impl Transport {
         match end.state {
             EndState::Live(_) => {}
             EndState::Gone => return Err(reject(&tcp, ResetCause::NoSocket, &mut out)),
-            EndState::Handshake => {
+            EndState::Handshake { is_answered } => {
                 let host = &mut self.hosts[end.address.node];
-                match tcp {
-                    Tcp::Reset { .. } => {
-                        self.discard(id);
-                        return Err(DropReason::NoSocket);
+                let is_listening = host.listens(Protocol::Tcp, end.address.port);
+
+                if matches!(
+                    tcp,
+                    Tcp::Frame {
+                        seq: CONNECT_SEQ,
+                        ..
                     }
-                    _ if !host.listens(Protocol::Tcp, end.address.port) => {
+                ) {
+                    if !is_listening {
                         return Err(reject(&tcp, ResetCause::Refused, &mut out));
                     }
-                    Tcp::Frame {
-                        seq: CONNECT_SEQ, ..
-                    } => {
-                        out.send(Tcp::Accept);
-                        return Ok(());
-                    }
-                    // Whichever later segment arrives first completes the handshake.
-                    _ => end.state = EndState::Live(host.accept(now, &mut out)),
+                    end.state = EndState::Handshake { is_answered: true };
+                    out.send(Tcp::Accept);
+                    return Ok(());
                 }
+
+                if !is_listening || !is_answered || matches!(tcp, Tcp::Reset { .. }) {
+                    let reason = reject(&tcp, ResetCause::NoSocket, &mut out);
+                    self.discard(id);
+                    return Err(reason);
+                }
+
+                // Whichever later segment arrives first completes the handshake.
+                end.state = EndState::Live(host.accept(now, &mut out));
             }
         }
 
@@ -400,7 +422,7 @@ impl Transport {
                     EndState::Live(socket) => {
                         Some((EndId { connection, side }, end.address, &**socket))
                     }
-                    EndState::Handshake | EndState::Gone => None,
+                    EndState::Handshake { .. } | EndState::Gone => None,
                 })
         })
     }

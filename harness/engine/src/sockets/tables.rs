@@ -60,8 +60,11 @@ pub(super) struct End {
 }
 
 pub(super) enum EndState {
-    /// The server keeps no state until the handshake is complete, as with SYN cookies.
-    Handshake,
+    /// The server has no socket until the handshake is complete.
+    Handshake {
+        /// `true` if the node's current process has answered the `connect`.
+        is_answered: bool,
+    },
     Live(Box<Socket>),
     Gone,
 }
@@ -77,7 +80,7 @@ impl End {
 
     pub(super) fn is_finished(&self) -> bool {
         match &self.state {
-            EndState::Handshake => false,
+            EndState::Handshake { .. } => false,
             EndState::Live(socket) => socket.is_finished(),
             EndState::Gone => true,
         }

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::net::SocketAddrV4;
 
 use swelkie_protocol::NodeId;
-use swelkie_protocol::socket::{Command, Protocol, node_ip};
+use swelkie_protocol::socket::{Address, Command, Protocol, node_ip};
 
-/// The number of failed attempts that are kept, in case a node scans ports.
+/// The number of attempts of each sort that are kept, in case a node scans ports.
 const MAX_ATTEMPTS: usize = 1024;
 
 /// An attempt to reach something that the simulation does not contain.
@@ -31,6 +31,17 @@ pub enum Destination {
     Host(String),
 }
 
+/// A port that a peer tried to reach, but on which its node never listened for peers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ClosedPort {
+    /// The protocol that the peer used.
+    pub protocol: Protocol,
+    /// The node and its port.
+    pub address: Address,
+    /// `true` if the node did listen on this port of its `localhost`.
+    pub is_loopback_only: bool,
+}
+
 /// A summary of the use of simulated sockets in a run.
 #[derive(Clone, Debug, Default)]
 pub struct SocketUsage {
@@ -39,15 +50,27 @@ pub struct SocketUsage {
     attempts: BTreeSet<FailedAttempt>,
     /// The ports on which each process has ever listened.
     listened: BTreeSet<(usize, Protocol, u16)>,
+    /// Those of `listened` that peers could reach.
+    public: BTreeSet<(usize, Protocol, u16)>,
+    /// The ports that peers have tried to reach.
+    contacted: BTreeSet<(Protocol, Address)>,
 }
 
 impl SocketUsage {
     /// Records a command of the process with this index and `name`.
     pub(crate) fn record(&mut self, process: usize, name: &NodeId, command: &Command) {
         match *command {
-            Command::Connect { .. } | Command::SendDatagram { .. } => self.is_between_nodes = true,
-            Command::Listen { protocol, port, .. } => {
+            Command::Connect { to, .. } => self.record_contact(Protocol::Tcp, to),
+            Command::SendDatagram { to, .. } => self.record_contact(Protocol::Udp, to),
+            Command::Listen {
+                protocol,
+                port,
+                is_loopback,
+            } => {
                 self.listened.insert((process, protocol, port));
+                if !is_loopback {
+                    self.public.insert((process, protocol, port));
+                }
             }
             Command::Unreachable { protocol, address } => {
                 let ip = *address.ip();
@@ -63,6 +86,13 @@ impl SocketUsage {
                 self.record_attempt(process, name, Destination::Host(host.clone()));
             }
             _ => {}
+        }
+    }
+
+    fn record_contact(&mut self, protocol: Protocol, address: Address) {
+        self.is_between_nodes = true;
+        if self.contacted.len() < MAX_ATTEMPTS {
+            self.contacted.insert((protocol, address));
         }
     }
 
@@ -88,5 +118,17 @@ impl SocketUsage {
                 }
                 Destination::Outside(..) | Destination::Host(_) => true,
             })
+    }
+
+    /// Returns the ports that peers tried to reach, and that were never open to them.
+    pub fn closed_ports(&self) -> impl Iterator<Item = ClosedPort> {
+        self.contacted.iter().filter_map(|&(protocol, address)| {
+            let port = (address.node, protocol, address.port);
+            (!self.public.contains(&port)).then(|| ClosedPort {
+                protocol,
+                address,
+                is_loopback_only: self.listened.contains(&port),
+            })
+        })
     }
 }

@@ -365,6 +365,15 @@ pub(crate) fn socket_inodes(tid: Tid) -> impl Iterator<Item = u64> {
     entries.filter_map(|entry| inode_if_socket(&entry.path()))
 }
 
+/// Returns `true` if a Unix socket of a thread has been sent file descriptors that it has not
+/// received yet. Linux reports this since version 5.6.
+pub(crate) fn has_descriptors_in_flight(tid: Tid) -> bool {
+    open_files(tid)
+        .filter(|(_, file)| file.file_type().is_socket())
+        .filter_map(|(fd, _)| fdinfo_field(tid, fd, "scm_fds:"))
+        .any(|count| count != "0")
+}
+
 fn inode_if_socket(fd_path: &Path) -> Option<u64> {
     let file = fs::metadata(fd_path).ok()?;
     file.file_type().is_socket().then(|| file.ino())

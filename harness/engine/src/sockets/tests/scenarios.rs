@@ -249,6 +249,24 @@ fn power_failure_is_silent_until_the_restart() {
 }
 
 #[test]
+fn restarted_server_resets_a_connection_that_its_predecessor_answered() {
+    for crash in [World::kill, World::power_off] {
+        let mut world = World::connecting(1);
+        let connect = world.in_flight.pop_front().unwrap();
+        world.deliver(connect);
+
+        crash(&mut world, SERVER);
+        world.transport.power_on(SERVER);
+        world.listen(LISTENER, Protocol::Tcp);
+        world.run_secs(1);
+
+        assert_eq!(world.peers[SERVER].id, None);
+        assert_eq!(world.peers[CLIENT].error(), Some(ConnectionError::Reset));
+        world.assert_nothing_is_left();
+    }
+}
+
+#[test]
 fn silence_ends_in_a_timeout_that_depends_on_the_options() {
     for (keepalive, user_timeout, written, expected) in [
         (None, None, 0, None),

@@ -188,7 +188,7 @@ impl Network {
     }
 
     /// Adds the sockets whose detached placeholders none of the `threads` has open to `closed`.
-    fn find_closed_detached(&mut self, threads: impl Iterator<Item = Tid>) {
+    fn find_closed_detached(&mut self, threads: &[Tid]) {
         self.newly_detached = 0;
         let mut detached: BTreeMap<SocketId, u64> = self
             .placeholders
@@ -200,8 +200,17 @@ impl Network {
             return;
         }
 
-        let open: BTreeSet<u64> = threads.flat_map(proc::socket_inodes).collect();
+        let open: BTreeSet<u64> = threads
+            .iter()
+            .copied()
+            .flat_map(proc::socket_inodes)
+            .collect();
         detached.retain(|_, inode| !open.contains(inode));
+
+        // No process has a socket open while it is being passed with `SCM_RIGHTS`.
+        if detached.is_empty() || threads.iter().copied().any(proc::has_descriptors_in_flight) {
+            return;
+        }
         for id in detached.into_keys() {
             self.forget_placeholder(id);
         }
@@ -295,7 +304,7 @@ impl Tracer {
             .map(|thread| (thread.process, thread.tid))
             .collect();
         if let Some(network) = &mut self.nodes[node].network {
-            network.find_closed_detached(threads.into_values());
+            network.find_closed_detached(&Vec::from_iter(threads.into_values()));
         }
         self.close_unused_sockets(node);
     }

@@ -17,7 +17,10 @@ const CREATION_FLAGS: i32 = libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC;
 pub(super) fn is_simulated_family(call: &Call) -> bool {
     match call.int_argument(0) {
         libc::AF_INET | libc::AF_INET6 | libc::AF_PACKET => true,
-        libc::AF_NETLINK => call.int_argument(2) == libc::NETLINK_ROUTE,
+        libc::AF_NETLINK => matches!(
+            call.int_argument(2),
+            libc::NETLINK_ROUTE | libc::NETLINK_SOCK_DIAG
+        ),
         _ => false,
     }
 }
@@ -37,6 +40,10 @@ pub(super) fn socket(
 fn requested_kind(call: &Call) -> Result<Kind, Failure> {
     let socket_type = call.int_argument(1) & !CREATION_FLAGS;
     match (call.int_argument(0), socket_type, call.int_argument(2)) {
+        // The kernel would list the host's sockets instead of the node's.
+        (libc::AF_NETLINK, _, libc::NETLINK_SOCK_DIAG) => {
+            Err(Failure::Unmodeled("socket(NETLINK_SOCK_DIAG)"))
+        }
         (libc::AF_NETLINK, ..) => Ok(Kind::Netlink),
         // This is how a kernel without IPv6 answers, so runtimes fall back on IPv4.
         (libc::AF_INET6, ..) => Err(Failure::Refused {
