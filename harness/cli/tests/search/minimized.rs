@@ -167,3 +167,27 @@ fn note_on_reordering_needs_a_decided_rerun() {
         assert_eq!(notes.contains("--fifo"), has_note, "{hunt}");
     }
 }
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn failure_that_also_occurs_in_order_has_no_note_on_reordering() {
+    let project = Project::new();
+    let node = fragile_node(&project);
+    // Either fault leaves a gap, but the late message comes first and survives shrinking.
+    project.write(
+        "gaps.toml",
+        "fault = [
+            { kind = 'slow', delay = '80ms', from = 'n0', to = 'n1', count = 1 },
+            { kind = 'loss', at = '500ms', from = 'n0', to = 'n1', count = 1 },
+        ]",
+    );
+
+    let hunt = project.run(&format!(
+        "hunt {node} --json --seed 1 --budget 10m --stress-count 1 --time-limit 1 --latency 0 \
+         --recovery 1 --faults gaps.toml --nemesis clock -- gaps"
+    ));
+    let finding = &hunt.json()["findings"][0];
+    assert_eq!(finding["cause"], "crashed/assert@fragile.c:21", "{hunt}");
+    assert!(!finding["minimized"].to_string().contains("loss"), "{hunt}");
+    assert!(!finding["notes"].to_string().contains("--fifo"), "{hunt}");
+}

@@ -138,6 +138,8 @@ impl Investigator<'_> {
             self.repeat_live(&shrunk)?
         };
 
+        let needs_reordering = self.needs_reordering(&lead.failure, &shrunk, budget);
+
         Ok(Some(Finding {
             failure: lead.failure.clone(),
             first_run: lead.first_run,
@@ -149,7 +151,7 @@ impl Investigator<'_> {
             report,
             found_after: lead.found_after,
             needs_hazard,
-            needs_reordering: self.needs_reordering(&lead.failure, &shrunk.minimized, budget),
+            needs_reordering,
             symptoms: lead.symptoms.clone(),
             reproduction,
         }))
@@ -174,7 +176,7 @@ impl Investigator<'_> {
 
     /// Tests whether a minimized run needs reordering, in a quarter of the `budget` for shrinking.
     #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
-    fn needs_reordering(&self, failure: &Failure, failing: &FailingRun, budget: Duration) -> bool {
+    fn needs_reordering(&self, failure: &Failure, shrunk: &Shrunk, budget: Duration) -> bool {
         let start = Instant::now();
         let limit = (budget / 4).max(MIN_ORDER_EXPERIMENT_TIME);
         let mut watcher = StopWatcher(|| {
@@ -184,7 +186,8 @@ impl Investigator<'_> {
 
         let experiment = OrderExperiment {
             failure,
-            failing,
+            failing: &shrunk.minimized,
+            original: &shrunk.original,
             harness: self.harness,
             watcher: &mut watcher,
         };

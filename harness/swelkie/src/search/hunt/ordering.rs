@@ -25,7 +25,10 @@ const CONFIRMATIONS: usize = 3;
 /// Repetitions of a failing run, with and without ordered links.
 pub(super) struct OrderExperiment<'a> {
     pub failure: &'a Failure,
+    /// The minimized run.
     pub failing: &'a FailingRun,
+    /// The run from which `failing` was derived.
+    pub original: &'a FailingRun,
     pub harness: &'a Harness,
     pub watcher: &'a mut dyn Watcher,
 }
@@ -43,7 +46,20 @@ impl OrderExperiment<'_> {
         if !is_comparable || !self.passes_in_order(seed) {
             return false;
         }
-        !has_random_latency(plan) || self.is_confirmed_by_other_seeds(seed)
+        if has_random_latency(plan) && !self.is_confirmed_by_other_seeds(seed) {
+            return false;
+        }
+
+        // Shrinking prefers a delay of a single message, which the next message overtakes. The
+        // minimized run can therefore need reordering although the bug does not.
+        !self.original_fails_in_order()
+    }
+
+    fn original_fails_in_order(&mut self) -> bool {
+        let mut ordered = self.original.setup.clone();
+        ordered.faults.plan.network.fifo = Some(true);
+        let report = self.run(&ordered, ordered.spec.seed());
+        report.is_some_and(|report| self.failure.occurs_in(&report))
     }
 
     fn is_confirmed_by_other_seeds(&mut self, first: Seed) -> bool {
