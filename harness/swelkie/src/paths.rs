@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use itertools::Itertools as _;
+use swelkie_store::store::ensure_writable;
 
 /// The maximum length of a [`slug`], in characters. File names are limited to 255 bytes.
 const MAX_SLUG_LENGTH: usize = 60;
@@ -25,7 +26,7 @@ pub(crate) fn slug(text: &str) -> String {
 /// Directories are never reused, because earlier output refers to the files in them. Several
 /// processes may call this at once, as shards on a shared file system do.
 pub(crate) fn create_numbered_directory(parent: &Path, name: &str) -> io::Result<PathBuf> {
-    fs::create_dir_all(parent)?;
+    ensure_writable(parent)?;
 
     let name = slug(name);
     let mut number = 1;

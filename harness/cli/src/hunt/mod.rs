@@ -15,6 +15,7 @@ use swelkie::{ExitStatus, Harness, Key, RunSpec};
 use swelkie_drivers::traced;
 use swelkie_report::summary::safe;
 use swelkie_spec::parse;
+use swelkie_store::store::ensure_writable;
 
 use crate::arguments::RunnerArguments;
 use crate::error::usage_error;
@@ -109,6 +110,9 @@ pub(crate) fn run(arguments: &HuntArguments, harness: &Harness) -> Result<ExitSt
         print("The other runs depend on the timers and messages of the node.\n")?;
         return Ok(ExitStatus::Success);
     }
+
+    // The search itself stores nothing, so a bad store would otherwise show only at its end.
+    ensure_writable(spec.store())?;
 
     let runner = Runner::new(&suite, &arguments.runner, harness)?;
     if !arguments.runner.quiet {

@@ -21,6 +21,10 @@ use crate::search::{headline, regression_command};
 const ADD_ASSERTIONS: &str = "many bugs corrupt a node's state long before a client can tell; \
 assertions in the node find them sooner (see \"Assertions\" in the guide)";
 
+/// The warning after a hunt whose faults all missed.
+const NO_EFFECT: &str = "no fault affected any message, connection or node, so this hunt tested \
+no fault tolerance; check that the kinds in --nemesis apply to the node";
+
 /// The note on a finding that disappears if links keep their order.
 const NEEDS_REORDERING: &str = "this run does not fail unless messages are reordered; if the node \
 may assume that links keep their order, as with TCP, pass --fifo";
@@ -42,6 +46,12 @@ pub(super) fn summary(
 
     let mut warnings: Vec<String> = shard_problems.iter().map(ToString::to_string).collect();
     warnings.extend(coverage.warnings.lines());
+
+    // Drawn faults are optional, so no single run warns that they had no effect.
+    let has_only_missed = coverage.runs_with_faults > 0 && coverage.faults.is_empty();
+    if has_only_missed && report.findings.is_empty() {
+        warnings.push(NO_EFFECT.to_owned());
+    }
 
     let findings = report.findings.iter();
     HuntSummary {

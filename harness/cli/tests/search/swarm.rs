@@ -143,6 +143,37 @@ fn permanent_failure_hides_no_safety_violation() {
 }
 
 #[test]
+fn hunt_warns_if_no_fault_had_an_effect() {
+    let directory = tempfile::tempdir().unwrap();
+    // Echo nodes send each other no messages that could be lost.
+    for (kind, has_warning) in [("loss", true), ("pause", false)] {
+        let flags = format!("-w echo --builtin echo --stress-count 3 --nemesis {kind}");
+        let warnings = hunt(directory.path(), &flags)["warnings"].to_string();
+        assert_eq!(
+            warnings.contains("no fault affected"),
+            has_warning,
+            "{warnings}"
+        );
+    }
+}
+
+#[test]
+fn unusable_store_is_reported_before_the_search() {
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("file"), "").unwrap();
+    write_checker(directory.path(), "touch \"$(dirname \"$0\")/checked\"");
+
+    let line = "hunt -w echo --builtin echo --stress-count 1 --checker ./check --store file/store";
+    let output = swelkie(directory.path(), &Vec::from_iter(line.split(' ')));
+    let error = text(&output.stderr);
+    assert!(
+        error.contains("file/store") && error.contains("--store"),
+        "{error}"
+    );
+    assert!(!directory.path().join("checked").exists());
+}
+
+#[test]
 fn inconclusive_anomaly_is_no_finding() {
     let directory = tempfile::tempdir().unwrap();
     write_checker(directory.path(), "echo unsure; exit 2");

@@ -11,13 +11,26 @@ pub(super) fn path_error(action: &str, path: &Path, error: &io::Error) -> io::Er
 }
 
 pub(super) fn create_dirs(path: &Path) -> io::Result<()> {
-    fs::create_dir_all(path).map_err(|error| {
-        let text = format!(
-            "cannot create directory {}: {error}; use --store to choose another location",
-            path.display()
-        );
-        io::Error::new(error.kind(), text)
-    })
+    fs::create_dir_all(path).map_err(|error| store_error("create directory", path, &error))
+}
+
+/// Creates a directory of the store unless it exists, and checks that files can be written to it.
+///
+/// # Errors
+/// Returns an error that names the directory and suggests `--store`.
+pub fn ensure_writable(directory: &Path) -> io::Result<()> {
+    create_dirs(directory)?;
+    match tempfile::tempfile_in(directory) {
+        Ok(_) => Ok(()),
+        // The error's own message would name the temporary file.
+        Err(error) => Err(store_error("write to", directory, &error.kind().into())),
+    }
+}
+
+fn store_error(action: &str, path: &Path, error: &io::Error) -> io::Error {
+    let error = path_error(action, path, error);
+    let text = format!("{error}; use --store to choose another location");
+    io::Error::new(error.kind(), text)
 }
 
 pub(super) fn create_file(path: &Path) -> io::Result<File> {

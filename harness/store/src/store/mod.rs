@@ -43,6 +43,7 @@ use run_path::replace_symlink;
 use streams::Streams;
 
 pub use crate::tree::{remove_tree, restore_access};
+pub use files::ensure_writable;
 pub use run_path::{RunPath, relink, unlink};
 
 /// The number of bytes that a [buffered](Store::buffered) store keeps in memory.
