@@ -438,7 +438,7 @@ pub(crate) enum CallAction {
     Then(Continuation),
     /// Like [`CallAction::Then`], but with modified registers. The arguments are restored
     /// afterward.
-    Rewrite(Registers, Continuation),
+    Rewrite(Box<Registers>, Continuation),
     Return(i64),
     /// Blocks the thread until the event occurs or the deadline is reached.
     Wait(Wait, Deadline),

@@ -154,7 +154,7 @@ fn write_chunk(tracer: &mut Tracer, call: &Call, fd: i32, buffer: Buffer) -> Cal
     let mut registers = call.registers;
     registers.set_argument(1, buffer.address + written);
     registers.set_argument(2, (buffer.length - written).min(libc::PIPE_BUF as u64));
-    CallAction::Rewrite(registers, Continuation::ContinueWrite)
+    CallAction::Rewrite(Box::new(registers), Continuation::ContinueWrite)
 }
 
 pub(super) fn writev(tracer: &mut Tracer, call: &Call) -> CallAction {
@@ -279,7 +279,7 @@ fn open_emulated_file(call: &Call, path_address: u64, flags: i32, text: String) 
     let mut registers = call.registers;
     registers.set_syscall_number(libc::SYS_memfd_create);
     registers.set_arguments([path_address, memfd_flags.into(), 0, 0, 0, 0]);
-    CallAction::Rewrite(registers, Continuation::FillFile(text))
+    CallAction::Rewrite(Box::new(registers), Continuation::FillFile(text))
 }
 
 /// Handles `statfs` and `fstatfs`.

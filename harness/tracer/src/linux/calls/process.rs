@@ -180,7 +180,7 @@ pub(super) fn fcntl(_: &mut Tracer, call: &Call) -> CallAction {
 fn replace_argument(call: &Call, index: usize, value: u64, then: Continuation) -> CallAction {
     let mut registers = call.registers;
     registers.set_argument(index, value);
-    CallAction::Rewrite(registers, then)
+    CallAction::Rewrite(Box::new(registers), then)
 }
 
 /// Handles the exit of one thread. A thread group leader remains a zombie while other threads
