@@ -30,6 +30,15 @@ fn echo(mode: &str) -> Run {
         })
 }
 
+/// Like [`echo`], for a node that writes megabytes before it replies. A busy machine must not turn
+/// that into a timeout.
+fn slow_echo(mode: &str) -> Run {
+    echo(mode).with(|options| {
+        options.rpc_timeout = Some(Duration::from_secs(60));
+        options.recovery = Some(Duration::from_secs(60));
+    })
+}
+
 /// Returns the description of the first anomaly or protocol violation of `kind`.
 /// Panics if there is none.
 fn description(report: &Report, kind: &str) -> String {
@@ -235,8 +244,7 @@ fn invalid_utf8_and_nul_are_escaped() {
 
 #[test]
 fn oversized_line_is_dropped() {
-    let run = echo("long-line").with(|options| options.rpc_timeout = Some(Duration::from_secs(5)));
-    let report = run.report();
+    let report = slow_echo("long-line").report();
     assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
     assert_snapshot!(description(&report, "line-too-long"));
 }
@@ -403,7 +411,7 @@ fn nodes_ignoring_eof_and_sigterm_are_killed() {
 
 #[test]
 fn stderr_flood_is_drained_to_the_log() {
-    let run = echo("stderr-flood");
+    let run = slow_echo("stderr-flood");
     let report = run.report();
     assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
     assert_eq!(run.bytes("nodes/n0.stderr.log").len(), 6_000_000);

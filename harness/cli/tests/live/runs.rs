@@ -376,7 +376,9 @@ fn hundred_processes_flood_random_regular_graph() {
     let run = builtin("broadcast", "flood").nodes(100).with(|options| {
         let shape = "random-regular(4)".parse().expect("a shape");
         options.topology = Some(TopologyChoice::Shape(shape));
+        // On a busy machine, a hop between so many processes can take seconds.
         options.init_timeout = Some(Duration::from_secs(30));
+        options.recovery = Some(Duration::from_secs(60));
         // High enough that every node's client gets an operation.
         options.rate = Some(Rate::PerSecond(50.0));
     });

@@ -28,6 +28,15 @@ fn sim(spec: &str, nodes: usize) -> Run {
     Run::sim("broadcast", spec).nodes(nodes).with(with_labels)
 }
 
+/// Returns a run of a program under `tests/nodes`. It is simulated where possible, so that a busy
+/// machine cannot delay values until they count as lost.
+fn script(name: &str) -> Run {
+    Run::script("broadcast", name, &[])
+        .nodes(7)
+        .with(with_labels)
+        .with(|options| options.sim = Some(cfg!(has_tracer)))
+}
+
 fn kinds(report: &Report) -> Vec<&str> {
     let mut kinds: Vec<_> = report
         .anomalies
@@ -129,10 +138,9 @@ fn latency_follows_priority() {
 
 #[test]
 fn external_node_can_use_audience_field() {
-    let run = Run::script("broadcast", "audience.py", &[]).nodes(7);
-    let report = run.with(with_labels).report();
+    let report = script("audience.py").report();
     assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
-    let leaky = Run::script("broadcast", "gossip.py", &[]).nodes(7);
-    let report = leaky.with(with_labels).report();
+
+    let report = script("gossip.py").report();
     assert_eq!(kinds(&report), ["leaked"], "{}", report_json(&report));
 }

@@ -96,7 +96,7 @@ pub(crate) fn report_stdout_closed(now: Time, node: usize, cx: &mut Context) {
 pub(crate) fn report_long_line(now: Time, node: usize, prefix: &[u8], len: u64, cx: &mut Context) {
     cx.record_violation(now, node, ViolationKind::LineTooLong, || {
         format!(
-            "wrote a line of {len} bytes, which exceeds the length limit and was discarded: `{}`",
+            "wrote a line of {len} bytes, which exceeds --line-limit and was discarded: `{}`",
             excerpt_of_prefix(prefix, len, 120)
         )
     });
