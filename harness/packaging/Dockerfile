@@ -6,8 +6,10 @@
 # To add Swelkie to another image: COPY --from=swelkie /usr/local/bin/swelkie /usr/local/bin/
 
 FROM python:3-slim AS base
+# PID 1 ignores the signals that it does not handle, so Ctrl-C would not stop every command.
+RUN apt-get update && apt-get install --yes --no-install-recommends tini && rm -rf /var/lib/apt/lists/*
 WORKDIR /work
-ENTRYPOINT ["swelkie"]
+ENTRYPOINT ["tini", "--", "swelkie"]
 
 # The published image, made from the wheels that `build` writes to dist/. They include the licenses
 # of the dependencies.
