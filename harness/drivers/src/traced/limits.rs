@@ -162,7 +162,7 @@ impl Driver<'_> {
         let reason = format!(
             "{path:?} is built for {architecture}, and only native programs can be simulated, not \
              those under Rosetta or QEMU\n\
-             help: build it for {ARCH} Linux, or omit --sim to run in real time"
+             help: build it for {ARCH} Linux, or omit --sim if this machine has such an emulator"
         );
         let context = format!("cannot simulate {}", self.nodes[node].files.name);
         Error::wrong_architecture(context, reason)
