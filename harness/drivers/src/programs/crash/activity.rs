@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
-use memchr::memrchr;
 use swelkie_protocol::Time;
 
-use crate::programs::logs::has_marker;
+use crate::programs::excerpt::without_passing_assertions;
 
 /// The longest time from the last words of a process to its exit. A runtime may wait for its
 /// threads in between.
@@ -31,13 +30,11 @@ pub(crate) struct Activity {
 }
 
 impl Activity {
-    /// Records a chunk of stderr. Assertions do not count, because a crash is identified without
-    /// them.
+    /// Records a chunk of stderr. Reports of assertions that held do not count, because a crash is
+    /// identified without them.
     pub(crate) fn record_log(&mut self, now: Time, chunk: &[u8]) {
-        let text = chunk.trim_ascii_end();
-        let start = memrchr(b'\n', text).map_or(0, |newline| newline + 1);
-        let last_line = &text[start..];
-        if !last_line.is_empty() && !has_marker(last_line) {
+        let text = without_passing_assertions(chunk);
+        if !text.trim_ascii().is_empty() {
             self.logged = now;
         }
     }

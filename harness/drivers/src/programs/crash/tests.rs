@@ -159,6 +159,8 @@ fn unrelated_output_does_not_identify_a_crash() {
     assert_eq!(identity(FAILURE, &long_ago), "exit-1");
 }
 
+const PASSING_ASSERTION: &str = "{\"assert\":\"always\",\"name\":\"a\",\"ok\":true}\n";
+
 fn millis(count: u64) -> Time {
     Time(count * 1_000_000)
 }
@@ -166,7 +168,6 @@ fn millis(count: u64) -> Time {
 #[test]
 fn line_does_not_identify_the_exit_of_a_process_that_carried_on() {
     const LINE: &str = "vote failed\n";
-    const ASSERTION: &[u8] = b"{\"assert\":\"always\",\"name\":\"a\",\"ok\":true}\n";
 
     for (sent, exit, expected) in [
         (0, 101, "vote-failed"),
@@ -177,9 +178,23 @@ fn line_does_not_identify_the_exit_of_a_process_that_carried_on() {
         let mut activity = Activity::default();
         activity.record_log(millis(100), LINE.as_bytes());
         activity.record_send(millis(sent));
-        activity.record_log(millis(exit), ASSERTION);
+        activity.record_log(millis(exit), PASSING_ASSERTION.as_bytes());
 
         let crash = identify(FAILURE, LINE, activity.last_line(millis(exit)));
         assert_eq!(crash.to_string(), expected);
+    }
+}
+
+#[test]
+fn last_words_count_even_if_they_resemble_or_precede_an_assertion_report() {
+    for chunk in [
+        "toy: net.c:12: receive: Assertion `gap == 1' failed.\n".to_owned(),
+        format!("vote failed\n{PASSING_ASSERTION}"),
+    ] {
+        let mut activity = Activity::default();
+        activity.record_send(millis(4000));
+        activity.record_log(millis(5000), chunk.as_bytes());
+
+        assert_eq!(activity.last_line(millis(5001)), LastLine::Fresh, "{chunk}");
     }
 }
