@@ -221,7 +221,7 @@ impl Tracer {
         loop {
             let flow = match sys::wait() {
                 WaitStatus::Event(stopped, event) if stopped == tid => {
-                    self.handle_running_stop(id, event, &mut observation)?
+                    self.handle_running_stop(id, event, &mut observation, keep_running)?
                 }
                 // A non-leader thread called `execve`. It takes over the PID, and the leader
                 // disappears.
@@ -259,6 +259,7 @@ impl Tracer {
         id: ThreadId,
         event: StopReason,
         observation: &mut Observation,
+        keep_running: &mut dyn FnMut() -> bool,
     ) -> ControlFlow<Halt, Flow> {
         if let Some(debugger) = &mut self.debugger
             && debugger.intercept(&self.threads, id, event)
@@ -288,6 +289,12 @@ impl Tracer {
                 sys::interrupt(call.tid);
             }
             self.resume_thread(id, Until::Event, None);
+
+            // A tick interrupts the tracer's wait only if no stop is pending. A loop of ignored
+            // calls would therefore hide most ticks, and on a busy machine nearly all.
+            if self.watchdog.take_tick() {
+                self.handle_watchdog_tick(id, observation, keep_running);
+            }
             return ControlFlow::Continue(Flow::Running);
         }
 
