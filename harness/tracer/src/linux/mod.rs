@@ -240,6 +240,8 @@ impl Tracer {
     /// Returns `true` once per [tick](crate#ticks). The caller should then do its periodic work,
     /// because reading the clock between two calls of [`Tracer::run`] is slow. Until the next such
     /// call, the thread may also spawn processes.
+    ///
+    /// A tick that [`Tracer::run`] has already passed to its callback may not be reported again.
     pub fn poll_tick(&mut self) -> bool {
         let has_ticked = self.watchdog.take_tick();
         if has_ticked {
