@@ -151,8 +151,9 @@ fn canonical_number(json: &str) -> serde_json::Result<String> {
 
 #[cfg(test)]
 mod tests {
+    use swelkie_testing::test_size;
+
     use super::canonical;
-    use crate::testing::scaled;
 
     #[test]
     fn equal_values_have_equal_text() {
@@ -197,6 +198,6 @@ mod tests {
         }
         let deep = |depth| "[".repeat(depth) + &"]".repeat(depth);
         assert!(canonical(&deep(100)).is_ok());
-        assert!(canonical(&deep(scaled(1_000, 100_000))).is_err());
+        assert!(canonical(&deep(test_size(1_000, 100_000))).is_err());
     }
 }

@@ -329,8 +329,9 @@ impl PossibleSums {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{HistoryBuilder, Span, fail, info, ok, pending, scaled};
+    use crate::testing::{HistoryBuilder, Span, fail, info, ok, pending};
     use proptest::prelude::*;
+    use swelkie_testing::test_size;
 
     fn add(builder: &mut HistoryBuilder, delta: i64, span: Span) {
         builder.operation(0, "add", Value::Int(delta), span, Value::Nothing);
@@ -445,7 +446,7 @@ mod tests {
         );
         // With equal deltas, only multiples of that delta are possible.
         let mut builder = HistoryBuilder::new(1);
-        let adds = scaled(300, 3_000);
+        let adds = test_size(300, 3_000);
         for _ in 0..adds {
             add(&mut builder, 4, pending(1));
         }

@@ -59,6 +59,8 @@
 //! assert_eq!(verdict.anomalies[0].kind, "mismatch");
 //! ```
 
+#![forbid(unsafe_code)]
+
 pub mod assertion;
 pub mod availability;
 mod canonical;

@@ -7,15 +7,6 @@ use crate::history::{
 };
 use crate::value_table::{ValueId, ValueTable};
 
-/// Returns `full` if the environment variable `SWELKIE_FULL_TESTS` is set, and otherwise `quick`.
-pub(crate) fn scaled<T>(quick: T, full: T) -> T {
-    if std::env::var_os("SWELKIE_FULL_TESTS").is_some() {
-        full
-    } else {
-        quick
-    }
-}
-
 pub(crate) fn ms(milliseconds: u64) -> Nanos {
     milliseconds * 1_000_000
 }

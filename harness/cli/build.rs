@@ -1,16 +1,13 @@
-//! Sets three `cfg` options that Cargo does not provide:
+//! Sets two `cfg` options that Cargo does not provide:
 //!
 //! - `unoptimized`, if the crate is built without optimization.
 //! - `has_tracer`, without which the tests that simulate programs are reported as ignored.
-//! - `full_tests`, with which slow tests run, and others run at full size.
 
 use std::env;
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");
-    println!("cargo::rerun-if-env-changed=SWELKIE_PORTABLE");
-    println!("cargo::rerun-if-env-changed=SWELKIE_FULL_TESTS");
-    println!("cargo::rustc-check-cfg=cfg(unoptimized, has_tracer, full_tests)");
+    println!("cargo::rustc-check-cfg=cfg(unoptimized, has_tracer)");
 
     if is_set_to("OPT_LEVEL", "0") {
         println!("cargo::rustc-cfg=unoptimized");
@@ -19,12 +16,8 @@ fn main() {
     let is_supported = is_set_to("CARGO_CFG_TARGET_OS", "linux")
         && (is_set_to("CARGO_CFG_TARGET_ARCH", "x86_64")
             || is_set_to("CARGO_CFG_TARGET_ARCH", "aarch64"));
-    if is_supported && !is_set_to("SWELKIE_PORTABLE", "1") {
+    if is_supported {
         println!("cargo::rustc-cfg=has_tracer");
-    }
-
-    if env::var_os("SWELKIE_FULL_TESTS").is_some() {
-        println!("cargo::rustc-cfg=full_tests");
     }
 }
 

@@ -3,13 +3,13 @@
 use std::env;
 
 fn main() {
+    println!("cargo::rerun-if-changed=build.rs");
     println!("cargo::rustc-check-cfg=cfg(has_tracer)");
-    println!("cargo::rerun-if-env-changed=SWELKIE_PORTABLE");
 
     let is_supported = is_set_to("CARGO_CFG_TARGET_OS", "linux")
         && (is_set_to("CARGO_CFG_TARGET_ARCH", "x86_64")
             || is_set_to("CARGO_CFG_TARGET_ARCH", "aarch64"));
-    if is_supported && !is_set_to("SWELKIE_PORTABLE", "1") {
+    if is_supported {
         println!("cargo::rustc-cfg=has_tracer");
     }
 }

@@ -79,6 +79,8 @@
 //! [`Context::request`] adds a `msg_id` for matching the reply, and [`Context::set_timer`]
 //! schedules retries. The source directories `builtin` and `strategies` contain complete examples.
 
+#![forbid(unsafe_code)]
+
 mod builtin;
 mod file_error;
 mod host;

@@ -190,8 +190,9 @@ where
 
 #[cfg(test)]
 mod tests {
+    use swelkie_testing::test_size;
+
     use super::*;
-    use crate::testing::test_size;
 
     #[test]
     fn preserves_text_and_order() {

@@ -41,6 +41,8 @@
 //! # Ok::<(), registry::UnknownWorkload>(())
 //! ```
 
+#![forbid(unsafe_code)]
+
 mod broadcast;
 mod counter;
 mod echo;
@@ -59,8 +61,6 @@ mod reply;
 mod script;
 mod set;
 mod steps;
-#[cfg(test)]
-mod testing;
 pub mod topology;
 mod transactions;
 mod unique_ids;

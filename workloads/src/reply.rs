@@ -228,8 +228,8 @@ impl ReplyFormat {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::test_size;
     use bytes::Bytes;
+    use swelkie_testing::test_size;
 
     const LIST: ReplyFormat = ReplyFormat {
         kind: "read_ok",

@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
+use swelkie_testing::test_size;
 
 use super::*;
 use crate::history::{Operation, Outcome, Phase};
-use crate::testing::{HistoryBuilder, Span, fail, info, ok, pending, scaled};
+use crate::testing::{HistoryBuilder, Span, fail, info, ok, pending};
 use crate::{MAX_EXAMPLES, Metric, Validity, Value};
 
 const RULES: Rules = Rules::G_SET;
@@ -355,7 +356,7 @@ fn listed(verdict: &Verdict, kind: &str) -> usize {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(scaled(200, 1500)))]
+    #![proptest_config(ProptestConfig::with_cases(test_size(200, 1500)))]
 
     #[test]
     fn matches_naive_checker(

@@ -55,12 +55,11 @@ fn reaped_children_ticks() -> f64 {
         .sum()
 }
 
-/// Builds a program under `tests/nodes`. Returns its directory and command line, or `None` if its
-/// runtime is not installed.
-fn build(source: &str) -> Option<(TempDir, Vec<String>)> {
+/// Builds a program under `tests/nodes`. Returns its directory and command line.
+fn build(source: &str) -> (TempDir, Vec<String>) {
     let directory = tempfile::tempdir().expect("a temporary directory");
-    let program = prepare(source, directory.path())?;
-    Some((directory, program))
+    let program = prepare(source, directory.path());
+    (directory, program)
 }
 
 fn main() {
@@ -72,9 +71,7 @@ fn main() {
 /// virtual seconds. That makes about 2,000 messages.
 #[divan::bench(args = TICKING, sample_count = 10, sample_size = 1)]
 fn runtime(bencher: Bencher, name: &str) {
-    let Some((_directory, node)) = build(&format!("ticking/{name}")) else {
-        return;
-    };
+    let (_directory, node) = build(&format!("ticking/{name}"));
     let mut simulated = test(&format!("--sim {RUN}"), &node);
     bencher.bench_local(|| run(&mut simulated));
     let ratio = cpu_ticks(&mut simulated) / cpu_ticks(&mut test(RUN, &node));
@@ -86,8 +83,8 @@ fn runtime(bencher: Bencher, name: &str) {
 /// Measures a node that first makes system calls that the tracer intercepts.
 #[divan::bench(args = STOPS, sample_count = 10, sample_size = 1)]
 fn intercepted_calls(bencher: Bencher, count: u32) {
-    let (_stops_directory, stops) = build("ptrace_stops.c").expect("a C compiler");
-    let (_node_directory, node) = build("ticking/node.c").expect("a C compiler");
+    let (_stops_directory, stops) = build("ptrace_stops.c");
+    let (_node_directory, node) = build("ticking/node.c");
     let program = [stops, vec![count.to_string()], node].concat();
     let mut command = test("--sim --node-count 1 --time-limit 1", &program);
     bencher.bench_local(|| run(&mut command));
@@ -96,7 +93,7 @@ fn intercepted_calls(bencher: Bencher, count: u32) {
 /// Measures the baseline for [`intercepted_calls`]: ptrace stops at which the tracer does nothing.
 #[divan::bench(args = STOPS, sample_count = 10, sample_size = 1)]
 fn plain_ptrace_stops(bencher: Bencher, count: u32) {
-    let (_directory, stops) = build("ptrace_stops.c").expect("a C compiler");
+    let (_directory, stops) = build("ptrace_stops.c");
     bencher.bench_local(|| run(Command::new(&stops[0]).arg(count.to_string())));
 }
 

@@ -12,6 +12,7 @@ use anyhow::{Context as _, Result};
 use clap::{Args, ValueEnum};
 use itertools::Itertools as _;
 use swelkie::ExitStatus;
+use swelkie_drivers::traced;
 use swelkie_report::shell::quote;
 
 use super::error::{bail_usage, usage_error};
@@ -86,12 +87,14 @@ impl ProjectFile {
     }
 }
 
-/// The command that runs a node's suite, in simulation where programs can be simulated.
-const RUN_SUITE: &str = if cfg!(has_tracer) {
-    "swelkie suite suite.toml --sim"
-} else {
-    "swelkie suite suite.toml"
-};
+/// Returns the command that runs a node's suite, in simulation where programs can be simulated.
+fn suite_command() -> &'static str {
+    if traced::is_available() {
+        "swelkie suite suite.toml --sim"
+    } else {
+        "swelkie suite suite.toml"
+    }
+}
 
 fn python_project() -> Project {
     Project {
@@ -100,7 +103,7 @@ fn python_project() -> Project {
             ProjectFile::new("runtime.py", include_str!("../templates/python/runtime.py")),
             ProjectFile::new("suite.toml", include_str!("../templates/python/suite.toml")),
         ],
-        next_commands: vec![RUN_SUITE],
+        next_commands: vec![suite_command()],
     }
 }
 
@@ -112,7 +115,7 @@ fn go_project() -> Project {
             ProjectFile::new("go.mod", include_str!("../templates/go/go.mod")),
             ProjectFile::new("suite.toml", include_str!("../templates/go/suite.toml")),
         ],
-        next_commands: vec!["go build", RUN_SUITE],
+        next_commands: vec!["go build", suite_command()],
     }
 }
 
@@ -131,7 +134,7 @@ fn rust_project() -> Project {
             ProjectFile::new("suite.toml", include_str!("../templates/rust/suite.toml")),
         ],
         // The suite names the binary's path, so override any target directory that the user has set.
-        next_commands: vec!["cargo build --target-dir target", RUN_SUITE],
+        next_commands: vec!["cargo build --target-dir target", suite_command()],
     }
 }
 

@@ -233,26 +233,20 @@ fn run(example: &Example) -> Result<(), String> {
 }
 
 #[test]
-#[cfg_attr(not(full_tests), ignore = "slow")]
+#[ignore = "slow"]
 fn examples_match_their_output() {
     let count = check_examples(|example| !example.needs_jq() && !example.needs_tracer());
     assert!(count > 5, "{count} examples");
 }
 
 #[test]
-#[cfg_attr(
-    not(all(has_tracer, full_tests)),
-    ignore = "slow, and needs the tracer"
-)]
+#[ignore = "slow"]
 fn simulated_examples_match_their_output() {
     assert!(check_examples(|example| !example.needs_jq() && example.needs_tracer()) > 0);
 }
 
 #[test]
-#[cfg_attr(
-    not(all(has_tracer, feature = "external-tools")),
-    ignore = "needs jq, and the tracer"
-)]
+#[ignore = "needs jq"]
 fn jq_examples_match_their_output() {
     assert!(check_examples(Example::needs_jq) > 0);
 }

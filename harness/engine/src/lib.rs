@@ -79,6 +79,8 @@
 //! | `diagnostics` | emits [`tracing`] events, which do not affect the run |
 //! | `config`, `io`, `stage`, `outcome` | define the types that a driver passes in and receives |
 
+#![forbid(unsafe_code)]
+
 mod clients;
 mod cluster;
 mod config;

@@ -60,6 +60,8 @@
 //! # Ok::<(), swelkie_protocol::diagnostic::Diagnostic>(())
 //! ```
 
+#![forbid(unsafe_code)]
+
 mod action;
 mod bind;
 mod cluster;

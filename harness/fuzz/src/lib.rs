@@ -6,6 +6,8 @@
 //!
 //! `harness/fuzz/run` fuzzes a target. The tests of this crate only replay the files in `seeds/`.
 
+#![forbid(unsafe_code)]
+
 mod cluster;
 mod words;
 

@@ -22,6 +22,8 @@
 //! assert_eq!(trial.rumors[0].time_to(Milestone::P100), Some(Duration::from_millis(100)));
 //! ```
 
+#![forbid(unsafe_code)]
+
 pub mod cell;
 mod cluster;
 mod conditions;

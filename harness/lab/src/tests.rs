@@ -6,6 +6,7 @@ use std::time::Duration;
 use swelkie_network::Latency;
 use swelkie_nodes::Registry;
 use swelkie_protocol::{Peer, Seed, Time};
+use swelkie_testing::test_size;
 
 use super::*;
 
@@ -155,8 +156,7 @@ fn round_phases_are_random_unless_synchronized() {
 
 /// Returns the seconds until the last delivery of a round-based strategy, summed over many trials.
 fn total_spread_time(synchronized: bool, latency: Duration) -> f64 {
-    let is_full_size = std::env::var_os("SWELKIE_FULL_TESTS").is_some();
-    let trials = if is_full_size { 300 } else { 40 };
+    let trials = test_size(40, 300);
 
     let mut conditions = Conditions::new(25, Latency::constant(latency));
     conditions.synchronized = synchronized;

@@ -12,6 +12,7 @@ use swelkie_lab::estimate::Agreement;
 use swelkie_lab::experiment::Experiment;
 use swelkie_lab::experiment::shipped;
 use swelkie_lab::runner::{self, Control};
+use swelkie_testing::test_size;
 
 /// The factor by which the number of trials is reduced by default.
 const QUICK_DIVISOR: u64 = 10;
@@ -19,7 +20,7 @@ const QUICK_DIVISOR: u64 = 10;
 static NEVER_STOP: AtomicBool = AtomicBool::new(false);
 
 fn is_full_size() -> bool {
-    std::env::var_os("SWELKIE_FULL_TESTS").is_some()
+    test_size(false, true)
 }
 
 fn control() -> Control<'static> {
@@ -166,6 +167,6 @@ fn static_views_cost_three_messages_per_node() {
 
 #[test]
 #[ignore = "takes minutes in a debug build; use `swelkie lab run mean` instead"]
-fn required_fanout_is_ln_n_plus_c() {
+fn nightly_required_fanout_is_ln_n_plus_c() {
     assert_agrees("mean", 5_000, |_| true, 5);
 }

@@ -58,6 +58,8 @@
 //! A message costs one queue entry and, unless links keep their order, no allocation. While no
 //! fault is active, fault handling costs two emptiness checks.
 
+#![forbid(unsafe_code)]
+
 mod delivery;
 mod fault;
 mod latency;

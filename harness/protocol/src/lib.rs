@@ -9,6 +9,8 @@
 //! assert_eq!(body.header().unwrap().kind, "echo");
 //! ```
 
+#![forbid(unsafe_code)]
+
 mod crash_point;
 pub mod diagnostic;
 mod disk_error;

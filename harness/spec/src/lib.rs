@@ -12,6 +12,8 @@
 //! This crate is separate from `swelkie`, which re-exports it, because stored runs and reports
 //! contain a specification.
 
+#![forbid(unsafe_code)]
+
 mod arguments;
 mod builder;
 mod defaults;

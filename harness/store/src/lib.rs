@@ -8,6 +8,8 @@
 //!
 //! This crate does not run nodes, judge runs or render reports.
 
+#![forbid(unsafe_code)]
+
 pub mod archive;
 mod catalog;
 mod cause;

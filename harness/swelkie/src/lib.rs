@@ -78,6 +78,8 @@
 //! machines. The remaining parts are separate crates. Their most common types are re-exported
 //! here, and the others are in [`crates`], so a test needs no second dependency.
 
+#![forbid(unsafe_code)]
+
 mod error;
 mod harness;
 mod inputs;

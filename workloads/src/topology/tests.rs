@@ -1,8 +1,8 @@
 use proptest::prelude::*;
 use swelkie_protocol::{NodeId, Seed};
+use swelkie_testing::test_size;
 
 use super::*;
-use crate::testing::test_size;
 
 fn members(n: usize) -> Vec<NodeId> {
     (0..n)

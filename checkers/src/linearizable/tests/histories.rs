@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use proptest::prelude::*;
+use swelkie_testing::test_size;
 
 use super::searches::Workload;
 use super::{
@@ -13,7 +14,6 @@ use crate::history::{Cause, History, NodeRecord, Operation, Outcome, Phase, Valu
 use crate::linearizable::keys;
 use crate::linearizable::register::{Access, Call};
 use crate::linearizable::slots::events;
-use crate::testing::scaled;
 use crate::verdict::{Anomaly, Validity};
 
 proptest! {
@@ -229,7 +229,7 @@ fn hard_workloads() -> impl Iterator<Item = Workload> {
     let shapes = [(10, 30), (10, 10), (5, 5), (25, 2), (50, 0), (50, 30)];
     shapes.into_iter().flat_map(|(clients, timeouts)| {
         [Some(5), None].map(|values| Workload {
-            operations: scaled(200, 1_000),
+            operations: test_size(200, 1_000),
             clients,
             values,
             timeouts,

@@ -5,17 +5,17 @@ mod histories;
 mod searches;
 
 use proptest::prelude::*;
+use swelkie_testing::test_size;
 
 use super::chains::{Chains, ZoneResult, is_sequentially_consistent};
 use super::register::{Access, Call, INITIAL, Value};
 use super::search::{SearchResult, interleave};
 use super::{breadth_first, session_guarantees};
-use crate::testing::scaled;
 
 /// Returns the configuration of each property. The tests have also been run once with over
 /// 1,000,000 cases.
 fn config() -> ProptestConfig {
-    ProptestConfig::with_cases(scaled(200, 3_000))
+    ProptestConfig::with_cases(test_size(200, 3_000))
 }
 
 /// Returns the value after `access`, or `None` if its result is impossible. This is the oracle's
@@ -323,7 +323,7 @@ fn rejections_fit_in_long_lossy_history() {
             .wrapping_add(1);
         (state >> 33) as u32 % bound
     };
-    let steps: Vec<_> = (0..scaled(20_000, 200_000))
+    let steps: Vec<_> = (0..test_size(20_000, 200_000))
         .map(|_| (random_below(4) as usize, random_below(60)))
         .collect();
     let (calls, values) = simulate_register(&steps);

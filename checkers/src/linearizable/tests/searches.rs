@@ -1,6 +1,7 @@
 //! Compares each register algorithm with brute force and with the other algorithms.
 
 use proptest::prelude::*;
+use swelkie_testing::test_size;
 
 use super::{
     access, brute_force, calls, config, is_linearizable_by_search, prefix, search, sequence, step,
@@ -10,7 +11,6 @@ use crate::linearizable::depth_first::{self, Effect};
 use crate::linearizable::register::{Access, Call};
 use crate::linearizable::search::{SearchResult, interleave};
 use crate::linearizable::{excerpt, search_register, stale};
-use crate::testing::scaled;
 
 /// A simulated workload against a correct register.
 #[derive(Clone, Copy, Debug)]
@@ -234,7 +234,7 @@ fn searches_handle_hundreds_of_open_calls() {
 fn dominance_scans_are_charged() {
     // Each rejection needs one of the indeterminate writes, and no choice of half of them dominates
     // another. The search makes few moves, but compares each result with very many others.
-    let (rounds, min_steps) = scaled((5, 1_000_000), (7, 20_000_000));
+    let (rounds, min_steps) = test_size((5, 1_000_000), (7, 20_000_000));
     let writes = (0..2 * rounds).map(|index| (Access::Write(2 + index), false));
     let rejections =
         [(Access::Write(1), true), (Access::FailedCas(1), true)].repeat(rounds as usize);

@@ -6,10 +6,10 @@ use petgraph::algo::is_cyclic_directed;
 use petgraph::graph::DiGraph;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_xoshiro::Xoshiro256PlusPlus;
+use swelkie_testing::test_size;
 
 use super::lifetimes::Lifetime;
 use super::*;
-use crate::testing::scaled;
 use crate::transactions::dag::Dag;
 use crate::transactions::versions::VersionId;
 
@@ -91,7 +91,7 @@ fn is_acyclic(polygraph: &Polygraph, choice: &[WriteOrder]) -> bool {
 fn search_agrees_with_brute_force() {
     let mut solved = 0;
     let mut refuted = 0;
-    let seeds = scaled(24, 400);
+    let seeds = test_size(24, 400);
     for seed in 0..seeds {
         let mut polygraph = random_polygraph(seed);
         polygraph.sort().unwrap();
@@ -133,7 +133,7 @@ fn search_agrees_with_brute_force() {
 #[test]
 fn pruning_preserves_the_result() {
     let mut inferred = 0;
-    let seeds = scaled(100, 2_000);
+    let seeds = test_size(100, 2_000);
     for seed in 0..seeds {
         let decide = |window: Option<usize>| {
             let mut polygraph = random_polygraph(seed);

@@ -3,10 +3,10 @@
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
 use rand::{RngExt as _, SeedableRng as _};
 use rand_xoshiro::Xoshiro256PlusPlus;
+use swelkie_testing::test_size;
 
 use crate::history::Outcome;
 use crate::kinds::AnomalyKind;
-use crate::testing::scaled;
 use crate::transactions::decide::{BUDGET, Decider, Status};
 use crate::transactions::log::{DataType, TransactionLog};
 use crate::transactions::models::{Method, Model};
@@ -22,7 +22,7 @@ use super::{format_log, model, status};
 const FULL_HISTORIES: u64 = 10_000;
 
 fn history_count() -> u64 {
-    scaled(150, FULL_HISTORIES)
+    test_size(150, FULL_HISTORIES)
 }
 
 #[rustfmt::skip]
@@ -295,5 +295,5 @@ fn cited_transactions_are_a_counterexample() {
             }
         }
     }
-    assert!(proofs > scaled(10, 1_000), "{proofs}");
+    assert!(proofs > test_size(10, 1_000), "{proofs}");
 }

@@ -1,7 +1,8 @@
 //! Checks histories from a simulated in-memory store with known isolation levels.
 
+use swelkie_testing::test_size;
+
 use crate::history::Outcome;
-use crate::testing::scaled;
 use crate::transactions::log::{DataType, TransactionLog};
 use crate::value_table::ValueId;
 
@@ -307,7 +308,7 @@ fn verdicts_match_the_isolation_level() {
         for data in DATA_TYPES {
             let (satisfied, violated) = expected_models(isolation);
             let mut detected = 0;
-            let seeds = scaled(25, 400);
+            let seeds = test_size(25, 400);
             for seed in 0..seeds {
                 let log = history(isolation, data, SIZE, seed);
                 assert!(
@@ -320,7 +321,7 @@ fn verdicts_match_the_isolation_level() {
             }
             println!("{isolation:?} {data:?}: {detected} of {seeds}");
             assert!(
-                violated.is_none() || detected > scaled(0, 40),
+                violated.is_none() || detected > test_size(0, 40),
                 "{isolation:?} {data:?}: {detected}"
             );
         }
@@ -331,7 +332,7 @@ fn verdicts_match_the_isolation_level() {
 fn long_histories_are_checked_completely() {
     let size = Size {
         clients: 12,
-        transactions: scaled(300, 2_000),
+        transactions: test_size(300, 2_000),
         keys: 8,
         steps: 4,
     };

@@ -3,6 +3,7 @@
 use serde::Deserialize;
 use swelkie_checkers::Validity;
 use swelkie_checkers::transactions::{self, DataType, Model};
+use swelkie_testing::test_size;
 
 #[derive(Deserialize)]
 struct Recorded {
@@ -50,8 +51,7 @@ impl Recorded {
 
 fn assert_verdicts_match(workload: &str, data: DataType) {
     // Checking every model is slow without optimizations.
-    let is_full = std::env::var_os("SWELKIE_FULL_TESTS").is_some();
-    let history_count = if is_full { usize::MAX } else { 1 };
+    let history_count = test_size(1, usize::MAX);
     let verdicts =
         std::fs::read_to_string(super::fixture_dir(workload).join("verdicts.jsonl")).unwrap();
 

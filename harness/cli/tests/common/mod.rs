@@ -16,6 +16,7 @@ use std::time::Duration;
 
 use swelkie::{Harness, Plan, RunSpec, RunSpecBuilder};
 use swelkie_store::report::Report;
+use swelkie_testing::test_size;
 
 /// The program that opens a browser.
 pub(crate) const OPENER: &str = if cfg!(target_os = "macos") {
@@ -23,11 +24,6 @@ pub(crate) const OPENER: &str = if cfg!(target_os = "macos") {
 } else {
     "xdg-open"
 };
-
-/// Returns the size of a slow test: `full` if `SWELKIE_FULL_TESTS` is set, and otherwise `quick`.
-pub(crate) fn test_size<T>(quick: T, full: T) -> T {
-    if cfg!(full_tests) { full } else { quick }
-}
 
 /// Returns the number of seeds with which to test each built-in node. `SWELKIE_SEEDS` overrides it.
 pub(crate) fn seed_count() -> u64 {

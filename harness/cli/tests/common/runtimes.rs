@@ -21,8 +21,8 @@ pub(crate) const TICKING: [&str; 12] = [
 
 /// Builds a node under `tests/nodes` in `directory` and returns its command line.
 ///
-/// Returns `None` if the toolchain is not installed.
-pub(crate) fn prepare(name: &str, directory: &Path) -> Option<Vec<String>> {
+/// Panics if the toolchain is not installed.
+pub(crate) fn prepare(name: &str, directory: &Path) -> Vec<String> {
     let source = format!("{}/tests/nodes/{name}", env!("CARGO_MANIFEST_DIR"));
     let (build, run) = match name.rsplit('.').next().expect("missing file extension") {
         "c" => ("cc -O1 -w -pthread -o node SOURCE", "HERE/node"),
@@ -57,15 +57,12 @@ pub(crate) fn prepare(name: &str, directory: &Path) -> Option<Vec<String>> {
     let built = Command::new(&build[0])
         .args(&build[1..])
         .current_dir(directory)
-        .output();
-    let Ok(built) = built else {
-        println!("skipped: {name} needs {}", build[0]);
-        return None;
-    };
+        .output()
+        .unwrap_or_else(|err| panic!("{name} needs {}: {err}", build[0]));
     assert!(
         built.status.success(),
         "{}",
         String::from_utf8_lossy(&built.stderr)
     );
-    Some(expand(run, &String::from_utf8_lossy(&built.stdout)))
+    expand(run, &String::from_utf8_lossy(&built.stdout))
 }

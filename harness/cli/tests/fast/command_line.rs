@@ -412,7 +412,7 @@ fn maelstrom_alias_prints_maelstrom_verdict_line() {
 }
 
 #[test]
-#[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
+#[ignore = "needs Perl"]
 fn aborted_series_prints_no_stale_verdict() {
     let directory = tempfile::tempdir().unwrap();
     let maelstrom = directory.path().join("maelstrom");

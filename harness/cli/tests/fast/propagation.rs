@@ -10,8 +10,9 @@ use swelkie_checkers::{History, NodeRecord, Operation, Outcome, Phase, Value};
 use swelkie_engine::Rate;
 use swelkie_network::{Latency, LatencyShape};
 use swelkie_protocol::Seed;
+use swelkie_testing::test_size;
 
-use crate::common::{Run, test_size};
+use crate::common::Run;
 
 fn run(workload: &str, spec: &str, seed: u64, nemesis: &[&str]) -> Run {
     Run::sim(workload, spec).with(|options| {

@@ -9,8 +9,9 @@ use swelkie_engine::Rate;
 use swelkie_network::{Latency, LatencyShape};
 use swelkie_protocol::{Seed, Sensitivity};
 use swelkie_store::report::{Report, ViolationReport};
+use swelkie_testing::test_size;
 
-use crate::common::{Run, report_json, test_size};
+use crate::common::{Run, report_json};
 
 fn broadcast(spec: &str, seed: u64, nemesis: &[&str]) -> Run {
     Run::sim("broadcast", spec).with(|options| {
@@ -174,7 +175,7 @@ fn builtin_nodes_pass_their_workloads() {
 }
 
 #[test]
-#[cfg_attr(not(full_tests), ignore = "slow")]
+#[ignore = "slow"]
 fn every_seeded_bug_is_caught() {
     // A forgotten vote shows only if the node is asked to vote twice. `registers` covers that.
     let buggy_nodes = swelkie_nodes::registry::builtins()

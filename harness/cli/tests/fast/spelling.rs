@@ -7,11 +7,11 @@ use proptest::test_runner::TestRng;
 use serde_json::{Value, json};
 use swelkie_checkers::ValueTable;
 use swelkie_protocol::{Body, Seed};
+use swelkie_testing::test_size;
 use swelkie_workloads::registry::{self, Options};
 use swelkie_workloads::{GeneratorContext, Reply, ReplyFields};
 
 use super::histories::{BUILTINS, recorded_run, verdict};
-use crate::common::test_size;
 
 /// Serializes a value with random whitespace, key order and escapes.
 fn random_json(value: &Value, rng: &mut TestRng) -> String {

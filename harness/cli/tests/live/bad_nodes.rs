@@ -447,7 +447,7 @@ fn slow_reader_gets_a_definite_verdict() {
 }
 
 #[test]
-#[cfg_attr(not(feature = "external-tools"), ignore = "needs Node.js")]
+#[ignore = "needs Node.js"]
 fn maelstrom_incompatibilities_fail_strict_runs() {
     let run = Run::script("broadcast", "extra_fields.js", &[]).nodes(7);
     let report = run.with(|options| options.strict = Some(true)).report();

@@ -81,7 +81,7 @@ fn python_gossip_survives_partitions() {
 }
 
 #[test]
-#[cfg_attr(not(feature = "external-tools"), ignore = "needs Node.js")]
+#[ignore = "needs Node.js"]
 fn javascript_seq_kv_counter_is_valid() {
     let (report, _) = assert_valid(&script("g-counter", "counter.js").nodes(3));
     assert!(report.violations.is_empty(), "{:?}", report.violations);
@@ -99,7 +99,7 @@ fn short_run(workload: &str, program: &str) -> Run {
 }
 
 #[test]
-#[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
+#[ignore = "needs Perl"]
 fn double_counted_retry_is_invalid() {
     let (report, _) = execute(&short_run("g-counter", "double_count.pl"));
     assert_eq!(
@@ -150,7 +150,7 @@ fn first_lost(report: &Report) -> &Anomaly {
 }
 
 #[test]
-#[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
+#[ignore = "needs Perl"]
 fn lost_value_names_the_partition() {
     let schedule = "[[fault]]\nname = \"isolate-n0\"\nkind = \"partition\"\nat = \"300ms\"\nfor = \"1.2s\"\ntargets = \"n0\"\n";
     let run = script("broadcast", "flood.pl")
@@ -321,7 +321,7 @@ fn node_receives_environment_and_arguments() {
 }
 
 #[test]
-#[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
+#[ignore = "needs Perl"]
 fn cluster_can_mix_programs() {
     let run = script("broadcast", "flood.py").nodes(4).with(|options| {
         for node in ["n1", "n3"] {

@@ -2,8 +2,9 @@
 //! correct variants survive the same schedules.
 
 use serde_json::Value;
+use swelkie_testing::test_size;
 
-use crate::common::{example, program, test_size, text};
+use crate::common::{example, program, text};
 
 /// An example node, and the schedules that expose its bugs.
 struct Protocol {

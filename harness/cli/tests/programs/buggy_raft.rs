@@ -4,9 +4,10 @@
 use std::collections::BTreeSet;
 
 use serde_json::Value;
+use swelkie_testing::test_size;
 
 use crate::common::buggy_raft::{BUGS, CORRECT, PROGRAM, SAFETY_VIOLATIONS};
-use crate::common::{program, test_size, text};
+use crate::common::{program, text};
 
 /// Simulates `variant` under a schedule, and returns the results.
 ///

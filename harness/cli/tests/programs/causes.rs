@@ -7,8 +7,9 @@ use swelkie::FaultKind;
 use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
+use swelkie_testing::test_size;
 
-use crate::common::{Run, report_json, test_size};
+use crate::common::{Run, report_json};
 
 /// Built-in nodes with one seeded bug each, as (workload, node, nemesis, expected cause key).
 const BUGGY_NODES: [(&str, &str, &str, &str); 5] = [
@@ -106,10 +107,7 @@ fn cause_keys_are_stable_across_seeds() {
 }
 
 #[test]
-#[cfg_attr(
-    not(all(has_tracer, full_tests)),
-    ignore = "slow, and needs the tracer"
-)]
+#[ignore = "slow"]
 fn beginner_bugs_are_explained() {
     let mut output = String::new();
     for (workload, bug, nemesis, key) in BEGINNER_BUGS {
@@ -150,10 +148,7 @@ fn drift_is_not_a_clock_rollback() {
 }
 
 #[test]
-#[cfg_attr(
-    not(all(has_tracer, feature = "external-tools")),
-    ignore = "needs Node.js, and the tracer"
-)]
+#[ignore = "needs Node.js"]
 fn wrong_sum_cites_stale_seq_kv_read() {
     // Each node's last read randomly returns the latest value or a stale one.
     let mut reports = (1..10).map(|seed| {

@@ -7,9 +7,10 @@ use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
+use swelkie_testing::test_size;
 
 use crate::common::fault_notes;
-use crate::common::{Run, report_json, test_size, text};
+use crate::common::{Run, report_json, text};
 
 fn simulated(workload: &str, script: &str, args: &[&str]) -> Run {
     Run::script(workload, script, args)
@@ -93,13 +94,13 @@ fn correct_storage_survives() {
 
 #[test]
 #[ignore = "takes several minutes"]
-fn sqlite_survives_1000_seeds() {
+fn nightly_sqlite_survives_1000_seeds() {
     assert_survives("sqlite", 0..1000);
 }
 
 #[test]
 #[ignore = "takes several minutes"]
-fn atomic_replace_survives_1000_seeds() {
+fn nightly_atomic_replace_survives_1000_seeds() {
     assert_survives("replace", 0..1000);
 }
 

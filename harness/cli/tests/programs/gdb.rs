@@ -131,10 +131,7 @@ fn assert_in_order(output: &str, parts: &[&str]) {
 }
 
 #[test]
-#[cfg_attr(
-    not(all(has_tracer, feature = "external-tools")),
-    ignore = "needs the tracer and gdb"
-)]
+#[ignore = "needs gdb"]
 fn stops_in_the_failing_request() {
     for build in [BUILD_C, "cc -g -pthread -static -o node $NODES/debuggee.c"] {
         let project = Project::build(build);
@@ -170,10 +167,7 @@ fn stops_in_the_failing_request() {
 }
 
 #[test]
-#[cfg_attr(
-    not(all(has_tracer, feature = "external-tools")),
-    ignore = "needs the tracer and gdb"
-)]
+#[ignore = "needs gdb"]
 fn steps_over_system_calls_and_emulated_instructions() {
     let project = Project::build(BUILD_C);
     project.test("--bin ./node", 0);
@@ -208,10 +202,7 @@ fn steps_over_system_calls_and_emulated_instructions() {
 }
 
 #[test]
-#[cfg_attr(
-    not(all(has_tracer, feature = "external-tools")),
-    ignore = "needs the tracer and gdb"
-)]
+#[ignore = "needs gdb"]
 fn breakpoint_on_a_blocking_call_hides_no_hits_of_other_threads() {
     let project = Project::build(BUILD_C);
     project.test("--bin ./node", 0);
@@ -239,10 +230,7 @@ fn breakpoint_on_a_blocking_call_hides_no_hits_of_other_threads() {
 }
 
 #[test]
-#[cfg_attr(
-    not(all(has_tracer, feature = "external-tools")),
-    ignore = "needs the tracer and gdb"
-)]
+#[ignore = "needs gdb"]
 fn real_time_and_writes_do_not_reach_the_node() {
     let project = Project::build(BUILD_C);
     project.test("--bin ./node", 0);
@@ -268,10 +256,7 @@ fn real_time_and_writes_do_not_reach_the_node() {
 }
 
 #[test]
-#[cfg_attr(
-    not(all(has_tracer, feature = "external-tools")),
-    ignore = "needs the tracer and gdb"
-)]
+#[ignore = "needs gdb"]
 fn watchpoints_and_breakpoints_do_not_disturb_the_explorer() {
     let project = Project::build(BUILD_C);
     project.test("--bin ./node --explore", 0);
@@ -295,10 +280,7 @@ fn watchpoints_and_breakpoints_do_not_disturb_the_explorer() {
 }
 
 #[test]
-#[cfg_attr(
-    not(all(has_tracer, feature = "external-tools")),
-    ignore = "needs the tracer and gdb"
-)]
+#[ignore = "needs gdb"]
 fn stops_at_a_fatal_signal() {
     let project = Project::build(BUILD_C);
     project.test("--bin ./node -- crash", 1);
@@ -316,10 +298,7 @@ fn stops_at_a_fatal_signal() {
 }
 
 #[test]
-#[cfg_attr(
-    not(all(has_tracer, feature = "external-tools")),
-    ignore = "needs the tracer and gdb"
-)]
+#[ignore = "needs gdb"]
 fn infinite_loop_stops_at_ctrl_c_and_at_the_limit() {
     let project = Project::build(BUILD_C);
     project.test("--bin ./node -- loop", 2);
@@ -346,10 +325,7 @@ fn infinite_loop_stops_at_ctrl_c_and_at_the_limit() {
 }
 
 #[test]
-#[cfg_attr(
-    not(all(has_tracer, feature = "external-tools")),
-    ignore = "needs the tracer and gdb"
-)]
+#[ignore = "needs gdb"]
 fn follows_a_wrapper_script_and_a_forked_child() {
     let project = Project::build(BUILD_C);
     project.write("wrapper", "#!/bin/sh\n\"$(dirname \"$0\")/node\" \"$@\"\n");
@@ -378,10 +354,7 @@ fn follows_a_wrapper_script_and_a_forked_child() {
 }
 
 #[test]
-#[cfg_attr(
-    not(all(has_tracer, feature = "external-tools")),
-    ignore = "needs the tracer and gdb"
-)]
+#[ignore = "needs gdb"]
 fn breakpoints_survive_a_restart() {
     let project = Project::build(BUILD_C);
     project.write(
@@ -414,10 +387,7 @@ fn breakpoints_survive_a_restart() {
 }
 
 #[test]
-#[cfg_attr(
-    not(all(has_tracer, feature = "external-tools")),
-    ignore = "needs the tracer and gdb"
-)]
+#[ignore = "needs gdb"]
 fn signal_ends_the_wait_for_gdb() {
     let project = Project::build(BUILD_C);
     project.test("--bin ./node", 0);
@@ -430,10 +400,7 @@ fn signal_ends_the_wait_for_gdb() {
 }
 
 #[test]
-#[cfg_attr(
-    not(all(has_tracer, feature = "external-tools")),
-    ignore = "needs the tracer and gdb"
-)]
+#[ignore = "needs gdb"]
 fn debugs_cpp() {
     let project = Project::build("c++ -g -pthread -o node $NODES/ticking/node.cpp");
     project.test("--bin ./node", 0);
@@ -463,10 +430,7 @@ fn debugs_cpp() {
 }
 
 #[test]
-#[cfg_attr(
-    not(all(has_tracer, feature = "external-tools")),
-    ignore = "needs the tracer and gdb"
-)]
+#[ignore = "needs gdb"]
 fn debugs_rust() {
     let project = Project::build("rustc --edition 2024 -g -o node $NODES/ticking/node.rs");
     project.test("--bin ./node", 0);
@@ -496,10 +460,7 @@ fn debugs_rust() {
 }
 
 #[test]
-#[cfg_attr(
-    not(all(has_tracer, feature = "external-tools")),
-    ignore = "needs the tracer and gdb"
-)]
+#[ignore = "needs gdb"]
 fn debugs_go() {
     for linking in ["internal", "external"] {
         let project = Project::build(&format!(

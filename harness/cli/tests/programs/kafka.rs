@@ -86,10 +86,7 @@ fn causes(behavior: &str) -> Vec<Cause> {
 }
 
 #[test]
-#[cfg_attr(
-    not(all(has_tracer, full_tests)),
-    ignore = "slow, and needs the tracer"
-)]
+#[ignore = "slow"]
 fn mistakes_with_offsets_are_explained() {
     let mut explanations = String::new();
     for behavior in [

@@ -211,10 +211,7 @@ fn hunt_finds_each_name() {
 }
 
 #[test]
-#[cfg_attr(
-    not(feature = "external-tools"),
-    ignore = "needs the PyPI package `antithesis`"
-)]
+#[ignore = "needs the PyPI package `antithesis`"]
 fn real_python_sdk() {
     let python = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../target/exports-venv/bin/python");
     let node = nodes_directory().join("antithesis_node.py");

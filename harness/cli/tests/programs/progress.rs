@@ -8,8 +8,9 @@ use swelkie_engine::Rate;
 use swelkie_network::{Latency, LatencyShape};
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
+use swelkie_testing::test_size;
 
-use crate::common::{Run, report_json, swelkie, test_size, text};
+use crate::common::{Run, report_json, swelkie, text};
 
 const WORKLOADS: [&str; 7] = [
     "echo",

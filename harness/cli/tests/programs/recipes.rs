@@ -4,9 +4,10 @@
 use std::fs;
 
 use serde_json::Value;
+use swelkie_testing::test_size;
 
 use crate::common::buggy_raft::PROGRAM;
-use crate::common::{command, test_size, text};
+use crate::common::{command, text};
 
 /// Returns the first code block of the recipe in `language`.
 fn code_block(language: &str) -> &'static str {

@@ -9,8 +9,9 @@ use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
+use swelkie_testing::test_size;
 
-use crate::common::{Run, report_json, seed_count, swelkie, test_size, text};
+use crate::common::{Run, report_json, seed_count, swelkie, text};
 
 fn kinds(report: &Report) -> Vec<&str> {
     report

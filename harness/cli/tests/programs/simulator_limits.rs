@@ -14,7 +14,7 @@ use crate::common::{Run, report_json, swelkie, text};
 /// Simulates `waiting.c` with the given flags and mode, and checks the verdict.
 fn assert_verdict(arguments: &str, validity: Validity, kinds: &[&str]) -> Report {
     let directory = tempfile::tempdir().unwrap();
-    prepare("waiting.c", directory.path()).expect("a C compiler");
+    prepare("waiting.c", directory.path());
     let pause = "[[fault]]\nkind = \"pause\"\ntargets = \"all\"\nat = \"2s\"\nfor = \"100ms\"\n";
     std::fs::write(directory.path().join("pause.toml"), pause).unwrap();
     let line = format!(
@@ -159,7 +159,7 @@ fn node_may_damage_its_data_directory() {
     const CAP_DAC_OVERRIDE: libc::c_ulong = 1;
     const CAP_DAC_READ_SEARCH: libc::c_ulong = 2;
     let build = tempfile::tempdir().unwrap();
-    let node = prepare("waiting.c", build.path()).expect("a C compiler");
+    let node = prepare("waiting.c", build.path());
     for damage in [
         r#"rmdir "$PWD""#,
         r#"rmdir "$PWD"; touch "$PWD""#,

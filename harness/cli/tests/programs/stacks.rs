@@ -7,7 +7,7 @@ use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
-use crate::common::{Run, is_hardened, report_json, runtimes, text};
+use crate::common::{Run, report_json, runtimes, text};
 
 /// A script that runs its arguments as a child process.
 const WRAPPER: [&str; 4] = ["/bin/sh", "-c", "\"$@\"; exit $?", "wrapper"];
@@ -45,9 +45,7 @@ fn only_anomaly(report: &Report) -> &str {
 /// Asserts that the first stack that is quoted for the node in `source` starts with `expected`.
 fn assert_first_stack(source: &str, clock: Clock, expected: &[&str]) {
     let directory = tempfile::tempdir().unwrap();
-    let Some(command) = runtimes::prepare(source, directory.path()) else {
-        return;
-    };
+    let command = runtimes::prepare(source, directory.path());
     let run = wrapped_run(&command, clock);
     let report = run.report();
 
@@ -67,10 +65,9 @@ fn assert_first_stack(source: &str, clock: Clock, expected: &[&str]) {
 const PYTHON_STACK: [&str; 1] = ["handle at node.py:11: lock.acquire()"];
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs the Linux hardening")]
 fn python_shows_the_lock() {
-    if is_hardened() {
-        assert_first_stack("deadlock/node.py", Clock::Real, &PYTHON_STACK);
-    }
+    assert_first_stack("deadlock/node.py", Clock::Real, &PYTHON_STACK);
 }
 
 #[test]
@@ -80,10 +77,7 @@ fn simulated_python_shows_the_lock() {
 }
 
 #[test]
-#[cfg_attr(
-    not(all(has_tracer, feature = "external-tools")),
-    ignore = "needs the tracer and Go"
-)]
+#[ignore = "needs Go"]
 fn go_shows_the_lock() {
     let expected = [
         "sync.(*Mutex).Lock",
@@ -95,10 +89,7 @@ fn go_shows_the_lock() {
 }
 
 #[test]
-#[cfg_attr(
-    not(all(has_tracer, feature = "external-tools")),
-    ignore = "needs the tracer and Java"
-)]
+#[ignore = "needs Java"]
 fn java_shows_the_lock() {
     let expected = [
         "java.util.concurrent.locks.ReentrantLock.lock",

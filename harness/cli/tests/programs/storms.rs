@@ -49,7 +49,7 @@ fn detects_storms_of_slow_nodes() {
 }
 
 #[test]
-#[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
+#[ignore = "needs Perl"]
 fn steady_traffic_is_not_a_storm() {
     for delay_ms in ["0", "2"] {
         let report = cluster("never_idle.pl", delay_ms).report();
@@ -58,10 +58,7 @@ fn steady_traffic_is_not_a_storm() {
 }
 
 #[test]
-#[cfg_attr(
-    not(all(has_tracer, feature = "external-tools")),
-    ignore = "needs Perl, and the tracer"
-)]
+#[ignore = "needs Perl"]
 fn simulation_handles_endless_traffic_deterministically() {
     let simulated = |script: &str| {
         cluster(script, "0").with(|options| {

@@ -125,10 +125,7 @@ fn log_lines_belong_to_their_incarnation() {
 }
 
 #[test]
-#[cfg_attr(
-    not(all(has_tracer, full_tests)),
-    ignore = "needs the tracer, and is slow"
-)]
+#[ignore = "slow"]
 fn finding_of_a_hunt_has_its_log_lines() {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();

@@ -2,7 +2,9 @@
 
 use std::process::Output;
 
-use crate::common::{nodes_directory, program, test_size};
+use swelkie_testing::test_size;
+
+use crate::common::{nodes_directory, program};
 
 const WORKLOADS: [&str; 2] = ["txn-list-append", "txn-rw-register"];
 

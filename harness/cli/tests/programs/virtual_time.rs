@@ -40,13 +40,9 @@ fn simulate(node: &[String], store: &Path) -> Vec<Vec<u8>> {
 }
 
 /// Asserts that `runs` simulations of the node in `ticking/{source}` are identical.
-///
-/// A missing runtime is a failure only if `required` is set.
-fn assert_deterministic(source: &str, runs: usize, required: bool) {
+fn assert_deterministic(source: &str, runs: usize) {
     let directory = tempfile::tempdir().unwrap();
-    let Some(node) = prepare(&format!("ticking/{source}"), directory.path()) else {
-        return assert!(!required, "{source} has no runtime");
-    };
+    let node = prepare(&format!("ticking/{source}"), directory.path());
     let simulate = |index: usize| simulate(&node, &directory.path().join(index.to_string()));
     let first = simulate(0);
     assert!(
@@ -58,10 +54,10 @@ fn assert_deterministic(source: &str, runs: usize, required: bool) {
 }
 
 /// Checks all sources concurrently, so that each runs on a loaded machine.
-fn assert_all_deterministic(sources: &[&str], runs: usize, required: bool) {
+fn assert_all_deterministic(sources: &[&str], runs: usize) {
     std::thread::scope(|scope| {
         for source in sources {
-            scope.spawn(move || assert_deterministic(source, runs, required));
+            scope.spawn(move || assert_deterministic(source, runs));
         }
     });
 }
@@ -69,22 +65,19 @@ fn assert_all_deterministic(sources: &[&str], runs: usize, required: bool) {
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn runtimes_are_deterministic_under_faults() {
-    assert_all_deterministic(&["node.c", "node.rs", "threads.py", "tasks.py"], 2, true);
+    assert_all_deterministic(&["node.c", "node.rs", "threads.py", "tasks.py"], 2);
 }
 
 #[test]
-#[cfg_attr(
-    not(all(has_tracer, feature = "external-tools")),
-    ignore = "needs Perl and Node.js, and the tracer"
-)]
+#[ignore = "needs Perl and Node.js"]
 fn perl_and_javascript_nodes_are_deterministic_under_faults() {
-    assert_all_deterministic(&["node.pl", "node.js"], 2, true);
+    assert_all_deterministic(&["node.pl", "node.js"], 2);
 }
 
 #[test]
 #[ignore = "slow; needs additional compilers"]
-fn all_runtimes_are_deterministic_over_ten_runs() {
-    assert_all_deterministic(&TICKING, 10, false);
+fn nightly_all_runtimes_are_deterministic_over_ten_runs() {
+    assert_all_deterministic(&TICKING, 10);
 }
 
 #[test]
@@ -106,7 +99,7 @@ fn run_directory_may_be_in_shared_memory() {
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn programs_see_a_fixed_machine() {
     let directory = tempfile::tempdir().unwrap();
-    prepare("host_info.c", directory.path()).expect("a C compiler");
+    prepare("host_info.c", directory.path());
     let run = |seed| {
         let line =
             format!("test -w echo --sim --node-count 1 --no-report --seed {seed} --bin ./node");
@@ -189,10 +182,7 @@ fn assert_endless_activity_fails(activity: &str, kind: &str) -> Vec<u8> {
 }
 
 #[test]
-#[cfg_attr(
-    not(all(has_tracer, feature = "external-tools")),
-    ignore = "needs Perl, and the tracer"
-)]
+#[ignore = "needs Perl"]
 fn endless_activity_fails_the_run() {
     assert_endless_activity_fails("computes", "overload");
     assert_endless_activity_fails("reads", "unresponsive");
@@ -202,7 +192,7 @@ fn endless_activity_fails_the_run() {
 
 #[test]
 #[ignore = "takes half a minute"]
-fn slow_endless_activity_fails_the_run() {
+fn nightly_slow_endless_activity_fails_the_run() {
     for activity in ["polls", "logs", "forks"] {
         assert_endless_activity_fails(activity, "unresponsive");
     }
@@ -294,21 +284,21 @@ fn clock_fault_expires_lease_temporarily() {
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn explore_finds_reproducible_race() {
-    find_race("racing/race.c").expect("a C compiler");
+    find_race("racing/race.c");
 }
 
 #[test]
 #[ignore = "slow; needs additional compilers"]
-fn races_are_found_in_cpp_go_and_java_too() {
+fn nightly_races_are_found_in_cpp_go_and_java_too() {
     for source in ["racing/race.cpp", "racing/race.go", "racing/Node.java"] {
-        println!("{source}: seed {:?}", find_race(source));
+        println!("{source}: seed {}", find_race(source));
     }
 }
 
-/// Returns the first seed that exposes a node's race, or `None` if its runtime is not installed.
-fn find_race(source: &str) -> Option<u64> {
+/// Returns the first seed that exposes a node's race.
+fn find_race(source: &str) -> u64 {
     let directory = tempfile::tempdir().unwrap();
-    let node = prepare(source, directory.path())?;
+    let node = prepare(source, directory.path());
     let is_invalid = |seed: u64, explore: bool| {
         let run = Run::program("broadcast", &node[0], &node[1..])
             .nodes(1)
@@ -326,7 +316,7 @@ fn find_race(source: &str) -> Option<u64> {
         .find(|&seed| is_invalid(seed, true))
         .expect("the race should be found within 100 seeds");
     assert!(is_invalid(found, true) && !is_invalid(found, false));
-    Some(found)
+    found
 }
 
 /// A thread that spins on memory occupies a CPU in a live run, but is still correct.
@@ -335,7 +325,6 @@ fn find_race(source: &str) -> Option<u64> {
 fn spinning_thread_does_not_block_simulation() {
     let directory = tempfile::tempdir().unwrap();
     let node = prepare("racing/polling.c", directory.path());
-    let node = node.expect("a C compiler");
     let stores = ["one", "other"].map(|store| directory.path().join(store));
     let [first, second] = stores.map(|store| simulate(&node, &store));
     assert!(first == second, "the two runs differ");
@@ -365,7 +354,7 @@ pub(super) const DOCKER: &str = "unshare mount pidfd_getfd process_vm_readv proc
 
 /// Returns a command that runs `swelkie` with the named system calls denied.
 pub(super) fn with_denied_syscalls(calls: &str, directory: &Path) -> Command {
-    let wrapper = prepare("deny_syscalls.c", directory).expect("a C compiler");
+    let wrapper = prepare("deny_syscalls.c", directory);
     let mut command = Command::new(&wrapper[0]);
     command
         .args(calls.split_whitespace())
@@ -375,10 +364,7 @@ pub(super) fn with_denied_syscalls(calls: &str, directory: &Path) -> Command {
 }
 
 #[test]
-#[cfg_attr(
-    not(all(has_tracer, feature = "external-tools")),
-    ignore = "needs Perl, and the tracer"
-)]
+#[ignore = "needs Perl"]
 fn restricted_container_is_deterministic_with_warning() {
     let directory = tempfile::tempdir().unwrap();
     let node = nodes_directory().join("ticking/node.pl");
@@ -429,10 +415,7 @@ fn doctor_reports_restrictions_and_fixes() {
 
 /// Some runtimes connect to a server on their own, for example to check for updates.
 #[test]
-#[cfg_attr(
-    not(all(has_tracer, feature = "external-tools")),
-    ignore = "needs Perl, and the tracer"
-)]
+#[ignore = "needs Perl"]
 fn external_connection_warns_of_nondeterminism() {
     let script = "IO::Socket::INET->new('127.0.0.1:9')";
     let run = [

@@ -12,8 +12,9 @@ use swelkie_faults::FaultKind;
 use swelkie_network::{Latency, LatencyShape};
 use swelkie_nodes::registry::{self, Registry};
 use swelkie_protocol::Seed;
+use swelkie_testing::test_size;
 
-use crate::common::{Run, invariants, report_json, test_size};
+use crate::common::{Run, invariants, report_json};
 
 /// The parameters of one generated run.
 #[derive(Clone, Debug)]

@@ -28,7 +28,7 @@ fn single_message(schedule: &Value) -> &Value {
 
 /// Compiles `fragile.c`, and returns the flags that run it.
 fn fragile_node(project: &Project) -> String {
-    let program = runtimes::prepare("fragile.c", project.root()).expect("a C compiler");
+    let program = runtimes::prepare("fragile.c", project.root());
     format!("-w none --node-count 2 --bin {}", program[0])
 }
 

@@ -13,8 +13,9 @@ use swelkie_network::{Latency, LatencyShape};
 use swelkie_nodes::registry::{self, Guarantees, NodeEntry};
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
+use swelkie_testing::test_size;
 
-use crate::common::{Run, report_json, seed_count, test_size};
+use crate::common::{Run, report_json, seed_count};
 
 /// A fault scenario.
 #[derive(Clone, Copy, Debug)]

@@ -16,15 +16,6 @@ use swelkie_protocol::{NodeId, Seed};
 
 use super::*;
 
-/// Returns the size of a slow test: `full` if CI asks for that, and `quick` otherwise.
-fn test_size<T>(quick: T, full: T) -> T {
-    if std::env::var_os("SWELKIE_FULL_TESTS").is_some() {
-        full
-    } else {
-        quick
-    }
-}
-
 /// Returns a cluster of `n` nodes and the services `lin-kv` and `seq-kv`, with a 60 s limit.
 fn cluster(n: usize) -> Participants {
     Participants {

@@ -1,5 +1,7 @@
 //! Tests of `[random]` and `--nemesis`.
 
+use swelkie_testing::test_size;
+
 use super::*;
 use crate::cluster::group_by_side;
 

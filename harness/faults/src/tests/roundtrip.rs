@@ -3,6 +3,7 @@
 use proptest::prelude::*;
 
 use swelkie_network::Endpoint;
+use swelkie_testing::test_size;
 
 use super::*;
 

@@ -4,6 +4,8 @@
 
 use std::time::Duration;
 
+use swelkie_testing::test_size;
+
 use super::*;
 
 mod composition;
@@ -19,13 +21,9 @@ const SERVICE: u32 = 5;
 const CLIENT: u32 = 6;
 pub(crate) const MS: u64 = 1_000_000;
 
-/// Returns the number of cases for a property test, which is small unless CI asks for more.
+/// Returns the number of cases for a property test.
 pub(crate) fn proptest_cases() -> u32 {
-    if std::env::var_os("SWELKIE_FULL_TESTS").is_some() {
-        512
-    } else {
-        64
-    }
+    test_size(64, 512)
 }
 
 fn ms(millis: u64) -> Duration {

@@ -11,8 +11,8 @@ use swelkie_engine::{EndReason, Engine, FinishedRun};
 use swelkie_network::{Latency, LatencyShape};
 use swelkie_nodes::{Context, Node, Timer};
 use swelkie_protocol::{Body, Message, NodeId, Seed};
+use swelkie_testing::test_size;
 
-use super::test_size;
 use crate::Plan;
 use crate::RunSpec;
 

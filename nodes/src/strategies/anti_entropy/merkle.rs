@@ -412,10 +412,11 @@ impl Wire for BucketDigest {
 #[cfg(test)]
 mod tests {
     use swelkie_protocol::Seed;
+    use swelkie_testing::test_size;
 
     use super::*;
     use crate::strategy::probe::PlainNames;
-    use crate::testing::{StrategyCluster, test_size};
+    use crate::testing::StrategyCluster;
 
     fn tree(keys: std::ops::Range<u64>, leaf_size: usize) -> Merkle {
         let mut tree = Merkle::new(&leaf_size);

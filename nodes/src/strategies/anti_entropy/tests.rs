@@ -4,12 +4,13 @@ use std::time::Duration;
 
 use rand::RngExt as _;
 use swelkie_protocol::Seed;
+use swelkie_testing::test_size;
 
 use super::{AntiEntropy, Bloom, Digest, FullSet, Merkle, Message, Scuttlebutt, SetHash};
 use crate::registry::Registry;
 use crate::strategy::probe::Probe;
 use crate::strategy::{Peer, Rumor};
-use crate::testing::{Cluster, StrategyCluster, line, test_size};
+use crate::testing::{Cluster, StrategyCluster, line};
 
 /// A digest with the name under which its strategy is registered.
 trait Registered: Digest + 'static {

@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use swelkie_protocol::{Seed, Time};
+use swelkie_testing::test_size;
 
 use super::Monger;
 use super::message::{Contact, Feedback};
 use crate::strategy::probe::Probe;
 use crate::strategy::{Names as _, Rumor};
-use crate::testing::{Cluster, Mean, StrategyCluster, test_size};
+use crate::testing::{Cluster, Mean, StrategyCluster};
 
 const CYCLE: Duration = Duration::from_millis(100);
 

@@ -201,8 +201,9 @@ fn random_subset<T>(items: impl Iterator<Item = T>, probability: f64, rng: &mut 
 mod tests {
     use super::*;
     use crate::strategy::probe::Probe;
-    use crate::testing::{Mean, StrategyCluster, test_size};
+    use crate::testing::{Mean, StrategyCluster};
     use swelkie_protocol::Seed;
+    use swelkie_testing::test_size;
 
     #[test]
     fn batches_new_rumors_per_round() {

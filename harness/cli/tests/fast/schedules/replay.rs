@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use swelkie_engine::FaultRecord;
 use swelkie_protocol::Seed;
+use swelkie_testing::test_size;
 
 use super::{SEED, execute, simulated};
+use crate::common::Run;
 use crate::common::files::RunFiles;
-use crate::common::{Run, test_size};
 
 const RANDOM_KINDS: [&str; 13] = [
     "partition",

@@ -48,7 +48,7 @@ fn assert_children_exited(directory: &Path) {
 }
 
 #[test]
-#[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
+#[ignore = "needs Perl"]
 fn harness_stall_is_reported_without_timeouts() {
     let directory = tempfile::tempdir().unwrap();
     let (status, output) = run(directory.path(), "suspend");
@@ -57,11 +57,9 @@ fn harness_stall_is_reported_without_timeouts() {
 }
 
 #[test]
-#[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
-fn tolerates_node_that_stops_its_parent() {
-    if !is_hardened() {
-        return println!("skipped: the child that sends SIGSTOP leaves its process group");
-    }
+#[ignore = "needs Perl and the Linux hardening"]
+fn hardened_supervisor_tolerates_node_that_stops_its_parent() {
+    // The child that sends SIGSTOP leaves its process group.
     let directory = tempfile::tempdir().unwrap();
     let (status, output) = run(directory.path(), "stop");
     assert_eq!(status, 0, "{output}");
@@ -69,7 +67,7 @@ fn tolerates_node_that_stops_its_parent() {
 }
 
 #[test]
-#[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
+#[ignore = "needs Perl"]
 fn killing_the_reaper_aborts_the_run() {
     let directory = tempfile::tempdir().unwrap();
     let mode = if is_hardened() { "kill-setsid" } else { "kill" };
@@ -86,7 +84,7 @@ fn killing_the_reaper_aborts_the_run() {
 }
 
 #[test]
-#[cfg_attr(not(feature = "external-tools"), ignore = "needs Perl")]
+#[ignore = "needs Perl"]
 fn killed_run_removes_temporary_directory() {
     let directory = tempfile::tempdir().unwrap();
     let tmp = directory.path().join("tmp");

@@ -65,7 +65,7 @@ fn runs_fifty_processes() {
 
 #[test]
 #[ignore = "1,000 processes"]
-fn runs_a_thousand_processes() {
+fn nightly_runs_a_thousand_processes() {
     run_cluster(1000);
 }
 

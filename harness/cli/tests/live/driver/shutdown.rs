@@ -7,7 +7,6 @@ use swelkie_engine::Input;
 use swelkie_protocol::Time;
 
 use super::script::*;
-use crate::common::is_hardened;
 
 /// Runs a script until it prints a line, and then shuts it down with this timeout.
 fn shut_down(script: &str, timeout: Duration) -> Outcome {
@@ -51,10 +50,8 @@ fn wait_is_extended_while_a_node_writes_files() {
 }
 
 #[test]
-fn wait_is_extended_for_a_wrapper_that_outlives_its_program() {
-    if !is_hardened() {
-        return;
-    }
+#[cfg_attr(not(target_os = "linux"), ignore = "needs the Linux hardening")]
+fn hardened_wait_is_extended_for_a_wrapper_that_outlives_its_program() {
     // Like a profiler, the wrapper then works without starting another process.
     let script = r#"exec python3 -c 'import subprocess, time
 subprocess.run(["sh", "-c", "echo ready; exec cat"])

@@ -2,11 +2,12 @@
 
 use rand::RngExt;
 use swelkie_protocol::Seed;
+use swelkie_testing::test_size;
 
 use super::*;
 use crate::strategy::probe::{Probe, Sent};
 use crate::strategy::{Attributes, Sensitivity, StrategyNode};
-use crate::testing::{Cluster, TestBench, test_size};
+use crate::testing::{Cluster, TestBench};
 
 fn probe(spec: &str, id: u32, size: u32) -> Probe<Leader> {
     let mut probe = Probe::<Leader>::new(spec, size);

@@ -1,11 +1,12 @@
 //! Tests of a single node, and comparisons with theory.
 
 use swelkie_protocol::Seed;
+use swelkie_testing::test_size;
 
 use super::*;
 use crate::registry::Registry;
 use crate::strategy::probe::Probe;
-use crate::testing::{Cluster, LATENCY, Mean, StrategyCluster, test_size};
+use crate::testing::{Cluster, LATENCY, Mean, StrategyCluster};
 
 /// Returns the number of trials per measurement. An optimized build can afford more.
 fn trials() -> u64 {

@@ -3,13 +3,14 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use swelkie_protocol::{Rng, Seed, Time};
+use swelkie_testing::test_size;
 
 use super::*;
 use crate::node::Clocks;
 use crate::registry::Registry;
 use crate::strategy::probe::{PlainNames, Probe};
 use crate::strategy::{ContextParts, Effects, KnownRumors, Neighbors, Payloads, Scratch};
-use crate::testing::{Cluster, test_size};
+use crate::testing::Cluster;
 
 fn listed(rumor: u32, visited: &[u32], hops: Option<u32>) -> Message {
     Message {
