@@ -6,6 +6,7 @@ pub(crate) mod buggy_raft;
 pub(crate) mod files;
 pub(crate) mod invariants;
 pub(crate) mod project;
+mod python;
 pub(crate) mod runtimes;
 
 use std::ffi::OsString;
@@ -258,11 +259,20 @@ pub(crate) fn swelkie(directory: &Path, arguments: &[&str]) -> Output {
 /// The start of the note that only an unoptimized binary prints.
 pub(crate) const UNOPTIMIZED_NOTE: &str = "note: this build is unoptimized";
 
-/// Decodes output, without the [note](UNOPTIMIZED_NOTE) that depends on the build profile.
+/// The lines that a command prints to stderr if a step takes longer than a second.
+const SLOW_STEP_LINES: [&str; 4] = [
+    "checking the history …\n",
+    "reading messages …\n",
+    "reading results …\n",
+    "rendering the report …\n",
+];
+
+/// Decodes output, without the [note](UNOPTIMIZED_NOTE) that depends on the build profile and the
+/// [lines](SLOW_STEP_LINES) that depend on the load of the machine.
 pub(crate) fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes)
         .split_inclusive('\n')
-        .filter(|line| !line.starts_with(UNOPTIMIZED_NOTE))
+        .filter(|line| !line.starts_with(UNOPTIMIZED_NOTE) && !SLOW_STEP_LINES.contains(line))
         .collect()
 }
 

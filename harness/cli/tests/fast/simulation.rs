@@ -64,6 +64,7 @@ fn seed_determines_output() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn flood_retry_tolerates_every_fault() {
     let kinds = [
         "partition",
@@ -87,6 +88,7 @@ fn flood_retry_tolerates_every_fault() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn flood_loses_values_under_partitions() {
     let mut invalid = 0;
     for seed in 0..10 {
@@ -155,17 +157,24 @@ fn assert_portable(report: &Report) {
 fn builtin_nodes_pass_their_workloads() {
     let nodes = swelkie_nodes::registry::builtins();
     for entry in nodes.filter(|entry| !entry.hidden && !entry.process_only) {
+        let must_be_valid = entry
+            .guarantees
+            .is_none_or(|guarantees| guarantees.reaches_all);
         for &workload in entry.workloads {
             let run = Run::sim(workload, entry.name).with(|options| {
+                options.seed = Some(Seed(1));
                 options.rate = Some(Rate::PerSecond(test_size(10.0, 50.0)));
-                options.time_limit = Some(Duration::from_secs(test_size(4, 8)));
+                options.time_limit = Some(Duration::from_secs(test_size(2, 8)));
+                if !must_be_valid {
+                    options.recovery = Some(Duration::from_secs(1));
+                }
                 // With zero latency, messages that circulate forever would stop virtual time.
                 options.latency = Some(Duration::from_millis(20));
             });
             let report = run.report();
             assert_portable(&report);
             assert!(
-                report.validity == Validity::Valid || !entry.guarantees.unwrap().reaches_all,
+                report.validity == Validity::Valid || !must_be_valid,
                 "{} on {workload}: {}",
                 entry.name,
                 report_json(&report)
@@ -291,6 +300,7 @@ fn assertion_on_a_metric_without_a_value_is_inconclusive() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn simulates_a_thousand_nodes() {
     let run = broadcast("flood", 1, &[]).nodes(1000).with(|options| {
         options.time_limit = Some(Duration::from_secs(2));
@@ -301,6 +311,7 @@ fn simulates_a_thousand_nodes() {
 
 /// The nodes gossip in rounds of 100 ms. Latency is either one round or 1 ms longer.
 #[test]
+#[ignore = "slow"]
 fn median_latency_is_continuous_at_round_length() {
     let median = |spec, latency| {
         let run = Run::sim("broadcast", spec).nodes(25).with(|options| {

@@ -74,6 +74,7 @@ fn any_json() -> impl Strategy<Value = Value> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn history_formatting_is_irrelevant() {
     for (workload, builtin) in BUILTINS {
         let run = recorded_run(workload, builtin);

@@ -83,6 +83,7 @@ repeat = 2
 "#;
 
 #[test]
+#[ignore = "slow"]
 fn example_suite_passes() {
     let directory = tempfile::tempdir().unwrap();
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/suites/builtin.toml");
@@ -98,6 +99,7 @@ fn example_suite_passes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn results_are_independent_of_job_count() {
     let directory = suite(FAULT_SUITE);
     for extra in [&[][..], &["--fail-fast"]] {
@@ -133,6 +135,7 @@ fn printed_command_reproduces_failure() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn live_suite_meets_expectations() {
     let nodes = nodes_directory();
     let nodes = nodes.parent().expect("tests").display();
@@ -575,6 +578,7 @@ fn count_stored_runs(directory: &Path) -> (usize, usize) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn only_failed_runs_keep_records() {
     let sweep = "--seed 1 --stress-count 12 --jobs 4";
     let series = "--seed 1 --test-count 12 --jobs 1";

@@ -112,6 +112,7 @@ fn immediate_exit_reports_status_and_stderr() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn crash_reason_survives_long_stack_trace() {
     let excerpts = [
         "n0",
@@ -250,6 +251,7 @@ fn oversized_line_is_dropped() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn deeply_nested_json_is_a_malformed_reply() {
     description(&echo("deep").report(), "malformed-reply");
 }

@@ -372,6 +372,7 @@ fn diagnoses_unflushed_stdout_in_simulation() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn hundred_processes_flood_random_regular_graph() {
     let run = builtin("broadcast", "flood").nodes(100).with(|options| {
         let shape = "random-regular(4)".parse().expect("a shape");

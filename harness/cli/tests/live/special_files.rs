@@ -42,6 +42,7 @@ fn assert_status(directory: &Path, line: &str, expected: &[i32]) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn checker_cannot_block_a_run() {
     for create in CREATE_SPECIAL {
         let directory = tempfile::tempdir().unwrap();

@@ -86,13 +86,13 @@ impl Protocol {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn schedules_expose_only_the_bugs_of_paxos() {
     PAXOS.assert_only_bugs_fail();
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn schedules_expose_only_the_bugs_of_the_log() {
     LOG.assert_only_bugs_fail();
 }

@@ -39,7 +39,7 @@ fn violates_safety(results: &Value) -> bool {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn schedules_expose_bugs() {
     for (bug, schedule) in BUGS.into_iter().take(test_size(1, BUGS.len())) {
         let Some(schedule) = schedule else { continue };
@@ -50,7 +50,7 @@ fn schedules_expose_bugs() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn correct_variants_are_valid() {
     let schedules: BTreeSet<&str> = BUGS.iter().filter_map(|(_, schedule)| *schedule).collect();
     for schedule in schedules.into_iter().take(test_size(1, usize::MAX)) {

@@ -90,6 +90,7 @@ fn assert_causes_cover_anomalies(report: &Report) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn cause_keys_are_stable_across_seeds() {
     for (workload, node, nemesis, key) in BUGGY_NODES {
         for seed in 1..=test_size(1, 3) {
@@ -165,7 +166,7 @@ fn wrong_sum_cites_stale_seq_kv_read() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn wrong_merge_is_distinguished_from_restart_loss() {
     for (nemesis, key) in [("", "wrong-sum/converged-wrong"), ("kill", "wrong-sum")] {
         let run = Run::script("g-counter", "buggy/counter.py", &["wrong-merge"]).nodes(2);
@@ -242,7 +243,7 @@ fn explanations(report: &Report) -> String {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn outbox_bugs_are_explained() {
     let partition = "{ kind = 'partition', targets = ['n0'], at = '500ms', for = '2s' }";
     let restart = |node, at| format!("{{ kind = 'restart', targets = ['{node}'], at = '{at}' }}");

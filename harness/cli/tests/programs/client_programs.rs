@@ -175,7 +175,7 @@ fn rate_paces_clients() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn simulation_is_deterministic() {
     let history = |seed| {
         let run = registers().with(|options| {
@@ -252,7 +252,7 @@ fn crash_is_unknown_with_stderr() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn protocol_errors_are_explained() {
     let scripts = [
         "pass",

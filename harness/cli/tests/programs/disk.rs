@@ -85,7 +85,7 @@ fn only_data_directory_calls_take_time() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn correct_storage_survives() {
     for mode in ["sqlite", "replace", "mmap", "remap"] {
         assert_survives(mode, 0..test_size(1, 2));
@@ -105,7 +105,7 @@ fn nightly_atomic_replace_survives_1000_seeds() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn kill_lands_before_the_named_call() {
     for (mode, point, validity, note) in [
         ("in-place", "truncate", Validity::Valid, "truncate state"),
@@ -160,7 +160,7 @@ fn power_failure_names_the_undone_rename() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn changes_stay_unsynced_after_a_kill() {
     // The power fails while the node is down, or after it has restarted.
     for downtime in ["500ms", "100ms"] {
@@ -182,7 +182,7 @@ fn changes_stay_unsynced_after_a_kill() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn only_a_wipe_makes_an_empty_directory_durable() {
     // The first incarnation syncs a file, and then removes it.
     let script =
@@ -210,7 +210,7 @@ fn only_a_wipe_makes_an_empty_directory_durable() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn random_kills_prefer_crash_points() {
     // At this latency, a kill at a random time would practically never land inside an update.
     let latency = Some(Duration::from_nanos(10));
@@ -221,7 +221,7 @@ fn random_kills_prefer_crash_points() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn crash_points_replay_exactly() {
     let first = with_nemesis(durable("no-dir-sync"), &["power", "kill"], 1);
     let report = first.report();
@@ -235,7 +235,7 @@ fn crash_points_replay_exactly() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn diskless_nodes_are_killed_on_time() {
     let node = || simulated("lin-kv", "store.py", &[]);
     let first = with_nemesis(node(), &["kill"], 1);

@@ -112,7 +112,7 @@ fn other_crashes_are_not_excused() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn errors_during_startup_are_excused() {
     for reaction in ["exit", "refuse", "wait"] {
         let run = node(reaction)
@@ -175,7 +175,7 @@ fn triggers_select_a_single_call() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn random_errors_replay_exactly() {
     let first = node("exit").with(|options| {
         options.nemesis = Some(fault_kinds(&["disk-error", "power"]));

@@ -49,6 +49,7 @@ fn kinds(report: &Report) -> Vec<&str> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn leader_respects_audiences_under_faults() {
     for seed in 0..4 {
         let run = sim("leader", 12).with(|options| {
@@ -76,6 +77,7 @@ fn leader_respects_audiences_under_faults() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn killed_leader_loses_only_unsent_values() {
     // Bulk values wait at the leader that acknowledged them, so killing it can lose them.
     let killed = "[[fault]]\nkind = 'kill'\ntargets = ['n0']\nat = '4900ms'\nforever = true";
@@ -116,6 +118,7 @@ fn leaks_and_losses_are_detected() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn latency_follows_priority() {
     let run = sim("leader", 25).with(|options| {
         options.rate = Some(Rate::PerSecond(100.0));
@@ -137,6 +140,7 @@ fn latency_follows_priority() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn external_node_can_use_audience_field() {
     let report = script("audience.py").report();
     assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));

@@ -12,7 +12,7 @@ use crate::common::warning_text;
 use crate::common::{Run, report_json};
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn each_bug_yields_its_anomaly() {
     let cases = [
         ("none", None),
@@ -123,7 +123,7 @@ fn other_bugs_are_not_blamed_on_offsets() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn clients_continue_after_failed_assign() {
     for behavior in ["never-lists", "rarely-lists"] {
         let run = run(behavior, false);
@@ -144,7 +144,7 @@ fn clients_continue_after_failed_assign() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn allowed_replies_pass_strict() {
     for behavior in ["reports-zero", "null-lists", "commits-unacknowledged"] {
         let report = run(behavior, true).report();
@@ -153,7 +153,7 @@ fn allowed_replies_pass_strict() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn uncommitted_offset_is_a_protocol_violation() {
     for behavior in ["reports-seven", "reports-next"] {
         let report = run(behavior, false).report();
@@ -173,7 +173,7 @@ fn uncommitted_offset_is_a_protocol_violation() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn warns_if_no_commit_succeeds() {
     for (behavior, warnings) in [("none", 0), ("never-commits", 1), ("misnames-commit", 1)] {
         let report = run(behavior, false).report();

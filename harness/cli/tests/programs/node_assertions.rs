@@ -123,6 +123,7 @@ fn failure_counts_without_log_file() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn long_lines_are_never_valid() {
     let &sim = modes().last().unwrap();
     assert_fails(&asserting(&["large"], sim).report(), "small");

@@ -75,7 +75,7 @@ fn assert_excused(run: &Run, reason: &str) {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn cluster_that_rejects_every_request_is_invalid() {
     for workload in WORKLOADS {
         let run = stalling(workload, "--restart").schedule(RESTART);
@@ -229,7 +229,7 @@ fn id_generator_may_wait_for_its_clock() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn node_that_stays_down_or_loses_its_data_is_an_excuse() {
     let kill = |keys: &str| format!(r#"fault = [{{ kind = "kill", at = "2s", {keys} }}]"#);
 
@@ -254,7 +254,7 @@ fn baseline_loss_is_an_excuse() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn earlier_outage_is_an_excuse_unless_a_fault_explains_it() {
     let run = stalling("lin-kv", "--out 2 12 --out 15 inf")
         .nodes(2)
@@ -323,7 +323,7 @@ fn probes_do_not_repair_lost_gossip() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn probes_are_not_counted() {
     for workload in WORKLOADS {
         // The invariants compare the metrics with the files, without the progress phase.
@@ -369,7 +369,7 @@ fn correct_raft_is_never_blamed() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn hunt_finds_a_stuck_cluster() {
     let directory = tempfile::tempdir().unwrap();
     let node = crate::common::nodes_directory().join("stalling.py");

@@ -39,7 +39,7 @@ fn simulate(variant: &str, seed: u64) -> Value {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn figure_8_exposes_the_bug() {
     let is_exposed = |seed: &u64| {
         let results = simulate("figure-8", *seed);

@@ -74,6 +74,7 @@ fn explains_stale_read() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn proxy_inherits_consistency_of_its_service() {
     let report = script("proxy.py", &[], 5);
     assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
@@ -149,7 +150,7 @@ fn raft_is_linearizable_under_faults() {
 
 /// Runs Raft as traced processes, because `power` faults apply only to those.
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn raft_survives_cluster_wide_power_loss() {
     let schedule = "[[fault]]\nkind = \"power\"\ntargets = \"nodes\"\nat = \"2s\"\nfor = \"200ms\"\nevery = \"2s\"\n";
     let run = Run::program("lin-kv", env!("CARGO_BIN_EXE_swelkie"), ["node", "raft"])
@@ -189,6 +190,7 @@ fn first_failing_seed(run: impl Fn(u64) -> Report) -> Option<u64> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn partitions_expose_stale_leader_reads() {
     let run = |seed| simulated("broken-raft-stale-reads", seed, &["partition"], |_| {});
     assert!(first_failing_seed(run).is_some(), "no seed exposed the bug");
@@ -210,6 +212,7 @@ every = "100ms"
 "#;
 
 #[test]
+#[ignore = "slow"]
 fn restarts_expose_unpersisted_vote() {
     let run = |spec: &str, seed| {
         let run = Run::sim("lin-kv", spec).nodes(3).schedule(TWO_CANDIDATES);

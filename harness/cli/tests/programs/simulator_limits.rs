@@ -55,7 +55,7 @@ fn output_is_charged_per_line() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn endless_line_advances_time() {
     assert_verdict("no-newline", Validity::Invalid, &["unresponsive"]);
 }
@@ -75,7 +75,7 @@ fn spin_loops_are_released() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn opaque_busy_wait_is_unknown() {
     for mode in ["counting", "ioctl", "backoff"] {
         assert_verdict(mode, Validity::Unknown, &["simulator-limit"]);

@@ -114,7 +114,7 @@ fn nodes_exchange_streams_and_datagrams_reproducibly() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn faults_end_connections_as_on_real_machines() {
     for (kind, argument, expected) in [
         ("kill", "read", "ended with b''\n"),

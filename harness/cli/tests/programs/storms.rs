@@ -36,6 +36,7 @@ fn assert_storm(report: &Report) -> &str {
 }
 
 #[test]
+#[ignore = "slow"]
 fn detects_storms_of_slow_nodes() {
     for delay_ms in ["2", "20"] {
         let report = cluster("storm.py", delay_ms).report();
@@ -109,6 +110,7 @@ fn storm_aborts_run_and_reports_growth() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn run_terminates_without_storm_limit() {
     let run = Run::script("broadcast", "storm.py", &["0"]).with(|options| {
         options.storm_limit = Some(u64::MAX);

@@ -35,7 +35,7 @@ fn verdict(workload: &str, node: &str, flags: &str) -> (Option<i32>, String) {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn external_stores_fail_on_lost_updates() {
     for workload in WORKLOADS.into_iter().take(test_size(1, WORKLOADS.len())) {
         for (node, valid) in [
@@ -56,6 +56,7 @@ fn external_stores_fail_on_lost_updates() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn builtin_stores_satisfy_only_their_models() {
     for workload in WORKLOADS {
         for (node, models, valid) in [

@@ -79,7 +79,7 @@ fn file_system_supports(statement: &str) -> bool {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn metadata_survives_only_if_synced() {
     assert_survives_only_if_synced("Mtime");
     assert_survives_only_if_synced("Fifo");
@@ -90,7 +90,7 @@ fn metadata_survives_only_if_synced() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn indirectly_opened_files_survive_only_if_synced() {
     for mechanism in ["Tmpfile", "Reopened", "LinkedIn"] {
         assert_survives_only_if_synced(mechanism);

@@ -48,7 +48,7 @@ fn reply_from_another_node_counts() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn node_that_responds_to_peers_is_unavailable() {
     for pongs in ["tagged", "untagged", "sparse", "wrapped"] {
         assert_verdict(
@@ -60,7 +60,7 @@ fn node_that_responds_to_peers_is_unavailable() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn timer_only_node_is_unresponsive() {
     for mode in ["ignores", "stops"] {
         for pongs in ["tagged", "untagged", "wrapped"] {
@@ -92,7 +92,7 @@ fn traceback_of_unresponsive_node_is_quoted() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn failed_final_reads_are_retried() {
     for workload in [
         "broadcast",

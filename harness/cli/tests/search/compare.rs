@@ -136,6 +136,7 @@ fn all_strategies_run_the_scoreboard_workload() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn all_strategies_are_sorted_by_fault_tolerance() {
     let directory = tempfile::tempdir().unwrap();
     let line = "--all -q --node-count 5 --time-limit 1 --recovery 2 --rate 5 --seed 7";

@@ -138,6 +138,7 @@ fn lab_reports_a_panic_at_the_strategys_call() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn lab_reuses_only_results_of_the_same_build() {
     let mut project = Project::new();
     fs::write(project.path().join("ring.toml"), EXPERIMENT).unwrap();

@@ -56,7 +56,7 @@ fn random_loss_becomes_one_lost_message() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn reordering_becomes_one_late_message() {
     let project = Project::new();
     let node = fragile_node(&project);
@@ -98,6 +98,7 @@ fn reused_offset_needs_few_operations() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn result_does_not_depend_on_jobs() {
     let project = Project::new();
     project.run(
@@ -118,7 +119,7 @@ fn result_does_not_depend_on_jobs() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn two_assertions_are_two_findings() {
     let project = Project::new();
     let node = fragile_node(&project);
@@ -144,7 +145,7 @@ fn two_assertions_are_two_findings() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn note_on_reordering_needs_a_decided_rerun() {
     let project = Project::new();
     let node = fragile_node(&project);

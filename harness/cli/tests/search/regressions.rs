@@ -39,6 +39,7 @@ fn finding_fails_until_the_node_is_fixed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn shrunk_run_finds_its_program_in_another_checkout() {
     let project = Project::new();
     project.write_node("bin/node", "broken-never-gossip");

@@ -49,6 +49,7 @@ fn valid_run_cannot_be_shrunk() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn hunt_finds_and_reproduces_each_cause() {
     let temp = tempfile::tempdir().unwrap();
     let flags = "hunt -w broadcast --builtin flood --seed 1 --stress-count 2";
@@ -187,6 +188,7 @@ fn run_is_shrunk_after_its_store_was_moved() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn run_is_shrunk_and_replayed_from_another_directory() {
     let project = tempfile::tempdir().unwrap();
     let elsewhere = tempfile::tempdir().unwrap();

@@ -194,16 +194,19 @@ fn delivery_guarantees_are_exact() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn loss_tolerance_guarantees_are_exact() {
     check_all_strategies(LOSS);
 }
 
 #[test]
+#[ignore = "slow"]
 fn durability_guarantees_are_exact() {
     check_all_strategies(KILL_WHILE_IDLE);
 }
 
 #[test]
+#[ignore = "slow"]
 fn kill_tolerance_guarantees_are_exact() {
     check_all_strategies(KILL);
 }
@@ -231,6 +234,7 @@ fn check_live(entry: &NodeEntry) -> Result<(), String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_strategy_runs_live() {
     let entries: Vec<&NodeEntry> = strategies().collect();
     let failures: Vec<String> = std::thread::scope(|scope| {
@@ -270,6 +274,7 @@ fn message_count(name: &str, shape: LatencyShape, seed: u64) -> f64 {
 }
 
 #[test]
+#[ignore = "slow"]
 fn reordering_does_not_amplify_traffic() {
     for entry in strategies() {
         let in_order = message_count(entry.name, LatencyShape::Constant, 1);

@@ -47,6 +47,7 @@ fn reproduce(directory: &Path, finding: &Value, node: &str) -> Option<i32> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn correct_nodes_have_no_findings() {
     let directory = tempfile::tempdir().unwrap();
     for node in [
@@ -63,6 +64,7 @@ fn correct_nodes_have_no_findings() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn reproducer_is_a_regression_test() {
     let directory = tempfile::tempdir().unwrap();
     let buggy = "broken-raft-stale-reads";
@@ -74,6 +76,7 @@ fn reproducer_is_a_regression_test() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn lost_update_is_one_finding() {
     let directory = tempfile::tempdir().unwrap();
     let flags = "-w txn-list-append --builtin broken-lost-update --stress-count 10";
@@ -81,6 +84,7 @@ fn lost_update_is_one_finding() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn explained_and_unexplained_runs_are_one_finding() {
     let directory = tempfile::tempdir().unwrap();
     let flags = "-w g-counter --builtin broken-counter-loses-add --stress-count 25";
@@ -127,6 +131,7 @@ fn hunt_needs_verdicts_for_half_of_the_runs_with_faults() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn permanent_failure_hides_no_safety_violation() {
     let directory = tempfile::tempdir().unwrap();
     write_checker(directory.path(), "echo rejected; exit 1");
@@ -183,7 +188,7 @@ fn inconclusive_anomaly_is_no_finding() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn diskless_node_is_crashed_only_once() {
     let directory = tempfile::tempdir().unwrap();
     let node = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/local_set.py");

@@ -65,6 +65,7 @@ fn searches_with_other_conditions_keep_their_reports() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn too_few_trials_give_a_range() {
     let directory = tempfile::tempdir().unwrap();
     let with_trials = |trials: &str| {

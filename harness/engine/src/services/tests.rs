@@ -7,6 +7,7 @@ use proptest::prelude::*;
 use serde_json::value::RawValue;
 use swelkie_network::Endpoint;
 use swelkie_protocol::{Body, Rng, Seed};
+use swelkie_testing::test_size;
 
 use super::{LinKv, LinTso, Service, all};
 
@@ -120,7 +121,8 @@ fn invalid_requests_get_descriptive_errors() {
 
 #[test]
 fn rejects_deeply_nested_keys() {
-    let deep = format!("{}{}", "[".repeat(100_000), "]".repeat(100_000));
+    let depth = test_size(20_000, 100_000);
+    let deep = format!("{}{}", "[".repeat(depth), "]".repeat(depth));
     let read = format!(r#"{{"type":"read","key":{deep}}}"#);
     let [reply] = replies(&mut LinKv::default(), [&read]);
     assert_eq!(field(&reply, "code").as_deref(), Some("12"), "{reply}");

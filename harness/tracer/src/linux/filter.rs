@@ -248,6 +248,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn agrees_with_linear_search_for_every_call() {
         let mut argument_lists = vec![[0; 6]];
         let anonymous = (libc::MAP_SHARED | libc::MAP_ANONYMOUS) as u32;

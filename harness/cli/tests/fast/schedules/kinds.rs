@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use swelkie_checkers::Validity;
 use swelkie_engine::FaultRecord;
+use swelkie_engine::Rate;
 use swelkie_faults::FaultKind;
 use swelkie_store::report::Report;
 
@@ -66,7 +67,9 @@ impl FaultRun {
         };
         let schedule =
             format!("[[fault]]\nkind = \"{kind}\"\nat = \"2s\"\n{duration}\n{extra_keys}\n");
-        let run = simulated("flood-retry").schedule(&schedule);
+        let run = simulated("flood-retry")
+            .schedule(&schedule)
+            .with(|options| options.rate = Some(Rate::PerSecond(20.0)));
         let (report, files) = execute(&run);
         assert_eq!(
             report.validity,

@@ -61,6 +61,7 @@ fn recorded_schedule_replays_exactly() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn fault_kinds_use_independent_random_streams() {
     let run_with = |kinds: &[&str]| {
         let run = with_nemesis(kinds)

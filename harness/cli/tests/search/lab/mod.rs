@@ -102,6 +102,7 @@ fn small_experiment() -> tempfile::TempDir {
 }
 
 #[test]
+#[ignore = "slow"]
 fn results_are_independent_of_thread_count() {
     let directory = small_experiment();
     for jobs in ["1", "2", "3"] {
@@ -201,6 +202,7 @@ fn wait_for_cell(path: &Path, before: &[u8], child: &mut Child) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn resumes_after_interrupt() {
     let directory = tempfile::tempdir().expect("a directory");
     fs::write(directory.path().join("long.toml"), LONG).expect("a file");

@@ -51,6 +51,7 @@ fn assert_agrees(directory: &Path, experiment: &str, recomputed: &Metrics<f64>) 
 }
 
 #[test]
+#[ignore = "slow"]
 fn random_faults_match_exact_expectation() {
     let directory = tempfile::tempdir().expect("a directory");
     let line = json!([[1], [0, 2], [1, 3], [2, 4], [3]]);

@@ -1,0 +1,44 @@
+//! Makes `python3` the interpreter of an empty virtual environment, in every test.
+//!
+//! The tests start thousands of Python nodes. A version manager's shim and the start-up hooks of
+//! installed packages can take several times as long as the interpreter itself.
+
+use std::path::Path;
+use std::process::Command;
+use std::{env, fs, iter};
+
+ctor::declarative::ctor! {
+    #[ctor(unsafe)]
+    fn before_main() {
+        let environment = Path::new(env!("CARGO_TARGET_TMPDIR")).join("python");
+        let bin = environment.join("bin");
+        let path = env::var_os("PATH").unwrap_or_default();
+        // The supervisor and live built-in nodes are copies of this program, and inherit its PATH.
+        if env::split_paths(&path).any(|directory| directory == bin) {
+            return;
+        }
+
+        if !bin.join("python3").exists() {
+            create(&environment);
+        }
+        let path = env::join_paths(iter::once(bin).chain(env::split_paths(&path)));
+        // SAFETY: before `main`, no other thread can read the environment.
+        unsafe { env::set_var("PATH", path.expect("the target directory has a colon")) };
+    }
+}
+
+/// Creates a virtual environment. If that fails, the tests use whichever `python3` is on the PATH.
+fn create(environment: &Path) {
+    // Several test processes may start at once, so none may see a partial environment.
+    let Ok(staging) = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")) else {
+        return;
+    };
+    let output = Command::new("python3")
+        .args(["-m", "venv", "--without-pip"])
+        .arg(staging.path())
+        .output();
+
+    if output.is_ok_and(|output| output.status.success()) {
+        let _ = fs::rename(staging.path(), environment);
+    }
+}
