@@ -7,9 +7,9 @@ use std::path::PathBuf;
 
 use anyhow::Result;
 use clap::{Args, ValueEnum};
+use swelkie::shards::Shard;
 use swelkie::suite::Seeds;
 use swelkie::{Key, RunSpec, Seed};
-use swelkie_lab::experiment::shard::Shard;
 use swelkie_spec::parse;
 
 use crate::error::bail_usage;

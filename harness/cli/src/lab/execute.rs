@@ -6,10 +6,11 @@ use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
+use swelkie::shards::Shard;
 use swelkie::{ExitStatus, Harness};
 use swelkie_lab::cell::CellError;
 use swelkie_lab::experiment::Experiment;
-use swelkie_lab::experiment::shard::Shard;
+use swelkie_lab::experiment::shard;
 use swelkie_lab::experiment::store::{Record, ResultStore};
 use swelkie_lab::experiment::table::Table;
 use swelkie_lab::result::{self, CellResult};
@@ -140,7 +141,8 @@ fn restrict_to_shard(experiment: &mut Experiment, shard: Shard) {
         eprintln!("{name}: threshold searches are not sharded; run them without --shard");
         experiment.searches.clear();
     }
-    experiment.cells = shard.select(std::mem::take(&mut experiment.cells));
+    let cells = std::mem::take(&mut experiment.cells);
+    experiment.cells = shard::select(cells, shard.index, shard.count);
     experiment.title += &format!(": shard {shard}");
 
     // Expected values are checked only after merging, so that a batch system does not mistake a

@@ -13,8 +13,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
 use clap::{Args, Subcommand};
+use swelkie::shards::Shard;
 use swelkie::{ExitStatus, Harness, Registry};
-use swelkie_lab::experiment::shard::Shard;
 use swelkie_lab::experiment::{Experiment, shipped};
 use swelkie_lab::measure::Metric;
 

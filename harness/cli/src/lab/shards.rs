@@ -7,12 +7,13 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use serde_json::{Value, json};
 use swelkie::shards::{
-    CellDefinition, ExperimentShard, Merge, ShardProblem, ShardRecord, ShardResults, ShardState,
+    CellDefinition, ExperimentShard, Merge, Shard, ShardProblem, ShardRecord, ShardResults,
+    ShardState,
 };
 use swelkie::{ExitStatus, Seed};
 use swelkie_lab::cell::Cell;
 use swelkie_lab::experiment::Experiment;
-use swelkie_lab::experiment::shard::Shard;
+use swelkie_lab::experiment::shard;
 use swelkie_lab::experiment::store::ResultStore;
 use swelkie_lab::result::{self, CellResult};
 use swelkie_report::ci;
@@ -64,9 +65,9 @@ impl RunningShard {
         let record = ShardRecord::start_in_directory(directory, &experiment.name, shard, work)
             .map_err(usage_error)?;
 
-        let owners = Shard::assign(&experiment.cells, shard.count);
+        let owners = shard::assign(&experiment.cells, shard.count);
         let mut cells: Vec<(usize, Cell)> = experiment.cells.iter().cloned().enumerate().collect();
-        cells.retain(|(index, _)| owners[*index] == shard);
+        cells.retain(|(index, _)| owners[*index] == shard.index);
         Ok(Some(RunningShard {
             record,
             cells,

@@ -18,6 +18,7 @@ mod relocate;
 mod results;
 mod select;
 mod settings;
+mod shard;
 
 use std::io;
 use std::path::PathBuf;
@@ -34,6 +35,7 @@ use crate::harness::Harness;
 pub use problem::{ShardProblem, ci_error};
 pub use record::{ShardRecord, ShardState};
 pub use results::{CellDefinition, ExperimentShard, HuntShard, ShardResults, SuiteShard};
+pub use shard::{ParseShardError, Shard};
 
 /// The result of [`merge()`].
 #[derive(Debug)]

@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::Serialize;
-use swelkie_lab::experiment::shard::Shard;
 use swelkie_report::ci;
 
+use super::shard::Shard;
 use crate::suite::format_seeds;
 
 /// A reason why merged results do not cover exactly the work of one command.

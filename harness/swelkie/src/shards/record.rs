@@ -11,10 +11,10 @@ use std::time::Duration;
 
 use rustc_hash::FxHasher;
 use serde::{Deserialize, Serialize};
-use swelkie_lab::experiment::shard::Shard;
 
 use super::ShardResults;
 use super::settings::Settings;
+use super::shard::Shard;
 use crate::paths::slug;
 use crate::portable::{local_programs, portable};
 

@@ -3,9 +3,8 @@
 //! The runs of all tests are assigned to the shards round-robin, in suite order. This depends
 //! only on the suite, so the shards need no coordination.
 
-use swelkie_lab::experiment::shard::Shard;
-
 use super::TestCase;
+use crate::shards::Shard;
 
 /// The runs of a test that belong to one shard: `first`, `first + step`, and so on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -4,13 +4,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use swelkie_checkers::Validity;
-use swelkie_lab::experiment::shard::Shard;
 use swelkie_report::ci;
 use swelkie_report::summary::SummaryWriter;
 use swelkie_store::ExitStatus;
 
 use super::*;
 use crate::Keep;
+use crate::shards::Shard;
 
 fn test_case(name: &str, builtin: &str, seeds: &[u64]) -> TestCase {
     let mut options = RunSpec::builder("broadcast").builtin(builtin).build();

@@ -23,7 +23,6 @@ use std::time::{Duration, Instant};
 
 use itertools::Itertools as _;
 use serde::{Deserialize, Serialize};
-use swelkie_lab::experiment::shard::Shard;
 use swelkie_spec::RunSpec;
 use swelkie_store::ExitStatus;
 
@@ -39,6 +38,7 @@ use crate::error::{RunError, UsageError};
 use crate::harness::Harness;
 use crate::paths::create_numbered_directory;
 use crate::plan::Plan;
+use crate::shards::Shard;
 use crate::suite::{self, RunResult, Seeds, Stress, SuiteLimits, TestCase};
 
 pub use finding::{Finding, Reproduction};
