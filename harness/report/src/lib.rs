@@ -5,6 +5,7 @@
 //!   [`page`] is the frame that all HTML pages share.
 //! - [`ci`] produces JUnit XML and the GitHub and GitLab log formats.
 //! - [`export`] produces Maelstrom's EDN files.
+//! - [`advice`] suggests the likely bug behind a cause.
 //!
 //! All output is derived from the report and files of a stored run. This crate does not execute
 //! runs and never changes a verdict. Text that a node controls is always escaped.
@@ -30,6 +31,7 @@
 
 #![forbid(unsafe_code)]
 
+pub mod advice;
 pub mod ci;
 mod counterexample;
 pub mod export;

@@ -7,7 +7,7 @@
 //!
 //! A [`Cause`] states only what the history and the journal prove. Its key contains no node, time
 //! or seed, so runs that fail for the same reason have the same key. Anomalies without a proved
-//! cause are grouped by kind. [`Cause::advice`] suggests the likely bug.
+//! cause are grouped by kind. Reports add advice on the likely bug.
 //!
 //! Every anomaly belongs to exactly one cause. This module performs no I/O.
 

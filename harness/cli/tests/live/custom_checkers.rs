@@ -111,7 +111,7 @@ fn builtin_anomaly_names_are_not_special() {
         let run = Run::sim("broadcast", "flood");
         let report = checked_by(run, &format!("echo {name}; exit 1")).report();
         assert_eq!(report.headline, name);
-        assert_eq!(report.causes[0].advice(), None);
+        assert_eq!(swelkie_report::advice::for_cause(&report.causes[0]), None);
     }
 }
 

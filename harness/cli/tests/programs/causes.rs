@@ -6,6 +6,7 @@ use std::time::Duration;
 use swelkie::FaultKind;
 use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
+use swelkie_report::advice;
 use swelkie_store::report::Report;
 use swelkie_testing::test_size;
 
@@ -98,7 +99,7 @@ fn cause_keys_are_stable_across_seeds() {
             let keys: Vec<&str> = report.causes.iter().map(|cause| &*cause.key).collect();
             assert_eq!(keys, [key], "{node}, seed {seed}: {}", report_json(&report));
             let cause = &report.causes[0];
-            assert!(cause.advice().is_some(), "{key} has no advice");
+            assert!(advice::for_cause(cause).is_some(), "{key} has no advice");
             assert_eq!(cause.faults.is_empty(), nemesis.is_empty(), "{cause:?}");
             let matches_nemesis = |name: &String| name.contains(nemesis);
             assert!(cause.faults.iter().all(matches_nemesis), "{cause:?}");
@@ -319,7 +320,7 @@ fn transactions_get_no_counter_advice() {
         "",
     );
     let cause = report.causes.iter().find(|it| it.key == "overwritten");
-    let advice = cause.and_then(|cause| cause.advice()).unwrap();
+    let advice = cause.and_then(advice::for_cause).unwrap();
     assert!(!advice.contains("per node"), "{advice}");
 }
 

@@ -34,6 +34,7 @@ use swelkie_store::report::Report;
 use super::{
     Attachments, Case, CaseOutcome, Results, Status, fault_summary, truncate_bytes, truncate_chars,
 };
+use crate::advice;
 use crate::show::timeline;
 use crate::summary::{safe, summary};
 use crate::warnings::Warnings;
@@ -257,7 +258,7 @@ fn failure_text(report: &Report) -> String {
     for cause in &report.causes {
         let description = cause.description(&report.anomalies);
         let _ = write!(text, "\n{}: {description}\n", cause.format_counts());
-        if let Some(advice) = cause.advice() {
+        if let Some(advice) = advice::for_cause(cause) {
             let _ = writeln!(text, "likely cause: {advice}");
         }
     }

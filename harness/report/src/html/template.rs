@@ -14,6 +14,7 @@ use swelkie_store::report::{Cause, Report, ViolationReport};
 use super::assets::ASSETS;
 use super::data::ReportData;
 use super::metrics;
+use crate::advice;
 use crate::counterexample::{self, Cluster};
 use crate::page::{self, Additions, Badge, Fact, Page, PageKind, safe_line};
 use crate::show::timeline;
@@ -391,7 +392,7 @@ fn diagnosis(cause: &Cause, text: &str) -> Markup {
     html! {
         p { strong.kind { (safe_line(&cause.format_counts())) } " " (first_line(text)) }
         (further_lines(text))
-        @if let Some(advice) = cause.advice() { p.advice { (page::advice(advice)) } }
+        @if let Some(advice) = advice::for_cause(cause) { p.advice { (page::advice(advice)) } }
     }
 }
 

@@ -10,6 +10,7 @@ use swelkie_protocol::units::short_duration;
 use swelkie_store::ExitStatus;
 use swelkie_store::report::{Cause, Report};
 
+use crate::advice;
 use crate::show::timeline;
 use crate::summary::{BAD, GOOD, SummaryWriter, UNDECIDED, safe, warnings};
 
@@ -88,7 +89,7 @@ impl HuntFinding {
 
     /// Returns the likely cause of the failure, if the records prove one.
     fn advice(&self) -> Option<&'static str> {
-        self.cause()?.advice()
+        advice::for_cause(self.cause()?)
     }
 
     fn frequency(&self) -> Option<String> {

@@ -12,7 +12,7 @@ use swelkie_store::report::{Report, ViolationReport};
 
 use super::Detail;
 use super::style::{BAD, FAINT, HINT, SummaryWriter, TITLE, safe};
-use crate::shell;
+use crate::{advice, shell};
 
 /// Maximum number of causes to describe. The rest are only counted.
 const MAX_CAUSES: usize = 5;
@@ -105,7 +105,7 @@ fn write_cause(out: &mut SummaryWriter, report: &Report, cause: &Cause, detail: 
 
     let kinds = out.paint(&safe(&cause.format_counts()), BAD);
     write_item(out, &kinds, text);
-    if let Some(advice) = cause.advice() {
+    if let Some(advice) = advice::for_cause(cause) {
         out.wrapped(&format!("      likely cause: {advice}"), 6);
     }
 
