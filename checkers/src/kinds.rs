@@ -277,6 +277,37 @@ named_kinds! {
     }
 }
 
+impl AnomalyKind {
+    /// Returns `true` if the kind means only that there was too little to check.
+    #[must_use]
+    pub fn is_unexercised(&self) -> bool {
+        matches!(
+            self,
+            Self::NothingChecked
+                | Self::NoOperations
+                | Self::NeverSucceeded
+                | Self::NeverRead
+                | Self::NotPolled
+        )
+    }
+
+    /// Returns `true` if a lost update in a service can produce the kind. The anomalies of
+    /// registers are excluded, because their clients overwrite values on purpose.
+    #[must_use]
+    pub fn may_follow_lost_update(&self) -> bool {
+        matches!(
+            self,
+            Self::WrongSum
+                | Self::LostAppend
+                | Self::PartialCommit
+                | Self::IncompatibleOrder
+                | Self::LostUpdate
+                | Self::LostWrite
+                | Self::InconsistentOffsets
+        )
+    }
+}
+
 /// The kind of a cycle of dependencies between transactions. Ordered from most to least severe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CycleKind {

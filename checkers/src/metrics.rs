@@ -118,6 +118,12 @@ impl Metrics {
     pub fn get(&self, name: &str) -> Option<Metric> {
         self.0.get(name).copied()
     }
+
+    /// Returns the count called `name`, or 0 if it is not set.
+    #[must_use]
+    pub fn count_of(&self, name: &str) -> u64 {
+        self.get(name).map_or(0, |metric| metric.as_f64() as u64)
+    }
 }
 
 #[cfg(test)]

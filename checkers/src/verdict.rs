@@ -261,6 +261,14 @@ impl Verdict {
         }
     }
 
+    /// Creates an unknown verdict with one anomaly, which gives the reason.
+    #[must_use]
+    pub fn unknown(kind: impl Into<AnomalyKind>, text: impl Into<String>) -> Verdict {
+        let mut verdict = Verdict::valid();
+        verdict.add_anomaly(Validity::Unknown, Anomaly::new(kind, text));
+        verdict
+    }
+
     /// Adds an anomaly and lowers the verdict to at most `validity`.
     pub fn add_anomaly(&mut self, validity: Validity, mut anomaly: Anomaly) {
         anomaly.inconclusive = validity == Validity::Unknown;

@@ -10,10 +10,15 @@ use bytes::Bytes;
 use rand::RngExt;
 use swelkie_checkers::catalog::MetricCatalog;
 use swelkie_checkers::coverage::Role;
-use swelkie_checkers::{History, Operation, Value, ValueTable, Verdict, counter, stats};
+use swelkie_checkers::{
+    AnomalyKind, History, Operation, Outcome, Phase, Value, ValueTable, Verdict, counter, stats,
+};
 use swelkie_protocol::Body;
 
+use crate::headline::{FinalReads, plural};
+use crate::imported::ImportedHistory;
 use crate::progress::{Probe, ProbeKind};
+use crate::properties::{FinalState, Independence, Keys, Properties, SearchHints};
 use crate::recorded::Schema;
 use crate::reply::{MalformedReply, ReplyFormat, ReplyValue};
 use crate::script::{AdoptError, require_null};
@@ -69,6 +74,20 @@ impl Workload for Counter {
         self.name
     }
 
+    fn properties(&self) -> Properties {
+        Properties {
+            final_state: Some(FinalState::Snapshot),
+            may_diverge_after_recovery: true,
+            independence: Some(Independence::Service),
+            search: SearchHints {
+                orders_operations: false,
+                max_operations: 4000,
+                keys: Keys::Fixed,
+            },
+            ..Properties::default()
+        }
+    }
+
     fn generate(&mut self, cx: &mut GeneratorContext) -> Option<Invocation> {
         if cx.rng.random_bool(0.5) {
             return Some(READ);
@@ -101,10 +120,6 @@ impl Workload for Counter {
 
     fn final_invocation(&self, _node: usize, step: usize) -> Option<Invocation> {
         (step == 0).then_some(READ)
-    }
-
-    fn has_final_state(&self) -> bool {
-        true
     }
 
     fn probes(&self, _history: &History) -> Vec<Probe> {
@@ -150,10 +165,6 @@ impl Workload for Counter {
         counter::has_converged(history)
     }
 
-    fn may_diverge_after_recovery(&self) -> bool {
-        true
-    }
-
     fn role(&self, operation: &Operation) -> Role {
         if operation.f == READ.f {
             Role::Read
@@ -168,6 +179,61 @@ impl Workload for Counter {
 
     fn check(&self, history: &History) -> Verdict {
         counter::check(history, self.name)
+    }
+
+    /// Checks the final reads or, if there are none, the last successful read after all adds.
+    fn check_imported(&self, imported: &mut ImportedHistory) -> Verdict {
+        let mut verdict = Verdict::valid();
+        let has_final_reads = imported.select_final_reads(&mut verdict);
+        if has_final_reads {
+            return verdict.merge(self.check(imported.history));
+        }
+
+        let after_writes = imported.first_after_writes();
+        let history = &mut *imported.history;
+        let mut reads = history.operations[after_writes..].iter_mut();
+        let Some(last) = reads.rfind(|read| read.outcome == Outcome::Ok) else {
+            return Verdict::unknown(
+                AnomalyKind::NoFinalRead,
+                "no successful read follows the last add",
+            );
+        };
+        last.phase = Phase::Final;
+        history.nodes[last.node].checked = true;
+
+        imported.is_pooled = true;
+        verdict.warn(
+            "pooled-reads",
+            "the history marks no final reads, so reads were pooled, as Maelstrom does for sets: \
+             only the last read in the history must return the sum",
+        );
+        verdict.merge(self.check(history))
+    }
+
+    fn describe_valid(
+        &self,
+        _history: &History,
+        verdict: &Verdict,
+        reads: FinalReads,
+    ) -> Option<String> {
+        let count = |kind| {
+            verdict
+                .metrics
+                .count_of(&format!("{}.{kind}-count", self.name))
+        };
+        let adds = plural(count("acknowledged"), "acknowledged add");
+        let sum = match count("indeterminate") {
+            0 => format!("the sum of {adds}"),
+            indeterminate => format!(
+                "a sum consistent with {adds} and {}",
+                plural(indeterminate, "indeterminate add")
+            ),
+        };
+        Some(format!(
+            "{} returned {sum}{}",
+            reads.describe_checked(),
+            reads.describe_unchecked()
+        ))
     }
 
     fn register_metrics(&self, catalog: &mut MetricCatalog) {

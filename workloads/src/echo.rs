@@ -8,7 +8,9 @@ use swelkie_checkers::coverage::Role;
 use swelkie_checkers::{History, Operation, Value, ValueTable, Verdict, echo, stats};
 use swelkie_protocol::Body;
 
+use crate::headline::{FinalReads, all_counted};
 use crate::progress::{Probe, ProbeKind};
+use crate::properties::{Keys, Properties, SearchHints};
 use crate::recorded::Schema;
 use crate::reply::{MalformedReply, ReplyFormat, ReplyValue};
 use crate::script::AdoptError;
@@ -37,6 +39,17 @@ fn random_echo(cx: &mut GeneratorContext) -> Invocation {
 impl Workload for Echo {
     fn name(&self) -> &'static str {
         "echo"
+    }
+
+    fn properties(&self) -> Properties {
+        Properties {
+            search: SearchHints {
+                orders_operations: false,
+                max_operations: 4000,
+                keys: Keys::Fixed,
+            },
+            ..Properties::default()
+        }
     }
 
     fn generate(&mut self, cx: &mut GeneratorContext) -> Option<Invocation> {
@@ -96,6 +109,17 @@ impl Workload for Echo {
 
     fn check(&self, history: &History) -> Verdict {
         echo::check(history)
+    }
+
+    fn describe_valid(
+        &self,
+        _history: &History,
+        verdict: &Verdict,
+        _reads: FinalReads,
+    ) -> Option<String> {
+        let count = verdict.metrics.count_of("echo.count");
+        let operations = all_counted(count, "successful operation");
+        (count > 0).then(|| format!("the reply matched the request in {operations}"))
     }
 
     fn register_metrics(&self, catalog: &mut MetricCatalog) {

@@ -13,9 +13,11 @@
 //!   probes(history)       returns the operations that must now succeed again
 //!   probe(kind, cx)       returns an attempt at one of them
 //!   check(history)        returns the verdict
+//!   describe_valid(…)     returns the headline, if the verdict is valid
 //! ```
 //!
-//! Each workload has its own module. The [`registry`] creates workloads by name.
+//! Each workload has its own module. The [`registry`] creates workloads by name. Other crates ask
+//! for the [`Properties`] of a workload, and never compare its name.
 //!
 //! # Examples
 //!
@@ -47,6 +49,8 @@ mod broadcast;
 mod counter;
 mod echo;
 mod g_set;
+mod headline;
+mod imported;
 mod json;
 mod kafka;
 mod keys;
@@ -55,6 +59,7 @@ mod lin_kv;
 mod none;
 mod options;
 pub mod progress;
+mod properties;
 pub mod recorded;
 pub mod registry;
 mod reply;
@@ -66,7 +71,10 @@ mod transactions;
 mod unique_ids;
 mod workload;
 
+pub use headline::FinalReads;
+pub use imported::ImportedHistory;
 pub use keys::KeyConfig;
+pub use properties::{FinalState, Independence, Keys, Properties, SearchHints};
 pub use reply::{MalformedReply, ReplyFields, ReplyValue};
 pub use script::AdoptError;
 pub use workload::{GeneratorContext, Invocation, Reply, Workload};

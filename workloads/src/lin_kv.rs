@@ -31,9 +31,12 @@ use swelkie_checkers::{
 };
 use swelkie_protocol::Body;
 
+use crate::headline::{FinalReads, all_counted};
+use crate::imported::ImportedHistory;
 use crate::json::tuple;
 use crate::options::Options;
 use crate::progress::{self, Probe, ProbeKind};
+use crate::properties::{Keys, Properties, SearchHints};
 use crate::recorded::Schema;
 use crate::reply::{MalformedReply, ReplyFormat, ReplyValue};
 use crate::script::{AdoptError, natural};
@@ -244,12 +247,18 @@ impl Workload for LinKv {
         "lin-kv"
     }
 
-    fn clients_per_node(&self) -> usize {
-        CLIENTS_PER_NODE
-    }
-
-    fn default_timeout(&self) -> Duration {
-        Duration::from_secs(1)
+    fn properties(&self) -> Properties {
+        Properties {
+            clients_per_node: CLIENTS_PER_NODE,
+            default_timeout: Duration::from_secs(1),
+            is_linearizable: true,
+            search: SearchHints {
+                orders_operations: true,
+                max_operations: 3000,
+                keys: Keys::PerClientGroup,
+            },
+            ..Properties::default()
+        }
     }
 
     fn generate(&mut self, cx: &mut GeneratorContext) -> Option<Invocation> {
@@ -375,6 +384,24 @@ impl Workload for LinKv {
 
     fn check(&self, history: &History) -> Verdict {
         keys::check(history)
+    }
+
+    fn check_imported(&self, imported: &mut ImportedHistory) -> Verdict {
+        match imported.initial {
+            Some(initial) => keys::check_from(imported.history, initial),
+            None => keys::check(imported.history),
+        }
+    }
+
+    fn describe_valid(
+        &self,
+        _history: &History,
+        verdict: &Verdict,
+        _reads: FinalReads,
+    ) -> Option<String> {
+        let count = verdict.metrics.count_of("lin-kv.key-count");
+        let keys = all_counted(count, "key");
+        (count > 0).then(|| format!("the history is linearizable for {keys}"))
     }
 
     fn register_metrics(&self, catalog: &mut MetricCatalog) {

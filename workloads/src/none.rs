@@ -4,10 +4,12 @@
 
 use swelkie_checkers::catalog::MetricCatalog;
 use swelkie_checkers::coverage::Role;
-use swelkie_checkers::{History, Operation, ValueTable, Verdict, stats};
+use swelkie_checkers::{History, Operation, ValueTable, Verdict, node_assertions, stats};
 use swelkie_protocol::Body;
 
+use crate::headline::{FinalReads, all_counted};
 use crate::progress::{Probe, ProbeKind};
+use crate::properties::Properties;
 use crate::recorded::Schema;
 use crate::reply::{MalformedReply, ReplyValue};
 use crate::workload::{GeneratorContext, Invocation, Reply, Workload};
@@ -18,6 +20,10 @@ pub(crate) struct NoOperations;
 impl Workload for NoOperations {
     fn name(&self) -> &'static str {
         "none"
+    }
+
+    fn properties(&self) -> Properties {
+        Properties::default()
     }
 
     fn generate(&mut self, _cx: &mut GeneratorContext) -> Option<Invocation> {
@@ -58,6 +64,18 @@ impl Workload for NoOperations {
 
     fn check(&self, _history: &History) -> Verdict {
         Verdict::valid()
+    }
+
+    fn describe_valid(
+        &self,
+        _history: &History,
+        verdict: &Verdict,
+        _reads: FinalReads,
+    ) -> Option<String> {
+        Some(match verdict.metrics.count_of(node_assertions::EVALUATED) {
+            0 => "no node crashed".to_owned(),
+            count => format!("{} held", all_counted(count, "evaluated assertion")),
+        })
     }
 
     fn register_metrics(&self, catalog: &mut MetricCatalog) {

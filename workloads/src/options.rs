@@ -7,10 +7,10 @@ use crate::keys::KeyConfig;
 use crate::labels::Labels;
 
 /// Workload configuration. Each workload ignores the options that do not apply to it.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Options {
-    /// The policy for a read of `broadcast` or `g-set` that lists a value more than once.
-    pub duplicates: Duplicates,
+    /// The policy for a value that is returned twice, or `None` for the workload's default.
+    pub duplicates: Option<Duplicates>,
     /// The labels for the values of `broadcast` or `g-set`, or `None` for plain integers.
     pub labels: Option<Labels>,
     /// The key distribution for `kafka` and the transaction workloads.
@@ -37,19 +37,6 @@ impl Default for TransactionOptions {
         TransactionOptions {
             max_length: 4,
             models: vec![Model::STRICT_SERIALIZABLE],
-        }
-    }
-}
-
-impl Default for Options {
-    fn default() -> Options {
-        Options {
-            duplicates: Duplicates::Forbid,
-            labels: None,
-            keys: KeyConfig::default(),
-            transactions: TransactionOptions::default(),
-            unique_values: false,
-            no_cas: false,
         }
     }
 }

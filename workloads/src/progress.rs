@@ -118,7 +118,8 @@ pub fn is_success(operation: &Operation) -> bool {
 }
 
 /// Removes the operations of the progress phase from the history of a workload that
-/// [has a final state](Workload::has_final_state), and returns the violations that they revealed.
+/// [has a final state](crate::Properties::final_state), and returns the violations that they
+/// revealed.
 ///
 /// The final state must be checked without these operations: a late write need not spread, and a
 /// late read must not make up for a final read. The anomalies may cite removed operations.
@@ -128,7 +129,7 @@ pub fn split_off_probes(workload: &dyn Workload, history: &mut History) -> Vec<A
         .iter()
         .rposition(|operation| operation.phase != Phase::Progress)
         .map_or(0, |last| last + 1);
-    if !workload.has_final_state() || first_probe == history.operations.len() {
+    if workload.properties().final_state.is_none() || first_probe == history.operations.len() {
         return Vec::new();
     }
 

@@ -69,7 +69,11 @@ pub enum DecodeError {
 }
 
 /// The operations of a workload and the shapes of their values.
+///
+/// Other crates call its methods instead of matching on it, so that a new variant needs no change
+/// there.
 #[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
 pub enum Schema {
     /// `echo` of any value.
     Echo,
@@ -118,6 +122,18 @@ impl Schema {
             self,
             Schema::Registers | Schema::Transactions(DataType::Registers)
         )
+    }
+
+    /// Returns `true` if the data are logs, whose records have offsets.
+    #[must_use]
+    pub fn has_logs(self) -> bool {
+        matches!(self, Schema::Logs)
+    }
+
+    /// Returns `true` if every operation is a `txn`, as in Elle's histories.
+    #[must_use]
+    pub fn is_transactional(self) -> bool {
+        matches!(self, Schema::Transactions(_))
     }
 
     /// Returns `true` if an operation tries to change the data.

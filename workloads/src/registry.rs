@@ -2,6 +2,7 @@
 
 use swelkie_protocol::text::{hint, short};
 
+use crate::properties::Properties;
 use crate::workload::Workload;
 use crate::{broadcast, counter, echo, g_set, kafka, lin_kv, none, transactions, unique_ids};
 
@@ -77,11 +78,15 @@ pub const WORKLOADS: &[WorkloadEntry] = &[
 
 /// Returns the names of the workloads that have operations and a checker for them.
 pub fn checked_names() -> impl Iterator<Item = &'static str> {
+    names_where(|workload| workload.schema().is_checked())
+}
+
+/// Returns the names of the workloads that satisfy `predicate` with their default options.
+pub fn names_where(predicate: fn(&dyn Workload) -> bool) -> impl Iterator<Item = &'static str> {
     WORKLOADS
         .iter()
-        .map(|entry| (entry.build)(&Options::default()))
-        .filter(|workload| workload.schema().is_checked())
-        .map(|workload| workload.name())
+        .filter(move |entry| predicate(&*(entry.build)(&Options::default())))
+        .map(|entry| entry.name)
 }
 
 /// Creates the workload with this name.
@@ -97,10 +102,14 @@ pub fn build(name: &str, options: &Options) -> Result<Box<dyn Workload>, Unknown
     }
 }
 
-/// Returns `true` if the named workload exists and [propagates](Workload::propagates) values.
+/// Returns the properties of the named workload with its default options, or the default
+/// properties if there is no such workload.
 #[must_use]
-pub fn propagates(name: &str) -> bool {
-    build(name, &Options::default()).is_ok_and(|workload| workload.propagates())
+pub fn properties(name: &str) -> Properties {
+    match build(name, &Options::default()) {
+        Ok(workload) => workload.properties(),
+        Err(_) => Properties::default(),
+    }
 }
 
 fn names() -> impl Iterator<Item = &'static str> {

@@ -10,18 +10,24 @@
 //! With [labels](crate::labels), each value is an object that may be restricted to some nodes.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use rand::RngExt;
 use swelkie_checkers::catalog::MetricCatalog;
 use swelkie_checkers::coverage::Role;
 use swelkie_checkers::set::{self, Audiences, Duplicates, Rules};
-use swelkie_checkers::{History, Operation, ReadTracker, Value, ValueTable, Verdict, stats};
+use swelkie_checkers::{
+    History, Operation, Outcome, ReadTracker, Value, ValueId, ValueTable, Verdict, stats,
+};
 use swelkie_protocol::Body;
 
-use crate::labels::Labels;
+use crate::headline::{FinalReads, all_counted, plural};
+use crate::imported::ImportedHistory;
+use crate::labels::{self, Labels};
 use crate::options::Options;
 use crate::progress::{Probe, ProbeKind};
+use crate::properties::{FinalState, Keys, Properties, SearchHints};
 use crate::recorded::Schema;
 use crate::reply::{MalformedReply, ReplyFormat, ReplyValue};
 use crate::script::{AdoptError, natural, require_null};
@@ -61,7 +67,7 @@ impl SetWorkload {
     ) -> SetWorkload {
         SetWorkload {
             protocol,
-            rules: rules.with_duplicates(options.duplicates),
+            rules: rules.with_duplicates(options.duplicates.unwrap_or(Duplicates::Forbid)),
             labels: options.labels.clone(),
             audiences: Audiences::default(),
             next_id: 0,
@@ -94,12 +100,20 @@ impl Workload for SetWorkload {
         self.protocol.name
     }
 
-    fn uses_topology(&self) -> bool {
-        self.protocol.uses_topology
-    }
-
-    fn propagates(&self) -> bool {
-        true
+    fn properties(&self) -> Properties {
+        Properties {
+            uses_topology: self.protocol.uses_topology,
+            propagates: true,
+            final_state: Some(FinalState::Snapshot),
+            may_diverge_after_recovery: self.rules.duplicates == Duplicates::Forbid,
+            search: SearchHints {
+                orders_operations: false,
+                // Every read returns all values.
+                max_operations: 2000,
+                keys: Keys::Fixed,
+            },
+            ..Properties::default()
+        }
     }
 
     fn generate(&mut self, cx: &mut GeneratorContext) -> Option<Invocation> {
@@ -136,10 +150,6 @@ impl Workload for SetWorkload {
 
     fn final_invocation(&self, _node: usize, step: usize) -> Option<Invocation> {
         (step == 0).then(|| self.read())
-    }
-
-    fn has_final_state(&self) -> bool {
-        true
     }
 
     fn probes(&self, _history: &History) -> Vec<Probe> {
@@ -197,10 +207,6 @@ impl Workload for SetWorkload {
         set::has_converged_with_audiences(history, &self.rules, &self.audiences)
     }
 
-    fn may_diverge_after_recovery(&self) -> bool {
-        self.rules.duplicates == Duplicates::Forbid
-    }
-
     fn role(&self, operation: &Operation) -> Role {
         if operation.f == self.rules.read {
             Role::Read
@@ -217,6 +223,75 @@ impl Workload for SetWorkload {
         set::check_with_audiences(history, &self.rules, &self.audiences)
     }
 
+    /// Checks the final reads or, if there are none, applies Maelstrom's pooled rule.
+    fn check_imported(&self, imported: &mut ImportedHistory) -> Verdict {
+        let audiences = stated_audiences(imported);
+        if audiences.any_restricted() && imported.nodes.is_empty() {
+            return Verdict::unknown(
+                "no-nodes",
+                "values have an `audience`, but no event names its `node`",
+            );
+        }
+
+        let mut verdict = Verdict::valid();
+        let has_final_reads = imported.select_final_reads(&mut verdict);
+        let history = &*imported.history;
+        if has_final_reads {
+            return verdict.merge(set::check_with_audiences(history, &self.rules, &audiences));
+        }
+
+        imported.is_pooled = true;
+        verdict.warn(
+            "pooled-reads",
+            "the history marks no final reads, so Maelstrom's pooled rule was applied: only the \
+             last read in the history must be complete",
+        );
+        verdict.merge(set::check_pooled(history, &self.rules, &audiences))
+    }
+
+    fn describe_valid(
+        &self,
+        history: &History,
+        _verdict: &Verdict,
+        reads: FinalReads,
+    ) -> Option<String> {
+        // The verdict's metrics cannot replace the history here: they say nothing about audiences,
+        // and the pooled checker reports no `acknowledged-count`.
+        let acknowledged = acknowledged_values(history, &self.rules);
+        if acknowledged.is_empty() {
+            return None;
+        }
+
+        let has_audiences = acknowledged
+            .iter()
+            .any(|&value| labels::audience_of(history.values.text(value)).is_some());
+        let count = acknowledged.len() as u64;
+        let values = all_counted(count, "acknowledged value");
+        let checked = reads.describe_checked();
+        let claim = match reads {
+            FinalReads::LastRead => format!(
+                "the last read returned every value{} that was acknowledged before it began \
+                 ({} acknowledged in total)",
+                if has_audiences { " for its node" } else { "" },
+                plural(count, "value"),
+            ),
+            FinalReads::Anonymous(_) if has_audiences => {
+                format!(
+                    "{checked} returned every acknowledged value addressed to the node that was \
+                     read"
+                )
+            }
+            FinalReads::Anonymous(_) => format!("{checked} returned {values}"),
+            FinalReads::Run { .. } | FinalReads::NamedNodes { .. } if has_audiences => {
+                format!("{values} reached the intended recipients among {checked}")
+            }
+            FinalReads::Run { .. } | FinalReads::NamedNodes { .. } => {
+                format!("{values} reached {checked}")
+            }
+        };
+        Some(claim + &reads.describe_unchecked())
+    }
+
     fn register_metrics(&self, catalog: &mut MetricCatalog) {
         stats::register_metrics(catalog, &[self.rules.add, self.rules.read]);
         set::register_metrics(catalog, &self.rules);
@@ -224,4 +299,32 @@ impl Workload for SetWorkload {
             set::register_audience_metrics(catalog, &self.rules, &labels.classes());
         }
     }
+}
+
+/// Returns the audiences that the labeled values of a history specify.
+fn stated_audiences(imported: &ImportedHistory) -> Audiences {
+    let history = &imported.history;
+    let mut audiences = Audiences::default();
+    for operation in &history.operations {
+        if let Value::Interned(value) = operation.input
+            && let Some(names) = labels::audience_of(history.values.text(value))
+        {
+            let nodes = names.iter().filter_map(|name| imported.nodes.get(name));
+            audiences.restrict(value, nodes.copied());
+        }
+    }
+    audiences
+}
+
+/// Returns the distinct values whose add succeeded.
+fn acknowledged_values(history: &History, rules: &Rules) -> BTreeSet<ValueId> {
+    history
+        .operations
+        .iter()
+        .filter(|operation| operation.f == rules.add && operation.outcome == Outcome::Ok)
+        .filter_map(|operation| match operation.input {
+            Value::Interned(value) => Some(value),
+            _ => None,
+        })
+        .collect()
 }

@@ -19,10 +19,12 @@ use swelkie_checkers::transactions::{self, DataType, Model};
 use swelkie_checkers::{History, Operation, Outcome, Phase, Value, ValueTable, Verdict, stats};
 use swelkie_protocol::Body;
 
+use crate::headline::FinalReads;
 use crate::json::{items, tuple};
 use crate::keys::{KeyConfig, KeyPool, Write};
 use crate::options::Options;
 use crate::progress::{Probe, ProbeKind};
+use crate::properties::{Keys, Properties, SearchHints};
 use crate::recorded::Schema;
 use crate::reply::{MalformedReply, ReplyFormat, ReplyValue};
 use crate::script::{AdoptError, natural};
@@ -189,6 +191,21 @@ impl Workload for Transactions {
         }
     }
 
+    fn properties(&self) -> Properties {
+        Properties {
+            search: SearchHints {
+                orders_operations: true,
+                // Checking transactions can take a search.
+                max_operations: 2000,
+                keys: Keys::Shared {
+                    max_writes_per_key: &[],
+                    max_txn_length: &[2, 4, 4, 6],
+                },
+            },
+            ..Properties::default()
+        }
+    }
+
     fn generate(&mut self, cx: &mut GeneratorContext) -> Option<Invocation> {
         self.nodes = cx.nodes;
         let count = cx.rng.random_range(1..=self.max_length);
@@ -324,6 +341,16 @@ impl Workload for Transactions {
 
     fn check(&self, history: &History) -> Verdict {
         transactions::check(history, self.data, &self.models)
+    }
+
+    fn describe_valid(
+        &self,
+        _history: &History,
+        verdict: &Verdict,
+        _reads: FinalReads,
+    ) -> Option<String> {
+        // The checker's remark names the consistency models and says if the check was complete.
+        verdict.remark.clone()
     }
 
     fn register_metrics(&self, catalog: &mut MetricCatalog) {

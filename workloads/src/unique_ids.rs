@@ -10,7 +10,9 @@ use swelkie_checkers::coverage::Role;
 use swelkie_checkers::{History, Operation, Value, ValueTable, Verdict, stats, unique_ids};
 use swelkie_protocol::Body;
 
+use crate::headline::{FinalReads, plural};
 use crate::progress::{Probe, ProbeKind};
+use crate::properties::{Independence, Keys, Properties, SearchHints};
 use crate::recorded::Schema;
 use crate::reply::{MalformedReply, ReplyFormat, ReplyValue};
 use crate::script::{AdoptError, require_null};
@@ -32,6 +34,18 @@ pub(crate) struct UniqueIds;
 impl Workload for UniqueIds {
     fn name(&self) -> &'static str {
         "unique-ids"
+    }
+
+    fn properties(&self) -> Properties {
+        Properties {
+            independence: Some(Independence::Local),
+            search: SearchHints {
+                orders_operations: false,
+                max_operations: 4000,
+                keys: Keys::Fixed,
+            },
+            ..Properties::default()
+        }
     }
 
     fn generate(&mut self, _cx: &mut GeneratorContext) -> Option<Invocation> {
@@ -92,6 +106,17 @@ impl Workload for UniqueIds {
 
     fn check(&self, history: &History) -> Verdict {
         unique_ids::check(history)
+    }
+
+    fn describe_valid(
+        &self,
+        _history: &History,
+        verdict: &Verdict,
+        _reads: FinalReads,
+    ) -> Option<String> {
+        let count = verdict.metrics.count_of("unique-ids.acknowledged-count");
+        let ids = plural(count, "generated ID");
+        (count > 0).then(|| format!("found no duplicates among {ids}"))
     }
 
     fn register_metrics(&self, catalog: &mut MetricCatalog) {

@@ -1,14 +1,16 @@
 //! The [`Workload`] trait and its argument types.
 
 use std::borrow::Cow;
-use std::time::Duration;
 
 use swelkie_checkers::catalog::MetricCatalog;
 use swelkie_checkers::coverage::Role;
 use swelkie_checkers::{History, Operation, Value, ValueTable, Verdict};
 use swelkie_protocol::{Body, Rng};
 
+use crate::headline::FinalReads;
+use crate::imported::ImportedHistory;
 use crate::progress::{Probe, ProbeKind};
+use crate::properties::Properties;
 use crate::recorded::Schema;
 use crate::reply::{MalformedReply, ReplyFields, ReplyValue};
 use crate::script::AdoptError;
@@ -77,25 +79,8 @@ pub trait Workload: Send {
     /// Returns the name of the workload on the command line.
     fn name(&self) -> &'static str;
 
-    /// Returns `true` if nodes receive a `topology` request after `init`.
-    fn uses_topology(&self) -> bool {
-        false
-    }
-
-    /// Returns the default number of clients per node.
-    fn clients_per_node(&self) -> usize {
-        1
-    }
-
-    /// Returns the default client timeout on a network without significant latency.
-    fn default_timeout(&self) -> Duration {
-        Duration::from_secs(5)
-    }
-
-    /// Returns `true` if values propagate from node to node, so that their paths can be traced.
-    fn propagates(&self) -> bool {
-        false
-    }
+    /// Returns the properties that planning, the engine, the analysis and hunts depend on.
+    fn properties(&self) -> Properties;
 
     /// Returns the next operation for an idle process, or `None` if it has nothing to do now.
     fn generate(&mut self, cx: &mut GeneratorContext) -> Option<Invocation>;
@@ -129,19 +114,13 @@ pub trait Workload: Send {
         None
     }
 
-    /// Returns `true` if the final reads are checked as the final state of the nodes, which later
-    /// operations could repair or disturb.
-    fn has_final_state(&self) -> bool {
-        false
-    }
-
     /// Returns the operations that show that the cluster works after `history`, in the order in
     /// which to try them. Without any, there is no [progress phase](crate::progress).
     fn probes(&self, history: &History) -> Vec<Probe>;
 
     /// Returns a new attempt at one of the workload's [probes](Workload::probes).
     ///
-    /// Unless the workload [has a final state](Workload::has_final_state), the attempt is checked
+    /// Unless the workload [has a final state](Properties::final_state), the attempt is checked
     /// with the rest of the history. It must then be unable to justify an earlier result.
     fn probe(&mut self, kind: ProbeKind, cx: &mut GeneratorContext) -> Invocation;
 
@@ -217,17 +196,25 @@ pub trait Workload: Send {
         true
     }
 
-    /// Returns `true` if messages that are still in flight can make a converged cluster invalid,
-    /// for example a retry that is applied twice. Convergence must then persist for some time.
-    fn may_diverge_after_recovery(&self) -> bool {
-        false
-    }
-
     /// Returns the schema of the workload's operations in a recorded history.
     fn schema(&self) -> Schema;
 
     /// Checks the history for anomalies. The caller checks that it exercised the workload.
     fn check(&self, history: &History) -> Verdict;
+
+    /// Checks a history that was read from a file, and may lack facts that a run knows.
+    fn check_imported(&self, imported: &mut ImportedHistory) -> Verdict {
+        self.check(imported.history)
+    }
+
+    /// States the property that a valid history has, such as `found no duplicates among 12
+    /// generated IDs`. Returns `None` if the property holds only vacuously.
+    fn describe_valid(
+        &self,
+        history: &History,
+        verdict: &Verdict,
+        reads: FinalReads,
+    ) -> Option<String>;
 
     /// Registers the metrics that [`check`](Workload::check) and the operation statistics can set,
     /// so that an assertion on an unknown metric is rejected before any node starts.

@@ -194,7 +194,7 @@ fn reports_read_only_operations_and_topology() {
         };
         assert!(reads.is_none_or(is_read_only), "{name}");
         assert!(changes.is_none_or(|f| !is_read_only(f)), "{name}");
-        assert_eq!(workload.uses_topology(), name == "broadcast");
+        assert_eq!(workload.properties().uses_topology, name == "broadcast");
     }
 }
 

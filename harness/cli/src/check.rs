@@ -9,6 +9,7 @@ use clap::{Args, ValueEnum};
 use swelkie::{ExitStatus, ModelName, RunSpec};
 use swelkie_analysis::histories::{self, InitialValue};
 use swelkie_checkers::set::Duplicates;
+use swelkie_protocol::text::list;
 use swelkie_report::{html, summary};
 use swelkie_spec::parse;
 use swelkie_store::archive::Archive;
@@ -133,8 +134,10 @@ pub(crate) fn run(arguments: &CheckArguments) -> Result<ExitStatus> {
     }
     let initial_value = arguments.initial_value.as_ref();
     if initial_value.is_some() && !workload.schema().has_registers() {
+        let names: Vec<_> = registry::names_where(|other| other.schema().has_registers()).collect();
         bail_usage!(
-            "--initial-value applies to lin-kv and txn-rw-register, not to {}",
+            "--initial-value applies to {}, not to {}",
+            list(&names, names.len()),
             workload.name()
         );
     }

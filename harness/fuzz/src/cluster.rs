@@ -76,7 +76,7 @@ impl Run {
             ..JournalAnalysis::default()
         };
 
-        if self.outcome.workload.propagates() {
+        if self.outcome.workload.properties().propagates {
             let query = Query {
                 history: &self.outcome.history,
                 services: &service_names,
@@ -119,7 +119,10 @@ fn config(workload: Box<dyn Workload>, nodes: usize, plan: &Plan) -> Config {
 
     Config {
         nodes: participants(nodes).nodes,
-        topology: workload.uses_topology().then(|| Body::concat(&[topology])),
+        topology: workload
+            .properties()
+            .uses_topology
+            .then(|| Body::concat(&[topology])),
         client_programs: !workload.schema().is_checked(),
         workload,
         services: services::all(),

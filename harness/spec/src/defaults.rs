@@ -10,7 +10,7 @@ use swelkie_network::{Latency, LatencyShape, node_names};
 use swelkie_protocol::Seed;
 use swelkie_workloads::registry::{self, TransactionOptions};
 use swelkie_workloads::topology::Shape;
-use swelkie_workloads::{KeyConfig, Workload};
+use swelkie_workloads::{KeyConfig, Properties};
 
 use crate::options::RunSpec;
 use crate::values::{Concurrency, Keep, LatencyDistribution, Program, TopologyChoice};
@@ -53,23 +53,29 @@ impl RunSpec {
         self.workload.as_deref().unwrap_or(NO_WORKLOAD)
     }
 
-    /// Returns the workload with its default options, or `None` if its name is unknown.
+    /// Returns the properties of the workload with its default options.
     #[must_use]
-    pub fn default_workload(&self) -> Option<Box<dyn Workload>> {
-        registry::build(self.workload(), &registry::Options::default()).ok()
+    pub fn workload_properties(&self) -> Properties {
+        registry::properties(self.workload())
+    }
+
+    /// Returns `true` if a workload generates operations.
+    #[must_use]
+    pub fn has_workload(&self) -> bool {
+        self.workload() != NO_WORKLOAD
     }
 
     /// Returns `true` if a workload or a client program generates operations.
     #[must_use]
     pub fn has_operations(&self) -> bool {
-        self.workload() != NO_WORKLOAD || self.client.is_some()
+        self.has_workload() || self.client.is_some()
     }
 
     /// Returns `true` if the workload reads every node after the faults have ended.
     #[must_use]
     pub fn has_final_reads(&self) -> bool {
-        self.default_workload()
-            .is_some_and(|workload| workload.final_invocation(0, 0).is_some())
+        registry::build(self.workload(), &registry::Options::default())
+            .is_ok_and(|workload| workload.final_invocation(0, 0).is_some())
     }
 
     /// Returns the programs under test. There are none if the nodes are built in.
@@ -184,10 +190,9 @@ impl RunSpec {
     /// Returns the total number of clients.
     #[must_use]
     pub fn clients(&self) -> usize {
-        let concurrency = self.concurrency.unwrap_or_else(|| {
-            let workload = self.default_workload();
-            Concurrency::PerNode(workload.map_or(1, |workload| workload.clients_per_node()))
-        });
+        let concurrency = self
+            .concurrency
+            .unwrap_or_else(|| Concurrency::PerNode(self.workload_properties().clients_per_node));
         match concurrency {
             Concurrency::Clients(count) => count,
             Concurrency::PerNode(count) => count.saturating_mul(self.nodes().len()),
@@ -197,7 +202,7 @@ impl RunSpec {
     /// Returns the neighbor graph, or `None` if the workload sends no `topology` messages.
     #[must_use]
     pub fn topology(&self) -> Option<TopologyChoice> {
-        if !self.default_workload()?.uses_topology() {
+        if !self.workload_properties().uses_topology {
             return None;
         }
         Some(self.topology.clone().unwrap_or(Shape::Grid.into()))
@@ -229,7 +234,7 @@ impl RunSpec {
             },
             unique_values: self.unique_values == Some(true),
             no_cas: self.no_cas == Some(true),
-            duplicates: self.duplicates.unwrap_or(default.duplicates),
+            duplicates: self.duplicates,
         }
     }
 

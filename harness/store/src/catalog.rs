@@ -14,7 +14,7 @@ pub fn metric_catalog(workload: &dyn Workload) -> MetricCatalog {
     workload.register_metrics(&mut catalog);
     availability::register_metrics(&mut catalog);
     add_run_metrics(&mut catalog);
-    if workload.propagates() {
+    if workload.properties().propagates {
         add_propagation_metrics(&mut catalog, workload.name());
     }
     catalog

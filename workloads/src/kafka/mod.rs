@@ -30,8 +30,10 @@ use swelkie_checkers::{History, Operation, Outcome, Phase, Value, ValueTable, Ve
 use swelkie_protocol::Body;
 use swelkie_protocol::text::{counted, short};
 
+use crate::headline::{FinalReads, all_counted};
 use crate::keys::{KeyConfig, KeyPool, Write};
 use crate::progress::{Probe, ProbeKind};
+use crate::properties::{FinalState, Keys, Properties, SearchHints};
 use crate::recorded::Schema;
 use crate::reply::{MalformedReply, ReplyFields, ReplyFormat, ReplyValue};
 use crate::script::{AdoptError, require_null};
@@ -367,6 +369,22 @@ impl Workload for Kafka {
         "kafka"
     }
 
+    fn properties(&self) -> Properties {
+        Properties {
+            final_state: Some(FinalState::Scan),
+            search: SearchHints {
+                orders_operations: true,
+                max_operations: 3000,
+                keys: Keys::Shared {
+                    // Only a long log is split into segments, or polled in several batches.
+                    max_writes_per_key: &[16, 128, 1024],
+                    max_txn_length: &[],
+                },
+            },
+            ..Properties::default()
+        }
+    }
+
     fn generate(&mut self, cx: &mut GeneratorContext) -> Option<Invocation> {
         // A new client needs keys before it can poll.
         let Some(next) = self.clients.get(&cx.process) else {
@@ -423,10 +441,6 @@ impl Workload for Kafka {
             return None;
         }
         Some(poll(next))
-    }
-
-    fn has_final_state(&self) -> bool {
-        true
     }
 
     fn probes(&self, _history: &History) -> Vec<Probe> {
@@ -595,6 +609,17 @@ impl Workload for Kafka {
             verdict.warn(NEVER_SUCCEEDED, text);
         }
         verdict
+    }
+
+    fn describe_valid(
+        &self,
+        _history: &History,
+        verdict: &Verdict,
+        _reads: FinalReads,
+    ) -> Option<String> {
+        let count = verdict.metrics.count_of("kafka.sent");
+        let values = all_counted(count, "acknowledged value");
+        (count > 0).then(|| format!("consumers polled {values}, and no log anomalies were found"))
     }
 
     fn register_metrics(&self, catalog: &mut MetricCatalog) {

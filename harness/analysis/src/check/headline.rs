@@ -1,17 +1,12 @@
 //! The headline of a verdict, which states what was checked or counts the anomalies.
 
-use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use rustc_hash::FxHashSet;
-use swelkie_checkers::set::Rules;
-use swelkie_checkers::{
-    Anomaly, History, Outcome, Validity, Value, ValueId, Verdict, node_assertions,
-};
+use swelkie_checkers::{Anomaly, History, Validity, Verdict};
 use swelkie_protocol::text::{counted, grouped};
 use swelkie_store::report::format_count;
-use swelkie_workloads::recorded::Schema;
-use swelkie_workloads::{Workload, labels};
+use swelkie_workloads::{FinalReads, Workload};
 
 use crate::causes::count_anomalies;
 
@@ -55,56 +50,6 @@ pub(super) fn count_by_kind(anomalies: &[Anomaly]) -> Vec<String> {
         .collect()
 }
 
-/// The reads on which the final state of a set or counter was checked.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum FinalReads {
-    /// The final read of each node that was up at the end of a run.
-    Run { up: usize, down: usize },
-    /// The final reads of those nodes of a recorded history that have one.
-    NamedNodes { read: usize, unread: usize },
-    /// This many final reads of a recorded history, not all of which name their node.
-    Anonymous(usize),
-    /// The last read of a recorded history that marks no final reads.
-    LastRead,
-}
-
-impl FinalReads {
-    /// Returns a noun phrase for the nodes or reads that were checked.
-    fn describe_checked(self) -> String {
-        match self {
-            FinalReads::Run { up: nodes, down: 0 }
-            | FinalReads::NamedNodes {
-                read: nodes,
-                unread: 0,
-            } => all_counted(nodes as u64, "node"),
-            FinalReads::Run { up, .. } => all_counted(up as u64, "surviving node"),
-            FinalReads::NamedNodes { read, .. } => all_counted(read as u64, "checked node"),
-            FinalReads::Anonymous(reads) => all_counted(reads as u64, "final read"),
-            FinalReads::LastRead => "the last read".to_owned(),
-        }
-    }
-
-    /// Returns a parenthesis about the nodes that were not checked, if there are any.
-    fn describe_unchecked(self) -> String {
-        let (nodes, reason) = match self {
-            FinalReads::Run {
-                down: down @ 1.., ..
-            } => (down, "down at the end"),
-            FinalReads::NamedNodes {
-                unread: unread @ 1..,
-                ..
-            } => (unread, "without a final read"),
-            _ => return String::new(),
-        };
-        format!(" ({} {reason})", plural(nodes as u64, "node"))
-    }
-}
-
-/// Returns the number of `always` and `agree` assertions that the nodes evaluated.
-pub(super) fn evaluated_assertions(verdict: &Verdict) -> u64 {
-    metric_count(verdict, node_assertions::EVALUATED)
-}
-
 /// If `verdict` is valid, replaces its remark with a statement of what was checked.
 pub(crate) fn describe_valid(
     workload: &dyn Workload,
@@ -115,21 +60,22 @@ pub(crate) fn describe_valid(
     if verdict.validity != Validity::Valid {
         return;
     }
-    let mut text = describe_property(workload, history, reads, verdict)
+    let mut text = workload
+        .describe_valid(history, verdict, reads)
         .unwrap_or_else(|| format!("found no anomalies in the {} history", workload.name()));
 
-    let ok = metric_count(verdict, "ops.ok");
-    let total = metric_count(verdict, "ops.count");
-    if matches!(workload.schema(), Schema::Transactions(_)) {
+    let ok = verdict.metrics.count_of("ops.ok");
+    let total = verdict.metrics.count_of("ops.count");
+    if workload.schema().is_transactional() {
         let _ = write!(
             text,
             "; {} of {} committed",
             grouped(ok),
-            plural(total, "transaction")
+            counted(total, "transaction", "transactions")
         );
         // Transactions without a definite outcome may have committed too.
         let indeterminate =
-            metric_count(verdict, "ops.info") + metric_count(verdict, "ops.pending");
+            verdict.metrics.count_of("ops.info") + verdict.metrics.count_of("ops.pending");
         if indeterminate > 0 {
             let _ = write!(text, ", {} indeterminate", grouped(indeterminate));
         }
@@ -138,150 +84,10 @@ pub(crate) fn describe_valid(
             text,
             "; {} of {} succeeded",
             grouped(ok),
-            plural(total, "operation")
+            counted(total, "operation", "operations")
         );
     }
     verdict.remark = Some(text);
-}
-
-/// Returns the value of a count metric, or 0 if it is not set.
-fn metric_count(verdict: &Verdict, metric: &str) -> u64 {
-    verdict
-        .metrics
-        .get(metric)
-        .map_or(0, |metric| metric.as_f64() as u64)
-}
-
-/// States the property that a valid history has, or returns `None` if it holds only vacuously.
-fn describe_property(
-    workload: &dyn Workload,
-    history: &History,
-    reads: FinalReads,
-    verdict: &Verdict,
-) -> Option<String> {
-    match workload.schema() {
-        Schema::Echo => {
-            let operations = all_counted(
-                nonzero_metric(verdict, "echo.count")?,
-                "successful operation",
-            );
-            Some(format!("the reply matched the request in {operations}"))
-        }
-        Schema::UniqueIds => {
-            let ids = plural(
-                nonzero_metric(verdict, "unique-ids.acknowledged-count")?,
-                "generated ID",
-            );
-            Some(format!("found no duplicates among {ids}"))
-        }
-        Schema::Set(rules) => describe_set(history, &rules, reads),
-        Schema::Counter => {
-            let prefix = workload.name();
-            let acknowledged = metric_count(verdict, &format!("{prefix}.acknowledged-count"));
-            let indeterminate = metric_count(verdict, &format!("{prefix}.indeterminate-count"));
-            Some(describe_counter(acknowledged, indeterminate, reads))
-        }
-        Schema::Registers => {
-            let keys = all_counted(nonzero_metric(verdict, "lin-kv.key-count")?, "key");
-            Some(format!("the history is linearizable for {keys}"))
-        }
-        Schema::Logs => {
-            let values = all_counted(nonzero_metric(verdict, "kafka.sent")?, "acknowledged value");
-            Some(format!(
-                "consumers polled {values}, and no log anomalies were found"
-            ))
-        }
-        // The checker's remark names the consistency models and says if the check was complete.
-        Schema::Transactions(_) => verdict.remark.clone(),
-        Schema::Unchecked => Some(match evaluated_assertions(verdict) {
-            0 => "no node crashed".to_owned(),
-            count => format!("{} held", all_counted(count, "evaluated assertion")),
-        }),
-    }
-}
-
-fn nonzero_metric(verdict: &Verdict, metric: &str) -> Option<u64> {
-    Some(metric_count(verdict, metric)).filter(|&count| count > 0)
-}
-
-/// Describes a valid broadcast or g-set history, or returns `None` if no add was acknowledged.
-fn describe_set(history: &History, rules: &Rules, reads: FinalReads) -> Option<String> {
-    // The verdict's metrics cannot replace the history here: they say nothing about audiences, and
-    // the pooled checker reports no `acknowledged-count`.
-    let acknowledged = acknowledged_values(history, rules);
-    if acknowledged.is_empty() {
-        return None;
-    }
-
-    let has_audiences = acknowledged
-        .iter()
-        .any(|&value| labels::audience_of(history.values.text(value)).is_some());
-    let count = acknowledged.len() as u64;
-    let values = all_counted(count, "acknowledged value");
-    let checked = reads.describe_checked();
-    let claim = match reads {
-        FinalReads::LastRead => format!(
-            "the last read returned every value{} that was acknowledged before it began \
-             ({} acknowledged in total)",
-            if has_audiences { " for its node" } else { "" },
-            plural(count, "value"),
-        ),
-        FinalReads::Anonymous(_) if has_audiences => {
-            format!(
-                "{checked} returned every acknowledged value addressed to the node that was read"
-            )
-        }
-        FinalReads::Anonymous(_) => format!("{checked} returned {values}"),
-        FinalReads::Run { .. } | FinalReads::NamedNodes { .. } if has_audiences => {
-            format!("{values} reached the intended recipients among {checked}")
-        }
-        FinalReads::Run { .. } | FinalReads::NamedNodes { .. } => {
-            format!("{values} reached {checked}")
-        }
-    };
-    Some(claim + &reads.describe_unchecked())
-}
-
-/// Returns the distinct values whose add succeeded.
-fn acknowledged_values(history: &History, rules: &Rules) -> BTreeSet<ValueId> {
-    history
-        .operations
-        .iter()
-        .filter(|operation| operation.f == rules.add && operation.outcome == Outcome::Ok)
-        .filter_map(|operation| match operation.input {
-            Value::Interned(value) => Some(value),
-            _ => None,
-        })
-        .collect()
-}
-
-fn describe_counter(acknowledged: u64, indeterminate: u64, reads: FinalReads) -> String {
-    let adds = plural(acknowledged, "acknowledged add");
-    let sum = match indeterminate {
-        0 => format!("the sum of {adds}"),
-        _ => format!(
-            "a sum consistent with {adds} and {}",
-            plural(indeterminate, "indeterminate add")
-        ),
-    };
-    format!(
-        "{} returned {sum}{}",
-        reads.describe_checked(),
-        reads.describe_unchecked()
-    )
-}
-
-/// Formats `the only node`, `both nodes` or `all 5 nodes`.
-fn all_counted(count: u64, noun: &str) -> String {
-    match count {
-        1 => format!("the only {noun}"),
-        2 => format!("both {noun}s"),
-        _ => format!("all {}", plural(count, noun)),
-    }
-}
-
-fn plural(count: u64, noun: &str) -> String {
-    counted(count, noun, &format!("{noun}s"))
 }
 
 #[cfg(test)]
@@ -383,8 +189,15 @@ mod tests {
             ),
             "the only node returned the sum of 2 acknowledged adds"
         );
+
+        let mut verdict = Verdict::valid();
+        verdict.metrics.count("g-counter.acknowledged-count", 9);
+        verdict.metrics.count("g-counter.indeterminate-count", 1);
+        let workload = registry::build("g-counter", &Options::default()).unwrap();
+        let reads = FinalReads::Run { up: 4, down: 1 };
+        describe_valid(&*workload, &History::default(), reads, &mut verdict);
         assert_eq!(
-            describe_counter(9, 1, FinalReads::Run { up: 4, down: 1 }),
+            verdict.remark.unwrap(),
             "all 4 surviving nodes returned a sum consistent with 9 acknowledged adds and 1 \
              indeterminate add (1 node down at the end)"
         );

@@ -26,17 +26,18 @@ use std::fmt::Write as _;
 use swelkie_checkers::assertion::Assertion;
 use swelkie_checkers::availability::Availability;
 use swelkie_checkers::coverage::Source;
+use swelkie_checkers::node_assertions::EVALUATED;
 use swelkie_checkers::{Anomaly, AnomalyKind, Validity, Verdict};
 use swelkie_engine::{EndReason, FinishedRun, LoggedPanic};
 use swelkie_store::ExitStatus;
 use swelkie_store::checker::{CheckerEnd, CheckerOutput};
 use swelkie_store::report::{Cause, LinkReport, ValueSource, ViolationReport, WorkloadVerdict};
 use swelkie_store::report::{Warning, WarningKind};
+use swelkie_workloads::FinalReads;
 
 use crate::causes::requests::RequestAnalysis;
 use crate::causes::{Records, find_causes, group_by_kind};
 use crate::propagation::Propagation;
-use headline::FinalReads;
 
 pub use headline::headline;
 pub use storm_stats::StormStats;
@@ -281,8 +282,7 @@ fn check_assertions(
 
 /// Makes a run without a user's checker unknown if nothing else has checked it either.
 fn require_some_check(run: &FinishedRun, verdict: &mut Verdict) {
-    let was_checked =
-        run.workload.schema().is_checked() || headline::evaluated_assertions(verdict) > 0;
+    let was_checked = run.workload.schema().is_checked() || verdict.metrics.count_of(EVALUATED) > 0;
     if !was_checked && verdict.validity == Validity::Valid {
         let text = "the workload has no checks of its own, and no node evaluated an `always` or \
                     `agree` assertion\nhelp: report assertions on stderr, or pass --checker";

@@ -12,7 +12,7 @@ use swelkie_network::Role;
 use swelkie_protocol::text::counted;
 use swelkie_protocol::units::short_duration;
 use swelkie_store::report::{Warning, WarningKind};
-use swelkie_workloads::recorded::Schema;
+use swelkie_workloads::{FinalState, Independence};
 
 use super::Requirements;
 
@@ -89,7 +89,7 @@ fn ineffective_link_faults(
     let are_partitions = link_faults
         .iter()
         .all(|fault| fault.scope.action.is_partition());
-    if are_partitions && traffic.is_intended_by(run.workload.schema()) {
+    if are_partitions && traffic.is_intended_by(run.workload.properties().independence) {
         return None;
     }
 
@@ -154,13 +154,12 @@ impl TrafficPattern {
     }
 
     /// Returns `true` if the nodes tolerate partitions in the way that the workload intends, which
-    /// is not to talk to each other: they generate IDs without coordination, or keep a counter in a
-    /// service.
-    fn is_intended_by(&self, schema: Schema) -> bool {
-        match schema {
-            Schema::UniqueIds => !self.between_nodes && !self.with_services,
-            Schema::Counter => !self.between_nodes && self.with_services,
-            _ => false,
+    /// is not to talk to each other.
+    fn is_intended_by(&self, independence: Option<Independence>) -> bool {
+        match independence {
+            Some(Independence::Local) => !self.between_nodes && !self.with_services,
+            Some(Independence::Service) => !self.between_nodes && self.with_services,
+            None => false,
         }
     }
 }
@@ -273,7 +272,7 @@ fn untested_recoveries(run: &FinishedRun, source: Source) -> impl Iterator<Item 
 /// Returns a warning if Maelstrom's single final read might have come before the nodes converged.
 fn late_convergence(run: &FinishedRun) -> Option<Warning> {
     // Maelstrom's other workloads have no final reads, or repeat them too.
-    if !matches!(run.workload.schema(), Schema::Set(_) | Schema::Counter) {
+    if run.workload.properties().final_state != Some(FinalState::Snapshot) {
         return None;
     }
     let observation = match run.late_convergence? {

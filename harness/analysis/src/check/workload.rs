@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use swelkie_checkers::{Anomaly, AnomalyKind, Validity, Verdict, availability, coverage, stats};
 use swelkie_engine::{EndReason, FinishedRun};
 use swelkie_store::report::WorkloadVerdict;
+use swelkie_workloads::FinalState;
 use swelkie_workloads::progress::with_revealed;
-use swelkie_workloads::recorded::Schema;
 
 use super::{Requirements, progress, stalls};
 
@@ -99,6 +99,9 @@ fn with_progress(run: &FinishedRun, workload_verdict: Verdict) -> Verdict {
 
 /// Points to `--no-cas` if the node does not implement `cas`.
 fn suggest_no_cas(run: &FinishedRun, verdict: &mut Verdict) {
+    if !run.workload.schema().has_registers() {
+        return;
+    }
     for anomaly in &mut verdict.anomalies {
         if anomaly.kind == AnomalyKind::NeverSucceeded
             && let Some(&example) = anomaly.operations.first()
@@ -142,7 +145,7 @@ fn implied_validity(run: &FinishedRun, anomaly: &Anomaly) -> Option<Validity> {
 
     // A node that does not answer matters here only if its final state is then unknown.
     if stalls::is_stall(anomaly) {
-        let needs_final_reads = matches!(run.workload.schema(), Schema::Set(_) | Schema::Counter);
+        let needs_final_reads = run.workload.properties().final_state == Some(FinalState::Snapshot);
         return needs_final_reads.then_some(Validity::Unknown);
     }
 

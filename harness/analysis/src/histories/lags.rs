@@ -2,7 +2,6 @@
 
 use swelkie_checkers::{Nanos, logs};
 use swelkie_store::archive::Archive;
-use swelkie_workloads::recorded::Schema;
 use swelkie_workloads::registry::{self, Options};
 
 use super::reader::read;
@@ -13,7 +12,7 @@ use super::reader::read;
 #[must_use]
 pub fn lags(archive: &Archive) -> Option<Vec<(usize, Option<Nanos>)>> {
     let workload = registry::build(archive.report.spec.workload(), &Options::default()).ok()?;
-    if !matches!(workload.schema(), Schema::Logs) {
+    if !workload.schema().has_logs() {
         return None;
     }
     let history = read(&mut archive.history_file().ok()?, &*workload).ok()?;

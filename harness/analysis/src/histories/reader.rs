@@ -6,7 +6,7 @@ use std::io::Read;
 use rustc_hash::FxHashMap;
 use swelkie_checkers::{History, Nanos, NodeRecord, Operation, Outcome, Phase, Value};
 use swelkie_protocol::text::{alternatives, short};
-use swelkie_workloads::recorded::{Decoder, Schema};
+use swelkie_workloads::recorded::Decoder;
 use swelkie_workloads::{Workload, progress};
 
 use super::error::{Error, EventError, unexpected};
@@ -180,7 +180,7 @@ impl<'a> Reader<'a> {
         Reader {
             workload,
             functions: workload.schema().operations(),
-            is_transactional: matches!(workload.schema(), Schema::Transactions(_)),
+            is_transactional: workload.schema().is_transactional(),
             decoder: Decoder::new(workload.schema(), initial.map(InitialValue::json)),
             pending: FxHashMap::default(),
             has_processes: None,

@@ -262,7 +262,7 @@ impl ProgressPhase {
 
         let attempts = &operations.history().operations[self.record.first_operation..];
         let worked_at_once = attempts.iter().all(progress::is_success);
-        if worked_at_once || operations.workload().has_final_state() {
+        if worked_at_once || operations.workload().properties().final_state.is_some() {
             return;
         }
 

@@ -392,7 +392,7 @@ fn deadline(now: Time, timeout: Duration, operations: &Operations, cluster: &Clu
     };
 
     // A node whose clock has stepped back may be silent until the clock has caught up.
-    let catch_up = if operations.workload().has_final_state() {
+    let catch_up = if operations.workload().properties().final_state.is_some() {
         Duration::ZERO
     } else {
         cluster.nemesis.largest_clock_step().saturating_mul(2)

@@ -42,7 +42,8 @@ impl Router {
     pub(super) fn new(config: &mut Config) -> Router {
         let storm_detector = config
             .workload
-            .propagates()
+            .properties()
+            .propagates
             .then(|| StormDetector::new(config.options.storm_limit, config.nodes.len() as u32));
         Router {
             next_message_id: 0,

@@ -382,7 +382,13 @@ impl Engine {
 
         // Settle now which nodes are responsive: a reply to a probe must not make up for a final
         // read that went unanswered.
-        if self.operations.workload().has_final_state() {
+        if self
+            .operations
+            .workload()
+            .properties()
+            .final_state
+            .is_some()
+        {
             let timeout = self.stages.recovery_config.timeout;
             self.operations.fix_liveness(now, timeout);
         }

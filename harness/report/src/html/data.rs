@@ -10,7 +10,6 @@ use swelkie_protocol::text::grouped;
 use swelkie_protocol::units::timestamp;
 use swelkie_store::archive::{Archive, Messages, Operations, Window};
 use swelkie_store::report::Report;
-use swelkie_workloads::registry::propagates;
 
 use super::bodies::{BlockRange, Blocks};
 use super::columns::{ColumnRange, Columns};
@@ -331,7 +330,7 @@ fn read_journal(
     operations: &Operations,
     options: &HtmlOptions,
 ) -> (io::Result<Messages>, Option<ValuePaths>) {
-    if !propagates(archive.report.spec.workload()) {
+    if !archive.report.spec.workload_properties().propagates {
         return (archive.messages(&options.window), None);
     }
 

@@ -28,7 +28,7 @@ pub(crate) fn operations(metrics: &Metrics) -> Vec<Vec<String>> {
 
     let has_pending = kinds
         .iter()
-        .any(|kind| count(metrics, &format!("ops.{kind}.pending")) > 0);
+        .any(|kind| metrics.count_of(&format!("ops.{kind}.pending")) > 0);
     // Each column has a heading, and the end of the name of its metric.
     let mut columns = vec![("ok", "ok"), ("fail", "fail"), ("info", "info")];
     if has_pending {
@@ -99,7 +99,7 @@ fn add_assertions(facts: &mut Vec<Fact>, report: &Report) {
         .filter(|invariant| invariant.failed == 0 && invariant.passed > 0)
         .count();
     let evaluations = counted(
-        count(&report.metrics, EVALUATED),
+        report.metrics.count_of(EVALUATED),
         "evaluation",
         "evaluations",
     );
@@ -126,15 +126,15 @@ fn add_errors(facts: &mut Vec<Fact>, metrics: &Metrics) {
 
 /// Adds the numbers of sent, dropped and duplicated messages, unless none were sent.
 fn add_network(facts: &mut Vec<Fact>, metrics: &Metrics) {
-    let servers = count(metrics, "net.servers.msgs");
-    let clients = count(metrics, "net.clients.msgs");
+    let servers = metrics.count_of("net.servers.msgs");
+    let clients = metrics.count_of("net.clients.msgs");
     if servers + clients == 0 {
         return;
     }
 
     let mut text = format!("{} between nodes", counted(servers, "message", "messages"));
     if servers > 0
-        && count(metrics, "ops.count") > 0
+        && metrics.count_of("ops.count") > 0
         && let Some(per_operation) = metrics.get("net.until-recovery.msgs-per-op")
     {
         let _ = write!(text, " ({} per operation)", format_metric(per_operation));
@@ -147,7 +147,7 @@ fn add_network(facts: &mut Vec<Fact>, metrics: &Metrics) {
         facts.push(("dropped", dropped));
     }
 
-    let duplicates = count(metrics, "net.duplicates");
+    let duplicates = metrics.count_of("net.duplicates");
     if duplicates > 0 {
         facts.push(("duplicated", counted(duplicates, "message", "messages")));
     }
@@ -156,7 +156,7 @@ fn add_network(facts: &mut Vec<Fact>, metrics: &Metrics) {
 /// Adds the time until values became stable, overall and by priority.
 fn add_stable_latency(facts: &mut Vec<Fact>, metrics: &Metrics, workload: &str) {
     // Maelstrom's definition of stable latency pools all nodes, so it misleads if a value was lost.
-    if count(metrics, &format!("{workload}.anomalies.lost")) > 0 {
+    if metrics.count_of(&format!("{workload}.anomalies.lost")) > 0 {
         return;
     }
     let Some(overall) = quantiles(metrics, &format!("{workload}.stable-latency")) else {
@@ -192,7 +192,7 @@ fn add_propagation(facts: &mut Vec<Fact>, metrics: &Metrics, workload: &str) {
 
 /// Adds the time until the final reads converged.
 fn add_recovery(facts: &mut Vec<Fact>, report: &Report) {
-    let round_count = count(&report.metrics, "recovery.rounds");
+    let round_count = report.metrics.count_of("recovery.rounds");
     if round_count == 0 {
         return;
     }
@@ -244,8 +244,4 @@ fn largest_first(metrics: &Metrics, prefix: &str) -> String {
         .map(|(count, name)| format!("{name} {}", grouped(count)))
         .collect();
     entries.join(", ")
-}
-
-fn count(metrics: &Metrics, name: &str) -> u64 {
-    metrics.get(name).map_or(0, |metric| metric.as_f64() as u64)
 }

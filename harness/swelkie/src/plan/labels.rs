@@ -11,7 +11,6 @@ use swelkie_protocol::hierarchy::HierarchyShape;
 use swelkie_protocol::{NodeId, Priority, Sensitivity};
 use swelkie_spec::{Key, RunSpec};
 use swelkie_workloads::labels::Labels;
-use swelkie_workloads::registry::propagates;
 
 use crate::error::UsageError;
 
@@ -30,7 +29,7 @@ pub(super) fn resolve(spec: &RunSpec, members: &[NodeId]) -> Result<Option<Label
     if priorities.is_empty() && sensitivities.is_empty() {
         return Ok(None);
     }
-    if !propagates(spec.workload()) {
+    if !spec.workload_properties().propagates {
         return Err(UsageError::LabelsUnsupported(spec.workload().to_owned()));
     }
     Ok(Some(Labels {

@@ -286,8 +286,9 @@ fn agreement(spec: &RunSpec, workload: &dyn Workload) -> Duration {
     if let Some(agreement) = spec.agreement {
         return agreement;
     }
-    let may_diverge = workload.may_diverge_after_recovery();
-    if spec.sim() && (may_diverge || workload.propagates()) {
+    let properties = workload.properties();
+    let may_diverge = properties.may_diverge_after_recovery;
+    if spec.sim() && (may_diverge || properties.propagates) {
         // Virtual time is cheap, so observe the entire recovery phase, as Maelstrom does.
         Duration::MAX
     } else if may_diverge {

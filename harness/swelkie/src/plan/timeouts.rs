@@ -51,7 +51,7 @@ impl Timeouts {
         let slowest_request = link_latency
             .saturating_add(client_latency.mean)
             .saturating_mul(SEQUENTIAL_MESSAGES);
-        let mut rpc = workload.default_timeout().max(slowest_request);
+        let mut rpc = workload.properties().default_timeout.max(slowest_request);
         let mut warning = None;
         if let Some(explicit) = spec.rpc_timeout {
             check_rpc_timeout(explicit, client_latency)?;

@@ -6,6 +6,7 @@ use swelkie_engine::{Rate, services};
 use swelkie_network::LatencyShape;
 use swelkie_protocol::text::excerpt;
 use swelkie_spec::{Key, ModelName, RunSpec};
+use swelkie_workloads::registry;
 
 use crate::error::UsageError;
 use crate::harness::Harness;
@@ -44,9 +45,10 @@ fn check_target(spec: &RunSpec, nodes: &[String], harness: &Harness) -> Result<(
         (Some(_), _) => Err(UsageError::ProgramWithBuiltin),
         (None, []) => {
             // Every node can run without operations, so `none` would suggest nothing in particular.
-            let workload = match spec.workload() {
-                "none" => "broadcast",
-                workload => workload,
+            let workload = if spec.has_workload() {
+                spec.workload()
+            } else {
+                "broadcast"
             };
             Err(UsageError::NothingToTest {
                 workload: workload.to_owned(),
@@ -112,7 +114,7 @@ fn check_workload(spec: &RunSpec) -> Result<(), UsageError> {
     if spec.workload.is_none() && spec.client.is_none() {
         return Err(UsageError::NoWorkload);
     }
-    if spec.client.is_some() && workload != "none" {
+    if spec.client.is_some() && spec.has_workload() {
         return Err(UsageError::ClientWithWorkload(workload.to_owned()));
     }
     check_models(
@@ -124,9 +126,10 @@ fn check_workload(spec: &RunSpec) -> Result<(), UsageError> {
 /// Checks that `workload` can be checked against the consistency `models`.
 ///
 /// # Errors
-/// Returns an error if `linearizable` is requested of a workload other than `lin-kv`.
+/// Returns an error if `linearizable` is requested of a workload that does not check it.
 pub fn check_models(models: &[ModelName], workload: &str) -> Result<(), UsageError> {
-    if models.contains(&ModelName::Linearizable) && workload != "lin-kv" {
+    if models.contains(&ModelName::Linearizable) && !registry::properties(workload).is_linearizable
+    {
         return Err(UsageError::LinearizabilityUnsupported(workload.to_owned()));
     }
     Ok(())

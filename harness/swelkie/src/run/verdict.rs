@@ -118,7 +118,7 @@ fn analyze_journal(
     analysis.requests = requests.unwrap_or_default();
 
     // Values cannot be followed through sockets, whose data has no known format.
-    if outcome.workload.propagates() && !outcome.sockets.is_between_nodes {
+    if outcome.workload.properties().propagates && !outcome.sockets.is_between_nodes {
         match read_propagation(resolved, outcome, verdict, &services, store) {
             Ok(propagation) => analysis.propagation = Some(propagation),
             Err(error) => {

@@ -7,18 +7,6 @@ use swelkie_checkers::{AnomalyKind, Validity};
 use swelkie_store::ExitStatus;
 use swelkie_store::report::Report;
 
-/// The reasons for an unknown verdict that a correct node has in a very short run.
-const VACUOUS_KINDS: [AnomalyKind; 7] = [
-    AnomalyKind::NoOperations,
-    AnomalyKind::NeverSucceeded,
-    AnomalyKind::NeverRead,
-    AnomalyKind::NotPolled,
-    AnomalyKind::NothingChecked,
-    AnomalyKind::FaultNeverFired,
-    // An assertion is inconclusive if the run did not measure its metric.
-    AnomalyKind::Assertion,
-];
-
 /// The expected result of every run of a test.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Expectation {
@@ -83,11 +71,16 @@ impl Expectation {
     }
 }
 
+/// Returns `true` if the run is unknown only for reasons that a correct node has in a short run.
 fn is_vacuous(report: &Report) -> bool {
     let mut kinds = report.anomalies.iter().map(|anomaly| &anomaly.kind);
     report.exit_status == ExitStatus::Inconclusive
         && !report.anomalies.is_empty()
-        && kinds.all(|kind| VACUOUS_KINDS.contains(kind))
+        && kinds.all(|kind| {
+            // An assertion is inconclusive if the run did not measure its metric.
+            kind.is_unexercised()
+                || matches!(kind, AnomalyKind::FaultNeverFired | AnomalyKind::Assertion)
+        })
 }
 
 impl fmt::Display for Expectation {

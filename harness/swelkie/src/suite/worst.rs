@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use itertools::Itertools as _;
 use swelkie_checkers::Metric;
 use swelkie_checkers::assertion::Assertion;
-use swelkie_workloads::registry::propagates;
 
 use super::RunResult;
 use crate::RunSpec;
@@ -82,7 +81,7 @@ pub(crate) fn tracked_metrics(spec: &RunSpec) -> Vec<TrackedMetric> {
     // Without assertions to choose the metrics, track a default set.
     if spec.assertions().is_empty() {
         tracked.push(TrackedMetric::new(MESSAGES_PER_OPERATION, Worse::Higher));
-        if propagates(spec.workload()) {
+        if spec.workload_properties().propagates {
             let latency = format!("{}.stable-latency.max", spec.workload());
             tracked.push(TrackedMetric::new(latency, Worse::Higher));
         }

@@ -43,7 +43,7 @@ impl RequestAnalysis {
         let is_useful = verdict
             .anomalies
             .iter()
-            .any(|anomaly| blocked::can_explain(anomaly) || services::can_explain(anomaly));
+            .any(|anomaly| blocked::can_explain(anomaly) || anomaly.kind.may_follow_lost_update());
         if !is_useful {
             return Ok(RequestAnalysis::default());
         }

@@ -255,21 +255,6 @@ impl Location {
     }
 }
 
-/// Returns `true` if a lost update can produce the anomaly. The anomalies of `lin-kv` are excluded,
-/// because its clients overwrite values on purpose.
-pub(super) fn can_explain(anomaly: &Anomaly) -> bool {
-    matches!(
-        anomaly.kind,
-        AnomalyKind::WrongSum
-            | AnomalyKind::LostAppend
-            | AnomalyKind::PartialCommit
-            | AnomalyKind::IncompatibleOrder
-            | AnomalyKind::LostUpdate
-            | AnomalyKind::LostWrite
-            | AnomalyKind::InconsistentOffsets
-    )
-}
-
 impl ServiceFindings {
     /// Attributes every anomaly that a lost update can produce to the lost updates of one key.
     /// Returns `None` if there are no lost updates or no such anomalies.
@@ -280,7 +265,7 @@ impl ServiceFindings {
             .iter()
             .max_by_key(|(_, updates)| (updates.lost.value.len(), updates.count))?;
 
-        let explained = positions(anomalies, can_explain);
+        let explained = positions(anomalies, |anomaly| anomaly.kind.may_follow_lost_update());
         let first = &anomalies[*explained.first()?];
         let symptom = first.text.lines().next().unwrap_or_default();
         let cases = explained

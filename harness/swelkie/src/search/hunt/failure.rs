@@ -23,15 +23,6 @@ const LIVENESS_KINDS: [AnomalyKind; 6] = [
     AnomalyKind::NeverSucceeded,
 ];
 
-/// The kinds of anomaly that leave a run undecided only because there was too little to check.
-const UNEXERCISED_KINDS: [AnomalyKind; 5] = [
-    AnomalyKind::NothingChecked,
-    AnomalyKind::NoOperations,
-    AnomalyKind::NeverSucceeded,
-    AnomalyKind::NeverRead,
-    AnomalyKind::NotPolled,
-];
-
 /// A group of anomalies among which the kind rarely tells two bugs apart.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -137,7 +128,7 @@ impl Failure {
         match report.exit_status {
             ExitStatus::Success => true,
             ExitStatus::Inconclusive => {
-                is_reported_by_node && kinds.all(|kind| UNEXERCISED_KINDS.contains(kind))
+                is_reported_by_node && kinds.all(AnomalyKind::is_unexercised)
             }
             _ => false,
         }

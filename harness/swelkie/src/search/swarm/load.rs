@@ -7,7 +7,7 @@ use rand::RngExt as _;
 use swelkie_engine::Rate;
 use swelkie_protocol::Rng;
 use swelkie_spec::{Concurrency, RunSpec};
-use swelkie_workloads::recorded::Schema;
+use swelkie_workloads::{Keys, SearchHints};
 
 use super::random::{log_uniform, pick, pick_weighted, round_time};
 use super::scenario::Scenario;
@@ -163,7 +163,8 @@ impl Swarm<'_> {
                 } else {
                     log_uniform(rng, 12.0, 36.0)
                 };
-                operations = log_uniform(rng, MIN_BULK_OPERATIONS, self.max_operations());
+                let max_operations = f64::from(self.hints().max_operations);
+                operations = log_uniform(rng, MIN_BULK_OPERATIONS, max_operations);
             }
             Shape::LongOutage => {
                 paces = log_uniform(rng, 40.0, 160.0);
@@ -189,7 +190,7 @@ impl Swarm<'_> {
             // The first election is the most even, because all logs are equal.
             Scenario::Bridge { .. } if self.profile.has_failover => (8.0..20.0, 1.5..5.0),
             Scenario::Bridge { .. } => (8.0..25.0, 4.0..14.0),
-            Scenario::CrashLoop { .. } if self.orders_operations() => (6.0..20.0, 4.0..10.0),
+            Scenario::CrashLoop { .. } if self.hints().orders_operations => (6.0..20.0, 4.0..10.0),
             Scenario::CrashLoop { .. } => (3.0..8.0, 4.0..12.0),
             // These faults need many elections, but only a few operations for each.
             Scenario::Churn { .. } => (20.0..50.0, 1.0..4.0),
@@ -200,17 +201,6 @@ impl Swarm<'_> {
             // observe the mistake.
             Scenario::LateResponses { .. } => (15.0..30.0, 7.0..18.0),
             Scenario::DoubleFault { .. } => (12.0..40.0, 3.0..10.0),
-        }
-    }
-
-    /// Returns the largest number of operations that is cheap to execute and to check.
-    fn max_operations(self) -> f64 {
-        match self.schema() {
-            Some(Schema::Echo | Schema::UniqueIds | Schema::Counter) => 4000.0,
-            Some(Schema::Registers | Schema::Logs) => 3000.0,
-            // Every read of a set returns all values, and checking transactions can take a search.
-            Some(Schema::Set(_) | Schema::Transactions(_)) => 2000.0,
-            Some(Schema::Unchecked) | None => 1000.0,
         }
     }
 
@@ -253,7 +243,7 @@ impl Swarm<'_> {
 
     /// Returns the timeout for the requests of a slow node, or `None` to keep the default.
     pub(super) fn rpc_timeout(self) -> Option<Duration> {
-        let default = self.default_timeout()?;
+        let default = self.default_timeout();
         let slowdown = self.message_scale() / Profile::DEFAULT_TIME_SCALE.as_secs_f64();
         let timeout = (default * slowdown).max(MIN_TIMEOUT_SCALES * self.scale());
         (timeout > default).then(|| round_time(timeout))
@@ -265,8 +255,8 @@ impl Swarm<'_> {
         options.concurrency = Some(Concurrency::PerNode(clients_per_node));
 
         let long_timeout = round_time(LONG_TIMEOUT_SCALES * self.scale());
-        let default = self.default_timeout().map(round_time);
-        let is_longer = options.rpc_timeout.or(default) < Some(long_timeout);
+        let default = round_time(self.default_timeout());
+        let is_longer = options.rpc_timeout.unwrap_or(default) < long_timeout;
         // With only a few clients, all of them would soon be waiting.
         if is_longer && clients_per_node >= 8 && rng.random_bool(LONG_TIMEOUT_CHANCE) {
             options.rpc_timeout = Some(long_timeout);
@@ -277,17 +267,18 @@ impl Swarm<'_> {
             Shape::Scenario(_) => &[2, 2, 3, 5],
             _ => &[2, 4, 10, 10],
         };
-        match self.schema() {
-            Some(Schema::Logs) => {
-                options.key_count = Some(pick(rng, key_counts));
-                // Only a long log is split into segments, or polled in several batches.
-                options.max_writes_per_key = Some(pick(rng, &[16, 128, 1024]));
+        if let Keys::Shared {
+            max_writes_per_key,
+            max_txn_length,
+        } = self.hints().keys
+        {
+            options.key_count = Some(pick(rng, key_counts));
+            if !max_writes_per_key.is_empty() {
+                options.max_writes_per_key = Some(pick(rng, max_writes_per_key));
             }
-            Some(Schema::Transactions(_)) => {
-                options.key_count = Some(pick(rng, key_counts));
-                options.max_txn_length = Some(pick(rng, &[2, 4, 4, 6]));
+            if !max_txn_length.is_empty() {
+                options.max_txn_length = Some(pick(rng, max_txn_length));
             }
-            _ => {}
         }
     }
 
@@ -296,15 +287,15 @@ impl Swarm<'_> {
     /// A client waits for its reply or its timeout, so few clients also limit the backlog of a node
     /// that cannot keep up with the rate.
     fn client_counts(self, shape: Shape) -> &'static [usize] {
-        if !matches!(self.schema(), Some(Schema::Registers)) {
+        if self.hints().keys != Keys::PerClientGroup {
             return match shape {
                 Shape::Burst | Shape::Bulk | Shape::Scenario(_) => &[2, 4, 8],
                 Shape::Steady | Shape::Brief | Shape::LongOutage => &[1, 4, 8],
             };
         }
 
-        // `lin-kv` has one key for every two clients per node. With many keys, a lost write is
-        // likely to be read before it is overwritten, and some clients are free during a failover.
+        // With many keys, a lost write is likely to be read before it is overwritten, and some
+        // clients are free during a failover.
         match (shape, self.profile.has_failover) {
             (Shape::Burst, false) => &[2, 2, 3],
             (Shape::Burst, true) => &[2, 3, 8, 16, 16],
@@ -315,12 +306,14 @@ impl Swarm<'_> {
         }
     }
 
-    fn default_timeout(self) -> Option<f64> {
-        let workload = self.given.default_workload()?;
-        Some(workload.default_timeout().as_secs_f64())
+    fn default_timeout(self) -> f64 {
+        self.given
+            .workload_properties()
+            .default_timeout
+            .as_secs_f64()
     }
 
-    pub(super) fn schema(self) -> Option<Schema> {
-        Some(self.given.default_workload()?.schema())
+    pub(super) fn hints(self) -> SearchHints {
+        self.given.workload_properties().search
     }
 }

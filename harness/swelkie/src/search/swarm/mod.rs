@@ -39,6 +39,7 @@ use swelkie_faults::format::FaultTable;
 use swelkie_network::{LatencyShape, node_names};
 use swelkie_protocol::{Rng, Seed};
 use swelkie_spec::{Concurrency, Key, LatencyDistribution, RunSpec};
+use swelkie_workloads::Keys;
 
 use self::load::{Load, Shape};
 use self::mix::Mix;
@@ -317,7 +318,7 @@ impl Swarm<'_> {
             shape: load.shape,
             scale: load.fault_scale,
             time_limit: load.time_limit,
-            orders_operations: self.orders_operations(),
+            orders_operations: self.hints().orders_operations,
             has_final_reads: self.given.has_final_reads(),
             has_disk: self.given.simulates_programs() && !self.profile.is_diskless,
         }
@@ -387,9 +388,13 @@ impl Swarm<'_> {
             agreement: Some(round_time((3.0 * self.scale()).max(0.5))),
             ..RunSpec::default()
         };
-        if self.given.workload() == "lin-kv" {
+        let properties = self.given.workload_properties();
+        if properties.search.keys == Keys::PerClientGroup {
             // With many keys, a lost write is likely to be read before it is overwritten.
             options.concurrency = Some(Concurrency::PerNode(16));
+        }
+        if properties.is_linearizable {
+            // With unique values, histories of any length can be checked.
             options.unique_values = Some(true);
         }
         options

@@ -9,7 +9,6 @@ use swelkie_faults::FaultKind::{
     self, Hold, Kill, OneWay, Partition, Pause, Power, Reorder, Restart, Slow,
 };
 use swelkie_protocol::Rng;
-use swelkie_workloads::recorded::Schema;
 
 use super::mix::Chooser;
 use super::random::pick_weighted;
@@ -159,7 +158,11 @@ impl Swarm<'_> {
         let crash = chooser.pick(&CRASHES);
         if let Some(crash) = crash {
             // Operations that wait for peers would mostly time out over slow links.
-            let slow_chance = if self.orders_operations() { 0.1 } else { 0.6 };
+            let slow_chance = if self.hints().orders_operations {
+                0.1
+            } else {
+                0.6
+            };
             let has_slow_links =
                 has_links && available.contains(&Slow) && chooser.rng.random_bool(slow_chance);
             let scenario = Scenario::CrashLoop {
@@ -208,18 +211,10 @@ impl Swarm<'_> {
         // Without clients, a profile cannot show a failover. Most such systems have a leader.
         if self.profile.has_failover || !self.given.has_operations() {
             Weights::WITH_LEADER
-        } else if self.orders_operations() {
+        } else if self.hints().orders_operations {
             Weights::LEADERLESS
         } else {
             Weights::UNORDERED
         }
-    }
-
-    /// Returns `false` if the workload lets nodes execute operations without agreeing on an order.
-    pub(super) fn orders_operations(self) -> bool {
-        !matches!(
-            self.schema(),
-            Some(Schema::Echo | Schema::UniqueIds | Schema::Counter | Schema::Set(_))
-        )
     }
 }

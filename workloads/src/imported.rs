@@ -1,0 +1,143 @@
+//! A history that was read from a file.
+//!
+//! A check of the final state needs facts that a run knows and a history may lack: which reads are
+//! final, and which node served them. This module uses what the history states, and warns where it
+//! falls back on a weaker rule.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rustc_hash::FxHashSet;
+use swelkie_checkers::{History, Outcome, Phase, Verdict};
+use swelkie_protocol::text::list;
+
+use crate::recorded::Schema;
+
+/// The maximum number of nodes to list by name.
+const MAX_NAMES: usize = 5;
+
+/// A history from a file, and what its events stated about the run.
+pub struct ImportedHistory<'a> {
+    /// The operations. The check may change their phases, and which nodes count as checked.
+    pub history: &'a mut History,
+    /// The schema with which the history was decoded.
+    pub schema: Schema,
+    /// The initial value of the registers as canonical JSON, unless it is null.
+    pub initial: Option<&'a str>,
+    /// The index of each node that an event names.
+    pub nodes: &'a BTreeMap<String, usize>,
+    /// The operations marked `recovery`.
+    pub recovery: &'a [usize],
+    /// `true` if the history has a nemesis event.
+    pub has_faults: bool,
+    /// Set by a check that found no final reads, and therefore checked only the last read.
+    pub is_pooled: bool,
+}
+
+impl ImportedHistory<'_> {
+    /// Returns the index of the first operation invoked after every write that may have taken
+    /// effect was invoked, and after every `ok` write completed.
+    pub(crate) fn first_after_writes(&self) -> usize {
+        let schema = self.schema;
+        let history = &self.history;
+        let operations = &history.operations;
+
+        let after_invocations = operations
+            .iter()
+            .rposition(|write| schema.is_write(write) && write.outcome != Outcome::Fail)
+            .map_or(0, |last| last + 1);
+        let required_completions = history
+            .completions
+            .iter()
+            .rposition(|&index| {
+                schema.is_write(&operations[index]) && operations[index].outcome == Outcome::Ok
+            })
+            .map_or(0, |last| last + 1);
+        let after_completions = operations
+            .partition_point(|operation| operation.prior_completions < required_completions);
+        after_invocations.max(after_completions)
+    }
+
+    /// Decides which marked reads are final and which nodes must have one. Returns `true` if there
+    /// are any final reads.
+    pub(crate) fn select_final_reads(&mut self, verdict: &mut Verdict) -> bool {
+        self.demote_superseded_reads();
+        self.demote_early_reads(verdict);
+
+        let history = &mut self.history;
+        for operation in &history.operations {
+            history.nodes[operation.node].checked |= operation.phase == Phase::Final;
+        }
+        if !history.nodes.iter().any(|node| node.checked) {
+            return false;
+        }
+
+        self.check_nodes_without_final_read(verdict);
+        true
+    }
+
+    /// A run reads in rounds until the nodes converge. Only the last round is final.
+    fn demote_superseded_reads(&mut self) {
+        let mut read_later = FxHashSet::default();
+        for &index in self.recovery.iter().rev() {
+            let read = &mut self.history.operations[index];
+            if !read_later.insert(read.node) {
+                read.phase = Phase::Recovery;
+            }
+        }
+    }
+
+    /// A read that overlaps a write need not show the final state, whatever its marker says.
+    fn demote_early_reads(&mut self, verdict: &mut Verdict) {
+        let after_writes = self.first_after_writes();
+        let mut any_demoted = false;
+        for operation in &mut self.history.operations[..after_writes] {
+            if operation.phase == Phase::Final {
+                operation.phase = Phase::Main;
+                any_demoted = true;
+            }
+        }
+        if any_demoted {
+            verdict.warn(
+                "early-final-read",
+                "final-read markers before the end of the last write were ignored",
+            );
+        }
+    }
+
+    /// Decides how to treat the named nodes that have no final read.
+    ///
+    /// Only a fault can have removed a node permanently. Without faults, such a node is therefore
+    /// required to have a final read. With faults, the node is exempt and gets a warning.
+    fn check_nodes_without_final_read(&mut self, verdict: &mut Verdict) {
+        if self.nodes.is_empty() {
+            verdict.warn(
+                "no-nodes",
+                "the history names no nodes, so the final reads of all processes were pooled: \
+                 a node that served no final read was not checked",
+            );
+        }
+
+        // The other nodes are placeholders for the processes that name no node.
+        let named: BTreeSet<usize> = self.nodes.values().copied().collect();
+
+        let mut unread = Vec::new();
+        for (index, node) in self.history.nodes.iter_mut().enumerate() {
+            if node.checked || !named.contains(&index) {
+                continue;
+            }
+            if self.has_faults {
+                unread.push(node.name.as_str());
+            } else {
+                // The checker expects a final read from every node that is marked `checked`.
+                node.checked = true;
+            }
+        }
+        if !unread.is_empty() {
+            let text = format!(
+                "the final state of {} was not checked: there is no final read",
+                list(&unread, MAX_NAMES)
+            );
+            verdict.warn("unread-nodes", text);
+        }
+    }
+}

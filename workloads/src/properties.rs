@@ -1,0 +1,103 @@
+//! What the harness needs to know about a workload, so that it never asks for the name.
+
+use std::time::Duration;
+
+/// The properties of a workload. The defaults suit a strongly consistent store.
+#[derive(Clone, Copy, Debug)]
+pub struct Properties {
+    /// `true` if nodes receive a `topology` request after `init`.
+    pub uses_topology: bool,
+    /// The default number of clients per node.
+    pub clients_per_node: usize,
+    /// The default client timeout on a network without significant latency.
+    pub default_timeout: Duration,
+    /// `true` if values propagate from node to node, so that their paths can be traced.
+    pub propagates: bool,
+    /// `true` if the checker decides linearizability.
+    pub is_linearizable: bool,
+    /// Set if the final reads are checked as the final state of the nodes, which later operations
+    /// could repair or disturb.
+    pub final_state: Option<FinalState>,
+    /// `true` if messages that are still in flight can make a converged cluster invalid, for
+    /// example a retry that is applied twice. Convergence must then persist for some time.
+    pub may_diverge_after_recovery: bool,
+    /// Set if nodes are meant to tolerate partitions by not talking to each other. A partition
+    /// without any effect then deserves no warning.
+    pub independence: Option<Independence>,
+    /// The hints for a hunt.
+    pub search: SearchHints,
+}
+
+impl Default for Properties {
+    fn default() -> Properties {
+        Properties {
+            uses_topology: false,
+            clients_per_node: 1,
+            default_timeout: Duration::from_secs(5),
+            propagates: false,
+            is_linearizable: false,
+            final_state: None,
+            may_diverge_after_recovery: false,
+            independence: None,
+            search: SearchHints::default(),
+        }
+    }
+}
+
+/// The way in which the final reads observe the final state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FinalState {
+    /// One read returns the whole state of a node. The check needs that read from every node.
+    Snapshot,
+    /// A sequence of operations goes through the state.
+    Scan,
+}
+
+/// The way in which nodes work without messages to each other.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Independence {
+    /// Each node works alone.
+    Local,
+    /// The nodes keep their state in a service.
+    Service,
+}
+
+/// The properties from which a hunt draws its runs. They never affect the verdict of a run.
+#[derive(Clone, Copy, Debug)]
+pub struct SearchHints {
+    /// `false` if nodes can execute operations without agreeing on an order.
+    pub orders_operations: bool,
+    /// The largest number of operations that is cheap to execute and to check.
+    pub max_operations: u32,
+    /// What determines the keys that clients contend for.
+    pub keys: Keys,
+}
+
+impl Default for SearchHints {
+    fn default() -> SearchHints {
+        SearchHints {
+            orders_operations: true,
+            max_operations: 1000,
+            keys: Keys::Fixed,
+        }
+    }
+}
+
+/// What determines the keys that a workload uses at a time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Keys {
+    /// There are no keys, or no option changes them.
+    Fixed,
+    /// Each group of clients has its own key, so more clients use more keys.
+    PerClientGroup,
+    /// All clients share `--key-count` keys.
+    ///
+    /// Each list has the values that a hunt draws for an option. A repeated value is more likely,
+    /// and an empty list leaves the option alone.
+    Shared {
+        /// The values of `--max-writes-per-key`.
+        max_writes_per_key: &'static [u64],
+        /// The values of `--max-txn-length`.
+        max_txn_length: &'static [usize],
+    },
+}
