@@ -43,6 +43,15 @@ jobs:
           sudo ln --symbolic --force "$browser" /usr/bin/chromium
       - run: .ci/run
 
+  systems:
+    name: Third-party servers and libraries
+    runs-on: ubuntu-latest
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+      - uses: ./.github/actions/setup
+      - run: .ci/systems
+
   macos:
     name: macOS
     runs-on: macos-latest

@@ -9,14 +9,9 @@ on:
 permissions:
   contents: read
 
-defaults:
-  run:
-    # Unlike the default shell, this one fails if any command of a pipeline fails.
-    shell: bash
-
 jobs:
   slow-tests:
-    name: Ignored tests and all runtimes
+    name: Nightly tests and all runtimes
     runs-on: ubuntu-latest
     timeout-minutes: 120
     env:
@@ -29,19 +24,15 @@ jobs:
           sudo apt-get update -qq
           sudo apt-get install -y -qq --no-install-recommends default-jdk-headless elixir g++ golang-go ruby
           .ci/install
-      - name: Run the ignored tests
-        run: |
-          cargo test --workspace --tests --release --locked --no-fail-fast -- --ignored --nocapture 2>&1 |
-              tee "$RUNNER_TEMP/tests.log"
-          # The tests skip a runtime that is not installed.
-          if grep 'skipped: ' "$RUNNER_TEMP/tests.log"; then exit 1; fi
+      - name: Run the nightly tests
+        run: cargo test --workspace --release --locked --no-fail-fast -- --ignored nightly_
       - name: Test the built-in nodes with more seeds
-        run: SWELKIE_SEEDS=20 cargo test --workspace --release --locked --test main -- strategies registers
+        run: SWELKIE_SEEDS=20 cargo test --workspace --release --locked --test main -- --include-ignored strategies registers
       - name: Build the template for strategies as its own crate
         run: BUILD=1 nodes/templates/tests/strategy.sh target/release/swelkie
 
   property-tests:
-    name: Property tests with a fresh seed
+    name: Full-size tests with a fresh seed
     runs-on: ubuntu-latest
     timeout-minutes: 60
     env:

@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
-# Runs the suites of the adapters for real servers, and of the one for foca.
+# Runs the suite of an adapter for a real server, or of the one for foca.
 #
-# Usage: check.sh SWELKIE [ARGUMENT…]. Needs the servers and clients that .ci/install installs. The
-# arguments go to `swelkie suite`, and default to two seeds.
+# Usage: check.sh SWELKIE ADAPTER [ARGUMENT…]. Needs the servers and clients that
+# `.ci/install systems` installs. The arguments go to `swelkie suite`, and default to two seeds.
 set -euo pipefail
 swelkie=$(realpath "$1")
-shift
+adapter=$2
+shift 2
 [ $# -gt 0 ] || set -- --seed 1 --stress-count 2
 cd "$(dirname "$0")"
 root=$(realpath ../..)
@@ -13,7 +14,7 @@ root=$(realpath ../..)
 # Debian installs nats-server in /usr/sbin.
 export PATH=$PATH:/usr/sbin PYTHONPATH=$root/target/server-clients
 
-cargo build --quiet --locked --manifest-path foca/Cargo.toml --target-dir foca/target
-for adapter in etcd redis nats foca; do
-    "$swelkie" suite "$adapter/suite.toml" --store "$root/target/ci-store" "$@"
-done
+if [ -f "$adapter/Cargo.toml" ]; then
+    cargo build --quiet --locked --manifest-path "$adapter/Cargo.toml" --target-dir "$adapter/target"
+fi
+"$swelkie" suite "$adapter/suite.toml" --store "$root/target/ci-store" "$@"

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Checks the results that the guide's page "Test a replication library" states.
 #
-# Usage: check.sh SWELKIE [SEED]. Needs jq, and the two versions of PySyncObj that .ci/install puts
-# into target/.
+# Usage: check.sh SWELKIE [SEED]. Needs jq, and the two versions of PySyncObj that
+# `.ci/install systems` puts into target/.
 set -euo pipefail
 swelkie=$(realpath "$1")
 seed=${2:-1}

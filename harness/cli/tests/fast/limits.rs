@@ -11,7 +11,7 @@ use swelkie_engine::{Progress, Rate};
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
-use crate::common::{Run, report_json, with_timeout};
+use crate::common::{Run, report_json, text, with_timeout};
 
 /// `ulimit` arguments that cap files at 100 or 200 kB, depending on the shell's block size.
 const SMALL_DISK: &str = "-f 200";
@@ -35,14 +35,17 @@ fn last_line(path: &Path) -> String {
 #[test]
 fn live_run_survives_full_disk() {
     let directory = tempfile::tempdir().expect("a directory");
-    let output = run_with_ulimit(
-        directory.path(),
-        SMALL_DISK,
-        "--builtin flood-retry --rate 400 --time-limit 1 --seed 1",
-    );
-    let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-    assert_eq!(output.status.code(), Some(0), "{printed}");
-    assert!(printed.contains("the stored records end at"), "{printed}");
+
+    // A busy machine completes fewer operations per second, and takes longer to fill the disk.
+    let fills_disk = [1, 4, 16].into_iter().any(|seconds| {
+        let line = format!("--builtin flood-retry --rate 400 --time-limit {seconds} --seed 1");
+        let output = run_with_ulimit(directory.path(), SMALL_DISK, &line);
+        let printed = text(&[output.stdout, output.stderr].concat());
+        assert_eq!(output.status.code(), Some(0), "{printed}");
+        printed.contains("the stored records end at")
+    });
+    assert!(fills_disk, "no run warned about its records");
+
     let latest = directory.path().join("store/latest");
     let results = std::fs::read(latest.join("results.json")).expect("read results.json");
     let report = Report::from_json(&results).expect("a report");
