@@ -18,7 +18,12 @@ ctor::declarative::ctor! {
             return;
         }
 
-        if !bin.join("python3").exists() {
+        let python = bin.join("python3");
+        if !python.exists() {
+            if python.is_symlink() {
+                // The interpreter has been uninstalled.
+                let _ = fs::remove_dir_all(&environment);
+            }
             create(&environment);
         }
         let path = env::join_paths(iter::once(bin).chain(env::split_paths(&path)));
