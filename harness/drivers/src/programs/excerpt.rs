@@ -1,27 +1,17 @@
 //! Extracts an excerpt of a crashed node's stderr that includes the error message.
 //!
-//! The position of the message depends on the runtime:
-//!
-//! ```text
-//!   Node.js, Java, Ruby   message, then indented frames
-//!   Python                indented frames, then message
-//!   Go                    message, then pairs of an unindented and an indented line
-//! ```
-//!
-//! A stack trace is taken to be the longest suffix of the log that has only short runs of
-//! unindented lines. The excerpt keeps the unindented lines and both ends of each run of indented
-//! lines.
+//! The position of the message depends on the runtime, so the excerpt keeps the unindented lines of
+//! the final stack trace, and both ends of each run of indented lines.
 
 use swelkie_engine::is_passing_assertion;
 
 use super::logs::has_marker;
+use super::traces::layout::{is_indented, trailing_lines};
 
 /// The maximum number of lines selected. Of a longer excerpt, the first and last lines are kept.
 const MAX_LINES: usize = 16;
 /// The number of lines kept at each end of a run of indented lines.
 const CONTEXT_FRAMES: usize = 2;
-/// The maximum number of consecutive unindented lines in a stack trace.
-const MAX_UNINDENTED_LINES: usize = 3;
 /// The maximum number of characters kept of a line.
 const MAX_LINE_WIDTH: usize = 400;
 /// The number of bytes kept from the start of a long stack trace. Exceeds what an excerpt shows.
@@ -49,7 +39,7 @@ pub(super) fn without_passing_assertions(log: &[u8]) -> Vec<u8> {
 ///
 /// Go dumps every goroutine after some errors, so the message may be megabytes before the end.
 pub(super) fn truncate_log(log: &mut Vec<u8>, tail_len: usize) {
-    let trace_len: usize = stack_trace_lines(log.rsplit(|&byte| byte == b'\n'))
+    let trace_len: usize = trailing_lines(log.rsplit(|&byte| byte == b'\n'))
         .map(|line| line.len() + 1)
         .sum();
     // The last line was counted with a newline that it lacks.
@@ -92,7 +82,7 @@ pub(super) fn excerpt(log: &str) -> String {
 /// lines are then removed.
 fn last_lines(log: &str) -> Vec<&str> {
     let mut lines: Vec<&str> = log.trim_end().lines().collect();
-    let trace_len = stack_trace_lines(lines.iter().rev()).count();
+    let trace_len = trailing_lines(lines.iter().rev()).count();
     lines.drain(..lines.len().saturating_sub(trace_len.max(MAX_LINES)));
     lines.retain(|line| !line.trim().is_empty());
     lines
@@ -104,7 +94,7 @@ fn is_inner_frame(lines: &[&str], index: usize) -> bool {
         return false;
     };
     let window = lines.get(first..=index + CONTEXT_FRAMES);
-    window.is_some_and(|window| !window.iter().any(is_unindented))
+    window.is_some_and(|window| window.iter().all(is_indented))
 }
 
 /// Returns the line that stands for consecutive omitted lines.
@@ -120,24 +110,6 @@ fn summarize_omitted(omitted: &[&str]) -> String {
     } else {
         format!("… {} lines …", omitted.len())
     }
-}
-
-/// Returns the lines that may belong to a stack trace. `lines` must be in reverse order.
-fn stack_trace_lines<L: AsRef<[u8]>>(lines: impl Iterator<Item = L>) -> impl Iterator<Item = L> {
-    let mut unindented = 0;
-    lines.take_while(move |line| {
-        unindented = if is_unindented(line) {
-            unindented + 1
-        } else {
-            0
-        };
-        unindented <= MAX_UNINDENTED_LINES
-    })
-}
-
-fn is_unindented(line: impl AsRef<[u8]>) -> bool {
-    let first = line.as_ref().first();
-    first.is_some_and(|byte| !byte.is_ascii_whitespace())
 }
 
 /// Replaces the middle of a long line with an ellipsis.

@@ -12,6 +12,7 @@ mod panics;
 mod resolve;
 pub(crate) mod stacks;
 mod stderr;
+mod traces;
 mod wire;
 
 use std::io;
@@ -30,6 +31,17 @@ pub(crate) use logs::LogBatch;
 pub use resolve::{ProgramError, resolve_argument, resolve_program, resolve_wrapped};
 pub(crate) use stderr::StderrLog;
 pub(crate) use wire::push_line;
+
+/// Returns a regular expression that is compiled on first use.
+macro_rules! regex {
+    ($pattern:expr) => {{
+        static REGEX: std::sync::LazyLock<regex_lite::Regex> = std::sync::LazyLock::new(|| {
+            regex_lite::Regex::new($pattern).expect("the pattern is valid")
+        });
+        &*REGEX
+    }};
+}
+use regex;
 
 /// The configuration of one node.
 #[derive(Clone, Debug)]

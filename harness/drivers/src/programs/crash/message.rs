@@ -2,7 +2,8 @@
 
 use swelkie_engine::Crash;
 
-use super::{at_location, regex};
+use super::at_location;
+use crate::programs::regex;
 
 /// The number of words that identify a message. Variable data becomes likelier further on.
 const MAX_WORDS: usize = 8;
@@ -61,7 +62,7 @@ fn find_location(line: &str) -> Option<Crash> {
 
     let is_assertion = regex!(r"(?i)assert|check failed").is_match(line);
     let error = if is_assertion { "assert" } else { "error" };
-    at_location(error, &found[1], &found[2])
+    Some(at_location(error, &found[1], found[2].parse().ok()?))
 }
 
 /// Returns the crash with the message `text`, or `None` if the message consists only of data.

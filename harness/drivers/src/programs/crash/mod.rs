@@ -2,7 +2,7 @@
 //!
 //! The identity is the first of these that is available:
 //!
-//! 1. the location in a [stack trace or panic](traces) at the end of stderr,
+//! 1. the location in a [stack trace or panic](location) at the end of stderr,
 //! 2. the location in the last error message, as in a failed C assertion,
 //! 3. the words of that message, and
 //! 4. the signal or the exit status.
@@ -10,16 +10,18 @@
 //! A message explains an exit only if the process [did not carry on](activity) after writing it.
 
 mod activity;
+mod location;
 mod message;
 #[cfg(test)]
 mod tests;
-mod traces;
 
 use swelkie_engine::{Crash, Exit};
 
+use super::traces::layout::is_frame;
+
 pub(super) use activity::Activity;
 pub(crate) use activity::LastLine;
-pub(super) use traces::find as find_in_trace;
+pub(super) use location::of_trace;
 
 /// The number of lines outside of stack frames that are searched at the end of stderr. An error
 /// before those was handled, and did not end the process.
@@ -27,7 +29,8 @@ const MAX_PLAIN_LINES: usize = 12;
 
 /// Returns the identity of an `exit`. `stderr` is the end of the process's stderr, without colors.
 pub(crate) fn identify(mut exit: Exit, stderr: &str, last_line: LastLine) -> Crash {
-    let mut lines: Vec<&str> = stderr.lines().filter(|line| !is_blank(line)).collect();
+    let mut lines: Vec<&str> = stderr.lines().collect();
+    lines.retain(|line| !line.trim().is_empty());
 
     // A wrapper script would otherwise give all aborts of its program the same identity.
     if lines
@@ -41,13 +44,13 @@ pub(crate) fn identify(mut exit: Exit, stderr: &str, last_line: LastLine) -> Cra
     let (earlier, last) = lines.split_at(start_of_last_words(&lines));
 
     let reported = match exit {
-        Exit::Code(_) if last_line == LastLine::Stale => traces::find(last),
-        Exit::Code(_) => traces::find(last)
+        Exit::Code(_) if last_line == LastLine::Stale => location::find(last),
+        Exit::Code(_) => location::find(last)
             .or_else(|| message::find_error(last))
             .or_else(|| message::find_farewell(earlier, last)),
         // A process raises these signals itself, usually after it has said why.
         Exit::Signal(libc::SIGABRT | libc::SIGILL | libc::SIGTRAP) => {
-            traces::find(last).or_else(|| message::find_error(last))
+            location::find(last).or_else(|| message::find_error(last))
         }
         Exit::Signal(_) => None,
     };
@@ -67,44 +70,21 @@ fn of_status(exit: Exit) -> Crash {
 
 /// Returns the index of the first line that may explain the end of the process.
 fn start_of_last_words(lines: &[&str]) -> usize {
+    // The line above a frame is its heading.
     let mut plain_lines = (0..lines.len())
         .rev()
-        .filter(|&index| !is_part_of_stack(lines, index));
+        .filter(|&index| !is_frame(lines, index) && !is_frame(lines, index + 1));
     plain_lines
         .nth(MAX_PLAIN_LINES)
         .map_or(0, |index| index + 1)
 }
 
-/// Returns `true` if the line at `index` is a stack frame or the heading of one.
-fn is_part_of_stack(lines: &[&str], index: usize) -> bool {
-    let precedes_frame = lines.get(index + 1).is_some_and(|next| is_indented(next));
-    is_indented(lines[index]) || precedes_frame || lines[index].starts_with("goroutine ")
-}
-
-fn is_indented(line: &str) -> bool {
-    line.starts_with([' ', '\t'])
-}
-
-fn is_blank(line: &str) -> bool {
-    line.trim().is_empty()
-}
-
-/// Returns the crash at `line` of the file at `path`, or `None` if `line` is not a line number.
-fn at_location(error: &str, path: &str, line: &str) -> Option<Crash> {
-    Some(Crash::Location {
+/// Returns the crash at `line` of the file at `path`.
+fn at_location(error: &str, path: &str, line: u32) -> Crash {
+    let file = path.rsplit(['/', '\\']).next().unwrap_or(path);
+    Crash::Location {
         error: message::identifier(error),
-        file: message::identifier(path.rsplit(['/', '\\']).next()?),
-        line: line.parse().ok()?,
-    })
+        file: message::identifier(file),
+        line,
+    }
 }
-
-/// Returns a regular expression that is compiled on first use.
-macro_rules! regex {
-    ($pattern:expr) => {{
-        static REGEX: std::sync::LazyLock<regex_lite::Regex> = std::sync::LazyLock::new(|| {
-            regex_lite::Regex::new($pattern).expect("the pattern is valid")
-        });
-        &*REGEX
-    }};
-}
-use regex;

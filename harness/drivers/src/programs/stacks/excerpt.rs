@@ -13,29 +13,60 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::io::{BufRead as _, BufReader, Read as _};
-use std::sync::LazyLock;
+use std::path::Path;
 
-use regex_lite::Regex;
 use swelkie_protocol::text::{self, counted};
 use swelkie_store::regular_file;
 
-use super::parse::{Frame, Thread};
+use crate::programs::regex;
+use crate::programs::traces::{self, Frame, Language, Trace};
 
 /// The number of distinct stacks that are shown.
 const MAX_STACKS: usize = 3;
+/// The number of frames that are shown of each stack.
+const MAX_FRAMES: usize = 4;
 /// The number of characters that are shown of a function's name or a line of source code.
 const MAX_CHARS: usize = 120;
 /// The number of bytes of a source file that are searched for a line.
 const MAX_SOURCE_LEN: u64 = 4 << 20;
 
-/// Matches the names of locks and their methods, but not `block` or `clock`.
-static LOCK: LazyLock<Regex> = LazyLock::new(|| {
-    Regex::new(r"(?i:(^|[^bc])lock|mutex|acquire)").expect("the pattern is valid")
-});
+/// The part of a thread's stack that shows where it waits.
+#[derive(Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Thread<'a> {
+    /// The innermost frames in the node's own source code, innermost first.
+    frames: Vec<Frame<'a>>,
+    /// What the first of `frames` waits for, if known: usually a function of the standard library.
+    waits_in: Option<String>,
+}
+
+impl<'a> Thread<'a> {
+    fn new(trace: &Trace<'a>) -> Thread<'a> {
+        let mut thread = Thread::default();
+        for &frame in &trace.frames {
+            if frame.is_library && thread.frames.is_empty() {
+                thread.waits_in = Some(if trace.language == Some(Language::Python) {
+                    let module = Path::new(frame.path).file_stem().unwrap_or_default();
+                    format!("{}.{}", module.display(), frame.function)
+                } else {
+                    frame.function.to_owned()
+                });
+            } else if !frame.is_library && frame.line.is_some() {
+                thread.frames.push(frame);
+            }
+        }
+        thread.frames.truncate(MAX_FRAMES);
+
+        // `synchronized` waits without calling a function.
+        if let Some(monitor) = trace.monitor {
+            thread.waits_in = Some(format!("waiting to lock {monitor}"));
+        }
+        thread
+    }
+}
 
 /// Threads that have the same stack.
 struct Group<'a> {
-    thread: &'a Thread,
+    thread: Thread<'a>,
     count: u64,
     /// The source code of the innermost frame, if it can be read.
     source: Option<String>,
@@ -44,8 +75,10 @@ struct Group<'a> {
 impl Group<'_> {
     /// Returns `true` if the threads seem to wait for a lock. This only affects their rank.
     fn mentions_lock(&self) -> bool {
+        // Matches the names of locks and their methods, but not `block` or `clock`.
+        let lock = regex!(r"(?i:(^|[^bc])lock|mutex|acquire)");
         let mut texts = self.thread.waits_in.iter().chain(&self.source);
-        texts.any(|text| LOCK.is_match(text))
+        texts.any(|text| lock.is_match(text))
     }
 
     fn write(&self, out: &mut String) {
@@ -55,9 +88,10 @@ impl Group<'_> {
         }
 
         for (depth, frame) in self.thread.frames.iter().enumerate() {
-            let function = text::excerpt(&frame.function, MAX_CHARS);
-            let file = frame.file.file_name().unwrap_or_default();
-            let _ = write!(out, "  {function} at {}:{}", file.display(), frame.line);
+            let function = text::excerpt(frame.function, MAX_CHARS);
+            let file = Path::new(frame.path).file_name().unwrap_or_default();
+            let line = frame.line.unwrap_or_default();
+            let _ = write!(out, "  {function} at {}:{line}", file.display());
             if depth == 0
                 && let Some(source) = &self.source
             {
@@ -68,14 +102,13 @@ impl Group<'_> {
     }
 }
 
-/// Returns the most telling stacks: first those that wait for a lock, and then the most common
-/// ones. Returns `None` if there are no threads.
-pub(super) fn excerpt(threads: &[Thread]) -> Option<String> {
-    if threads.is_empty() {
+/// Returns the most telling stacks in `dumps`: first those that wait for a lock, and then the most
+/// common ones. Returns `None` if no thread is executing the node's own code.
+pub(super) fn excerpt<'a>(dumps: impl IntoIterator<Item = &'a str>) -> Option<String> {
+    let mut groups = group(dumps);
+    if groups.is_empty() {
         return None;
     }
-
-    let mut groups = group(threads);
     groups.sort_by_key(|group| Reverse((group.mentions_lock(), group.count)));
 
     let mut out = String::new();
@@ -94,39 +127,48 @@ pub(super) fn excerpt(threads: &[Thread]) -> Option<String> {
     Some(out)
 }
 
-fn group(threads: &[Thread]) -> Vec<Group<'_>> {
-    let mut counts: BTreeMap<&Thread, u64> = BTreeMap::new();
-    for thread in threads {
-        *counts.entry(thread).or_default() += 1;
+fn group<'a>(dumps: impl IntoIterator<Item = &'a str>) -> Vec<Group<'a>> {
+    let mut counts: BTreeMap<Thread, u64> = BTreeMap::new();
+    for dump in dumps {
+        // After its threads, a JVM repeats the stacks of those that are deadlocked.
+        let lines: Vec<&str> = dump
+            .lines()
+            .filter(|line| !line.trim().is_empty())
+            .take_while(|line| !line.starts_with("Java stack information"))
+            .collect();
+        for trace in traces::parse(&lines) {
+            *counts.entry(Thread::new(&trace)).or_default() += 1;
+        }
     }
     counts
         .into_iter()
+        .filter(|(thread, _)| !thread.frames.is_empty())
         .map(|(thread, count)| Group {
+            source: source_line(&thread.frames[0]),
             thread,
             count,
-            source: thread.frames.first().and_then(source_line),
         })
         .collect()
 }
 
 /// Reads the line that a frame is executing. In Python, nothing else shows that it takes a lock.
 fn source_line(frame: &Frame) -> Option<String> {
-    if !frame.file.is_absolute() {
+    let path = Path::new(frame.path);
+    if !path.is_absolute() {
         return None;
     }
-    let file = regular_file::open(&frame.file).ok()?;
+    let file = regular_file::open(path).ok()?;
     let mut lines = BufReader::new(file.take(MAX_SOURCE_LEN)).lines();
-    let line = lines.nth(frame.line - 1)?.ok()?;
+    let line = lines.nth(frame.line?.checked_sub(1)? as usize)?.ok()?;
     Some(text::excerpt(line.trim(), MAX_CHARS))
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::{Runtime, parse};
     use super::*;
 
-    fn excerpt_of(runtime: Runtime, dump: &str) -> String {
-        excerpt(&parse::threads(runtime, dump)).expect("the dump has threads")
+    fn excerpt_of(dump: &str) -> String {
+        excerpt([dump]).expect("the dump has threads")
     }
 
     #[test]
@@ -144,10 +186,7 @@ mod tests {
             runtime.bgsweep(0x0?)\n\t/go/src/runtime/mgcsweep.go:278 +0x8e\n\n";
 
         assert_eq!(
-            excerpt_of(
-                Runtime::Go,
-                &[sleeping, collector, locking, sleeping].concat()
-            ),
+            excerpt_of(&[sleeping, collector, locking, sleeping].concat()),
             "1 thread:\n  sync.(*Mutex).Lock\n  main.(*server).read at node.go:22\n\
              2 threads:\n  time.Sleep\n  main.gossip at node.go:9\n"
         );
@@ -165,7 +204,7 @@ mod tests {
         );
 
         assert_eq!(
-            excerpt_of(Runtime::Jvm, &dump),
+            excerpt_of(&dump),
             "1 thread:\n  waiting to lock a java.lang.Object\n  Node.handle at Node.java:19\n"
         );
     }

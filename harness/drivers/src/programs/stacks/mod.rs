@@ -7,7 +7,6 @@
 //! Children are asked before their parents, because a wrapper's death may take the node with it.
 
 mod excerpt;
-mod parse;
 mod runtime;
 
 use std::fmt::Write as _;
@@ -70,20 +69,18 @@ impl StackDump {
 /// Writes the dumps of one node to `file`, if the run is stored, and returns an excerpt of them.
 /// Returns `None` if they contain no frame of the node's own code.
 pub(crate) fn save(dumps: &[StackDump], file: Option<&Path>) -> Option<String> {
-    let mut full_text = String::new();
-    let mut threads = Vec::new();
-    for dump in dumps {
-        let text = String::from_utf8_lossy(&dump.output);
-        threads.extend(parse::threads(dump.runtime, &text));
-        full_text.push_str(&text);
-    }
+    let texts: Vec<_> = dumps
+        .iter()
+        .map(|dump| String::from_utf8_lossy(&dump.output))
+        .collect();
+    let full_text = texts.concat();
     if full_text.is_empty() {
         return None;
     }
 
     // The excerpt is useful even if the file cannot be written.
     let saved = file.filter(|file| regular_file::write(file, &full_text).is_ok());
-    let mut text = excerpt::excerpt(&threads)?;
+    let mut text = excerpt::excerpt(texts.iter().map(|text| &**text))?;
     if let Some(name) = saved.and_then(Path::file_name) {
         let _ = write!(text, "all stacks are in nodes/{}", name.display());
     }
