@@ -54,6 +54,20 @@ struct Call {
     task_id: u64,
     /// The client's key of the log that the request concerns.
     key: String,
+    step: Step,
+}
+
+/// The purpose of a service request, which determines what its reply means.
+#[derive(Debug)]
+enum Step {
+    /// The first step of a `send`: reading the log to which `msg` will be appended.
+    ReadBeforeAppend { msg: Value },
+    /// The second step of a `send`: storing the log with `msg` at `offset`.
+    Append { msg: Value, offset: usize },
+    /// Reading a log or a committed offset for the client.
+    Read,
+    /// Writing a committed offset.
+    Commit,
 }
 
 /// A client request in progress.
@@ -61,7 +75,7 @@ struct Call {
 struct Task {
     request: Message,
     operation: Request,
-    /// The number of outstanding service replies.
+    /// The number of keys whose last step has not finished.
     outstanding: usize,
     /// The results so far, by log key.
     results: BTreeMap<String, Value>,
@@ -119,6 +133,8 @@ enum ClientReply<'a> {
 struct ServiceReply {
     in_reply_to: u64,
     value: Option<Value>,
+    /// The code of an error. The service has no other errors for our requests than a missing key
+    /// in a read, and a conflict in a compare-and-set.
     code: Option<u64>,
 }
 
@@ -158,15 +174,22 @@ impl Kafka {
     }
 
     /// Sends a service request on behalf of a task.
-    fn call(&mut self, task_id: u64, key: &str, request: &ServiceRequest, cx: &mut Context) {
+    fn call(
+        &mut self,
+        task_id: u64,
+        key: &str,
+        step: Step,
+        request: &ServiceRequest,
+        cx: &mut Context,
+    ) {
         let msg_id = cx.request(&SERVICE.into(), request);
         let key = key.to_owned();
-        self.calls.insert(msg_id, Call { task_id, key });
+        self.calls.insert(msg_id, Call { task_id, key, step });
     }
 
-    fn read_log(&mut self, task_id: u64, key: &str, cx: &mut Context) {
+    fn read_log(&mut self, task_id: u64, key: &str, step: Step, cx: &mut Context) {
         let read = ServiceRequest::Read { key: &log_key(key) };
-        self.call(task_id, key, &read, cx);
+        self.call(task_id, key, step, &read, cx);
     }
 
     fn start_task(&mut self, request: &Message, operation: Request, cx: &mut Context) {
@@ -189,13 +212,14 @@ impl Kafka {
     /// Sends one service request for each key of `operation`, and returns their number.
     fn send_first_calls(&mut self, task_id: u64, operation: &Request, cx: &mut Context) -> usize {
         match operation {
-            Request::Send { key, .. } => {
-                self.read_log(task_id, key, cx);
+            Request::Send { key, msg } => {
+                let step = Step::ReadBeforeAppend { msg: msg.clone() };
+                self.read_log(task_id, key, step, cx);
                 1
             }
             Request::Poll { offsets } => {
                 for key in offsets.keys() {
-                    self.read_log(task_id, key, cx);
+                    self.read_log(task_id, key, Step::Read, cx);
                 }
                 offsets.len()
             }
@@ -205,7 +229,7 @@ impl Kafka {
                         key: &committed_key(key),
                         value: offset.into(),
                     };
-                    self.call(task_id, key, &write, cx);
+                    self.call(task_id, key, Step::Commit, &write, cx);
                 }
                 offsets.len()
             }
@@ -214,48 +238,34 @@ impl Kafka {
                     let read = ServiceRequest::Read {
                         key: &committed_key(key),
                     };
-                    self.call(task_id, key, &read, cx);
+                    self.call(task_id, key, Step::Read, &read, cx);
                 }
                 keys.len()
             }
         }
     }
 
-    /// Handles a reply from the service. A `send` reads the log and then appends to it. Any other
-    /// operation needs one reply per key.
+    /// Takes the step that follows the one which `reply` answers.
     fn on_service_reply(&mut self, reply: ServiceReply, cx: &mut Context) {
         // Ignore a reply that nothing waits for, such as a duplicate.
-        let Some(Call { task_id, key }) = self.calls.remove(&reply.in_reply_to) else {
-            return;
-        };
-        let Some(task) = self.tasks.get_mut(&task_id) else {
+        let Some(Call { task_id, key, step }) = self.calls.remove(&reply.in_reply_to) else {
             return;
         };
         let error = reply.code.map(ErrorCode::from_code);
 
-        match &task.operation {
-            // Another append came first, so start again.
-            Request::Send { .. } if error == Some(ErrorCode::PreconditionFailed) => {
-                self.read_log(task_id, &key, cx);
-            }
-            // The reply to the read, because a successful append has neither a value nor an error.
-            // An error is taken to mean that the log does not exist yet.
-            Request::Send { msg, .. } if reply.value.is_some() || error.is_some() => {
+        // A read has no value if its key does not exist yet.
+        match step {
+            Step::ReadBeforeAppend { msg } => {
                 let log = reply.value.unwrap_or(Value::Null);
-                let offset = log.as_array().map_or(0, Vec::len);
-                task.results.insert(key.clone(), offset.into());
-
-                let msg = msg.clone();
                 self.append(task_id, &key, log, msg, cx);
             }
-            // A successful append, or the only reply for this key of another operation.
-            _ => {
-                if let Some(value) = reply.value {
-                    task.results.insert(key, value);
-                }
-                task.outstanding -= 1;
-                self.finish_if_done(task_id, cx);
+            // Another append came first, so start again.
+            Step::Append { msg, .. } if error == Some(ErrorCode::PreconditionFailed) => {
+                self.read_log(task_id, &key, Step::ReadBeforeAppend { msg }, cx);
             }
+            Step::Append { offset, .. } => self.finish_key(task_id, key, Some(offset.into()), cx),
+            Step::Read => self.finish_key(task_id, key, reply.value, cx),
+            Step::Commit => self.finish_key(task_id, key, None, cx),
         }
     }
 
@@ -263,7 +273,8 @@ impl Kafka {
     /// with `msg`.
     fn append(&mut self, task_id: u64, key: &str, log: Value, msg: Value, cx: &mut Context) {
         let mut extended = log.as_array().cloned().unwrap_or_default();
-        extended.push(msg);
+        let offset = extended.len();
+        extended.push(msg.clone());
 
         let service_key = log_key(key);
         let request = match self.append_mode {
@@ -278,10 +289,23 @@ impl Kafka {
                 value: extended.into(),
             },
         };
-        self.call(task_id, key, &request, cx);
+        self.call(task_id, key, Step::Append { msg, offset }, &request, cx);
     }
 
-    /// Replies to the client if the task has no outstanding service replies.
+    /// Records that a task has finished its last step for `key`.
+    fn finish_key(&mut self, task_id: u64, key: String, result: Option<Value>, cx: &mut Context) {
+        let task = self
+            .tasks
+            .get_mut(&task_id)
+            .expect("a task outlives its calls");
+        if let Some(result) = result {
+            task.results.insert(key, result);
+        }
+        task.outstanding -= 1;
+        self.finish_if_done(task_id, cx);
+    }
+
+    /// Replies to the client if the task has no outstanding keys.
     fn finish_if_done(&mut self, task_id: u64, cx: &mut Context) {
         if self.tasks[&task_id].outstanding > 0 {
             return;

@@ -112,8 +112,8 @@ pub(super) struct Classifier<'a> {
     outages: &'a Outages<'a>,
     /// For each node, its successful reads in completion order.
     reads: Vec<Vec<Read>>,
-    /// For each node, the invocation time of its last final read.
-    final_read_times: Vec<Nanos>,
+    /// For each node, the invocation time of its last final read, if it had one.
+    final_read_times: Vec<Option<Nanos>>,
     /// For a missing value and a node, the index of the last read that returned the value.
     last_returned: FxHashMap<(ValueId, usize), usize>,
 }
@@ -128,7 +128,7 @@ impl<'a> Classifier<'a> {
     ) -> Classifier<'a> {
         let missing_ids: BTreeSet<ValueId> = missing.iter().map(|missing| missing.value).collect();
         let mut reads = vec![Vec::new(); history.nodes.len()];
-        let mut final_read_times = vec![Nanos::MAX; history.nodes.len()];
+        let mut final_read_times = vec![None; history.nodes.len()];
         let mut last_returned = FxHashMap::default();
 
         for (_, read) in history.completed() {
@@ -153,7 +153,7 @@ impl<'a> Classifier<'a> {
                 incarnation: read.incarnation,
             });
             if read.phase == Phase::Final {
-                final_read_times[read.node] = read.invoked;
+                final_read_times[read.node] = Some(read.invoked);
             }
         }
 
@@ -247,8 +247,13 @@ impl<'a> Classifier<'a> {
     /// Returns the index in [`Path::arrivals`] of the last arrival that `node` could have returned.
     fn last_arrival_before_final_read(&self, path: &Path, node: usize) -> Option<usize> {
         path.arrivals.iter().rposition(|arrival| {
-            arrival.endpoint == node && arrival.at_ns < self.final_read_times[node]
+            arrival.endpoint == node && !self.misses_final_read(node, arrival.at_ns)
         })
+    }
+
+    /// Returns `true` if `node` had a final read, and a delivery at `time` is too late for it.
+    fn misses_final_read(&self, node: usize, time: Nanos) -> bool {
+        self.final_read_times[node].is_some_and(|invoked| invoked <= time)
     }
 
     /// Returns the restarts between the last sign that a node had a value and its next read.
@@ -260,7 +265,6 @@ impl<'a> Classifier<'a> {
     ) -> Vec<&'a Outage<'a>> {
         let reads = &self.reads[arrival.endpoint];
         let last_with_value = last_read_index.map(|index| reads[index]);
-        let last_seen = last_with_value.map_or(0, |read| read.invoked);
 
         let later_reads = match last_read_index {
             Some(index) => &reads[index + 1..],
@@ -268,7 +272,8 @@ impl<'a> Classifier<'a> {
         };
         let first_without_value = later_reads
             .iter()
-            .find(|read| read.invoked > last_seen && read.invoked > arrival.at_ns);
+            .filter(|read| read.invoked > arrival.at_ns)
+            .find(|read| last_with_value.is_none_or(|with| read.invoked > with.invoked));
 
         // If one incarnation returned the value and then lacked it, no restart is to blame.
         if let (Some(with), Some(without)) = (last_with_value, first_without_value)
@@ -277,17 +282,17 @@ impl<'a> Classifier<'a> {
             return Vec::new();
         }
 
-        let first_missed = first_without_value.map_or(Nanos::MAX, |read| read.completed);
-        let loss_window = last_seen..=first_missed;
-        self.outages
-            .after(arrival)
-            .iter()
-            .filter(|outage| {
-                outage
-                    .restart
-                    .is_some_and(|time| loss_window.contains(&time))
-            })
-            .collect()
+        // Each of the two reads, if it exists, bounds the time of the loss.
+        let mut outages = Vec::new();
+        for outage in self.outages.after(arrival) {
+            if let Some(restart) = outage.restart
+                && last_with_value.is_none_or(|read| read.invoked <= restart)
+                && first_without_value.is_none_or(|read| restart <= read.completed)
+            {
+                outages.push(outage);
+            }
+        }
+        outages
     }
 
     /// Classifies a value that was sent to `recipient`, which is `node` or upstream of it, but not
@@ -339,7 +344,7 @@ impl<'a> Classifier<'a> {
             Some(outage) if outage.restart.is_some() => (LossCause::NotResumed, Some(outage)),
             // The sender stayed down, but other nodes have the value and could take over.
             Some(_) => (LossCause::NotRetried, None),
-            None if next_retry(attempts) >= self.final_read_times[node] => {
+            None if self.misses_final_read(node, next_retry(attempts)) => {
                 (LossCause::TooLate, None)
             }
             None => (LossCause::NotRetried, None),
@@ -400,7 +405,7 @@ impl<'a> Classifier<'a> {
 
         if self.is_unreplicated(path) {
             let origin = path.arrivals.first();
-            let outage = origin.and_then(|origin| self.outages.since(origin.endpoint, 0).last());
+            let outage = origin.and_then(|origin| self.outages.last(origin.endpoint));
             return Evidence::blaming(node, LossCause::NotReplicated, outage);
         }
 
@@ -422,7 +427,7 @@ impl<'a> Classifier<'a> {
         let relay = gap.border.iter().copied().find(|&peer| {
             path.endpoints[peer].latest.is_some() || path.endpoints[peer].has_undelivered()
         });
-        let outage = relay.and_then(|relay| self.outages.since(relay, 0).last());
+        let outage = relay.and_then(|relay| self.outages.last(relay));
 
         let mut evidence = Evidence::blaming(node, LossCause::NoRoute, outage);
         if let Some(outage) = outage {

@@ -98,6 +98,11 @@ impl<'a> Outages<'a> {
         stayed_down(self.history, endpoint)
     }
 
+    /// Returns the last outage of an endpoint.
+    pub(super) fn last(&self, endpoint: usize) -> Option<&Outage<'a>> {
+        self.by_endpoint[endpoint].last()
+    }
+
     /// Returns the outages of an endpoint that had not ended by `time`.
     pub(super) fn since(&self, endpoint: usize, time: Nanos) -> &[Outage<'a>] {
         let outages = &self.by_endpoint[endpoint];
