@@ -27,7 +27,8 @@ Each candidate must fail with the same cause. A live run is first tried in simul
 faster and deterministic. The minimized run is written to regression.toml in the original run's
 directory, as a suite that you can commit.
 
-Exit status: 1 the failure was reproduced, 254 it was not, 130 or 143 interrupted.";
+Exit status: 1 the failure was reproduced, 254 it was not, 255 Swelkie failed, 130 or 143
+interrupted.";
 
 /// The arguments of `swelkie shrink`.
 #[derive(Args, Clone, Debug)]
@@ -81,6 +82,14 @@ fn shrink(run: &Archive, options: &SearchOptions, harness: &Harness) -> Result<E
             print("Interrupted before a smaller run was found.\n")?;
             return Ok(ExitStatus::interrupted(signal));
         }
+        Err(ShrinkError::Aborted { error, shrunk }) => {
+            let command = regression_command(harness, &shrunk.regression_test);
+            print(&format!(
+                "{shrunk}\n\nThe smallest run so far: {}\n",
+                safe(&command)
+            ))?;
+            return Err(error.into());
+        }
         Err(ShrinkError::Run(error)) => return Err(error.into()),
         Err(error) => return Err(usage_error(error)),
     };
@@ -95,10 +104,11 @@ fn shrink(run: &Archive, options: &SearchOptions, harness: &Harness) -> Result<E
     }
 
     // Shrinking discards the files of its trials, so run the result again to store and show it.
-    let status = test::run(&TestArguments::for_spec(shrunk.spec), harness)?;
+    // The regression test is named even if that fails.
+    let status = test::run(&TestArguments::for_spec(shrunk.spec), harness);
 
     let mut out = terminal::summary_writer(terminal::color_on_stdout());
     out.fact_unwrapped("regression", &safe(&regression_command));
     print(&out.into_text())?;
-    Ok(signals.exit_status().unwrap_or(status))
+    Ok(signals.exit_status().unwrap_or(status?))
 }

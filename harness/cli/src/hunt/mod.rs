@@ -2,6 +2,7 @@
 
 mod output;
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Result, anyhow};
@@ -10,9 +11,10 @@ use swelkie::search::{
     DRAWN_OPTIONS, Hunt, HuntOptions, HuntReport, SearchOptions, create_hunt_directory,
 };
 use swelkie::shards::{HuntShard, ShardResults};
-use swelkie::suite::{Results, RunOutcome, RunResult};
+use swelkie::suite::{Results, RunOutcome};
 use swelkie::{ExitStatus, Harness, Key, RunSpec};
 use swelkie_drivers::traced;
+use swelkie_report::hunt::HuntSummary;
 use swelkie_report::summary::safe;
 use swelkie_spec::parse;
 use swelkie_store::store::ensure_writable;
@@ -158,38 +160,54 @@ pub(crate) fn publish(
     runner: Runner,
 ) -> Result<ExitStatus> {
     let summary = output::summary(report, results.shard_problems, spec, harness);
-    let directory = match &report.directory {
-        Some(directory) => directory.clone(),
-        None => create_hunt_directory(spec.store(), spec.seed().0)?,
-    };
-    let page = summary
-        .page(spec.store(), results.exit_status, results.wall)
-        .save(&directory)?;
+    // The findings are printed even if the disk is full.
+    let saved = save_page(report, results, &summary, spec);
+    let page = saved.as_deref().ok();
 
     runner.print(
-        || output::json(results, report, &summary, &page),
+        || output::json(results, report, &summary, page),
         |out| {
             summary.write(out, results.exit_status, results.wall);
-            out.fact_unwrapped("report", &safe(&page.to_string_lossy()));
+            if let Some(page) = page {
+                out.fact_unwrapped("report", &safe(&page.to_string_lossy()));
+            }
         },
     )?;
     runner.finish_with(output::ci_cases(results, spec, summary));
 
-    // A run that could not be started ends the search, but earlier findings are still published.
-    match report.runs.iter().find_map(start_error) {
-        Some(error) => Err(error),
-        None => Ok(results.exit_status),
+    if let Some(error) = error_of(report) {
+        return Err(error);
     }
+    saved?;
+    Ok(results.exit_status)
 }
 
-/// Returns the error of a run that could not be started.
-fn start_error(run: &RunResult) -> Option<anyhow::Error> {
-    let RunOutcome::Error {
-        reason,
-        exit_status,
-    } = &run.outcome
-    else {
-        return None;
+/// Writes the HTML page of a hunt. Returns its path.
+fn save_page(
+    report: &HuntReport,
+    results: &Results,
+    summary: &HuntSummary,
+    spec: &RunSpec,
+) -> Result<PathBuf> {
+    let directory = match &report.directory {
+        Some(directory) => directory.clone(),
+        None => create_hunt_directory(spec.store(), spec.seed().0)?,
+    };
+    let page = summary.page(spec.store(), results.exit_status, results.wall);
+    Ok(page.save(&directory)?)
+}
+
+/// Returns the error with a finding, or else that of a run which could not be started.
+fn error_of(report: &HuntReport) -> Option<anyhow::Error> {
+    let (reason, exit_status) = match &report.error {
+        Some(error) => (&error.reason, &error.exit_status),
+        None => report.runs.iter().find_map(|run| match &run.outcome {
+            RunOutcome::Error {
+                reason,
+                exit_status,
+            } => Some((reason, exit_status)),
+            _ => None,
+        })?,
     };
     let error = anyhow!("{reason}");
     Some(match exit_status {

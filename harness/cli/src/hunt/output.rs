@@ -203,7 +203,7 @@ pub(super) fn json(
     results: &Results,
     report: &HuntReport,
     summary: &HuntSummary,
-    page: &Path,
+    page: Option<&Path>,
 ) -> Value {
     let coverage = &report.coverage;
     let findings = report.findings.iter().zip(&summary.causes);
@@ -223,7 +223,7 @@ pub(super) fn json(
         "sometimes": coverage.sometimes,
     });
     json["warnings"] = json!(summary.warnings);
-    json["run"]["report"] = json!(page.to_string_lossy());
+    json["run"]["report"] = json!(page.map(Path::to_string_lossy));
     json
 }
 

@@ -1,6 +1,7 @@
 //! Tests of `swelkie shrink` and `swelkie hunt`.
 
-use std::process::Stdio;
+use std::path::Path;
+use std::process::{Output, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process};
 use swelkie_store::report::Report;
@@ -153,6 +154,65 @@ fn interrupted_shrink_reports_the_signal() {
         kill_process(Pid::from_child(&child), signal).unwrap();
         assert_eq!(child.wait().unwrap().code(), Some(status));
     }
+}
+
+/// Runs a `subcommand` on four nodes that always crash. As soon as shrinking tries a single node,
+/// that node takes away the directory for temporary files.
+fn run_until_machine_fails(directory: &Path, subcommand: &str) -> Output {
+    let node = r#"read init; case $init in *'["n'?'"]'*) mv tmp gone 2> /dev/null;; esac; exit 1"#;
+    let flags = "-w echo --bin sh --node-count 4 --seed 1 --jobs 1 --cwd";
+    let mut arguments: Vec<&str> = subcommand.split(' ').chain(flags.split(' ')).collect();
+    arguments.extend([directory.to_str().unwrap(), "--", "-c", node]);
+
+    let temporary = directory.join("tmp");
+    std::fs::create_dir(&temporary).unwrap();
+    let mut command = command(directory, &arguments);
+    let output = command.env("TMPDIR", temporary).output().unwrap();
+
+    let stderr = text(&output.stderr);
+    assert_eq!(output.status.code(), Some(255), "{stderr}");
+    assert_eq!(stderr.matches("error: ").count(), 1, "{stderr}");
+    output
+}
+
+/// Asserts that `stdout` names a regression test, which has fewer than four nodes and still fails.
+fn assert_smallest_run_is_saved(directory: &Path, stdout: &str) {
+    let (_, rest) = stdout.split_once(" suite ").expect(stdout);
+    let file = rest.lines().next().unwrap();
+    let run = swelkie(directory, &["suite", file]);
+    assert_eq!(run.status.code(), Some(1), "{}", text(&run.stderr));
+
+    let results = std::fs::read(directory.join("store/latest/results.json")).unwrap();
+    assert!(Report::from_json(&results).unwrap().nodes().len() < 4);
+}
+
+#[test]
+fn failure_of_the_machine_ends_shrinking_and_keeps_the_smallest_run() {
+    let temp = tempfile::tempdir().unwrap();
+    let stdout = text(&run_until_machine_fails(temp.path(), "test --shrink").stdout);
+    assert!(stdout.contains("stopped early"), "{stdout}");
+    assert_smallest_run_is_saved(temp.path(), &stdout);
+}
+
+#[test]
+fn failure_of_the_machine_fails_a_hunt_and_keeps_its_finding() {
+    let temp = tempfile::tempdir().unwrap();
+    let hunt = "hunt --stress-count 1 --budget 10m";
+    let stdout = text(&run_until_machine_fails(temp.path(), hunt).stdout);
+    assert_smallest_run_is_saved(temp.path(), &stdout);
+}
+
+#[test]
+fn regression_test_that_cannot_be_written_is_printed() {
+    let temp = tempfile::tempdir().unwrap();
+    let flags = "test -w echo --bin false --node-count 1 --seed 1";
+    swelkie(temp.path(), &flags.split(' ').collect::<Vec<_>>());
+    std::fs::create_dir(temp.path().join("store/latest/regression.toml")).unwrap();
+
+    let run = swelkie(temp.path(), &["shrink"]);
+    let stderr = text(&run.stderr);
+    assert_eq!(run.status.code(), Some(255), "{stderr}");
+    assert!(stderr.contains("[[test]]"), "{stderr}");
 }
 
 #[test]

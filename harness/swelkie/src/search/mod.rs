@@ -26,7 +26,8 @@ mod trial;
 
 pub use coverage::{Coverage, Undecided};
 pub use hunt::{
-    Finding, Hazard, Hunt, HuntOptions, HuntReport, Reproduction, create_hunt_directory, hunt,
+    Finding, Hazard, Hunt, HuntError, HuntOptions, HuntReport, Reproduction, create_hunt_directory,
+    hunt,
 };
 pub use observer::{Event, Observer};
 pub use shrink::{FailingRun, ShrinkError, Shrunk, shrink};

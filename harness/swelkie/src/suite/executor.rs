@@ -23,10 +23,12 @@ pub(crate) trait Executor: Sync {
         watcher: &mut dyn Watcher,
     ) -> Result<Report, RunError>;
 
-    /// Returns `true` if a run should be left out. The run does not appear in the results.
-    fn omits(&self, test: usize, seed: u64) -> bool {
+    /// Announces the next run. Returns `false` to leave it out, so that it has no result.
+    ///
+    /// The calls are in the order of the tests and their seeds, with any number of jobs.
+    fn admit(&self, test: usize, seed: u64) -> bool {
         let _ = (test, seed);
-        false
+        true
     }
 
     /// Returns `true` if live runs may execute in parallel, although they disturb each other's

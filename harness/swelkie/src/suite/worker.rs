@@ -60,12 +60,15 @@ impl Worker<'_, '_> {
     /// Executes runs until the queue is empty or the suite is canceled.
     pub(crate) fn work(&self, sender: &Sender<WorkerEvent>) {
         while self.cancellation.signal().is_none() && !self.executor.is_finished() {
-            let Some(job) = lock(self.queue).next() else {
+            // The lock keeps the admissions in order.
+            let mut queue = lock(self.queue);
+            let Some(job) = queue.next() else {
                 return;
             };
-            if self.executor.omits(job.test, job.seed) {
+            if !self.executor.admit(job.test, job.seed) {
                 continue;
             }
+            drop(queue);
 
             let run = RunResult {
                 test: job.test,

@@ -8,7 +8,7 @@ use swelkie_network::Latency;
 use swelkie_nodes::{Context, Node, Timer};
 use swelkie_protocol::{Message, NodeId};
 
-use crate::search::{self, Finding, Hazard, HuntOptions};
+use crate::search::{self, Finding, Hazard, HuntOptions, HuntReport};
 use crate::{FaultKind, Harness, RunSpec, RunSpecBuilder};
 
 const LATENCY: Duration = Duration::from_millis(5);
@@ -93,6 +93,13 @@ fn stamper_spec() -> RunSpecBuilder {
 
 /// Hunts through a number of `seeds` with the options of `spec`, and `N` as the node.
 fn findings<N: Node + Default + 'static>(spec: RunSpecBuilder, seeds: u64) -> Vec<Finding> {
+    let report = hunt::<N>(spec, seeds, 1);
+    // A node that fails early may never reach its faults.
+    assert!(report.coverage.runs_with_faults > 0 || !report.findings.is_empty());
+    report.findings
+}
+
+fn hunt<N: Node + Default + 'static>(spec: RunSpecBuilder, seeds: u64, jobs: usize) -> HuntReport {
     let store = tempfile::tempdir().unwrap();
     let mut spec = spec.builtin("tested").store(store.path()).seed(1).build();
     spec.no_report = Some(true);
@@ -103,13 +110,10 @@ fn findings<N: Node + Default + 'static>(spec: RunSpecBuilder, seeds: u64) -> Ve
         ..HuntOptions::default()
     };
     options.search.budget = Some(Duration::from_secs(600));
-    options.search.jobs = Some(1);
+    options.search.jobs = Some(jobs);
     options.stress.count = Some(seeds);
 
-    let report = search::hunt(&spec, options).unwrap();
-    // A node that fails early may never reach its faults.
-    assert!(report.coverage.runs_with_faults > 0 || !report.findings.is_empty());
-    report.findings
+    search::hunt(&spec, options).unwrap()
 }
 
 #[track_caller]
@@ -156,6 +160,22 @@ fn unsafe_timeout_of_a_service_is_reported_once() {
     );
     assert_eq!(finding.avoided_hazard(), Some(Hazard::ServiceFault));
     assert_eq!(finding.run_count(), 1);
+}
+
+#[test]
+fn omitted_runs_do_not_depend_on_the_number_of_jobs() {
+    const SEEDS: usize = 30;
+
+    // With a job for each run, all of them start before any has failed.
+    let [serial, parallel] = [1, 2 * SEEDS].map(|jobs| {
+        let report = hunt::<Stamper<true>>(stamper_spec(), SEEDS as u64, jobs);
+        let runs = Vec::from_iter(report.runs.iter().map(|run| (run.test, run.seed)));
+        let coverage = serde_json::to_value(&report.coverage).unwrap();
+        (runs, only(&report.findings).run_count(), coverage)
+    });
+    let drawn = serial.0.chunk_by(|a, b| a.0 == b.0).last().unwrap();
+    assert!(drawn.len() < SEEDS, "no run was omitted");
+    assert_eq!(serial, parallel);
 }
 
 #[test]

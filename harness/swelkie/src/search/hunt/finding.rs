@@ -6,9 +6,11 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
+use swelkie_report::shell::quote;
 use swelkie_spec::RunSpec;
 use swelkie_store::report::Report;
 
+use super::HuntReport;
 use super::failure::Failure;
 use super::hazard::Hazard;
 use super::leads::{Lead, RunId};
@@ -39,11 +41,12 @@ pub struct Finding {
     pub original_size: String,
     /// A description of the size of the minimized run.
     pub minimized_size: String,
-    /// `false` if shrinking was interrupted or ran out of time, so that a smaller run may exist.
+    /// `false` if shrinking stopped early, so that a smaller run may exist.
     pub is_minimized: bool,
     /// The path of a self-contained suite file that repeats the minimized run.
     pub regression_test: PathBuf,
-    /// The report of the minimized run, which is stored. It has the reproduce command.
+    /// The report of the minimized run, which is stored unless the hunt has an
+    /// [error](HuntReport::error). It has the reproduce command.
     pub report: Report,
     /// The time until any run showed this cause.
     pub found_after: Duration,
@@ -106,20 +109,25 @@ pub(super) struct Investigator<'a> {
 }
 
 impl Investigator<'_> {
-    /// Shrinks the lead at `index` for at most `budget`, and stores the minimized run.
+    /// Shrinks the lead at `index` for at most `budget`, stores the minimized run, and adds the
+    /// finding to `hunt` unless the lead turns out to repeat another one.
     ///
-    /// Returns `None` if the lead turns out to repeat another one.
+    /// Returns an error only if there is no regression test. Other errors are recorded in `hunt`.
     pub(super) fn investigate(
         &self,
         index: usize,
         budget: Duration,
-    ) -> Result<Option<Finding>, RunError> {
+        hunt: &mut HuntReport,
+    ) -> Result<(), RunError> {
         let lead = &self.leads[index];
         let cause = &lead.failure.key;
 
         // The number keeps the names distinct, because several leads can have the same cause.
         let file_name = format!("{}-{}.toml", index + 1, slug(cause));
-        let shrunk = self.shrink(lead, budget, self.directory.join(file_name))?;
+        let (shrunk, error) = self.shrink(lead, budget, self.directory.join(file_name))?;
+        if let Some(error) = error {
+            hunt.record_error(&error);
+        }
 
         // If shrinking removed all faults of the lead's hazard, the failure does not need them. The
         // lead is then the same bug as a lead with this cause and no hazard.
@@ -127,20 +135,23 @@ impl Investigator<'_> {
         let needs_hazard = hazard.is_some_and(|hazard| has_faults_of(&shrunk.minimized, hazard));
         let is_hazard_disproved = hazard.is_some() && !needs_hazard;
         if is_hazard_disproved && self.occurred_without_hazard(cause) {
-            return Ok(None);
+            return Ok(());
         }
 
         shrunk.save(&std::env::current_dir()?)?;
-        let (report, reproduction) = if shrunk.spec.sim() {
-            let report = Plan::with_harness(&shrunk.spec, self.harness)?.run(&mut ())?;
-            (report, None)
-        } else {
-            self.repeat_live(&shrunk)?
-        };
+        let (report, reproduction) = self.store(&shrunk).unwrap_or_else(|error| {
+            hunt.record_error(&error);
+            (self.unstored_report(&shrunk), None)
+        });
 
-        let needs_reordering = self.needs_reordering(&lead.failure, &shrunk, budget);
+        let needs_reordering = self
+            .needs_reordering(&lead.failure, &shrunk, budget)
+            .unwrap_or_else(|error| {
+                hunt.record_error(&error);
+                false
+            });
 
-        Ok(Some(Finding {
+        hunt.findings.push(Finding {
             failure: lead.failure.clone(),
             first_run: lead.first_run,
             runs: lead.runs.clone(),
@@ -154,10 +165,34 @@ impl Investigator<'_> {
             needs_reordering,
             symptoms: lead.symptoms.clone(),
             reproduction,
-        }))
+        });
+        Ok(())
     }
 
-    fn shrink(&self, lead: &Lead, budget: Duration, file: PathBuf) -> Result<Shrunk, RunError> {
+    /// Repeats and stores the minimized run.
+    fn store(&self, shrunk: &Shrunk) -> Result<(Report, Option<Reproduction>), RunError> {
+        if !shrunk.spec.sim() {
+            return self.repeat_live(shrunk);
+        }
+        let report = Plan::with_harness(&shrunk.spec, self.harness)?.run(&mut ())?;
+        Ok((report, None))
+    }
+
+    /// Returns the report of the last failing trial, of which only the regression test remains.
+    fn unstored_report(&self, shrunk: &Shrunk) -> Report {
+        let mut report = shrunk.minimized.report.clone();
+        let program = quote(&self.harness.program);
+        report.run.command = format!("{program} suite {}", quote(&shrunk.regression_test));
+        report.run.directory = None;
+        report
+    }
+
+    fn shrink(
+        &self,
+        lead: &Lead,
+        budget: Duration,
+        file: PathBuf,
+    ) -> Result<(Shrunk, Option<RunError>), RunError> {
         let run = lead.first_run;
         let spec = self.swarm.draw(self.stages[run.stage], run.seed).spec;
         let original = FailingRun {
@@ -176,7 +211,12 @@ impl Investigator<'_> {
 
     /// Tests whether a minimized run needs reordering, in a quarter of the `budget` for shrinking.
     #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
-    fn needs_reordering(&self, failure: &Failure, shrunk: &Shrunk, budget: Duration) -> bool {
+    fn needs_reordering(
+        &self,
+        failure: &Failure,
+        shrunk: &Shrunk,
+        budget: Duration,
+    ) -> Result<bool, RunError> {
         let start = Instant::now();
         let limit = (budget / 4).max(MIN_ORDER_EXPERIMENT_TIME);
         let mut watcher = StopWatcher(|| {

@@ -1,9 +1,12 @@
 //! The search phase of a hunt: executes the drawn runs, and collects their failures.
+//!
+//! A failure can make the hunt omit later runs. Parallel jobs start those runs before that is known,
+//! so the results are tallied in start order, and those that one job would have omitted are dropped.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, PoisonError};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use swelkie_faults::FaultKind;
 use swelkie_store::ExitStatus;
@@ -22,13 +25,38 @@ use crate::search::observer::{Event, Observer};
 use crate::search::shrink::{FailingRun, Setup};
 use crate::search::swarm::{Stage, Swarm};
 use crate::search::trial::run_trial;
-use crate::suite::{Executor, TestCase, lock};
+use crate::suite::{Executor, RunResult, TestCase, lock};
 
 /// The results of the runs so far.
 #[derive(Default)]
 pub(super) struct Tally {
     pub coverage: Coverage,
     pub leads: Vec<Lead>,
+}
+
+/// The state that the jobs share.
+#[derive(Default)]
+struct State {
+    tally: Tally,
+    /// The runs that are not tallied yet, in start order, each with its results once it has any.
+    pending: VecDeque<(RunId, Option<CompletedRun>)>,
+    /// The runs that were executed, but turned out to be omitted.
+    dropped: BTreeSet<RunId>,
+    /// `true` once any run has failed, even if it is pending.
+    has_failure: bool,
+    /// The time after which the search ends. It is `None` until a run has completed, because one
+    /// run must do so however small the budget is.
+    search_time: Option<Duration>,
+}
+
+/// What a run adds to the [`Tally`].
+struct CompletedRun {
+    /// The time from the start of the search to the end of the run.
+    after: Duration,
+    coverage: Coverage,
+    failures: Vec<Failure>,
+    /// The report, if there are failures.
+    report: Option<Report>,
 }
 
 /// The [`Executor`] of a hunt, whose tests are its stages.
@@ -39,7 +67,7 @@ pub(super) struct Hunter<'a> {
     observer: &'a dyn Observer,
     start: Instant,
     budget: SearchBudget,
-    tally: Mutex<Tally>,
+    state: Mutex<State>,
     /// `true` if a run could not be started, which ends the hunt.
     has_error: AtomicBool,
     /// `true` while the runs that crash a node are left for a later pass over the seeds.
@@ -65,7 +93,7 @@ impl<'a> Hunter<'a> {
             observer,
             start: Instant::now(),
             budget,
-            tally: Mutex::default(),
+            state: Mutex::default(),
             has_error: AtomicBool::new(false),
             defers_crashes: AtomicBool::new(false),
             early_runs: Mutex::default(),
@@ -90,16 +118,39 @@ impl<'a> Hunter<'a> {
         kinds.iter().any(|kind| kind.terminates())
     }
 
-    /// Returns the results, with one lead per bug as far as that can be told.
-    pub(super) fn finish(self) -> Tally {
-        let tally = self
-            .tally
-            .into_inner()
-            .unwrap_or_else(PoisonError::into_inner);
-        Tally {
-            coverage: tally.coverage,
-            leads: leads::merge_symptoms(tally.leads),
+    /// Returns `true` if `run` has a hazard that one of the `leads` says to avoid. Omitting such
+    /// runs, instead of changing their faults, keeps the meaning of a seed independent of other runs.
+    fn is_avoided(&self, run: RunId, leads: &[Lead]) -> bool {
+        // The faults that the user asked for are never avoided.
+        if self.swarm.given.nemesis.is_some() {
+            return false;
         }
+        let mut hazards = leads
+            .iter()
+            .filter_map(|lead| lead.failure.avoided_hazard());
+        hazards.any(|hazard| hazard.is_in(&self.swarm.draw(self.stages[run.stage], run.seed)))
+    }
+
+    /// Returns those of the executed `runs` that count, and their tally, with one lead per bug as
+    /// far as that can be told.
+    pub(super) fn finish(self, mut runs: Vec<RunResult>) -> (Vec<RunResult>, Tally) {
+        // A run that was canceled or had an error still holds up the later ones.
+        let mut state = std::mem::take(&mut *lock(&self.state));
+        state.pending.retain(|(_, completed)| completed.is_some());
+        self.tally_pending(&mut state);
+
+        runs.retain(|run| {
+            let id = RunId {
+                stage: run.test,
+                seed: run.seed,
+            };
+            !state.dropped.contains(&id)
+        });
+        let tally = Tally {
+            coverage: state.tally.coverage,
+            leads: leads::merge_symptoms(state.tally.leads),
+        };
+        (runs, tally)
     }
 
     /// Returns the hazards that apply to the node.
@@ -179,7 +230,7 @@ impl<'a> Hunter<'a> {
                 }
                 // The failures can no longer be classified, and probably repeat an existing lead.
                 // Report the whole run as interrupted, so that they are not recorded.
-                ExitStatus::Interrupted { .. } if !lock(&self.tally).leads.is_empty() => {
+                ExitStatus::Interrupted { .. } if lock(&self.state).has_failure => {
                     return Ok((control, Vec::new()));
                 }
                 // Any other control run without a verdict says nothing about the hazard. Keep the
@@ -190,14 +241,55 @@ impl<'a> Hunter<'a> {
         Ok((failing.report, failures))
     }
 
-    /// Adds a completed run to the tally, and tells the observer about new leads and the progress.
+    /// Records the results of a completed run.
     fn record(&self, run: RunId, report: &Report, failures: Vec<Failure>) {
-        let mut tally = lock(&self.tally);
+        let mut coverage = Coverage::default();
+        coverage.record(report);
+
+        // The time for shrinking is reserved at once, because an earlier run may take long.
+        let mut state = lock(&self.state);
+        let search_time = self.budget.search_time(failures.iter());
+        state.search_time = Some(
+            state
+                .search_time
+                .map_or(search_time, |time| time.min(search_time)),
+        );
+        state.has_failure |= !failures.is_empty();
+
+        let entry = state.pending.iter_mut().rfind(|(id, _)| *id == run);
+        let (_, completed) = entry.expect("the run was admitted");
+        *completed = Some(CompletedRun {
+            after: self.start.elapsed(),
+            coverage,
+            report: (!failures.is_empty()).then(|| report.clone()),
+            failures,
+        });
+        self.tally_pending(&mut state);
+    }
+
+    /// Tallies or drops the pending runs up to the first one that has no results.
+    fn tally_pending(&self, state: &mut State) {
+        while let Some((run, completed)) = state.pending.front_mut()
+            && let Some(completed) = completed.take()
+        {
+            let run = *run;
+            state.pending.pop_front();
+            if self.is_avoided(run, &state.tally.leads) {
+                state.dropped.insert(run);
+            } else {
+                self.add_to_tally(&mut state.tally, run, completed);
+            }
+        }
+    }
+
+    /// Adds a run to the `tally`, and tells the observer about new leads and the progress.
+    fn add_to_tally(&self, tally: &mut Tally, run: RunId, completed: CompletedRun) {
         let known_count = tally.leads.len();
-        let elapsed = self.start.elapsed();
-        tally.coverage.record(report);
-        for failure in failures {
-            leads::record(&mut tally.leads, failure, run, report, elapsed);
+        tally.coverage.merge(&completed.coverage);
+        if let Some(report) = &completed.report {
+            for failure in completed.failures {
+                leads::record(&mut tally.leads, failure, run, report, completed.after);
+            }
         }
 
         // New leads are appended, so these are the causes that this run showed first.
@@ -245,22 +337,17 @@ impl Executor for Hunter<'_> {
         Ok(report)
     }
 
-    /// Omits the runs with a hazard that already has a lead. Omitting runs, instead of changing
-    /// their faults, keeps the meaning of a seed independent of the order of runs.
-    fn omits(&self, stage: usize, seed: u64) -> bool {
-        if self.is_in_other_pass(RunId { stage, seed }) {
-            return true;
-        }
-        // The faults that the user asked for are never avoided.
-        if self.swarm.given.nemesis.is_some() {
+    fn admit(&self, stage: usize, seed: u64) -> bool {
+        let run = RunId { stage, seed };
+        if self.is_in_other_pass(run) {
             return false;
         }
-        let draw = self.swarm.draw(self.stages[stage], seed);
-        lock(&self.tally)
-            .leads
-            .iter()
-            .filter_map(|lead| lead.failure.avoided_hazard())
-            .any(|hazard| hazard.is_in(&draw))
+        let mut state = lock(&self.state);
+        if self.is_avoided(run, &state.tally.leads) {
+            return false;
+        }
+        state.pending.push_back((run, None));
+        true
     }
 
     fn overlaps_live_runs(&self) -> bool {
@@ -268,12 +355,8 @@ impl Executor for Hunter<'_> {
     }
 
     fn is_finished(&self) -> bool {
-        let tally = lock(&self.tally);
-        let failures = tally.leads.iter().map(|lead| &lead.failure);
-        let search_time = self.budget.search_time(failures);
-
-        // At least one run completes, however small the budget is.
-        let is_expired = tally.coverage.runs > 0 && self.start.elapsed() >= search_time;
+        let search_time = lock(&self.state).search_time;
+        let is_expired = search_time.is_some_and(|time| self.start.elapsed() >= time);
         is_expired || self.has_error.load(Ordering::Relaxed)
     }
 }

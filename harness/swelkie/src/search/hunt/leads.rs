@@ -56,7 +56,7 @@ pub(super) fn record(
     };
 
     lead.runs.insert(run);
-    // Completion order depends on scheduling, so report the earliest run by id.
+    // A run that waited for the second pass can have an earlier id.
     if run < lead.first_run {
         lead.failure = failure;
         lead.first_run = run;

@@ -11,6 +11,7 @@ impl HuntReport {
         for shard in shards {
             merged.coverage.merge(&shard.coverage);
             merged.is_budget_too_short |= shard.is_budget_too_short;
+            merged.error = merged.error.or(shard.error);
             merged.findings.extend(shard.findings);
             merged.runs.extend(shard.runs);
         }

@@ -57,7 +57,8 @@ pub struct HuntOptions {
     /// repetitions of findings add to the budget.
     pub search: SearchOptions,
     /// A limit on the number of drawn runs, or on their time. With a count that fits the budget,
-    /// the result does not depend on the speed of the machine.
+    /// the result does not depend on the speed of the machine or on the number of jobs. For a node
+    /// that stores nothing, the runs without crashes must fit the first third of the search.
     pub stress: Stress,
     /// The share of the runs to execute, or `None` for all.
     pub shard: Option<Shard>,
@@ -142,8 +143,8 @@ impl Hunt {
     /// Executes the hunt. Only the minimized run of each finding is stored.
     ///
     /// # Errors
-    /// Returns an error if the node cannot be profiled, or a finding cannot be stored. An error in
-    /// another run ends the search, and is part of the report.
+    /// Returns an error if the node cannot be profiled, or if the first finding cannot be saved.
+    /// Any other error is part of the report, and ends the search or the shrinking that it hits.
     #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
     pub fn run(&self, observer: &dyn Observer) -> Result<HuntReport, RunError> {
         let start = Instant::now();
@@ -169,6 +170,7 @@ impl Hunt {
             coverage: tally.coverage,
             directory: None,
             runs,
+            error: None,
             signal: None,
         };
 
@@ -183,7 +185,7 @@ impl Hunt {
                 jobs: self.options.jobs(&self.spec),
                 observer,
             };
-            report.findings = investigate_all(&investigator, budget)?;
+            investigate_all(&investigator, budget, &mut report)?;
             report.directory = Some(directory);
         }
         report.signal = observer.stop();
@@ -244,7 +246,7 @@ impl Hunt {
         let hunter = Hunter::new(swarm, &self.stages, &self.harness, budget, observer);
         if !swarm.profile.is_diskless || self.spec.nemesis.is_some() {
             let runs = self.execute(&self.tests, &hunter, observer);
-            return (runs, hunter.finish());
+            return hunter.finish(runs);
         }
 
         // A node that stores nothing is expected to lose data in a crash, and each such failure
@@ -262,7 +264,7 @@ impl Hunt {
             runs.extend(self.execute(&tests, &hunter, observer));
             runs.sort_by_key(|run| (run.test, run.seed));
         }
-        (runs, hunter.finish())
+        hunter.finish(runs)
     }
 
     /// Returns the tests with another limit on the time in which drawn runs start.
@@ -345,21 +347,30 @@ fn stage_test(stage: Stage, first_run: &RunSpec, options: &HuntOptions) -> TestC
     test
 }
 
-/// Investigates the leads in order. Each gets a share of the time that remains.
-fn investigate_all(investigator: &Investigator, budget: Budget) -> Result<Vec<Finding>, RunError> {
+/// Investigates the leads in order, and adds the findings to `report`. Each lead gets a share of the
+/// time that remains.
+fn investigate_all(
+    investigator: &Investigator,
+    budget: Budget,
+    report: &mut HuntReport,
+) -> Result<(), RunError> {
     let failures = investigator
         .leads
         .iter()
         .map(|lead| &lead.failure)
         .collect_vec();
-    let mut findings = Vec::new();
     for index in 0..failures.len() {
         let share = shrinking_share(budget.remaining(), &failures[index..]);
-        if let Some(finding) = investigator.investigate(index, share)? {
-            findings.push(finding);
+        if let Err(error) = investigator.investigate(index, share, report) {
+            if report.findings.is_empty() {
+                return Err(error);
+            }
+            // This error replaces any earlier one, because it quotes the unsaved regression test.
+            report.error = Some(HuntError::from(&error));
+            break;
         }
     }
-    Ok(findings)
+    Ok(())
 }
 
 /// The wall time of a whole hunt.
@@ -398,17 +409,45 @@ pub struct HuntReport {
     pub directory: Option<PathBuf>,
     /// The runs of the search, ordered by stage and seed.
     pub runs: Vec<RunResult>,
+    /// The error that kept a finding from being shrunk or stored, if any.
+    pub error: Option<HuntError>,
     /// The signal with which the observer stopped the hunt, if any.
     pub signal: Option<i32>,
 }
 
+/// A [`RunError`] in the report of a hunt.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct HuntError {
+    /// The error message.
+    pub reason: String,
+    /// [`ExitStatus::Usage`], or [`ExitStatus::Internal`] for a failure of the harness.
+    pub exit_status: ExitStatus,
+}
+
+impl From<&RunError> for HuntError {
+    fn from(error: &RunError) -> HuntError {
+        HuntError {
+            reason: error.to_string(),
+            exit_status: error.exit_status(),
+        }
+    }
+}
+
 impl HuntReport {
+    /// Records `error` unless there was an earlier one, from which it probably follows.
+    fn record_error(&mut self, error: &RunError) {
+        self.error.get_or_insert_with(|| error.into());
+    }
+
     /// Returns the status with which `swelkie hunt` exits.
     ///
     /// Unlike a suite, a hunt tolerates [some](Coverage::is_mostly_undecided) undecided runs.
     #[must_use]
     pub fn exit_status(&self) -> ExitStatus {
-        let status = suite::exit_status(&self.runs, self.signal);
+        let mut status = suite::exit_status(&self.runs, self.signal);
+        if let Some(error) = &self.error {
+            status = status.max(error.exit_status);
+        }
         let is_error_or_interrupt = status > ExitStatus::Failure;
         let tested_too_little = self.coverage.runs == 0
             || self.coverage.is_mostly_undecided()

@@ -12,6 +12,7 @@ use swelkie_store::ExitStatus;
 use swelkie_store::report::Report;
 
 use super::failure::Failure;
+use crate::error::RunError;
 use crate::harness::Harness;
 use crate::run::Watcher;
 use crate::search::shrink::{FailingRun, Setup};
@@ -35,7 +36,7 @@ pub(super) struct OrderExperiment<'a> {
 
 impl OrderExperiment<'_> {
     /// Returns `true` if the repetitions show that the failure needs reordered messages.
-    pub(super) fn needs_reordering(mut self) -> bool {
+    pub(super) fn needs_reordering(mut self) -> Result<bool, RunError> {
         let setup = &self.failing.setup;
         let plan = &setup.faults.plan;
 
@@ -43,64 +44,73 @@ impl OrderExperiment<'_> {
         let is_comparable =
             setup.spec.sim() && plan.network.fifo != Some(true) && !plan.has_duplication();
         let seed = setup.spec.seed();
-        if !is_comparable || !self.passes_in_order(seed) {
-            return false;
+        if !is_comparable || !self.passes_in_order(seed)? {
+            return Ok(false);
         }
-        if has_random_latency(plan) && !self.is_confirmed_by_other_seeds(seed) {
-            return false;
+        if has_random_latency(plan) && !self.is_confirmed_by_other_seeds(seed)? {
+            return Ok(false);
         }
 
         // Shrinking prefers a delay of a single message, which the next message overtakes. The
         // minimized run can therefore need reordering although the bug does not.
-        !self.original_fails_in_order()
+        Ok(!self.original_fails_in_order()?)
     }
 
-    fn original_fails_in_order(&mut self) -> bool {
+    fn original_fails_in_order(&mut self) -> Result<bool, RunError> {
         let mut ordered = self.original.setup.clone();
         ordered.faults.plan.network.fifo = Some(true);
-        let report = self.run(&ordered, ordered.spec.seed());
-        report.is_some_and(|report| self.failure.occurs_in(&report))
+        let report = self.run(&ordered, ordered.spec.seed())?;
+        Ok(report.is_some_and(|report| self.failure.occurs_in(&report)))
     }
 
-    fn is_confirmed_by_other_seeds(&mut self, first: Seed) -> bool {
+    fn is_confirmed_by_other_seeds(&mut self, first: Seed) -> Result<bool, RunError> {
         let mut tried = Vec::new();
         let mut failures = 0;
         for offset in 1..=MAX_SEEDS {
             let seed = Seed(first.0.wrapping_add(offset));
-            let Some(report) = self.run(&self.failing.setup, seed) else {
-                return false;
+            let Some(report) = self.run(&self.failing.setup, seed)? else {
+                return Ok(false);
             };
             tried.push(seed);
             failures += usize::from(self.failure.occurs_in(&report));
 
             // Repeating only the seeds that failed would favor `--fifo`.
             if failures == CONFIRMATIONS {
-                return tried.into_iter().all(|seed| self.passes_in_order(seed));
+                for seed in tried {
+                    if !self.passes_in_order(seed)? {
+                        return Ok(false);
+                    }
+                }
+                return Ok(true);
             }
         }
-        false
+        Ok(false)
     }
 
     /// Returns `true` if the run with `seed` and ordered links shows that the failure is gone.
-    fn passes_in_order(&mut self, seed: Seed) -> bool {
+    fn passes_in_order(&mut self, seed: Seed) -> Result<bool, RunError> {
         let mut ordered = self.failing.setup.clone();
         ordered.faults.plan.network.fifo = Some(true);
-        let report = self.run(&ordered, seed);
-        report.is_some_and(|report| self.failure.is_ruled_out_by(&report))
+        let report = self.run(&ordered, seed)?;
+        Ok(report.is_some_and(|report| self.failure.is_ruled_out_by(&report)))
     }
 
-    /// Returns the report of a repetition, or `None` if it was interrupted or could not be run.
-    fn run(&mut self, setup: &Setup, seed: Seed) -> Option<Report> {
+    /// Returns the report of a repetition, or `None` if it was interrupted or is invalid.
+    fn run(&mut self, setup: &Setup, seed: Seed) -> Result<Option<Report>, RunError> {
         let spec = RunSpec {
             seed: Some(seed),
             ..setup.trial_spec()
         };
-        let report = run_trial(spec, self.harness, self.watcher).ok()?;
+        let report = match run_trial(spec, self.harness, self.watcher) {
+            Ok(report) => report,
+            Err(RunError::Usage(_)) => return Ok(None),
+            Err(error) => return Err(error),
+        };
         let has_ended = matches!(
             report.exit_status,
             ExitStatus::Success | ExitStatus::Failure | ExitStatus::Inconclusive
         );
-        has_ended.then_some(report)
+        Ok(has_ended.then_some(report))
     }
 }
 

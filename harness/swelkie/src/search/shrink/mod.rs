@@ -25,7 +25,7 @@ mod trials;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use std::{fmt, io};
+use std::{fmt, fs, io};
 
 use swelkie_protocol::text::counted;
 use swelkie_protocol::units::exact_duration;
@@ -107,7 +107,15 @@ pub enum ShrinkError {
     /// The observer stopped the search with this signal before the failure occurred again.
     #[error("interrupted before a smaller run was found")]
     Interrupted(i32),
-    /// A run could not be executed, or the regression test could not be written.
+    /// The harness failed during shrinking, for example because the disk is full.
+    #[error("{error}")]
+    Aborted {
+        /// The failure.
+        error: RunError,
+        /// The result until then, whose regression test was written.
+        shrunk: Box<Shrunk>,
+    },
+    /// The failing run could not be repeated, or the regression test could not be written.
     #[error(transparent)]
     Run(#[from] RunError),
 }
@@ -118,7 +126,8 @@ pub enum ShrinkError {
 /// `regression.toml` in the run's directory.
 ///
 /// # Errors
-/// Returns an error if the run is not invalid, or if its failure cannot be reproduced.
+/// Returns an error if the run is not invalid, if its failure cannot be reproduced, or if the
+/// harness fails.
 pub fn shrink(
     run: &Archive,
     harness: &Harness,
@@ -155,10 +164,16 @@ pub fn shrink(
     };
 
     let file = relative_to_current_dir(&run.directory).join(REGRESSION_TEST);
-    let shrunk = Shrunk::find(original, &trials, file);
+    let (shrunk, error) = Shrunk::find(original, &trials, file);
     let project = project_directory(run).map_err(RunError::from)?;
     shrunk.save(&project).map_err(RunError::from)?;
-    Ok(shrunk)
+    match error {
+        Some(error) => Err(ShrinkError::Aborted {
+            error,
+            shrunk: Box::new(shrunk),
+        }),
+        None => Ok(shrunk),
+    }
 }
 
 /// Returns the directory that the relative paths of a stored run refer to.
@@ -195,6 +210,7 @@ fn stored_setup(run: &Archive, harness: &Harness) -> Result<Setup, ShrinkError> 
 ///
 /// It is displayed as both sizes, such as
 /// `3 faults, 5 nodes, 413 operations → kill n1, 2 nodes, 6 operations (71 runs)`.
+#[derive(Debug)]
 pub struct Shrunk {
     /// The key of the cause that both runs show, such as `lost/not-retried`.
     pub cause: String,
@@ -206,7 +222,7 @@ pub struct Shrunk {
     pub spec: RunSpec,
     /// The path of a self-contained suite file that repeats the minimized run.
     pub regression_test: PathBuf,
-    /// `false` if shrinking was interrupted or ran out of time, so that a smaller run may exist.
+    /// `false` if shrinking stopped early, so that a smaller run may exist.
     pub is_complete: bool,
     /// The number of runs that shrinking needed, which is the same for any number of jobs.
     pub runs: u64,
@@ -214,9 +230,15 @@ pub struct Shrunk {
 
 impl Shrunk {
     /// Shrinks `original`. The file `regression_test` is not [written](Shrunk::save) yet.
-    pub(super) fn find(original: FailingRun, trials: &Trials, regression_test: PathBuf) -> Shrunk {
+    ///
+    /// Also returns the error that stopped shrinking, if any.
+    pub(super) fn find(
+        original: FailingRun,
+        trials: &Trials,
+        regression_test: PathBuf,
+    ) -> (Shrunk, Option<RunError>) {
         let minimized = shrinker::shrink(trials, original.clone());
-        Shrunk {
+        let shrunk = Shrunk {
             cause: trials.cause.to_owned(),
             spec: minimized.setup.complete_spec(),
             regression_test,
@@ -224,14 +246,31 @@ impl Shrunk {
             minimized,
             is_complete: !trials.should_stop(),
             runs: trials.runs(),
-        }
+        };
+        (shrunk, trials.take_error())
     }
 
     /// Writes the regression test. Its paths are relative to `project`, the directory in which the
     /// user started the original run.
+    ///
+    /// An error quotes the test, which would otherwise be lost.
     pub(super) fn save(&self, project: &Path) -> io::Result<()> {
         let text = regression_test(&self.cause, &self.spec, project);
-        regular_file::write(&self.regression_test, text)
+
+        // On a full disk, writing in place would destroy the result of an earlier `shrink`.
+        let path = &self.regression_test;
+        let temporary = path.with_extension("tmp");
+        let result =
+            regular_file::write(&temporary, &text).and_then(|()| fs::rename(&temporary, path));
+        result.map_err(|error| {
+            let _ = fs::remove_file(&temporary);
+            let message = format!(
+                "cannot write {}: {error}\nhelp: to keep the smallest failing run, save this suite:\n{}",
+                path.display(),
+                text.trim_end()
+            );
+            io::Error::new(error.kind(), message)
+        })
     }
 }
 

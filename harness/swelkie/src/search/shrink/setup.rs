@@ -227,6 +227,12 @@ impl FailingRun {
     }
 }
 
+impl fmt::Debug for FailingRun {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        write!(f, "FailingRun({self})")
+    }
+}
+
 impl fmt::Display for FailingRun {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         match self.setup.scheduled_faults() {

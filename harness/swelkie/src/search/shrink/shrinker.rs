@@ -88,7 +88,7 @@ impl Effort {
     };
 }
 
-/// Shrinks `failing` until no step has an effect or the budget of `trials` is exhausted.
+/// Shrinks `failing` until no step has an effect or the `trials` must stop.
 pub(super) fn shrink(trials: &Trials, mut failing: FailingRun) -> FailingRun {
     // A live run fails only by luck, so one attempt says little.
     let is_simulated = failing.setup.spec.sim();

@@ -38,6 +38,8 @@ pub(in crate::search) struct Trials<'a> {
     /// The simulated candidates that missed their goal.
     rejected: Mutex<BTreeSet<SetupKey>>,
     latest_recording: Mutex<Option<(SetupKey, Arc<Recording>)>>,
+    /// The first failure of the harness or the machine, which stops the search.
+    error: Mutex<Option<RunError>>,
 }
 
 /// A form of a setup that can be compared.
@@ -103,6 +105,7 @@ impl<'a> Trials<'a> {
             runs: AtomicU64::new(0),
             rejected: Mutex::default(),
             latest_recording: Mutex::default(),
+            error: Mutex::default(),
         }
     }
 
@@ -111,9 +114,29 @@ impl<'a> Trials<'a> {
         self.runs.load(Ordering::Relaxed)
     }
 
-    /// Returns `true` if the search was canceled or its budget is exhausted.
+    /// Returns `true` if the search was canceled, has had an error, or has exhausted its budget.
     pub(super) fn should_stop(&self) -> bool {
-        self.observer.stop().is_some() || self.start.elapsed() >= self.budget
+        self.observer.stop().is_some()
+            || lock(&self.error).is_some()
+            || self.start.elapsed() >= self.budget
+    }
+
+    /// Removes and returns the error that has stopped the search, if any.
+    pub(super) fn take_error(&self) -> Option<RunError> {
+        lock(&self.error).take()
+    }
+
+    /// Returns the value of a run's `result`. A failure of the harness stops the search.
+    fn accept<T>(&self, result: Result<T, RunError>) -> Option<T> {
+        match result {
+            Ok(value) => Some(value),
+            // A candidate may be invalid, for example if an option names a removed node.
+            Err(RunError::Usage(_)) => None,
+            Err(error @ RunError::Failed(_)) => {
+                lock(&self.error).get_or_insert(error);
+                None
+            }
+        }
     }
 
     /// Reruns `setup` to confirm the failure, preferring simulation if the failure occurs there.
@@ -123,19 +146,25 @@ impl<'a> Trials<'a> {
         if !setup.spec.sim() {
             let mut simulated = setup.clone();
             simulated.spec.sim = Some(true);
-            if let Some((_, failing)) = self.first_failing(&[simulated], Goal::Fail, ATTEMPTS) {
+            let found = self.first_failing(&[simulated], Goal::Fail, ATTEMPTS);
+            // The machine may only forbid tracing. Any other problem recurs in the next run.
+            self.take_error();
+            if let Some((_, failing)) = found {
                 return Ok(Some(failing));
             }
         }
 
-        // `first_failing` discards errors, so run once directly to report them.
+        // `first_failing` skips an invalid specification, so run once directly to report that.
         self.count_run();
         let report = run_trial(setup.trial_spec(), self.harness, &mut self.watcher())?;
         if shows_cause(&report, self.cause) {
             return Ok(Some(FailingRun { setup, report }));
         }
         let retried = self.first_failing(&[setup], Goal::Fail, ATTEMPTS);
-        Ok(retried.map(|(_, failing)| failing))
+        match self.take_error() {
+            Some(error) => Err(error),
+            None => Ok(retried.map(|(_, failing)| failing)),
+        }
     }
 
     /// Returns the messages and operations of `failing`, for which the run is repeated.
@@ -154,8 +183,8 @@ impl<'a> Trials<'a> {
         }
 
         self.count_run();
-        let recording = Recording::of(&failing.setup, self.harness, &mut self.watcher()).ok()?;
-        let recording = Arc::new(recording);
+        let recording = Recording::of(&failing.setup, self.harness, &mut self.watcher());
+        let recording = Arc::new(self.accept(recording)?);
         *latest = Some((key, Arc::clone(&recording)));
         Some(recording)
     }
@@ -216,9 +245,9 @@ impl<'a> Trials<'a> {
             return Attempt::NotRun;
         }
 
-        // A candidate may be invalid, for example if an option names a removed node.
         let spec = setup.trial_spec();
-        let Ok(report) = run_trial(spec.clone(), self.harness, &mut self.watcher()) else {
+        let result = run_trial(spec.clone(), self.harness, &mut self.watcher());
+        let Some(report) = self.accept(result) else {
             return Attempt::NotRun;
         };
         // A canceled run may already show the cause, but its report describes only a part of it.
