@@ -342,7 +342,7 @@ options! {
     Strict("strict") => strict: bool = SWITCH;
 
     /// Forbid or allow reads that contain a value twice
-    #[default = "forbid"]
+    #[default = "forbid for sets"]
     Duplicates("duplicates") => duplicates: Duplicates = DUPLICATES;
 
     /// Check transactions against these models: serializable, snapshot-isolation, read-committed, …

@@ -82,7 +82,15 @@ fn traceback_of_unresponsive_node_is_quoted() {
             options.time_limit = Some(Duration::from_secs(2));
             options.recovery = Some(Duration::from_secs(1));
         });
-        let report = assert_verdict(&run, Validity::Invalid, &["unresponsive"]);
+        let report = run.report();
+
+        // In real time, the timer of n0 can happen to fire just after each ping from its peer.
+        let kind = report.anomalies[0].kind.as_str();
+        assert!(
+            kind == "unresponsive" || (!sim && kind == "unavailable"),
+            "{}",
+            report_json(&report)
+        );
         let text = &report.anomalies[0].text;
         assert!(
             text.contains("ValueError: worker") && !text.contains('\x07'),
