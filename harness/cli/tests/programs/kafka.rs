@@ -107,6 +107,10 @@ fn mistakes_with_offsets_are_explained() {
             explanations += &format!("{behavior}: {}\n{text}\n\n", cause.key);
         }
     }
+
+    // The times depend on how many system calls the interpreter makes at startup.
+    let time = regex_lite::Regex::new(r"\d+\.\d+ s\b").unwrap();
+    let explanations = time.replace_all(&explanations, "[time]");
     insta::assert_snapshot!(explanations);
 }
 
