@@ -3,7 +3,7 @@
 //!
 //!     cargo bench -p swelkie-cli --bench virtual_time [-- node.go]
 //!
-//! Runtimes that are not installed are skipped.
+//! A runtime that is not installed is an error, so name the programs to measure.
 
 mod notes;
 #[path = "../tests/common/runtimes.rs"]

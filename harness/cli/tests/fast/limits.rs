@@ -18,8 +18,16 @@ const SMALL_DISK: &str = "-f 200";
 
 /// Runs `swelkie test` under `ulimit {limit}`.
 fn run_with_ulimit(directory: &Path, limit: &str, line: &str) -> Output {
-    let script =
-        format!("ulimit {limit}; trap '' XFSZ; exec \"$0\" test -w broadcast --no-report $*");
+    swelkie_with_ulimit(
+        directory,
+        limit,
+        &format!("test -w broadcast --no-report {line}"),
+    )
+}
+
+/// Runs `swelkie {line}` under `ulimit {limit}`.
+fn swelkie_with_ulimit(directory: &Path, limit: &str, line: &str) -> Output {
+    let script = format!("ulimit {limit}; trap '' XFSZ; exec \"$0\" $*");
     let mut command = with_timeout(Command::new("sh"));
     command.args(["-c", &script, env!("CARGO_BIN_EXE_swelkie")]);
     command.args(line.split(' ')).current_dir(directory);
@@ -68,6 +76,21 @@ fn simulation_fails_on_full_disk() {
         printed.contains("cannot write") && printed.contains(".jsonl"),
         "{printed}"
     );
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn hunt_blames_no_node_on_a_full_disk() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let node = "yes $(seq 100) | head -n 1000 >&2; exit 1";
+    std::fs::write(directory.path().join("node.sh"), node).expect("write the node");
+
+    let line = "hunt -w echo --node-count 1 --seed 1 --stress-count 1 --bin sh -- node.sh";
+    let output = swelkie_with_ulimit(directory.path(), SMALL_DISK, line);
+
+    let printed = text(&[output.stdout, output.stderr].concat());
+    assert_eq!(output.status.code(), Some(255), "{printed}");
+    assert!(!printed.contains("crashed"), "{printed}");
 }
 
 #[test]

@@ -6,6 +6,7 @@ use std::time::Duration;
 use insta::assert_snapshot;
 use regex_lite::Regex;
 use swelkie_checkers::Validity;
+use swelkie_drivers::traced;
 use swelkie_store::report::Report;
 
 use crate::common::{Run, redact, report_json};
@@ -14,7 +15,7 @@ use crate::common::{Run, redact, report_json};
 macro_rules! assert_simulated {
     ($text:expr) => {{
         let text = $text;
-        if cfg!(has_tracer) {
+        if traced::is_available() {
             assert_snapshot!(text);
         }
     }};
@@ -96,7 +97,11 @@ fn diagnose(mode: &str, validity: Validity, kind: &str, excerpts: &[&str]) -> St
         text
     };
     let live = run(false);
-    let text = if cfg!(has_tracer) { run(true) } else { live };
+    let text = if traced::is_available() {
+        run(true)
+    } else {
+        live
+    };
     format!("{mode}: {}\n", redact_timing(&text))
 }
 

@@ -167,7 +167,7 @@ fn wrong_sum_cites_stale_seq_kv_read() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn wrong_merge_is_distinguished_from_restart_loss() {
     for (nemesis, key) in [("", "wrong-sum/converged-wrong"), ("kill", "wrong-sum")] {
         let run = Run::script("g-counter", "buggy/counter.py", &["wrong-merge"]).nodes(2);

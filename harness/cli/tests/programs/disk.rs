@@ -210,7 +210,7 @@ fn only_a_wipe_makes_an_empty_directory_durable() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn random_kills_prefer_crash_points() {
     // At this latency, a kill at a random time would practically never land inside an update.
     let latency = Some(Duration::from_nanos(10));

@@ -6,6 +6,7 @@ use std::time::Duration;
 use swelkie::FaultKind;
 use swelkie::RunSpec;
 use swelkie_checkers::Validity;
+use swelkie_drivers::traced;
 use swelkie_engine::Rate;
 use swelkie_network::Latency;
 use swelkie_protocol::{Priority, Seed, Sensitivity};
@@ -34,7 +35,7 @@ fn script(name: &str) -> Run {
     Run::script("broadcast", name, &[])
         .nodes(7)
         .with(with_labels)
-        .with(|options| options.sim = Some(cfg!(has_tracer)))
+        .with(|options| options.sim = Some(traced::is_available()))
 }
 
 fn kinds(report: &Report) -> Vec<&str> {

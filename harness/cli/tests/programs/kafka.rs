@@ -86,7 +86,7 @@ fn causes(behavior: &str) -> Vec<Cause> {
 }
 
 #[test]
-#[ignore = "slow"]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn mistakes_with_offsets_are_explained() {
     let mut explanations = String::new();
     for behavior in [
@@ -157,10 +157,13 @@ fn allowed_replies_pass_strict() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn uncommitted_offset_is_a_protocol_violation() {
     for behavior in ["reports-seven", "reports-next"] {
-        let report = run(behavior, false).report();
+        let short_run = |strict| {
+            run(behavior, strict).with(|options| options.time_limit = Some(Duration::from_secs(3)))
+        };
+        let report = short_run(false).report();
         assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
         assert_eq!(report.violations[0].kind.as_str(), "inconsistent-reply");
         if behavior == "reports-next" {
@@ -170,7 +173,7 @@ fn uncommitted_offset_is_a_protocol_violation() {
                     .contains("not the next one")
             );
         }
-        let report = run(behavior, true).report();
+        let report = short_run(true).report();
         assert_eq!(report.validity, Validity::Invalid);
         assert_eq!(report.anomalies[0].kind, "inconsistent-reply");
     }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 use swelkie_checkers::Validity;
+use swelkie_drivers::traced;
 use swelkie_store::report::Report;
 
 use crate::common::warning_text;
@@ -17,7 +18,7 @@ const KILL: &str = "[[fault]]\nkind = 'kill'\ntargets = 'n0'\nat = '50ms'\nfor =
 
 /// Returns the values of `RunSpec::sim` that this platform supports.
 fn modes() -> &'static [bool] {
-    if cfg!(has_tracer) {
+    if traced::is_available() {
         &[false, true]
     } else {
         &[false]

@@ -98,7 +98,6 @@ fn reused_offset_needs_few_operations() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn result_does_not_depend_on_jobs() {
     let project = Project::new();
     project.run(

@@ -82,7 +82,8 @@ fn first_panic(output: &[u8]) -> Option<(usize, LoggedPanic)> {
 mod tests {
     use super::*;
 
-    const LOG: &str = "received {\"type\":\"error\"}\n  at 12:00 no panic\nsent\n";
+    const LOG: &str = "received {\"type\":\"error\"}\n  at 12:00 no panic\n\
+                       goroutine 12 has batch [1 2]\nn2 panicked at 12:30:45\nsent\n";
 
     fn excerpt(stderr: &str, chunk_size: usize) -> Option<String> {
         let mut finder = PanicFinder::default();

@@ -1,10 +1,11 @@
 //! Trials, the runs of a search whose files are discarded, and the resources for them.
 
+use std::io;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use swelkie_spec::{Keep, RunSpec};
-use swelkie_store::report::Report;
+use swelkie_store::report::{Report, WarningKind};
 
 use crate::error::RunError;
 use crate::harness::Harness;
@@ -55,7 +56,25 @@ pub(super) fn run_trial(
     spec.store = Some(store.path().to_owned());
     spec.keep = Some(Keep::None);
     spec.no_report = Some(true);
-    Plan::with_harness(&spec, harness)?.run(watcher)
+    run_unimpeded(&spec, harness, watcher)
+}
+
+/// Executes a run, and returns an error if one of its files could not be written.
+///
+/// A single run only warns about that. But a full disk truncates the records and can crash the
+/// nodes, so a search must draw no conclusion from the run.
+pub(super) fn run_unimpeded(
+    spec: &RunSpec,
+    harness: &Harness,
+    watcher: &mut dyn Watcher,
+) -> Result<Report, RunError> {
+    let report = Plan::with_harness(spec, harness)?.run(watcher)?;
+
+    let mut warnings = report.warnings.iter();
+    match warnings.find(|warning| warning.kind == WarningKind::Storage) {
+        Some(warning) => Err(io::Error::other(warning.to_string()).into()),
+        None => Ok(report),
+    }
 }
 
 /// Calls `work` with 0, 1, 2, … on `jobs` threads. A thread stops when `work` returns `false`.

@@ -102,7 +102,6 @@ fn small_experiment() -> tempfile::TempDir {
 }
 
 #[test]
-#[ignore = "slow"]
 fn results_are_independent_of_thread_count() {
     let directory = small_experiment();
     for jobs in ["1", "2", "3"] {

@@ -111,6 +111,11 @@ fn traces_of_other_runtimes_are_located() {
             "panic@raft.go:41",
         ),
         (
+            "fatal error: concurrent map writes\nsent 1\nsent 2\nsent 3\nsent 4\n\n\
+             goroutine 6 [running]:\nmain.f()\n\t/a.go:4 +0x5e",
+            "fatal-error-concurrent-map-writes",
+        ),
+        (
             "fatal error: concurrent map writes\n\ngoroutine 6 [running]:\nmain.f()\n\t/a.go:4 +0x5e",
             "fatal-error-concurrent-map-writes",
         ),

@@ -69,13 +69,14 @@ pub(super) struct Frame<'a> {
     pub is_library: bool,
 }
 
-/// Returns `false` if no trace starts in `output`.
+/// Returns `false` if `output` reports no panic or exception.
 ///
 /// All of a node's stderr is searched, and `regex_lite` is far slower than a substring search. Each
-/// pattern in [`starts_trace`] therefore has a marker here, which all of its matches contain.
+/// pattern in [`starts_trace`] therefore has a marker here, which all of its matches contain. Of
+/// Go's goroutines, only a running one has a marker.
 pub(super) fn has_marker(output: &[u8]) -> bool {
     const MARKERS: &str = "(most recent call |Exception in thread |panicked at |panic: |\
-        fatal error: |runtime error: |goroutine |terminated with exception|:in |\
+        fatal error: |runtime error: |[running]|terminated with exception|:in |\
         terminate called after |uncaught exception of |\tat |  at ";
     static FINDERS: LazyLock<Vec<Finder>> =
         LazyLock::new(|| MARKERS.split('|').map(Finder::new).collect());
@@ -97,7 +98,7 @@ pub(super) fn parse<'a>(lines: &[&'a str]) -> impl Iterator<Item = Trace<'a>> {
         trace.language = python(lines, &mut trace)
             .or_else(|| at_frames(lines, &mut trace))
             .or_else(|| ruby(own_lines, &mut trace))
-            .or_else(|| go(own_lines, &mut trace))
+            .or_else(|| go(lines, &mut trace))
             .or_else(|| cpp(own_lines, &mut trace))
             .or_else(|| rust(own_lines, &mut trace));
         next = trace.span.end;
@@ -113,19 +114,24 @@ fn starts_trace(lines: &[&str]) -> bool {
         // Python, Java
         regex!(r"^Exception in thread "),
         // Rust
-        regex!(r"thread '.*' (\(\d+\) )?panicked at |panicked at .+:\d+:\d+"),
+        regex!(r"thread '.*' (\(\d+\) )?panicked at |panicked at .+\.rs:\d+:\d+"),
         // Go, including a recovered panic that was logged
         regex!(r"(^| )panic: |^fatal error: |runtime error: "),
         // Ruby
         regex!(r"terminated with exception|:\d+:in [`'].*': "),
     ];
     // The stack of a goroutine, of Ruby, or of Java, Node.js or .NET can follow any message, or none.
-    let stack =
-        regex!(r"^goroutine \d+ .*\[|^\s*\S+:\d+:in [`'][^']*'$|^\s*(\t|  )at \S.*(\)|:\d+:\d+)");
+    let stack = regex!(r"^\s*\S+:\d+:in [`'][^']*'$|^\s*(\t|  )at \S.*(\)|:\d+:\d+)");
 
     let mut first_two = lines.iter().take(2);
-    first_two.any(|line| has_marker(line.as_bytes()) && stack.is_match(line))
+    first_two
+        .any(|line| starts_goroutine(line) || (has_marker(line.as_bytes()) && stack.is_match(line)))
         || (has_marker(lines[0].as_bytes()) && headings.iter().any(|it| it.is_match(lines[0])))
+}
+
+/// Returns `true` for a line such as `goroutine 6 [running]:`.
+fn starts_goroutine(line: &str) -> bool {
+    line.starts_with("goroutine ") && line.ends_with("]:")
 }
 
 /// Reads a thread of a dump, or a traceback. The exception below the frames extends the span.
@@ -216,6 +222,9 @@ fn ruby<'a>(lines: &[&'a str], trace: &mut Trace<'a>) -> Option<Language> {
 
 /// Reads the stack of a goroutine, in which each call takes two lines, and the panic above it.
 fn go<'a>(lines: &[&'a str], trace: &mut Trace<'a>) -> Option<Language> {
+    let later_lines = &lines[trace.span.end..];
+    let lines = &lines[trace.span.clone()];
+
     let location = regex!(r"^\t(?<path>.+\.(?:go|s)):(?<line>\d+)");
     for call in lines.windows(2) {
         // The last pair of lines, `created by main.main`, has no arguments and is not a call.
@@ -229,7 +238,10 @@ fn go<'a>(lines: &[&'a str], trace: &mut Trace<'a>) -> Option<Language> {
             trace.frames.push(frame);
         }
     }
-    if trace.frames.is_empty() {
+    // Other goroutines can log between a fatal error and the stacks.
+    let precedes_stacks = lines[0].starts_with("fatal error: ")
+        && later_lines.iter().any(|line| starts_goroutine(line));
+    if trace.frames.is_empty() && !precedes_stacks {
         return None;
     }
 

@@ -10,9 +10,9 @@ use swelkie_store::archive::{Archive, Messages, Operations, Window};
 use super::setup::Setup;
 use crate::error::RunError;
 use crate::harness::Harness;
-use crate::plan::Plan;
 use crate::run::Watcher;
 use crate::scratch;
+use crate::search::trial::run_unimpeded;
 
 /// The maximum number of messages that are read from the journal.
 const MAX_MESSAGES: usize = 200_000;
@@ -40,7 +40,7 @@ impl Recording {
             no_messages: None,
             ..setup.trial_spec()
         };
-        let report = Plan::with_harness(&spec, harness)?.run(watcher)?;
+        let report = run_unimpeded(&spec, harness, watcher)?;
 
         // Nothing can be scheduled in a run whose nodes did not start.
         let zero = report.milestones.zero.unwrap_or(Time::MAX);
