@@ -72,7 +72,10 @@ pub(super) fn run_unimpeded(
 
     let mut warnings = report.warnings.iter();
     match warnings.find(|warning| warning.kind == WarningKind::Storage) {
-        Some(warning) => Err(io::Error::other(warning.to_string()).into()),
+        Some(warning) => {
+            let reason = format!("a run of the search was not fully recorded: {warning}");
+            Err(io::Error::other(reason).into())
+        }
         None => Ok(report),
     }
 }
