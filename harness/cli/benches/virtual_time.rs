@@ -100,7 +100,6 @@ fn plain_ptrace_stops(bencher: Bencher, count: u32) {
 /// Measures 100 runs of Go nodes under partitions, on one core.
 #[divan::bench(sample_count = 1, sample_size = 1)]
 fn go_sweep(bencher: Bencher) {
-    if let Some((_directory, node)) = build("ticking/node.go") {
-        bencher.bench_local(|| run(&mut test(SWEEP, &node)));
-    }
+    let (_directory, node) = build("ticking/node.go");
+    bencher.bench_local(|| run(&mut test(SWEEP, &node)));
 }
