@@ -7,7 +7,7 @@
 //!   n1       |--add 1--|ok            |--read--|ok [0,1]   (0 has propagated to n1)
 //! ```
 //!
-//! With [labels](crate::labels), each value is an object that may be restricted to some nodes.
+//! With [labels], each value is an object that may be restricted to some nodes.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
