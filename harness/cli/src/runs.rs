@@ -5,6 +5,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Result, anyhow};
 use clap::Args;
+use swelkie::Harness;
+use swelkie_protocol::text::list;
 use swelkie_store::archive::{self, Archive};
 
 use super::error::{bail_usage, usage_error};
@@ -140,4 +142,16 @@ fn format_names(names: &[&String]) -> String {
         0 => listed.join(", "),
         more => format!("{} and {more} more", listed.join(", ")),
     }
+}
+
+/// Returns `harness` with the environment of a stored run, and warns if a part of it is unusable here.
+pub(crate) fn restore_environment(run: &Archive, harness: &Harness) -> Harness {
+    let (restored, replaced) = swelkie::stored_harness(&run.report, harness);
+    if !replaced.is_empty() {
+        terminal::warn(&format!(
+            "using the current {}, because the run recorded paths that do not exist on this machine",
+            list(&replaced, replaced.len()).escape_debug()
+        ));
+    }
+    restored
 }

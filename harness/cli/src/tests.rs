@@ -260,7 +260,7 @@ fn program_takes_arguments_environment_and_overrides() {
     assert_eq!(options.program_of("n0"), Some(Path::new("./old")));
     assert_eq!(options.program_of("n1"), Some(Path::new("./node")));
     assert_eq!(options.args(), words("-x --seed 3"));
-    assert_eq!(options.env, Some(vec![("A".into(), "b=c".into())]));
+    assert_eq!(options.env, Some(vec![swelkie::Variable::new("A", "b=c")]));
     assert_eq!(options.cwd, Some(PathBuf::from("d")));
     assert!(options.home());
     assert_eq!(options.wrap, Some(words("strace -f")));
@@ -386,7 +386,7 @@ fn invalid_values_are_rejected() {
         "--queue-limit 1XiB",
         "--seed x",
         "--availability 2%0",
-        "--env A",
+        "--env =A",
         "--wrap \"strace '-f\"",
     ];
     insta::assert_snapshot!(lines.map(rejected).join("\n"), @r#"
@@ -400,7 +400,7 @@ fn invalid_values_are_rejected() {
     invalid value '1XiB' for '--queue-limit <SIZE>': "1XiB" is not a size; expected a size above 0, such as "500B", "1KB" or "64KiB"
     invalid value 'x' for '--seed <N>': expected an integer from 0 to 18446744073709551615
     invalid value '2%0' for '--availability <FRACTION>': "2%0" is not a fraction; expected `total`, a fraction such as `0.999` or a percentage such as `99.9%`
-    invalid value 'A' for '--env <KEY=VALUE>': expected KEY=VALUE, such as RUST_LOG=debug
+    invalid value '=A' for '--env <NAME[=VALUE]>': expected NAME=VALUE or NAME, such as RUST_LOG=debug
     invalid value 'strace '-f' for '--wrap <COMMAND>': expected a shell command with balanced quotes, such as 'strace -f'
     "#);
 }

@@ -94,6 +94,7 @@ impl Checker {
                 node: 0,
                 incarnation: 0,
             },
+            boot: 0,
             name: "checker".to_owned(),
             program: self.program.clone().into(),
             args: vec![std::path::absolute(run_dir)?.into()],

@@ -107,11 +107,62 @@ pub(crate) fn punch_hole(file: &File, len: u64) {
 /// The namespaces of traced programs.
 #[cfg(target_os = "linux")]
 pub(crate) mod namespaces {
-    use std::ffi::OsStr;
-    use std::path::Path;
-    use std::{fs, io};
+    use std::ffi::{CString, OsStr};
+    use std::fs::{self, File};
+    use std::io;
+    use std::os::fd::AsFd as _;
+    use std::path::{Path, PathBuf};
 
+    use rustix::fs::{Mode, OFlags};
     use rustix::mount::{MountFlags, MountPropagationFlags};
+    use rustix::thread::move_into_link_name_space;
+
+    /// A handle that keeps a mount namespace alive.
+    pub(crate) struct MountNamespace {
+        namespace: File,
+        /// The root directory, which in a `chroot` is not that of the namespace.
+        root: File,
+    }
+
+    impl MountNamespace {
+        pub(crate) fn current() -> io::Result<MountNamespace> {
+            Ok(MountNamespace {
+                namespace: File::open("/proc/self/ns/mnt")?,
+                root: open_path(Path::new("/"))?,
+            })
+        }
+
+        /// Moves this process to a copy of its mount namespace. Requires [`unshare`].
+        pub(crate) fn enter_copy() -> io::Result<MountNamespace> {
+            // SAFETY: the flags exclude `CLONE_FILES`, so all file descriptors remain valid.
+            if unsafe { libc::unshare(libc::CLONE_NEWNS) } != 0 {
+                return Err(io::Error::last_os_error());
+            }
+            MountNamespace::current()
+        }
+
+        /// Moves this process, which must have a single thread, to the namespace.
+        pub(crate) fn enter(&self) -> io::Result<()> {
+            move_into_link_name_space(self.namespace.as_fd(), None)?;
+            rustix::process::fchdir(&self.root)?;
+            std::os::unix::fs::chroot(".")
+        }
+    }
+
+    /// Returns a handle for a file of any type, which needs no permission to read it.
+    pub(crate) fn open_path(path: &Path) -> io::Result<File> {
+        Ok(rustix::fs::open(path, OFlags::PATH | OFlags::CLOEXEC, Mode::empty())?.into())
+    }
+
+    /// Returns the mount points of this process.
+    pub(crate) fn mount_points() -> io::Result<Vec<PathBuf>> {
+        // The second column has the path, with an octal escape for each space.
+        let table = fs::read("/proc/self/mounts")?;
+        Ok(String::from_utf8_lossy(&table)
+            .lines()
+            .filter_map(|line| Some(line.split(' ').nth(1)?.replace("\\040", " ").into()))
+            .collect())
+    }
 
     /// Creates PID and mount namespaces. The next child becomes PID 1 of the PID namespace, and
     /// when it exits, the kernel kills all other processes in the namespace.
@@ -164,9 +215,33 @@ pub(crate) mod namespaces {
         )?)
     }
 
-    /// Bind-mounts `directory` on `target`. Requires [`unshare`].
-    pub(crate) fn bind_mount(directory: &Path, target: &Path) -> io::Result<()> {
-        Ok(rustix::mount::mount_bind(directory, target)?)
+    /// Bind-mounts `source` and the mounts below it on `target`. Requires [`unshare`].
+    pub(crate) fn bind_mount(source: &Path, target: &Path) -> io::Result<()> {
+        Ok(rustix::mount::mount_bind_recursive(source, target)?)
+    }
+
+    /// Mounts an overlay of `lower` on `target`, which stores its changes in `upper`. Requires
+    /// [`unshare`].
+    pub(crate) fn mount_overlay(
+        lower: &Path,
+        upper: &Path,
+        work: &Path,
+        target: &Path,
+    ) -> io::Result<()> {
+        let [lower, upper, work] = [lower, upper, work].map(Path::display);
+        let mut options = format!("lowerdir={lower},upperdir={upper},workdir={work}");
+        // Only root may use the extended attributes in which an overlay keeps its state by default.
+        if !rustix::process::geteuid().is_root() {
+            options.push_str(",userxattr");
+        }
+        let options = CString::new(options)?;
+        Ok(rustix::mount::mount(
+            "overlay",
+            target,
+            "overlay",
+            MountFlags::empty(),
+            &*options,
+        )?)
     }
 }
 
@@ -174,8 +249,37 @@ pub(crate) mod namespaces {
 #[cfg(not(target_os = "linux"))]
 pub(crate) mod namespaces {
     use std::ffi::OsStr;
+    use std::fs::File;
     use std::io::{ErrorKind::Unsupported, Result};
-    use std::path::Path;
+    use std::path::{Path, PathBuf};
+
+    pub(crate) struct MountNamespace;
+
+    impl MountNamespace {
+        pub(crate) fn current() -> Result<MountNamespace> {
+            Err(Unsupported.into())
+        }
+
+        pub(crate) fn enter_copy() -> Result<MountNamespace> {
+            Err(Unsupported.into())
+        }
+
+        pub(crate) fn enter(&self) -> Result<()> {
+            Err(Unsupported.into())
+        }
+    }
+
+    pub(crate) fn open_path(_: &Path) -> Result<File> {
+        Err(Unsupported.into())
+    }
+
+    pub(crate) fn mount_points() -> Result<Vec<PathBuf>> {
+        Err(Unsupported.into())
+    }
+
+    pub(crate) fn mount_overlay(_: &Path, _: &Path, _: &Path, _: &Path) -> Result<()> {
+        Err(Unsupported.into())
+    }
 
     pub(crate) fn unshare() -> Result<()> {
         Err(Unsupported.into())

@@ -4,7 +4,7 @@
 //! Only [`poll`] blocks. A read that would block returns `None`.
 
 use std::io;
-use std::os::fd::{AsFd, OwnedFd};
+use std::os::fd::{AsFd, OwnedFd, RawFd};
 use std::os::unix::net::UnixStream;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, OnceLock};
@@ -47,6 +47,19 @@ pub(crate) fn with_spawn_lock<T>(action: impl FnOnce() -> T) -> T {
 pub(crate) fn pipe() -> io::Result<(OwnedFd, OwnedFd)> {
     let (reader, writer) = with_spawn_lock(io::pipe)?;
     Ok((reader.into(), writer.into()))
+}
+
+/// Sets `FD_CLOEXEC` on all file descriptors but the standard streams, so that child processes do not
+/// inherit those that this process has inherited.
+pub(crate) fn close_inherited_on_exec() -> io::Result<()> {
+    for entry in std::fs::read_dir("/proc/self/fd")? {
+        let fd = entry?.file_name().to_string_lossy().parse::<RawFd>();
+        if let Ok(fd @ 3..) = fd {
+            // SAFETY: the call only sets a flag, and fails if the descriptor is not open.
+            unsafe { libc::fcntl(fd, libc::F_SETFD, libc::FD_CLOEXEC) };
+        }
+    }
+    Ok(())
 }
 
 /// Sets `O_NONBLOCK`, so that [`read`] returns `None` instead of blocking.

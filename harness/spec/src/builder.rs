@@ -10,7 +10,7 @@ use swelkie_network::Latency;
 use swelkie_protocol::Seed;
 
 use crate::options::RunSpec;
-use crate::values::{Concurrency, Faults, Program, TopologyChoice};
+use crate::values::{Concurrency, Faults, Program, TopologyChoice, Variable};
 
 impl RunSpec {
     /// Starts a specification of the workload with this name, such as `broadcast`.
@@ -47,7 +47,7 @@ impl RunSpecBuilder {
     /// Adds a variable to the nodes' environment.
     pub fn env(mut self, key: impl Into<OsString>, value: impl Into<OsString>) -> Self {
         let variables = self.0.env.get_or_insert_default();
-        variables.push((key.into(), value.into()));
+        variables.push(Variable::new(key, value));
         self
     }
 

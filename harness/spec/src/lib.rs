@@ -34,5 +34,5 @@ pub use serialization::{RawValue, strip_context};
 pub use syntax::{Form, InvalidValue, Shorthand};
 pub use values::{
     Concurrency, Faults, Keep, LatencyDistribution, ModelName, NodeList, Program, TopologyChoice,
-    TraceFormat,
+    TraceFormat, Variable,
 };

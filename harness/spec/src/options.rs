@@ -21,7 +21,7 @@ use crate::syntax::{
 };
 use crate::values::{
     Concurrency, Faults, Keep, LatencyDistribution, ModelName, NodeList, Program, TopologyChoice,
-    TraceFormat,
+    TraceFormat, Variable,
 };
 
 /// Defines [`RunSpec`] and [`Key`], and the methods that access a field by its key.
@@ -184,8 +184,9 @@ options! {
     /// Read node names from this file, one per line, as Maelstrom does
     NodesFile("nodes-file") => nodes_file: NodeList = NODES_FILE;
 
-    /// Add a variable to the nodes' environment (repeatable)
-    Env("env") => env: Vec<(OsString, OsString)> = List(VARIABLE, Shorthand::Table);
+    /// Set a variable in the nodes' environment; a name alone passes on Swelkie's own value, which
+    /// simulated nodes would not inherit (repeatable)
+    Env("env") => env: Vec<Variable> = List(VARIABLE, Shorthand::Table);
 
     /// Run the nodes in this directory
     #[default = "each node's data directory"]
@@ -316,7 +317,7 @@ options! {
     DiskLatency("disk-latency") => disk_latency: Duration = MILLIS;
 
     /// With --sim, start the nodes' clocks at this UTC date, such as 2038-01-19 or
-    /// 2038-01-19T03:14:00Z
+    /// 2038-01-19T03:14:00Z; most TLS certificates have expired by the default date
     #[default = "early in January 2035, depending on the seed"]
     StartDate("start-date") => start_date: SystemTime = DATE;
 

@@ -20,7 +20,7 @@ use swelkie_workloads::topology::{self, Shape};
 
 use crate::input::InputFile;
 use crate::values::{
-    Concurrency, LatencyDistribution, ModelName, NodeList, Program, TopologyChoice,
+    Concurrency, LatencyDistribution, ModelName, NodeList, Program, TopologyChoice, Variable,
 };
 
 /// The reason why a value was rejected.
@@ -205,10 +205,16 @@ pub(crate) fn node_list(path: &OsStr) -> Result<NodeList> {
     Ok(NodeList { file, names })
 }
 
-/// Parses an environment variable, written as `KEY=VALUE`.
-pub(crate) fn variable(text: &OsStr) -> Result<(OsString, OsString)> {
-    let (key, value) = split_assignment(text).unwrap_or_default();
-    checked((key.to_owned(), value.to_owned()), check_variable)
+/// Parses an environment variable, written as `NAME=VALUE` or `NAME`.
+pub(crate) fn variable(text: &OsStr) -> Result<Variable> {
+    let variable = match split_assignment(text) {
+        Some((name, value)) => Variable::new(name, value),
+        None => Variable {
+            name: text.to_owned(),
+            value: None,
+        },
+    };
+    checked(variable, check_variable)
 }
 
 /// Parses `PATH` or `NODE=PATH`. A file named `n0=x` must be written as `./n0=x`.
@@ -333,9 +339,9 @@ pub(crate) fn check_path<P: AsRef<OsStr>>(path: &P) -> Result<()> {
     require(!path.as_ref().is_empty(), "a path")
 }
 
-pub(crate) fn check_variable((key, _): &(OsString, OsString)) -> Result<()> {
-    let is_valid = !key.is_empty() && !key.as_bytes().contains(&b'=');
-    require(is_valid, "KEY=VALUE, such as RUST_LOG=debug")
+pub(crate) fn check_variable(Variable { name, .. }: &Variable) -> Result<()> {
+    let is_valid = !name.is_empty() && !name.as_bytes().contains(&b'=');
+    require(is_valid, "NAME=VALUE or NAME, such as RUST_LOG=debug")
 }
 
 pub(crate) fn check_program(program: &Program) -> Result<()> {

@@ -20,7 +20,7 @@ use crate::input::InputFile;
 use crate::parse::{self, ValueError};
 use crate::values::{
     Concurrency, Faults, Keep, LatencyDistribution, ModelName, NodeList, Program, TopologyChoice,
-    TraceFormat,
+    TraceFormat, Variable,
 };
 
 /// The way in which an option is written.
@@ -294,7 +294,7 @@ pub(crate) const PROGRAM: Scalar<Program> = Scalar::new(parse::program, |program
     Written::Text(program.to_argument())
 })
 .checked(parse::check_program);
-pub(crate) const VARIABLE: Scalar<(OsString, OsString)> =
+pub(crate) const VARIABLE: Scalar<Variable> =
     Scalar::new(parse::variable, write_variable).checked(parse::check_variable);
 pub(crate) const COMMAND: Scalar<Vec<OsString>> =
     Scalar::new(parse::shell_words, |words| write_command(words)).checked(parse::check_shell_words);
@@ -365,8 +365,11 @@ fn write_size(&bytes: &u64) -> Written {
     Written::Integer(bytes)
 }
 
-fn write_variable((key, value): &(OsString, OsString)) -> Written {
-    Written::Text([key.as_os_str(), value].join(OsStr::new("=")))
+fn write_variable(Variable { name, value }: &Variable) -> Written {
+    Written::Text(match value {
+        Some(value) => [name.as_os_str(), value].join(OsStr::new("=")),
+        None => name.clone(),
+    })
 }
 
 fn write_command(words: &[OsString]) -> Written {

@@ -51,6 +51,25 @@ impl Program {
     }
 }
 
+/// A variable in the environment of the nodes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Variable {
+    /// The name.
+    pub name: OsString,
+    /// The value, or `None` to pass on that of the harness. Such a value is never stored.
+    pub value: Option<OsString>,
+}
+
+impl Variable {
+    /// Creates a variable that has this value.
+    pub fn new(name: impl Into<OsString>, value: impl Into<OsString>) -> Variable {
+        Variable {
+            name: name.into(),
+            value: Some(value.into()),
+        }
+    }
+}
+
 /// Node names that were read from a file.
 #[derive(Clone, Debug, PartialEq)]
 pub struct NodeList {

@@ -1,6 +1,6 @@
 //! The report of a run: the contents of `results.json` and the source of the terminal summary.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::path::PathBuf;
 
@@ -202,12 +202,39 @@ impl Determinism {
 }
 
 /// Details of a simulation of external programs in virtual time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VirtualTime {
     /// The degree to which the run is deterministic.
     pub determinism: Determinism,
     /// The number of processors reported to the programs.
     pub processors: u32,
+    /// The directories that each node should have had to itself, such as `/run`, but did not.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub shared_directories: Vec<PathBuf>,
+}
+
+/// The inputs of a simulation of programs that its specification does not determine.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HostInputs {
+    /// The variables that the programs inherited. The value is `None` if `--env` named the variable,
+    /// because it may be a secret.
+    pub variables: BTreeMap<String, Option<String>>,
+    /// The absolute paths in `variables` that did not exist.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub missing_paths: BTreeSet<String>,
+    /// The programs, and the files that their arguments name, by absolute path.
+    pub files: BTreeMap<String, FileVersion>,
+    /// The effective user ID.
+    pub user: u32,
+}
+
+/// The metadata by which a change to a file is recognized.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FileVersion {
+    /// The size in bytes.
+    pub bytes: u64,
+    /// The time of the last modification, in milliseconds since 1970.
+    pub modified_ms: i64,
 }
 
 /// Details of one execution, which can differ between runs with the same seed.
@@ -248,6 +275,9 @@ pub struct RunInfo {
     /// Details of the simulation, if external programs ran in virtual time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub virtual_time: Option<VirtualTime>,
+    /// The inputs that came from the host, if external programs ran in virtual time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub inputs: Option<HostInputs>,
     /// The version of Swelkie.
     pub swelkie: String,
     /// A description of the host, such as `linux x86_64, 2 cores`.

@@ -9,11 +9,12 @@ use swelkie_nodes::Registry;
 use swelkie_report::shell::quote;
 use swelkie_spec::{Faults, Key, RunSpec};
 
+use crate::environment::Environment;
 use crate::inputs::StoredInputs;
 
 /// The settings that depend on how Swelkie was started, rather than on the run.
 ///
-/// They are not stored with a run. The default suits a test that uses the library.
+/// Except for `environment`, they are not stored with a run. The default suits a test that uses the library.
 #[derive(Clone, Debug)]
 pub struct Harness {
     /// The name of the `swelkie` binary in reproduce commands.
@@ -25,6 +26,8 @@ pub struct Harness {
     /// Live runs of these nodes need it. In an integration test of a crate whose `main` runs
     /// `swelkie_cli::App`, it is `env!("CARGO_BIN_EXE_<name>")`.
     pub node_program: Option<PathBuf>,
+    /// The variables that simulated programs inherit.
+    pub environment: Environment,
     /// `true` to also write the files that scripts for Maelstrom read: `results.edn`,
     /// `history.edn`, `node-logs/` and the store's `current` link.
     pub maelstrom_files: bool,
@@ -40,6 +43,7 @@ impl Default for Harness {
             program: "swelkie".into(),
             registry: Registry::new(),
             node_program: None,
+            environment: Environment::current(),
             maelstrom_files: false,
             log_syscalls: false,
             max_operations: EngineOptions::default().max_operations,

@@ -80,6 +80,7 @@
 
 #![forbid(unsafe_code)]
 
+mod environment;
 mod error;
 mod harness;
 mod inputs;
@@ -97,11 +98,12 @@ pub mod suite;
 #[cfg(test)]
 mod tests;
 
+pub use environment::Environment;
 pub use error::{RunError, UsageError};
 pub use harness::{Harness, SIMULATION_OPTIONS, SWELKIE_IN_CONTAINER};
 pub use plan::{Plan, ValueLabels, check_models, node_command};
 pub use run::{Watcher, run};
-pub use stored::{UnregisteredNode, check_registered, stored_spec};
+pub use stored::{UnregisteredNode, check_registered, stored_harness, stored_spec};
 
 pub use swelkie_checkers::availability::Availability;
 pub use swelkie_checkers::set::Duplicates;
@@ -115,7 +117,7 @@ pub use swelkie_protocol::{Priority, Seed, Sensitivity, Time};
 pub use swelkie_report::summary;
 pub use swelkie_spec::{
     Concurrency, Faults, InputFile, Keep, Key, LatencyDistribution, ModelName, NodeList, Program,
-    RunSpec, RunSpecBuilder, TopologyChoice, TraceFormat,
+    RunSpec, RunSpecBuilder, TopologyChoice, TraceFormat, Variable,
 };
 pub use swelkie_store::ExitStatus;
 pub use swelkie_store::archive::Archive;

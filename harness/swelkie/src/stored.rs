@@ -1,4 +1,4 @@
-//! Recovers the specification of a stored run, for use from any directory.
+//! Recovers the specification and the environment of a stored run, for use from any shell.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -9,6 +9,8 @@ use swelkie_report::shell::quote;
 use swelkie_spec::{Faults, InputFile, RunSpec, TopologyChoice};
 use swelkie_store::archive::Archive;
 use swelkie_store::report::Report;
+
+use crate::harness::Harness;
 
 /// The error for a stored run whose node is registered by another program than the running one.
 #[derive(Debug, thiserror::Error)]
@@ -67,6 +69,25 @@ pub fn stored_spec(run: &Archive) -> RunSpec {
         relocate_inputs(&mut spec, store);
     }
     spec
+}
+
+/// Returns `harness` with the environment that the programs of a stored simulation inherited.
+///
+/// A variable keeps its current value if the recorded one has a path that no longer exists. The names
+/// of those variables are returned too.
+#[must_use]
+pub fn stored_harness(report: &Report, harness: &Harness) -> (Harness, Vec<String>) {
+    let Some(inputs) = &report.run.inputs else {
+        return (harness.clone(), Vec::new());
+    };
+    let (environment, replaced) = harness.environment.restore(inputs);
+    (
+        Harness {
+            environment,
+            ..harness.clone()
+        },
+        replaced,
+    )
 }
 
 /// Returns the store that contains a run's directory, which is `<store>/<workload>/<name>`.

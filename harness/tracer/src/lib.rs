@@ -74,7 +74,7 @@ use std::sync::Arc;
 use swelkie_protocol::socket::Command;
 use swelkie_protocol::{CallPhase, CrashPoint, DiskError, FailedCall, NodeId, Rng, Time};
 
-pub use system::{Tracer, cpu_limits, is_emulated, spawn};
+pub use system::{Tracer, cpu_limits, is_emulated, lacking_resources, spawn};
 
 /// `true` on the platforms that the tracer supports: Linux on x86-64 and aarch64.
 pub const IS_SUPPORTED: bool = system::IS_SUPPORTED;
@@ -195,6 +195,9 @@ pub struct NetworkSettings {
     pub nodes: Arc<[NodeId]>,
     /// A random number that selects the first ephemeral port.
     pub port_seed: u64,
+    /// The number of [unread bytes](Tracer::unread_socket_bytes) above which [`Tracer::run`] returns
+    /// with a thread blocked for good. The caller must then end the run.
+    pub unread_limit: u64,
 }
 
 /// Returns `true` if `command` passes data to another node.
@@ -245,15 +248,13 @@ pub struct LostWrites {
 
 /// A use of a data directory whose durability the tracer cannot determine.
 ///
-/// It is displayed as a clause about the node, such as `it made 32-bit system calls`.
+/// It is displayed as a clause about the node, such as `its data directory cannot be read`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum UnmodeledStorage {
     /// The node has set inode flags, which can make writes synchronous.
     InodeFlags,
     /// This file, escaped for display, has a hard link outside the directory.
     OutsideLink(String),
-    /// The node has made i386 or x32 system calls, which the tracer does not interpret.
-    ForeignCalls,
     /// The node has synced a file descriptor that the tracer may not inspect.
     UnidentifiedSync,
     /// This large file, escaped for display, has changed by other means than a write or a writable
@@ -270,7 +271,6 @@ impl fmt::Display for UnmodeledStorage {
             Self::OutsideLink(file) => {
                 write!(f, "{file} has a hard link outside the data directory")
             }
-            Self::ForeignCalls => f.write_str("it made 32-bit system calls"),
             Self::UnidentifiedSync => f.write_str("it synced a file that cannot be inspected"),
             Self::UnobservedChange(file) => {
                 write!(
@@ -425,8 +425,13 @@ pub enum Nondeterminism {
     RealTimerfd,
     /// The tracer could not start to intercept the calls that report the times of files.
     FileMetadata,
-    /// A program made i386 or x32 system calls.
-    ForeignCalls,
+    /// The host's hard limit of a resource is below the limit that programs see.
+    HostLimit {
+        /// The name of the resource, as in `/proc/self/limits`.
+        resource: &'static str,
+    },
+    /// A thread changed memory in a spin loop, which was interrupted after a period of real time.
+    CountingSpinLoop,
     /// A thread was preempted after a period of real time.
     LongComputation,
     /// A thread blocked in a system call that the tracer does not emulate.
@@ -456,7 +461,13 @@ impl fmt::Display for Nondeterminism {
             Self::RealCounter => f.write_str("programs can read the real cycle counter"),
             Self::RealTimerfd => f.write_str("a timerfd used the real clock"),
             Self::FileMetadata => f.write_str("a program can see the real times of its files"),
-            Self::ForeignCalls => f.write_str("a program made 32-bit system calls"),
+            Self::HostLimit { resource } => {
+                write!(
+                    f,
+                    "this shell's hard limit on {resource} is below that of a simulated node"
+                )
+            }
+            Self::CountingSpinLoop => f.write_str("a thread changed memory while it busy-waited"),
             Self::LongComputation => {
                 f.write_str("a thread ran for a long time without a system call")
             }

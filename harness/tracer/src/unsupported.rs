@@ -28,6 +28,12 @@ pub fn is_emulated() -> bool {
     false
 }
 
+/// Returns no resources, because no program is traced on this platform.
+#[must_use]
+pub fn lacking_resources() -> Vec<&'static str> {
+    Vec::new()
+}
+
 /// Starts nothing on this platform.
 ///
 /// # Errors
@@ -134,6 +140,9 @@ impl Tracer {
         match self.0 {}
     }
     pub fn take_socket_commands(&mut self, _: usize) -> Vec<socket::Command> {
+        match self.0 {}
+    }
+    pub fn unread_socket_bytes(&self, _: usize) -> u64 {
         match self.0 {}
     }
     pub fn uses_sockets(&self) -> bool {

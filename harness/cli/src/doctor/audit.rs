@@ -7,6 +7,7 @@ use anyhow::{Context as _, Result};
 use swelkie::{ExitStatus, Harness, Plan, Report, RunSpec, Seed};
 use swelkie_protocol::text::{excerpt, grouped};
 use swelkie_store::regular_file;
+use swelkie_store::report::WarningKind;
 
 use crate::arguments::TestArguments;
 use crate::{print, terminal};
@@ -24,8 +25,8 @@ Exit status: 0 the two runs are identical, 1 they diverge.";
 const RUN_NAMES: [&str; 2] = ["first", "other"];
 
 const DIVERGENT_CALLS_HELP: &str = "\
-help: files outside $SWELKIE_DATA are not part of the run. Keep the program's files in $SWELKIE_DATA,
-or delete them before each run.
+help: a common cause is a file outside $SWELKIE_DATA, which is not part of the run. Keep the program's
+files in $SWELKIE_DATA, or delete them before each run.
 ";
 
 const DIVERGENT_MESSAGES_HELP: &str = "\
@@ -36,6 +37,9 @@ help: remove that dependency, or get the time and random numbers from the operat
 
 /// The maximum number of bytes that are shown of a differing line.
 const MAX_LINE_LENGTH: usize = 300;
+
+/// The number of system calls before a divergence in which an opened file is worth mentioning.
+const RECENT_CALLS: usize = 20;
 
 /// The logs of one run, with one line per call or message.
 struct Recording {
@@ -122,6 +126,9 @@ fn read_lines(path: &Path) -> Result<Vec<String>> {
 
 /// Prints the first divergent system call of each node. Returns `true` if any node diverges.
 fn report_divergent_calls(first: &Recording, second: &Recording) -> Result<bool> {
+    let mut warnings = first.report.warnings.iter().chain(&second.report.warnings);
+    let has_known_cause = warnings.any(|warning| warning.kind == WarningKind::Nondeterminism);
+
     let mut has_diverged = false;
     for (node, name) in first.report.nodes().iter().enumerate() {
         let calls = &first.calls[node];
@@ -130,17 +137,20 @@ fn report_divergent_calls(first: &Recording, second: &Recording) -> Result<bool>
         };
         has_diverged = true;
 
-        // The last opened file is a hint at the outside state that the node depends on.
-        let last_open = calls[..difference.index]
-            .iter()
-            .rfind(|call| call.starts_with("open"));
+        let position = grouped(difference.index as u64 + 1);
         print(&format!(
-            "{name} diverges at system call {}:\n{difference}last open before the divergence: {}\n",
-            grouped(difference.index as u64 + 1),
-            last_open.map_or("none", String::as_str),
+            "{name} diverges at system call {position}:\n{difference}"
         ))?;
+
+        // A file that was opened just before is a hint at outside state, unless there is a known cause.
+        let mut recent_calls = calls[..difference.index].iter().rev().take(RECENT_CALLS);
+        if !has_known_cause && let Some(open) = recent_calls.find(|call| call.starts_with("open")) {
+            print(&format!("last open before the divergence: {open}\n"))?;
+        }
     }
-    if has_diverged {
+    if has_diverged && has_known_cause {
+        print("\nThe warnings above name what the seed did not determine.\n")?;
+    } else if has_diverged {
         print(&format!("\n{DIVERGENT_CALLS_HELP}"))?;
     }
     Ok(has_diverged)

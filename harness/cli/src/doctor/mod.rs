@@ -12,6 +12,7 @@ use swelkie::Harness;
 use swelkie::RunError;
 use swelkie::RunSpec;
 use swelkie_drivers::traced::{self, CpuLimit};
+use swelkie_protocol::text::list;
 use swelkie_store::report::{Determinism, Warning, WarningKind};
 
 use super::arguments::TestArguments;
@@ -47,6 +48,11 @@ deterministic. Most programs only read the system's clocks, and `swelkie doctor 
 
   Linux 6.12 or later
       fixes this. In a container on a Mac, the kernel comes with the container engine, so update that.
+";
+
+const LOW_LIMITS: &str = "\
+Simulation works on this machine, but a program can run out of a resource earlier than on others.
+`ulimit -Ha` lists the hard limits, which only root or a new login can raise.
 ";
 
 const UNAVAILABLE: &str = "\
@@ -114,10 +120,10 @@ fn check_machine() -> Result<ExitStatus> {
         terminal::warn(&warning.text);
     }
 
-    let level = report
-        .run
-        .virtual_time
-        .map_or(Determinism::BestEffort, |time| time.determinism);
+    let (level, shared) = match report.run.virtual_time {
+        Some(time) => (time.determinism, time.shared_directories),
+        None => (Determinism::BestEffort, Vec::new()),
+    };
     let cpu_limits = traced::cpu_limits();
     let explanations = explain(&report.warnings, &cpu_limits);
     print(&format!(
@@ -127,6 +133,16 @@ fn check_machine() -> Result<ExitStatus> {
     ))?;
     for limit in cpu_limits {
         print(&format!("not exact, because {limit}\n"))?;
+    }
+    if !shared.is_empty() {
+        let names: Vec<_> = shared
+            .iter()
+            .map(|path| path.display().to_string())
+            .collect();
+        print(&format!(
+            "nodes share {}, so they find each other's locks and PID files there\n",
+            list(&names, names.len())
+        ))?;
     }
 
     Ok(if level == Determinism::BestEffort {
@@ -142,12 +158,22 @@ fn explain(warnings: &[Warning], cpu_limits: &[CpuLimit]) -> Vec<&'static str> {
         .iter()
         .filter(|warning| warning.kind == WarningKind::Nondeterminism)
         .count();
+    let has_real_counter = cpu_limits.contains(&CpuLimit::RealCounter);
+    let low_limit_count = traced::lacking_resources().len();
 
-    // A real counter accounts for one of the sources.
-    match (cpu_limits.contains(&CpuLimit::RealCounter), source_count) {
-        (false, 0) => vec![DETERMINISTIC],
-        (false, _) => vec![PARTLY_DETERMINISTIC],
-        (true, 0 | 1) => vec![REAL_COUNTER],
-        (true, _) => vec![PARTLY_DETERMINISTIC, REAL_COUNTER],
+    // The sources that the machine does not account for in another way are due to missing namespaces.
+    let mut paragraphs = Vec::new();
+    if source_count > usize::from(has_real_counter) + low_limit_count {
+        paragraphs.push(PARTLY_DETERMINISTIC);
     }
+    if has_real_counter {
+        paragraphs.push(REAL_COUNTER);
+    }
+    if low_limit_count > 0 {
+        paragraphs.push(LOW_LIMITS);
+    }
+    if paragraphs.is_empty() {
+        paragraphs.push(DETERMINISTIC);
+    }
+    paragraphs
 }

@@ -79,7 +79,7 @@ fn help(key: Key) -> Help {
         Key::NodeCount => Help::short(NODES).number("N"),
         Key::Nodes => Help::long(NODES).value("A,B,…"),
         Key::NodesFile => Help::long(NODES).value("FILE"),
-        Key::Env => Help::long(NODES).value("KEY=VALUE"),
+        Key::Env => Help::long(NODES).value("NAME[=VALUE]"),
         Key::Cwd => Help::long(NODES).value("DIR"),
         Key::Home => Help::long(NODES),
         Key::Wrap => Help::long(NODES).value("COMMAND"),

@@ -14,7 +14,7 @@ use proptest::test_runner::TestRunner;
 use swelkie::{
     Availability, Concurrency, Duplicates, FaultKind, Harness, InputFile, Key, Latency,
     LatencyDistribution, LatencyShape, Model, ModelName, Priority, Program, Rate, RunSpec, Seed,
-    Sensitivity, Shape, TopologyChoice, TraceFormat,
+    Sensitivity, Shape, TopologyChoice, TraceFormat, Variable,
 };
 
 use crate::{Cli, Command};
@@ -36,6 +36,13 @@ fn list<T: std::fmt::Debug>(
 
 fn text() -> impl Strategy<Value = OsString> {
     TEXT.prop_map(OsString::from)
+}
+
+fn variable() -> impl Strategy<Value = Variable> {
+    ("[-A-C]{1,3}", maybe(text())).prop_map(|(name, value)| Variable {
+        name: name.into(),
+        value,
+    })
 }
 
 fn path() -> impl Strategy<Value = PathBuf> {
@@ -88,7 +95,7 @@ prop_compose! {
         args in list(text()),
         names in list("[-a-c]{1,3}"),
         count in maybe(1..100_000_usize),
-        env in list(("[-A-C]{1,3}".prop_map(OsString::from), text())),
+        env in list(variable()),
         cwd in maybe(path()),
         wrap in list(text()),
         (init_timeout, shutdown_timeout) in (maybe(duration()), maybe(duration())),

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, anyhow};
 use swelkie::replay::{self, OutputMatcher, RecordedInput};
-use swelkie::{Archive, ExitStatus, RunSpec};
+use swelkie::{Archive, ExitStatus, Harness, RunSpec};
 use swelkie_drivers::programs::{DATA, SEED, SHARED, node_seed};
 use swelkie_drivers::supervisor::{INCARNATION, NODE};
 use swelkie_protocol::NodeId;
@@ -304,7 +304,7 @@ fn recorded_command(
 
 /// Builds the command of a node, resolving its program as `swelkie test` does.
 fn program_command(spec: &RunSpec, node: &str) -> Result<Command> {
-    let resolved = swelkie::node_command(spec, node)?;
+    let resolved = swelkie::node_command(spec, node, &Harness::default())?;
     let mut words = resolved.wrap;
     words.push(resolved.program.into());
     words.extend(resolved.args);

@@ -9,13 +9,13 @@ use swelkie::{Archive, ExitStatus, Harness, Progress, Report, Time, Watcher};
 use swelkie_protocol::text::{counted, excerpt};
 use swelkie_report::show::timeline::describe;
 use swelkie_report::summary::validity_label;
-use swelkie_store::report::Determinism;
+use swelkie_store::report::WarningKind;
 use swelkie_store::timeline::{Event, EventKind};
 
 use super::ReplayArguments;
 use super::gdb::GdbSocket;
-use crate::print;
 use crate::signals::Signals;
+use crate::{print, runs};
 
 /// The length at which a headline from `results.json` is truncated.
 const MAX_TEXT_LENGTH: usize = 2000;
@@ -26,7 +26,8 @@ pub(super) fn run(
     arguments: &ReplayArguments,
     harness: &Harness,
 ) -> Result<ExitStatus> {
-    let mut replay = Replay::new(stored, harness)?;
+    let harness = runs::restore_environment(stored, harness);
+    let mut replay = Replay::new(stored, &harness)?;
     let signals = Arc::new(Signals::install()?);
 
     if let Some(node) = &arguments.node {
@@ -107,7 +108,7 @@ fn print_outcome(stored: &Archive, replayed: &Archive) -> Result<ExitStatus> {
     if let Some(differences) = format_differences(&comparison) {
         print(&format!(
             "{differences}\n{verdicts}\n{}\n",
-            explanation(&stored.report)
+            explanation(&stored.report, &replayed.report)
         ))?;
         return Ok(ExitStatus::Failure);
     }
@@ -216,10 +217,24 @@ fn format_verdict(report: &Report) -> String {
 }
 
 /// Returns the possible reasons for a difference.
-fn explanation(stored: &Report) -> &'static str {
-    let time = stored.run.virtual_time.as_ref();
-    if time.is_some_and(|time| time.determinism == Determinism::BestEffort) {
-        return "The stored run was not fully deterministic. Its warnings say why.";
+fn explanation(stored: &Report, replayed: &Report) -> String {
+    let mut reasons: Vec<String> = replay::changed_inputs(&stored.run, &replayed.run)
+        .iter()
+        .map(ToString::to_string)
+        .collect();
+
+    let warnings = stored.warnings.iter().chain(&replayed.warnings);
+    for warning in warnings.filter(|warning| warning.kind == WarningKind::Nondeterminism) {
+        let reason = excerpt(&warning.text, MAX_TEXT_LENGTH);
+        if !reasons.contains(&reason) {
+            reasons.push(reason);
+        }
     }
-    "A replay differs if the program, its files, its environment variables or Swelkie have changed."
+
+    if reasons.is_empty() {
+        return "No recorded input has changed. Files that the program loads, and the build of Swelkie, \
+                are not recorded."
+            .to_owned();
+    }
+    format!("Possible reasons:\n  {}", reasons.join("\n  "))
 }

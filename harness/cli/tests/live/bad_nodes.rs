@@ -74,8 +74,21 @@ fn redact_timing(text: &str) -> String {
 /// Asserts that both runs have `validity` and that both descriptions contain `excerpts`.
 /// Without the tracer, runs only live and returns that description.
 fn diagnose(mode: &str, validity: Validity, kind: &str, excerpts: &[&str]) -> String {
+    diagnose_with(echo, mode, validity, kind, excerpts)
+}
+
+/// Like [`diagnose`], with the runs that `new_run` creates for the mode.
+fn diagnose_with(
+    new_run: fn(&str) -> Run,
+    mode: &str,
+    validity: Validity,
+    kind: &str,
+    excerpts: &[&str],
+) -> String {
     let run = |sim| {
-        let report = echo(mode).with(|options| options.sim = Some(sim)).report();
+        let report = new_run(mode)
+            .with(|options| options.sim = Some(sim))
+            .report();
         assert_eq!(
             report.validity,
             validity,
@@ -126,7 +139,13 @@ fn crash_reason_survives_long_stack_trace() {
         "Traceback: boom\\u{1b}]0;title",
         "goroutine 19999",
     ];
-    assert_simulated!(diagnose("crash", Validity::Invalid, "crashed", &excerpts));
+    assert_simulated!(diagnose_with(
+        slow_echo,
+        "crash",
+        Validity::Invalid,
+        "crashed",
+        &excerpts
+    ));
 }
 
 #[test]

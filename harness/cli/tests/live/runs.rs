@@ -290,7 +290,7 @@ fn node_receives_environment_and_arguments() {
         .nodes(1)
         .schedule(KILL_ONCE)
         .with(|options| {
-            options.env = Some(vec![("COLOR".into(), "blue ü".into())]);
+            options.env = Some(vec![swelkie::Variable::new("COLOR", "blue ü")]);
             options.args = Some(vec!["--verbose".into(), "two words".into()]);
             options.home = Some(true);
         });

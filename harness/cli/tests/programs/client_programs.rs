@@ -23,7 +23,7 @@ fn scripted(script: &str) -> Run {
             options.rpc_timeout = Some(Duration::from_millis(200));
             options.client = Some(nodes_directory().join("scripted_client.py"));
             options.checker = Some("true".into());
-            options.env = Some(vec![("SCRIPT".into(), script.into())]);
+            options.env = Some(vec![swelkie::Variable::new("SCRIPT", script)]);
         })
 }
 

@@ -9,6 +9,7 @@ mod disk_errors;
 mod file_metadata;
 mod gdb;
 mod glomers;
+mod hermetic;
 mod hierarchy;
 mod kafka;
 mod node_assertions;

@@ -167,10 +167,8 @@ fn own_antithesis_file_is_kept_and_reported() {
     let run = asserting(&["two", "sdk"], false);
     let file = run.directory().join("own.jsonl");
     let run = run.with(|options| {
-        options.env = Some(vec![(
-            "ANTITHESIS_SDK_LOCAL_OUTPUT".into(),
-            file.clone().into(),
-        )]);
+        let variable = swelkie::Variable::new("ANTITHESIS_SDK_LOCAL_OUTPUT", &file);
+        options.env = Some(vec![variable]);
     });
     let warnings = warning_text(&run.report());
     assert!(warnings.contains("were not checked"), "{warnings}");

@@ -19,7 +19,7 @@ use super::process::{LiveNode, LiveProcess};
 use super::writing::poll_writable;
 use super::{Core, LiveReport};
 use crate::programs::stacks::Runtime;
-use crate::programs::{Error, Hooks, ProgramSettings, create_node_files};
+use crate::programs::{Error, Hooks, ProgramSettings, antithesis, create_node_files};
 use crate::supervisor::{IncarnationId, ProcessEvent, Signal, Supervisor};
 
 /// The time spent polling once an event has been handled and its messages written. The next event
@@ -275,6 +275,7 @@ impl<'a, C: Core> Driver<'a, C> {
             ProcessEvent::Spawned {
                 incarnation_id,
                 pid,
+                ..
             } => self.handle_spawned(incarnation_id, pid, now),
             ProcessEvent::SpawnFailed {
                 incarnation_id,
@@ -399,9 +400,12 @@ impl<'a, C: Core> Driver<'a, C> {
         node.process = Some(process);
 
         let command = &self.settings.nodes[incarnation_id.node].command;
-        let paths = node
+        let mut paths = node
             .files
             .paths(&self.shared_dir, self.settings.trace.as_ref());
+        if antithesis::is_inherited() {
+            paths.antithesis_file = None;
+        }
         let mut spawn =
             command.spawn_request(incarnation_id, &node.files.name, paths, self.settings.seed);
         // Make Python print its stacks on SIGABRT. The variable comes first, so that the user can

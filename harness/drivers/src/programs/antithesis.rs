@@ -23,9 +23,14 @@ pub(crate) const FILE_NAME: &str = "antithesis.jsonl";
 /// The maximum number of unread bytes, and of read bytes that still take up disk space.
 const MAX_BYTES: u64 = 16 << 20;
 
-/// Returns `true` if the user has set [`VARIABLE`], for the node or for the harness.
+/// Returns `true` if the user has set [`VARIABLE`] for the node.
 pub(crate) fn is_overridden(command: &NodeCommand) -> bool {
-    command.env.iter().any(|(name, _)| name == VARIABLE) || std::env::var_os(VARIABLE).is_some()
+    command.env.iter().any(|(name, _)| name == VARIABLE)
+}
+
+/// Returns `true` if the user has set [`VARIABLE`] for the harness, and so for live nodes.
+pub(crate) fn is_inherited() -> bool {
+    std::env::var_os(VARIABLE).is_some()
 }
 
 /// Returns the inputs for the lines of `batch` that may be assertions.

@@ -24,8 +24,8 @@ pub(crate) struct NodePaths<'a> {
     pub data_dir: &'a Path,
     /// The directory shared by all nodes.
     pub shared_dir: &'a Path,
-    /// The file for the records of an Antithesis SDK.
-    pub antithesis_file: &'a Path,
+    /// The file for the records of an Antithesis SDK, unless the node inherits another one.
+    pub antithesis_file: Option<&'a Path>,
     /// The destination of the node's spans, if tracing is enabled.
     pub trace: Option<&'a Trace>,
 }
@@ -37,7 +37,7 @@ pub struct NodeCommand {
     pub program: PathBuf,
     /// The arguments, excluding the program name.
     pub args: Vec<OsString>,
-    /// Variables to set in addition to the harness's environment.
+    /// Variables to set in addition to those that the node inherits.
     pub env: Vec<(OsString, OsString)>,
     /// The working directory. Defaults to the node's data directory.
     pub cwd: Option<PathBuf>,
@@ -70,8 +70,8 @@ impl NodeCommand {
         if let Some(trace) = paths.trace {
             env.push(trace.variable(&name.file_name(), incarnation_id.incarnation));
         }
-        if !antithesis::is_overridden(self) {
-            env.push((antithesis::VARIABLE.into(), paths.antithesis_file.into()));
+        if let Some(file) = paths.antithesis_file {
+            env.push((antithesis::VARIABLE.into(), file.into()));
         }
         if self.home {
             env.push(("HOME".into(), paths.data_dir.into()));
@@ -81,6 +81,7 @@ impl NodeCommand {
 
         Spawn {
             incarnation_id,
+            boot: 0,
             name: name.as_str().to_owned(),
             program: argv.remove(0),
             args: argv,
@@ -120,7 +121,7 @@ mod tests {
         let paths = NodePaths {
             data_dir: Path::new("/data"),
             shared_dir: Path::new("/shared"),
-            antithesis_file: Path::new("/antithesis.jsonl"),
+            antithesis_file: None,
             trace: None,
         };
         let spawn = command.spawn_request(incarnation_id, &"n0".into(), paths, Seed(7));

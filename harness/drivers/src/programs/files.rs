@@ -1,7 +1,8 @@
 //! The data directory and the logs of a node.
 
-use std::fs;
+use std::fs::{self, Permissions};
 use std::io;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use swelkie_protocol::NodeId;
@@ -59,7 +60,7 @@ impl NodeFiles {
         NodePaths {
             data_dir: &self.data_dir,
             shared_dir,
-            antithesis_file: self.antithesis.path(),
+            antithesis_file: Some(self.antithesis.path()),
             trace,
         }
     }
@@ -87,7 +88,8 @@ pub(crate) fn create_node_files(
         .map_err(|error| Error::with_path("failed to resolve", &settings.run_dir, error))?;
 
     let nodes_dir = run_dir.join("nodes");
-    fs::create_dir_all(&nodes_dir)
+    fs::create_dir_all(&run_dir)
+        .and_then(|()| create_directories(&nodes_dir))
         .map_err(|error| Error::with_path("failed to create", &nodes_dir, error))?;
     let shared_dir = run_dir.join("shared");
     create_data_dir(&shared_dir, true)
@@ -115,7 +117,20 @@ pub(crate) fn create_data_dir(data_dir: &Path, wipe: bool) -> io::Result<()> {
     {
         move_aside(data_dir)?;
     }
-    fs::create_dir_all(data_dir)
+    create_directories(data_dir)
+}
+
+/// Creates a directory that nodes see, and its missing parents. Their permissions do not depend on the
+/// umask, which would be an input of the run.
+fn create_directories(path: &Path) -> io::Result<()> {
+    if path.is_dir() {
+        return Ok(());
+    }
+    if let Some(parent) = path.parent() {
+        create_directories(parent)?;
+    }
+    fs::create_dir(path)?;
+    fs::set_permissions(path, Permissions::from_mode(0o755))
 }
 
 fn move_aside(data_dir: &Path) -> io::Result<()> {

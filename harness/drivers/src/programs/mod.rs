@@ -15,6 +15,7 @@ mod stderr;
 mod traces;
 mod wire;
 
+use std::ffi::OsString;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
@@ -66,6 +67,8 @@ pub struct ProgramSettings {
     pub temporary: bool,
     /// The destination of the spans that the nodes record, if profiling is enabled.
     pub trace: Option<Trace>,
+    /// The variables of the harness that traced programs inherit. Live ones inherit all.
+    pub inherited_variables: Vec<(OsString, OsString)>,
     /// `true` to preempt the threads of traced programs at random points, in order to find races.
     pub explore: bool,
     /// `true` to give traced programs real sockets instead of simulated ones.
@@ -106,6 +109,7 @@ impl ProgramSettings {
             run_dir: run_dir.into(),
             temporary: false,
             trace: None,
+            inherited_variables: Vec::new(),
             explore: false,
             host_network: false,
             log_syscalls: false,
@@ -126,14 +130,14 @@ impl ProgramSettings {
     }
 
     /// Returns a warning if the user has redirected the records of the Antithesis SDKs to a file
-    /// of their own, which the drivers do not read.
+    /// of their own, which the drivers do not read. `is_live` is `false` if the nodes are traced.
     #[must_use]
-    pub fn antithesis_warning(&self) -> Option<String> {
+    pub fn antithesis_warning(&self, is_live: bool) -> Option<String> {
         let is_overridden = self
             .nodes
             .iter()
             .any(|node| antithesis::is_overridden(&node.command));
-        is_overridden.then(|| {
+        (is_overridden || (is_live && antithesis::is_inherited())).then(|| {
             format!(
                 "{} is set, so the assertions in that file were not checked; unset the variable to \
                  check them",

@@ -32,10 +32,14 @@ pub(super) fn run(socket: OwnedFd) -> io::Result<i32> {
     let Some(init) = receive_init(&mut channel)? else {
         return Ok(0);
     };
-    platform::set_file_limit(init.file_limit);
+    if init.sandbox.is_some() {
+        platform::close_inherited_on_exec()?;
+    } else {
+        platform::set_file_limit(init.file_limit);
+    }
 
     // This must precede the fork, because only children enter the new PID namespace.
-    let has_namespaces = init.traced_run_dir.is_some() && linux::namespaces::unshare().is_ok();
+    let has_namespaces = init.sandbox.is_some() && linux::namespaces::unshare().is_ok();
     if has_namespaces {
         linux::namespaces::unshare_ipc();
     }
@@ -48,8 +52,8 @@ pub(super) fn run(socket: OwnedFd) -> io::Result<i32> {
     let Some(reaper) = (unsafe { platform::fork() })? else {
         // This is the child, which becomes the reaper.
         let sandbox = init
-            .traced_run_dir
-            .map(|run_dir| Sandbox::new(run_dir, has_namespaces));
+            .sandbox
+            .map(|settings| Sandbox::new(settings, has_namespaces));
         Reaper::new(channel, sandbox)?.run()?;
         return Ok(0);
     };

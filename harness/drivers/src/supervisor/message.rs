@@ -21,6 +21,8 @@ pub(crate) struct IncarnationId {
 pub(crate) struct Spawn {
     /// The incarnation to start.
     pub incarnation_id: IncarnationId,
+    /// The number of power failures that a traced node has had. Each empties its `/run` and `/dev/shm`.
+    pub boot: u32,
     /// The node's id, which is set in the environment to identify its descendants.
     pub name: String,
     /// The absolute path of the executable.
@@ -29,7 +31,8 @@ pub(crate) struct Spawn {
     /// The arguments, excluding the program name.
     #[serde(with = "os_strings")]
     pub args: Vec<OsString>,
-    /// Variables to set in addition to the harness's environment.
+    /// The variables to set, of which the last one with a name applies. A program that is not traced
+    /// also inherits the harness's environment.
     #[serde(with = "os_string_pairs")]
     pub env: Vec<(OsString, OsString)>,
     /// The working directory.
@@ -52,12 +55,21 @@ pub(crate) enum Signal {
 /// The configuration of the supervisor.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Init {
-    /// The `RLIMIT_NOFILE` of nodes. `None` means unlimited.
+    /// The `RLIMIT_NOFILE` of nodes that are not traced. `None` means unlimited.
     pub(super) file_limit: Option<u64>,
     /// A directory to remove after the last process has exited.
     pub(super) temp_dir: Option<PathBuf>,
-    /// The run directory, if the nodes are traced. It is mounted at the same path in every run.
-    pub(super) traced_run_dir: Option<PathBuf>,
+    /// `None` unless the nodes are traced.
+    pub(super) sandbox: Option<SandboxSettings>,
+}
+
+/// The configuration of the sandbox of traced programs.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct SandboxSettings {
+    /// The run directory, which is mounted at the same path in every run.
+    pub run_dir: PathBuf,
+    /// `true` to give each node its own `/run` and `/dev/shm`.
+    pub separates_nodes: bool,
 }
 
 /// A request from the harness to the supervisor.
@@ -79,6 +91,8 @@ pub(crate) enum ProcessEvent {
         incarnation_id: IncarnationId,
         /// The PID of its main process.
         pid: i32,
+        /// The directories that the sandbox has failed to make private to the node.
+        shared_directories: Vec<PathBuf>,
     },
     /// The process could not be started.
     SpawnFailed {
@@ -211,6 +225,7 @@ mod tests {
                 node: 3,
                 incarnation: 1,
             },
+            boot: 0,
             name: "n3".into(),
             program: "/bin/é".into(),
             args: vec![non_utf8.clone(), "plain".into()],

@@ -21,6 +21,7 @@
 mod channel;
 mod guard;
 mod message;
+mod private_mounts;
 mod reaper;
 mod sandbox;
 mod tree;
@@ -43,7 +44,7 @@ use channel::{Channel, Received};
 use guard::SIGNAL_EXIT_BASE;
 use message::{Init, SupervisorRequest};
 
-pub(crate) use message::{IncarnationId, ProcessEvent, Signal, Spawn};
+pub(crate) use message::{IncarnationId, ProcessEvent, SandboxSettings, Signal, Spawn};
 
 /// The environment variable that makes a process run as the supervisor. Its value is [`SOCKET_FD`].
 const ENVIRONMENT: &str = "SWELKIE_SUPERVISOR";
@@ -111,7 +112,7 @@ pub(crate) struct Supervisor {
 impl Supervisor {
     /// Starts the supervisor.
     ///
-    /// The supervisor removes `temp_dir` after the last process has exited. If `traced_run_dir` is
+    /// The supervisor removes `temp_dir` after the last process has exited. If `sandbox` is
     /// set, each program waits for the tracer before `execve` (see
     /// [`swelkie_tracer::spawn`]) and runs in namespaces that look the same in every run.
     ///
@@ -120,7 +121,7 @@ impl Supervisor {
     /// constructor that runs before `main`.
     pub(crate) fn start(
         temp_dir: Option<&Path>,
-        traced_run_dir: Option<&Path>,
+        sandbox: Option<SandboxSettings>,
     ) -> io::Result<Supervisor> {
         if !CONSTRUCTOR_RAN.load(Ordering::SeqCst) {
             return Err(io::Error::other(
@@ -142,7 +143,7 @@ impl Supervisor {
         let init = Init {
             file_limit,
             temp_dir: temp_dir.map(Path::to_owned),
-            traced_run_dir: traced_run_dir.map(Path::to_owned),
+            sandbox,
         };
         let mut channel = Channel::new(local)?;
         channel.send(&SupervisorRequest::Init(init), Vec::new())?;

@@ -142,14 +142,16 @@ impl Reaper {
             Ok(pid) => ProcessEvent::Spawned {
                 incarnation_id,
                 pid,
+                shared_directories: Vec::new(),
             },
             Err(error) => ProcessEvent::SpawnFailed {
                 incarnation_id,
                 error: error.to_string(),
-                is_exhausted: matches!(
-                    Errno::from_io_error(&error),
-                    Some(Errno::AGAIN | Errno::NOMEM | Errno::MFILE | Errno::NFILE)
-                ),
+                is_exhausted: error.kind() == io::ErrorKind::QuotaExceeded
+                    || matches!(
+                        Errno::from_io_error(&error),
+                        Some(Errno::AGAIN | Errno::NOMEM | Errno::MFILE | Errno::NFILE)
+                    ),
             },
         };
         self.channel.send(&event, Vec::new())
@@ -172,8 +174,13 @@ impl Reaper {
     /// Starts a process in its own process group, with `fds` as its standard streams. Returns its
     /// PID, which is also the ID of the group.
     fn spawn(&mut self, mut spawn: Spawn, fds: Vec<OwnedFd>) -> io::Result<i32> {
-        if let Some(sandbox) = &self.sandbox {
+        if let Some(sandbox) = &mut self.sandbox {
             sandbox.translate_paths(&mut spawn)?;
+            // A failure is not the node's, so it counts as a lack of resources.
+            sandbox.enter_host(&spawn).map_err(|error| {
+                let message = format!("cannot create a mount namespace: {error}");
+                io::Error::new(io::ErrorKind::QuotaExceeded, message)
+            })?;
         }
 
         let stdio: [OwnedFd; 3] = fds.try_into().expect("a node has three standard streams");

@@ -10,7 +10,7 @@ use swelkie_tracer::{Halt, Tracer};
 use super::limits::TcpWatch;
 use super::node::{TracedNode, TracedProcess};
 use crate::programs::{Error, Hooks, ProgramSettings, create_node_files};
-use crate::supervisor::Supervisor;
+use crate::supervisor::{SandboxSettings, Supervisor};
 
 pub(super) struct Driver<'a> {
     pub(super) engine: &'a mut Engine,
@@ -23,6 +23,8 @@ pub(super) struct Driver<'a> {
     /// The names of the nodes on the simulated network, which excludes client programs.
     pub(super) hosts: Arc<[NodeId]>,
     pub(super) shared_dir: PathBuf,
+    /// The directories that each node should have to itself, but does not.
+    pub(super) shared_directories: Vec<PathBuf>,
     pub(super) now: Time,
     /// The number of loop iterations since virtual time last advanced.
     pub(super) steps: u64,
@@ -60,7 +62,11 @@ impl<'a> Driver<'a> {
         let run_dir = shared_dir
             .parent()
             .expect("the shared directory is in the run directory");
-        let supervisor = Supervisor::start(settings.temp_dir(), Some(run_dir))
+        let sandbox = SandboxSettings {
+            run_dir: run_dir.to_owned(),
+            separates_nodes: !settings.host_network,
+        };
+        let supervisor = Supervisor::start(settings.temp_dir(), Some(sandbox))
             .map_err(|error| Error::new("failed to start the node supervisor", error))?;
 
         Ok(Driver {
@@ -72,6 +78,7 @@ impl<'a> Driver<'a> {
             nodes,
             hosts,
             shared_dir,
+            shared_directories: Vec::new(),
             now: Time::ZERO,
             steps: 0,
             tcp_watch: TcpWatch::default(),

@@ -57,9 +57,27 @@ impl Driver<'_> {
                 self.now
             )
         } else {
-            return;
+            return self.check_unread_data(bytes);
         };
         self.report(Input::Overload { description });
+    }
+
+    /// Ends the run if the unread data in sockets and the `in_flight` bytes together exceed the queue
+    /// limit. That is not a node's fault, because Linux would have made the senders wait.
+    fn check_unread_data(&mut self, in_flight: u64) {
+        let unread = self.nodes.iter().enumerate().filter_map(|(node, state)| {
+            let index = state.process.as_ref()?.tracer_index;
+            Some((self.tracer.unread_socket_bytes(index), node))
+        });
+        let total: u64 = unread.clone().map(|(bytes, _)| bytes).sum();
+        if total + in_flight > self.settings.queue_limit
+            && let Some((bytes, node)) = unread.max()
+        {
+            let reason = format!(
+                "its sockets hold {bytes} unread bytes, which takes the run beyond --queue-limit"
+            );
+            self.report_limit(node, reason);
+        }
     }
 
     pub(super) fn check_throttling(&mut self, process: &TracedProcess) {

@@ -31,7 +31,7 @@ use swelkie_store::report::Warning;
 use crate::programs::{Error, Hooks, ProgramSettings};
 use driver::Driver;
 
-pub use swelkie_tracer::{CpuLimit, DebugFrontend, DebugSettings, cpu_limits};
+pub use swelkie_tracer::{CpuLimit, DebugFrontend, DebugSettings, cpu_limits, lacking_resources};
 
 /// A node that gdb debugs.
 #[derive(Clone, Debug)]

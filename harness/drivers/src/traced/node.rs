@@ -12,6 +12,8 @@ pub(super) struct TracedNode {
     pub(super) process: Option<TracedProcess>,
     pub(super) paused: bool,
     pub(super) clock_skew: ClockSkew,
+    /// The number of power failures so far.
+    pub(super) power_failures: u32,
     /// The source of the outcomes of power failures.
     pub(super) power_rng: Rng,
     /// The source of the fate of writes whose sync has failed.
@@ -31,6 +33,7 @@ impl TracedNode {
             process: None,
             paused: false,
             clock_skew: ClockSkew::default(),
+            power_failures: 0,
             tolerated_refusals: 0,
             was_throttled: false,
         }

@@ -232,10 +232,12 @@ impl Driver<'_> {
         let command = &self.settings.nodes[id.node].command;
         let paths = files.paths(&self.shared_dir, None);
         let mut request = command.spawn_request(id, &files.name, paths, self.settings.seed);
+        request.boot = self.nodes[id.node].power_failures;
 
         // These come first, so that the user's variables override them.
+        let inherited = self.settings.inherited_variables.iter().cloned();
         let variables = RUNTIME_VARIABLES.map(|(name, value)| (name.into(), value.into()));
-        request.env.splice(..0, variables);
+        request.env.splice(..0, inherited.chain(variables));
         request
     }
 
@@ -249,7 +251,10 @@ impl Driver<'_> {
                 continue;
             };
             match event {
-                ProcessEvent::Spawned { .. } => {
+                ProcessEvent::Spawned {
+                    shared_directories, ..
+                } => {
+                    self.shared_directories = shared_directories;
                     return Ok(pidfd.expect("a traced process sends its pidfd"));
                 }
                 ProcessEvent::SpawnFailed {
@@ -312,6 +317,8 @@ impl Driver<'_> {
     /// Undoes a part of the unsynced changes of a node that is down.
     fn lose_power(&mut self, node: usize) -> Result<(), Error> {
         let state = &mut self.nodes[node];
+        state.power_failures += 1;
+
         let data_dir = &state.files.data_dir;
         // The model could undo changes that a real disk would keep, so the run ends instead.
         if let Some(storage) = self.tracer.unmodeled_storage(data_dir) {

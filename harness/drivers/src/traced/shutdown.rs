@@ -42,6 +42,7 @@ impl Driver<'_> {
             time: VirtualTime {
                 determinism: self.determinism(),
                 processors: swelkie_tracer::CPU_COUNT,
+                shared_directories: self.shared_directories.clone(),
             },
             warnings: self.warnings(),
             panics,

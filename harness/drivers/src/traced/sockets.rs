@@ -21,6 +21,7 @@ impl Driver<'_> {
             name: self.nodes[node].files.name.clone(),
             nodes: self.hosts.clone(),
             port_seed: seed.fork("ports").next_u64(),
+            unread_limit: self.settings.queue_limit,
         })
     }
 

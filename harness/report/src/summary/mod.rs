@@ -157,7 +157,7 @@ fn write_footer(out: &mut SummaryWriter, report: &Report) {
 
     out.blank_line();
     out.fact("seed", &format!("{}  ({size})", report.spec.seed().0));
-    if let Some(time) = report.run.virtual_time {
+    if let Some(time) = &report.run.virtual_time {
         out.fact("determinism", time.determinism.description());
     }
     if !report.run.command.is_empty() {

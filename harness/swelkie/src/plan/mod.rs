@@ -21,6 +21,7 @@ use swelkie_engine::{Config, EngineOptions, JournalConfig, NetworkConfig, servic
 use swelkie_faults::{NetworkPlan, Participants, Schedule};
 use swelkie_network::Latency;
 use swelkie_protocol::NodeId;
+use swelkie_protocol::text::short;
 use swelkie_spec::{Keep, Key, RunSpec, TopologyChoice};
 use swelkie_store::report::{Warning, WarningKind};
 use swelkie_workloads::labels::Labels;
@@ -35,8 +36,8 @@ use crate::harness::container_command;
 pub(crate) use assertions::effective_assertions;
 pub(crate) use faults::{ResolvedFaults, read_schedule};
 pub use labels::ValueLabels;
-pub(crate) use programs::Nodes;
 pub use programs::node_command;
+pub(crate) use programs::{Nodes, passed_variables};
 pub use validate::check_models;
 
 /// A validated run, ready to be executed with [`Plan::run`].
@@ -90,7 +91,7 @@ impl Plan {
         let assertions = assertions::parse(spec, &*workload)?;
 
         let nodes = programs::nodes(spec, &names, harness)?;
-        let client = programs::client(spec)?;
+        let client = programs::client(spec, harness)?;
         if spec.sim() && matches!(nodes, Nodes::Processes(_)) && !traced::is_available() {
             return Err(UsageError::TracerUnavailable {
                 live_command: harness.live_command(spec),
@@ -114,7 +115,7 @@ impl Plan {
             harness: harness.clone(),
             nodes,
             client,
-            checker: programs::checker(spec)?,
+            checker: programs::checker(spec, harness)?,
             requirements: Requirements {
                 availability: spec.availability,
                 assertions,
@@ -275,7 +276,17 @@ fn warnings(spec: &RunSpec, faults: &ResolvedFaults, timeouts: &Timeouts) -> Vec
         .warnings
         .iter()
         .map(|diagnostic| Warning::new(WarningKind::Schedule, diagnostic.to_line()));
+    let about_variables = passed_variables(spec)
+        .filter(|name| std::env::var_os(name).is_none())
+        .map(|name| {
+            let text = format!(
+                "--env {} has no effect, because the variable is not set",
+                short(name.as_encoded_bytes())
+            );
+            Warning::new(WarningKind::Option, text).about(name.display())
+        });
     about_faults
+        .chain(about_variables)
         .chain(timeouts.warning.clone())
         .chain(assertions::warnings(spec))
         .collect()

@@ -10,7 +10,7 @@ use swelkie_drivers::programs::{
 };
 use swelkie_nodes::registry::{NodeEntry, ParsedSpec, SpecError};
 use swelkie_protocol::NodeId;
-use swelkie_spec::{Key, RunSpec};
+use swelkie_spec::{Key, RunSpec, Variable};
 
 use crate::error::UsageError;
 use crate::harness::Harness;
@@ -35,7 +35,7 @@ pub(super) fn nodes(
         for name in names {
             processes.push(NodeSettings {
                 name: name.clone(),
-                command: node_command(spec, name.as_str())?,
+                command: node_command(spec, name.as_str(), harness)?,
             });
         }
         return Ok(Nodes::Processes(processes));
@@ -86,13 +86,16 @@ fn registered_command(
 /// # Errors
 /// Returns an error if the node has no program, or if the program or its wrapper does not exist or
 /// is not executable.
-pub fn node_command(spec: &RunSpec, node: &str) -> Result<NodeCommand, UsageError> {
+pub fn node_command(
+    spec: &RunSpec,
+    node: &str,
+    harness: &Harness,
+) -> Result<NodeCommand, UsageError> {
     let Some(name) = spec.program_of(node) else {
         return Err(UsageError::NoProgram(node.to_owned()));
     };
     let current_dir = std::env::current_dir().map_err(UsageError::CurrentDir)?;
-    let search_path = std::env::var_os("PATH");
-    let search_path = search_path.as_deref();
+    let search_path = harness.environment.get("PATH");
 
     // The first word of `--wrap` is the wrapper's program, and the rest are its arguments.
     let mut wrap: Vec<OsString> = spec.wrap.clone().unwrap_or_default();
@@ -114,41 +117,62 @@ pub fn node_command(spec: &RunSpec, node: &str) -> Result<NodeCommand, UsageErro
     Ok(NodeCommand {
         program,
         args,
-        env: spec.env.clone().unwrap_or_default(),
+        env: variables(spec),
         cwd: spec.cwd.clone(),
         home: spec.home(),
         wrap,
     })
 }
 
+/// Returns the variables of `--env`. One that is passed on by name is omitted if it is not set.
+fn variables(spec: &RunSpec) -> Vec<(OsString, OsString)> {
+    spec.env
+        .iter()
+        .flatten()
+        .filter_map(|Variable { name, value }| {
+            let value = value.clone().or_else(|| std::env::var_os(name))?;
+            Some((name.clone(), value))
+        })
+        .collect()
+}
+
+/// Iterates over the names of the variables that `--env` passes on without giving a value.
+pub(crate) fn passed_variables(spec: &RunSpec) -> impl Iterator<Item = &OsString> {
+    spec.env
+        .iter()
+        .flatten()
+        .filter(|variable| variable.value.is_none())
+        .map(|variable| &variable.name)
+}
+
 /// Resolves the command of the client program. Clients share the nodes' `--env`.
-pub(super) fn client(spec: &RunSpec) -> Result<Option<NodeCommand>, UsageError> {
+pub(super) fn client(spec: &RunSpec, harness: &Harness) -> Result<Option<NodeCommand>, UsageError> {
     let Some(name) = &spec.client else {
         return Ok(None);
     };
     Ok(Some(NodeCommand {
-        program: resolve_helper(Key::Client, name)?,
-        env: spec.env.clone().unwrap_or_default(),
+        program: resolve_helper(Key::Client, name, harness)?,
+        env: variables(spec),
         ..NodeCommand::default()
     }))
 }
 
-pub(super) fn checker(spec: &RunSpec) -> Result<Option<Checker>, UsageError> {
+pub(super) fn checker(spec: &RunSpec, harness: &Harness) -> Result<Option<Checker>, UsageError> {
     let Some(name) = &spec.checker else {
         return Ok(None);
     };
     Ok(Some(Checker {
         name: name.display().to_string(),
-        program: resolve_helper(Key::Checker, name)?,
+        program: resolve_helper(Key::Checker, name, harness)?,
         timeout: spec.checker_timeout(),
     }))
 }
 
 /// Resolves the program of `--checker` or `--client`.
-fn resolve_helper(key: Key, name: &Path) -> Result<PathBuf, UsageError> {
+fn resolve_helper(key: Key, name: &Path, harness: &Harness) -> Result<PathBuf, UsageError> {
     let current_dir = std::env::current_dir().map_err(UsageError::CurrentDir)?;
-    let search_path = std::env::var_os("PATH");
-    match resolve_program(name.as_os_str(), &current_dir, search_path.as_deref()) {
+    let search_path = harness.environment.get("PATH");
+    match resolve_program(name.as_os_str(), &current_dir, search_path) {
         Ok(program) => Ok(program),
         Err(ProgramError::ContainsArguments { lookup, .. }) => {
             let role = key.name();

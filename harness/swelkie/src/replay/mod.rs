@@ -4,6 +4,7 @@
 //! the first event that differs. A live run cannot be repeated. Instead, [`read_input`] recovers the
 //! input of one of its nodes, and an [`OutputMatcher`] checks what the node does with that input.
 
+mod changes;
 mod comparison;
 mod input;
 mod output;
@@ -19,8 +20,9 @@ use crate::error::RunError;
 use crate::harness::Harness;
 use crate::plan::{Nodes, Plan};
 use crate::run::Watcher;
-use crate::stored::stored_spec;
+use crate::stored::{stored_harness, stored_spec};
 
+pub use changes::{ChangedInput, changed_inputs};
 pub use comparison::{Comparison, Difference, compare, cutoff};
 pub use input::{Delivery, RecordedInput, SentOutput, read_input};
 pub use output::{Message, OutputDifference, OutputMatcher};
@@ -40,7 +42,8 @@ pub struct Replayed {
 }
 
 impl Replay {
-    /// Plans the replay of a `stored` run. This works from any directory.
+    /// Plans the replay of a `stored` run. This works from any directory, and restores the run's
+    /// [environment](crate::stored_harness).
     ///
     /// # Errors
     /// Returns an error if a program or input file of the run no longer exists, or if the temporary
@@ -55,7 +58,8 @@ impl Replay {
         // The messages of a node can be shown even if the stored run has not recorded them.
         spec.no_messages = None;
 
-        let plan = Plan::with_harness(&spec, harness)?;
+        let (harness, _) = stored_harness(&stored.report, harness);
+        let plan = Plan::with_harness(&spec, &harness)?;
         Ok(Replay { plan, store })
     }
 

@@ -164,6 +164,7 @@ fn program_settings(
     };
     Ok(ProgramSettings {
         trace,
+        inherited_variables: resolved.harness.environment.to_pairs(),
         explore: spec.explore(),
         host_network: spec.host_network(),
         log_syscalls: resolved.harness.log_syscalls,
@@ -217,7 +218,7 @@ fn drive_processes(
         }
     }
 
-    if let Some(text) = settings.antithesis_warning() {
+    if let Some(text) = settings.antithesis_warning(!spec.sim()) {
         let warning = Warning::new(WarningKind::Option, text).about(swelkie_spec::Key::Env.name());
         driver.warnings.push(warning);
     }

@@ -1,20 +1,23 @@
 //! The files of a run, from the creation of its directory to its rendered reports.
 
+use std::collections::BTreeSet;
 use std::io;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
 use std::time::{Instant, SystemTime};
 
 use swelkie_report::render;
 use swelkie_spec::{Keep, RunSpec};
 use swelkie_store::ExitStatus;
 use swelkie_store::archive::Archive;
-use swelkie_store::report::{Report, RunInfo};
+use swelkie_store::report::{FileVersion, HostInputs, Report, RunInfo};
 use swelkie_store::report::{Warning, WarningKind};
 use swelkie_store::store::{RunPath, Store};
 use tempfile::TempDir;
 
 use super::timed;
 use crate::inputs::StoredInputs;
-use crate::plan::{Nodes, Resolved};
+use crate::plan::{Nodes, Resolved, passed_variables};
 
 /// The store of one run.
 pub(super) struct RunFiles<'a> {
@@ -191,6 +194,7 @@ fn placeholder(resolved: &Resolved, spec: &RunSpec, store: &Store, started: Syst
         working_directory: std::env::current_dir()
             .ok()
             .filter(|path| path.to_str().is_some()),
+        inputs: host_inputs(resolved),
         swelkie: env!("CARGO_PKG_VERSION").to_owned(),
         host: host(),
         ..RunInfo::default()
@@ -198,6 +202,48 @@ fn placeholder(resolved: &Resolved, spec: &RunSpec, store: &Store, started: Syst
     let mut report = Report::in_progress(explicit_spec(resolved, spec), run);
     report.planned_faults = resolved.faults.plan.schedule.faults.len();
     report
+}
+
+/// Returns the inputs that simulated programs get from the host, or `None` if there are no such
+/// programs.
+fn host_inputs(resolved: &Resolved) -> Option<HostInputs> {
+    let (true, Nodes::Processes(nodes)) = (resolved.spec.sim(), &resolved.nodes) else {
+        return None;
+    };
+
+    let passed = passed_variables(&resolved.spec)
+        .filter(|name| std::env::var_os(name).is_some())
+        .map(|name| name.to_string_lossy().into_owned())
+        .collect();
+
+    let mut words: BTreeSet<&Path> = BTreeSet::new();
+    for command in nodes
+        .iter()
+        .map(|node| &node.command)
+        .chain(&resolved.client)
+    {
+        words.insert(&command.program);
+        words.extend(command.wrap.iter().chain(&command.args).map(Path::new));
+    }
+    let files = words
+        .into_iter()
+        .filter_map(|path| Some((path.to_string_lossy().into_owned(), file_version(path)?)))
+        .collect();
+
+    Some(HostInputs {
+        files,
+        user: rustix::process::geteuid().as_raw(),
+        ..resolved.harness.environment.record(&passed)
+    })
+}
+
+/// Returns the version of a regular file. Planning has made the paths of such arguments absolute.
+fn file_version(path: &Path) -> Option<FileVersion> {
+    let metadata = path.metadata().ok()?;
+    (path.is_absolute() && metadata.is_file()).then(|| FileVersion {
+        bytes: metadata.len(),
+        modified_ms: metadata.mtime() * 1_000 + metadata.mtime_nsec() / 1_000_000,
+    })
 }
 
 /// Sets the options that readers of `results.json` can rely on, so that they need no defaults.

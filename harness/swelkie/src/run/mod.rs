@@ -109,7 +109,8 @@ fn record_execution(report: &mut Report, resolved: &Resolved, execution: Executi
         execution.trace_warning,
         warnings::operation_limit(&outcome, resolved),
         warnings::uninvoked_operations(&outcome, resolved),
-        warnings::relative_path(&outcome, &resolved.spec),
+        warnings::relative_path(&outcome, &resolved.spec)
+            .or_else(|| warnings::environment(&outcome, &resolved.spec)),
     ];
     report.warnings.extend(run_warnings.into_iter().flatten());
     report.warnings.extend(execution.store_warnings);

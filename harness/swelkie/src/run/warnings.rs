@@ -75,6 +75,17 @@ pub(super) fn relative_path(outcome: &FinishedRun, spec: &RunSpec) -> Option<War
     Some(Warning::new(WarningKind::Option, text).about(Key::Args.name()))
 }
 
+/// Returns a reminder of the nodes' environment if a simulated program failed to start.
+pub(super) fn environment(outcome: &FinishedRun, spec: &RunSpec) -> Option<Warning> {
+    let has_failed = matches!(outcome.end_reason, EndReason::StartFailed { .. });
+    if !has_failed || !spec.sim() || spec.builtin.is_some() {
+        return None;
+    }
+    let text = "a simulated node does not inherit the environment, apart from variables like PATH and \
+                HOME; if it needs another one, pass --env NAME";
+    Some(Warning::new(WarningKind::Option, text).about(Key::Sim.name()))
+}
+
 /// Returns `true` if `argument` names a file in the current directory, but was not made absolute.
 fn is_unresolved_path(argument: &OsStr) -> bool {
     let path = Path::new(argument);

@@ -186,6 +186,14 @@ impl Call {
             sys::write(self.tid, address, bytes);
         }
     }
+
+    /// Writes to the thread's memory. Returns `EFAULT` if it is not mapped.
+    pub(crate) fn try_write(&self, address: u64, bytes: &[u8]) -> rustix::io::Result<()> {
+        if !sys::write(self.tid, address, bytes) {
+            return Err(rustix::io::Errno::FAULT);
+        }
+        Ok(())
+    }
 }
 
 /// Returns the `N` bytes at `offset` in a C struct.

@@ -1,6 +1,8 @@
 //! Handlers for the ptrace stops of the running thread: system calls, `clone`, `execve`, signals
 //! and exit.
 
+use rustix::io::Errno;
+
 use crate::system::call::{Call, ThreadId};
 use crate::system::calls::{self, CloneArguments};
 use crate::system::clock::{Deadline, NEVER};
@@ -10,8 +12,8 @@ use crate::system::sys::{self, ERESTARTSYS, StopReason, Tid, Until};
 use crate::system::thread::{
     CallAction, Continuation, Flow, RETRY_INTERVAL, Resume, Thread, ThreadState, Wait,
 };
-use crate::system::{Tracer, arch, foreign, proc, space};
-use crate::{Exit, Halt, Nondeterminism, UnmodeledStorage};
+use crate::system::{Tracer, arch, filter, foreign, proc, space};
+use crate::{Exit, Halt, Nondeterminism};
 
 /// The number of intercepted system calls after which a thread yields to other ready threads.
 const SYSCALLS_PER_SLICE: u32 = 400;
@@ -64,9 +66,7 @@ impl Tracer {
             node.clock.charge_work(1);
         }
         let Some(handler) = self.handler(&call) else {
-            // The only intercepted calls without a handler are i386 and x32 calls.
-            self.record_nondeterminism(Nondeterminism::ForeignCalls);
-            self.record_unmodeled(call.node, UnmodeledStorage::ForeignCalls);
+            // A filter of the program's own has asked for a tracer, or the thread has been killed.
             return self.continue_thread(id);
         };
 
@@ -253,6 +253,7 @@ impl Tracer {
             process,
             node,
             space,
+            nice,
             ..
         } = self.threads[parent];
         let child = sys::event_tid(tid);
@@ -267,6 +268,7 @@ impl Tracer {
         } else {
             self.add_process(child).ok()?;
             self.process_mut(child).stops_at_queries = self.processes[&process].stops_at_queries;
+            self.process_mut(child).limits = self.processes[&process].limits;
             self.nodes[node].refusals.observe_start(child);
             if arguments.has_flag(libc::CLONE_FILES) {
                 // The child can close its parent's file descriptors.
@@ -282,6 +284,7 @@ impl Tracer {
 
         let id = self.add_thread(child, child_process, node, child_space);
         self.threads[id].clear_child_tid = arguments.clear_child_tid();
+        self.threads[id].nice = nice;
         self.make_ready(id, Resume::Run);
         Some(child)
     }
@@ -384,14 +387,11 @@ impl Tracer {
         }
 
         if signal == libc::SIGSEGV && self.emulate_instruction(id) {
-            // A loop that reads the counter must let time pass and other threads run.
-            let clock = &mut self.nodes[node].clock;
-            clock.charge_work(1);
-            if clock.is_ahead() {
-                self.make_ready(id, Resume::Run);
-                return Flow::Descheduled;
-            }
-            return self.continue_thread(id);
+            return self.continue_after_emulation(id);
+        }
+
+        if signal == libc::SIGSYS && filter::has_trapped(self.threads[id].tid) {
+            return self.refuse_foreign_call(id);
         }
 
         if signal == libc::SIGTRAP && self.nodes[node].explorer.is_some() {
@@ -399,6 +399,33 @@ impl Tracer {
         }
 
         self.continue_with_signal(id, signal)
+    }
+
+    /// Fails an i386 or x32 call, as a kernel without those interfaces does. The tracer does not
+    /// interpret such calls, so they would bypass the simulation.
+    fn refuse_foreign_call(&mut self, id: ThreadId) -> Flow {
+        let Thread {
+            tid, process, node, ..
+        } = self.threads[id];
+        let mut registers = sys::registers(tid);
+        registers.skip_syscall(-i64::from(libc::ENOSYS));
+        sys::set_registers(tid, &registers);
+
+        let host = &mut self.nodes[node];
+        host.refusals.record(process, id, "32-bit", Errno::NOSYS);
+        self.continue_after_emulation(id)
+    }
+
+    /// Resumes a thread after an instruction that the tracer has executed in its place. A loop of
+    /// such instructions must let time pass and other threads run.
+    fn continue_after_emulation(&mut self, id: ThreadId) -> Flow {
+        let clock = &mut self.nodes[self.threads[id].node].clock;
+        clock.charge_work(1);
+        if clock.is_ahead() {
+            self.make_ready(id, Resume::Run);
+            return Flow::Descheduled;
+        }
+        self.continue_thread(id)
     }
 
     /// Handles a SIGTRAP in a node that has an explorer.

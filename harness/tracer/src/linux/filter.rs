@@ -1,6 +1,6 @@
 //! The seccomp filter that sends the system calls in [`calls::intercepted`] to the tracer. All
-//! other calls run at full speed. Calls of another ABI, such as i386 or x32, are traced too, so that
-//! the tracer can report them.
+//! other calls run at full speed. Calls of another ABI, such as i386 or x32, raise SIGSYS instead of
+//! executing. Their numbers have other meanings, so the tracer must not take them for native calls.
 //!
 //! The filter is a binary search over the call number. Whenever a process installs a filter, the
 //! kernel compiles it, and evaluates it for every number to find the calls that are always allowed.
@@ -15,16 +15,22 @@ use libc::{c_long, seccomp_data, sock_filter};
 
 use crate::system::arch::{AUDIT_ARCH, FIRST_FOREIGN_NUMBER};
 use crate::system::calls::metadata;
+use crate::system::sys::{self, Tid};
 use crate::system::{calls, standard_fds};
 
 const ALLOW: sock_filter = instruction(BPF_RET, libc::SECCOMP_RET_ALLOW);
 const TRACE: sock_filter = instruction(BPF_RET, libc::SECCOMP_RET_TRACE);
+const TRAP: sock_filter = instruction(BPF_RET, libc::SECCOMP_RET_TRAP | TRAP_DATA as u32);
+/// An arbitrary `si_errno` that tells the filter's SIGSYS from that of a program's own filter.
+const TRAP_DATA: u16 = 0x5357;
 
 /// The uses of a system call at which a thread stops.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Rule {
     Never,
     Always,
+    /// Every use raises SIGSYS.
+    Trap,
     /// The uses in which `arguments[index] & mask` is one of `values`.
     IfArgument {
         index: usize,
@@ -91,7 +97,7 @@ fn intervals() -> Vec<Interval> {
     intervals.dedup_by_key(|interval| interval.rule);
     intervals.extend(FIRST_FOREIGN_NUMBER.map(|start| Interval {
         start,
-        rule: Rule::Always,
+        rule: Rule::Trap,
     }));
     intervals
 }
@@ -103,7 +109,7 @@ pub(crate) fn program() -> &'static [sock_filter] {
 }
 
 /// Returns an additional filter, which sends the [`metadata::queries`] to the tracer. It need not
-/// check the architecture, because [`program`] already traces all foreign calls.
+/// check the architecture, because [`program`] already traps all foreign calls.
 pub(crate) fn query_program() -> Vec<sock_filter> {
     let numbers: Vec<u32> = metadata::queries().map(|number| number as u32).collect();
     let mut program = vec![load(offset_of!(seccomp_data, nr))];
@@ -111,11 +117,16 @@ pub(crate) fn query_program() -> Vec<sock_filter> {
     program
 }
 
+/// Returns `true` if the filter has raised the SIGSYS at which a thread is stopped.
+pub(crate) fn has_trapped(tid: Tid) -> bool {
+    sys::signal_info(tid).is_some_and(|info| info.si_errno == i32::from(TRAP_DATA))
+}
+
 fn compile() -> Vec<sock_filter> {
     let mut program = vec![
         load(offset_of!(seccomp_data, arch)),
         skip_if(BPF_JEQ, AUDIT_ARCH, 1),
-        TRACE,
+        TRAP,
         load(offset_of!(seccomp_data, nr)),
     ];
     program.extend(compile_search(&intervals()));
@@ -141,6 +152,7 @@ fn compile_rule(rule: Rule) -> Vec<sock_filter> {
     match rule {
         Rule::Never => vec![ALLOW],
         Rule::Always => vec![TRACE],
+        Rule::Trap => vec![TRAP],
         Rule::IfArgument {
             index,
             mask,
@@ -197,8 +209,13 @@ mod tests {
 
     const AUDIT_ARCH_I386: u32 = 0x4000_0003;
 
-    /// Interprets `program` for one call. Returns `true` if the call is traced.
-    fn is_traced(program: &[sock_filter], arch: u32, number: u32, arguments: [u64; 6]) -> bool {
+    /// Interprets `program` for one call. Returns the instruction that ends it.
+    fn evaluate(
+        program: &[sock_filter],
+        arch: u32,
+        number: u32,
+        arguments: [u64; 6],
+    ) -> sock_filter {
         // The 32-bit words of `struct seccomp_data`, with an instruction pointer of zero.
         let mut data = vec![number, arch, 0, 0];
         for argument in arguments {
@@ -210,10 +227,7 @@ mod tests {
         loop {
             let current = program[position];
             let is_taken = match u32::from(current.code) {
-                BPF_RET => {
-                    assert!(current == TRACE || current == ALLOW);
-                    return current == TRACE;
-                }
+                BPF_RET => return current,
                 code if code == BPF_LD | BPF_W | BPF_ABS => {
                     loaded = data[current.k as usize / 4];
                     false
@@ -242,7 +256,6 @@ mod tests {
             libc::SYS_close | libc::SYS_close_range => arguments[0] as u32 <= 2,
             libc::SYS_dup3 => arguments[1] as u32 <= 2,
             number if Some(number) == LegacyCall::Dup2.number() => arguments[1] as u32 <= 2,
-            _ if FIRST_FOREIGN_NUMBER.is_some_and(|first| number >= first) => true,
             number => calls::intercepted().any(|intercepted| intercepted == number),
         }
     }
@@ -269,12 +282,19 @@ mod tests {
         let extremes = [0x3fff_ffff, 0x4000_0000, 0x4000_0001, u32::MAX];
         for number in (0..1024).chain(extremes) {
             for &arguments in &argument_lists {
+                let expected = if FIRST_FOREIGN_NUMBER.is_some_and(|first| number >= first) {
+                    TRAP
+                } else if should_trace(number, arguments) {
+                    TRACE
+                } else {
+                    ALLOW
+                };
                 assert_eq!(
-                    is_traced(program, AUDIT_ARCH, number, arguments),
-                    should_trace(number, arguments),
+                    evaluate(program, AUDIT_ARCH, number, arguments),
+                    expected,
                     "call {number} with {arguments:x?}"
                 );
-                assert!(is_traced(program, AUDIT_ARCH_I386, number, arguments));
+                assert_eq!(evaluate(program, AUDIT_ARCH_I386, number, arguments), TRAP);
             }
         }
     }

@@ -2,9 +2,11 @@
 //! its load. Runtimes size their heaps and thread pools from these files.
 
 use std::fmt::Write as _;
+use std::path::Path;
 
 use crate::system::arch::cpu::DESCRIPTION;
 use crate::system::clock::{Clock, SECOND};
+use crate::system::proc;
 use crate::{CPU_COUNT, RandomSource};
 
 /// The hostname of a node that has none of its own. It resolves without the network.
@@ -23,10 +25,34 @@ const MOUNTS: &str = "\
     4 2 0:4 / /sys rw,relatime - sysfs sysfs rw";
 
 /// Returns `true` if `path` should appear not to exist, unless [`emulated_file`] provides it. This
-/// hides the details of the host's cgroups and CPUs.
+/// hides the details of the host's cgroups and CPUs, and the devices that tell the real time, return
+/// real random numbers or reboot the host.
 pub(crate) fn is_hidden(path: &str) -> bool {
-    const PREFIXES: [&str; 3] = ["/proc/cgroups", "/sys/fs/cgroup", "/sys/devices/system/cpu"];
+    const PREFIXES: [&str; 7] = [
+        "/dev/hwrng",
+        "/dev/ptp",
+        "/dev/rtc",
+        "/dev/watchdog",
+        "/proc/cgroups",
+        "/sys/fs/cgroup",
+        "/sys/devices/system/cpu",
+    ];
     PREFIXES.iter().any(|prefix| path.starts_with(prefix))
+}
+
+/// Returns `true` if `path` leads to a file in `/sys`, or in `/proc` outside the directories of
+/// processes. Root needs no capability to write to most of them, and thereby reconfigures the host.
+pub(crate) fn is_kernel_setting(path: &Path) -> bool {
+    let Some(canonical) = proc::canonical_path(path) else {
+        return false;
+    };
+    match canonical.strip_prefix("/proc") {
+        Ok(rest) => rest
+            .iter()
+            .next()
+            .is_some_and(|name| !name.as_encoded_bytes()[0].is_ascii_digit()),
+        Err(_) => canonical.starts_with("/sys"),
+    }
 }
 
 /// Returns the contents of `path` at the current time of `clock`, if the file is emulated.

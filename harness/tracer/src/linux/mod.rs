@@ -16,6 +16,7 @@ mod futexes;
 mod inject;
 mod inodes;
 mod job_control;
+mod limits;
 mod machine;
 mod network;
 mod node;
@@ -60,6 +61,7 @@ use debugger::Debugger;
 use disk::Disk;
 use futexes::Futexes;
 use inodes::Inodes;
+use limits::Limits;
 use node::VirtualHost;
 use pipes::Pipes;
 use space::SignalAction;
@@ -70,6 +72,7 @@ use timers::PosixTimer;
 use watchdog::Stagnation;
 
 pub use foreign::is_emulated;
+pub use limits::lacking_resources;
 pub use spawn::spawn;
 
 pub(crate) const IS_SUPPORTED: bool = true;
@@ -89,6 +92,7 @@ struct Process {
     /// The action for SIGSEGV, if the program has installed a handler.
     segv_handler: Option<SignalAction>,
     standard_fds: StandardFds,
+    limits: Limits,
     /// `true` if the process has the [filter for queries](filter::query_program).
     stops_at_queries: bool,
 }
@@ -235,6 +239,9 @@ impl Tracer {
         if cpu_limits().contains(&CpuLimit::RealCounter) {
             self.record_nondeterminism(Nondeterminism::RealCounter);
         }
+        for resource in lacking_resources() {
+            self.record_nondeterminism(Nondeterminism::HostLimit { resource });
+        }
     }
 
     /// Returns `true` once per [tick](crate#ticks). The caller should then do its periodic work,
@@ -337,6 +344,15 @@ impl Tracer {
 
     /// Kills all processes of a node, and waits until they have exited.
     pub fn kill(&mut self, node: usize) {
+        // A faster machine might have finished the computation before it was preempted.
+        if self
+            .threads
+            .of_node(node)
+            .any(|thread| thread.preemptions > 0)
+        {
+            self.record_nondeterminism(Nondeterminism::LongComputation);
+        }
+
         let processes: BTreeSet<Tid> = self
             .threads
             .of_node(node)
@@ -481,6 +497,7 @@ impl Tracer {
             timers: FxHashMap::default(),
             segv_handler: None,
             standard_fds: StandardFds::default(),
+            limits: Limits::initial(),
             stops_at_queries: false,
         };
         self.processes.insert(process, state);

@@ -1,6 +1,6 @@
 //! The per-node state of the tracer: clock, timers, pipes and run queue.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::Path;
 
 use swelkie_protocol::socket::Command;
@@ -32,6 +32,8 @@ pub(crate) struct VirtualHost {
     pub(crate) ready: VecDeque<ThreadId>,
     /// Threads that are parked in a spin loop.
     pub(crate) spinning: Vec<ThreadId>,
+    /// The addresses of the spin loops that have been checked for changes to memory.
+    pub(crate) checked_loops: BTreeSet<u64>,
     /// Stopped processes, each with the threads that can run once it is continued.
     pub(crate) stopped: BTreeMap<Tid, Vec<ThreadId>>,
     /// The number of consecutive calls of [`VirtualHost::charge_idle`] without other activity.
@@ -102,6 +104,7 @@ impl VirtualHost {
 
             ready: VecDeque::new(),
             spinning: Vec::new(),
+            checked_loops: BTreeSet::new(),
             stopped: BTreeMap::new(),
             idle_count: 0,
             signal_pending: false,

@@ -196,6 +196,18 @@ pub(crate) fn shares_procfs(process: Tid) -> bool {
     }
 }
 
+/// Returns `true` if a thread has the same controlling terminal as the tracer, or both have none.
+pub(crate) fn shares_terminal(tid: Tid) -> bool {
+    // The columns count from the state, which follows the name of the program.
+    const TERMINAL: usize = 4;
+
+    let [theirs, ours] = [tid, std::process::id().cast_signed()].map(|tid| {
+        let line = read(tid, "stat");
+        numeric_column(line.rsplit_once(") ")?.1, TERMINAL)
+    });
+    theirs == ours
+}
+
 /// Returns `true` if address space layout randomization is enabled for a process.
 pub(crate) fn has_aslr(process: Tid) -> bool {
     let personality = parse_hex(read(process, "personality").trim());
@@ -214,16 +226,16 @@ pub(crate) fn cwd_path(tid: Tid) -> PathBuf {
     format!("/proc/{tid}/cwd").into()
 }
 
-/// Returns the canonical path of a directory in the mount namespace that contains it.
-pub(crate) fn canonical_directory(path: &Path) -> Option<PathBuf> {
-    let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::CLOEXEC;
-    let directory = rustix::fs::open(path, flags, Mode::empty()).ok()?;
-    fs::read_link(format!("/proc/self/fd/{}", directory.as_raw_fd())).ok()
+/// Returns the canonical path of a file in the mount namespace that contains it.
+pub(crate) fn canonical_path(path: &Path) -> Option<PathBuf> {
+    let file = rustix::fs::open(path, OFlags::PATH | OFlags::CLOEXEC, Mode::empty()).ok()?;
+    fs::read_link(format!("/proc/self/fd/{}", file.as_raw_fd())).ok()
 }
 
 /// A memory mapping, as listed in `/proc/<tid>/maps`.
 pub(crate) struct Mapping {
     pub(crate) range: Range<u64>,
+    pub(crate) is_writable: bool,
     pub(crate) is_executable: bool,
     pub(crate) is_shared: bool,
     /// The offset of the mapping in its file.
@@ -249,6 +261,7 @@ impl Mapping {
 
         Some(Mapping {
             range: parse_hex(start)?..parse_hex(end)?,
+            is_writable: permissions.contains('w'),
             is_executable: permissions.contains('x'),
             is_shared: permissions.ends_with('s'),
             offset: parse_hex(offset)?,

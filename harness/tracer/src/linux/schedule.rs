@@ -17,7 +17,7 @@ use crate::system::explore::{Explorer, Stall};
 use crate::system::spin_loop::SpinLoop;
 use crate::system::sys::{self, ERESTARTSYS, StopReason, Tid, Until, WaitStatus};
 use crate::system::thread::{Flow, Resume, Thread, ThreadState, Wait};
-use crate::system::watchdog::Observation;
+use crate::system::watchdog::{Decision, Observation};
 use crate::system::{Tracer, arch, vdso};
 use crate::{Exit, Halt, Nondeterminism, Stop};
 
@@ -298,12 +298,23 @@ impl Tracer {
             return ControlFlow::Continue(Flow::Running);
         }
 
-        if event == StopReason::Interrupted
-            && let Some(interruption) = observation.interruption
-        {
-            return match self.handle_interruption(id, interruption) {
-                Some(halt) => ControlFlow::Break(halt),
-                None => ControlFlow::Continue(Flow::Descheduled),
+        if event == StopReason::Interrupted {
+            // An interrupt that raced with another stop arrives late, and has lost its reason.
+            let decision = match observation.interruption.take() {
+                Some(interruption) => self.handle_interruption(id, interruption),
+                None => Decision::Continue,
+            };
+            return match decision {
+                Decision::Continue => {
+                    self.update_breakpoint(id);
+                    self.resume_thread(id, Until::Event, None);
+                    ControlFlow::Continue(Flow::Running)
+                }
+                Decision::Handle(event) => {
+                    self.handle_running_stop(id, event, observation, keep_running)
+                }
+                Decision::Deschedule(None) => ControlFlow::Continue(Flow::Descheduled),
+                Decision::Deschedule(Some(halt)) => ControlFlow::Break(halt),
             };
         }
 

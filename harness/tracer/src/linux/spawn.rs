@@ -4,7 +4,6 @@
 //! parent's address space and discarding it again takes longer than loading a small program. As in
 //! `posix_spawn`, the child therefore shares the memory of its suspended parent.
 
-use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::ffi::{CString, OsStr, OsString};
 use std::io;
@@ -14,16 +13,45 @@ use std::process::Command;
 
 use nix::sched::{self, CloneFlags};
 use nix::sys::personality::{self, Persona};
+use rustix::fs::Mode;
 use rustix::io::retry_on_intr;
+use rustix::thread::CapabilitySet;
 
-use crate::system::{filter, sys};
+use crate::system::{filter, limits, sys};
 
 /// The size of the child's stack in bytes, not counting the arguments, which `execvpe` may copy.
 const STACK_SIZE: usize = 256 << 10;
 
+/// The permissions that new files lack.
+const UMASK: Mode = Mode::WGRP.union(Mode::WOTH);
+
+/// The capabilities that a program keeps if root starts it. They concern files and the program's own
+/// processes, and are about those of a container. Without the others, the kernel itself refuses to
+/// set the clock or the host name, configure the network, mount, reboot or load a module.
+const CAPABILITIES: CapabilitySet = CapabilitySet::CHOWN
+    .union(CapabilitySet::DAC_OVERRIDE)
+    .union(CapabilitySet::DAC_READ_SEARCH)
+    .union(CapabilitySet::FOWNER)
+    .union(CapabilitySet::FSETID)
+    .union(CapabilitySet::IPC_LOCK)
+    .union(CapabilitySet::IPC_OWNER)
+    .union(CapabilitySet::KILL)
+    .union(CapabilitySet::LEASE)
+    .union(CapabilitySet::MKNOD)
+    .union(CapabilitySet::NET_BIND_SERVICE)
+    .union(CapabilitySet::NET_RAW)
+    .union(CapabilitySet::SETFCAP)
+    .union(CapabilitySet::SETGID)
+    .union(CapabilitySet::SETPCAP)
+    .union(CapabilitySet::SETUID)
+    .union(CapabilitySet::SYS_CHROOT);
+
 /// Starts the program of `command` in its own process group, and returns its PID. Only the
-/// arguments, the changes to the environment and the working directory of `command` apply. `stdio`
-/// holds the child's stdin, stdout and stderr, whose numbers must be greater than 2.
+/// arguments, the working directory and the variables that `command` sets apply. `stdio` holds the
+/// child's stdin, stdout and stderr, whose numbers must be greater than 2.
+///
+/// The program inherits neither the caller's environment nor its umask, resource limits, signal
+/// state or privileges over the host.
 ///
 /// `send_pidfd` is called in the child with a pidfd for the child, which must reach the tracer in a
 /// [`Tracee`](crate::Tracee). The child then blocks until
@@ -91,9 +119,8 @@ impl Child<'_> {
             rustix::process::chdir(directory)?;
         }
         rustix::process::setpgid(None, None)?;
-        // Rust programs ignore SIGPIPE, and `execve` would preserve that.
-        // SAFETY: the default action runs no code, and the parent has its own signal actions.
-        unsafe { libc::signal(libc::SIGPIPE, libc::SIG_DFL) };
+        rustix::process::umask(UMASK);
+        sys::reset_signals()?;
 
         (self.send_pidfd)(sys::pidfd(std::process::id().cast_signed())?)?;
         if retry_on_intr(|| rustix::io::read(stdin, &mut [0_u8]))? == 0 {
@@ -102,6 +129,8 @@ impl Child<'_> {
 
         // A container may deny this. The tracer detects random addresses and reports them.
         _ = personality::set(Persona::ADDR_NO_RANDOMIZE);
+        limits::enforce_initial()?;
+        drop_capabilities()?;
         sys::install_filter(self.filter)?;
 
         // SAFETY: both arrays end with a null pointer, and their other elements are C strings.
@@ -116,26 +145,38 @@ impl Child<'_> {
     }
 }
 
+/// Limits the calling process to [`CAPABILITIES`]. `execve` cannot restore the others, because the
+/// seccomp filter comes with `no_new_privs`.
+fn drop_capabilities() -> io::Result<()> {
+    let mut sets = rustix::thread::capabilities(None)?;
+    if CAPABILITIES.contains(sets.permitted) {
+        return Ok(());
+    }
+
+    // `execve` would try to give root its bounding set again, and enable ASLR because of that attempt.
+    // Without `CAP_SETPCAP`, this fails, and the tracer reports the random addresses.
+    if rustix::process::geteuid().is_root() {
+        for capability in CapabilitySet::all().difference(CAPABILITIES).iter() {
+            _ = rustix::thread::remove_capability_from_bounding_set(capability);
+        }
+    }
+
+    sets.effective &= CAPABILITIES;
+    sets.permitted &= CAPABILITIES;
+    sets.inheritable &= CAPABILITIES;
+    Ok(rustix::thread::set_capabilities(None, sets)?)
+}
+
 /// Returns the program and the arguments of `command`.
 fn arguments(command: &Command) -> impl Iterator<Item = &OsStr> {
     std::iter::once(command.get_program()).chain(command.get_args())
 }
 
-/// Returns the variables of this process with the changes of `command`, as sorted `NAME=value`.
+/// Returns the variables that `command` sets, as sorted `NAME=value`.
 fn environment(command: &Command) -> impl Iterator<Item = OsString> {
-    let mut variables: BTreeMap<OsString, OsString> = std::env::vars_os().collect();
-    for (name, value) in command.get_envs() {
-        match value {
-            Some(value) => variables.insert(name.to_owned(), value.to_owned()),
-            None => variables.remove(name),
-        };
-    }
-
-    variables.into_iter().map(|(mut entry, value)| {
-        entry.push("=");
-        entry.push(value);
-        entry
-    })
+    command
+        .get_envs()
+        .filter_map(|(name, value)| Some([name, value?].join(OsStr::new("="))))
 }
 
 /// A null-terminated array of C strings.

@@ -678,3 +678,27 @@ pub(crate) fn install_filter(filter: &[libc::sock_filter]) -> io::Result<()> {
     Errno::result(result)?;
     Ok(())
 }
+
+/// Gives every signal its default action, and unblocks it. `execve` resets only handlers.
+pub(crate) fn reset_signals() -> io::Result<()> {
+    const LAST_SIGNAL: c_int = 64;
+    const MASK_SIZE: usize = 8;
+
+    // All fields of the kernel's `struct sigaction` are zero for `SIG_DFL`. The C library would
+    // refuse the signals that it uses itself.
+    let action = [0_u64; 4];
+    let no_old_action = std::ptr::null_mut::<u64>();
+    for signal in 1..=LAST_SIGNAL {
+        // SAFETY: the kernel only reads `action`, and the default action runs no code.
+        unsafe {
+            libc::syscall(
+                libc::SYS_rt_sigaction,
+                signal,
+                action.as_ptr(),
+                no_old_action,
+                MASK_SIZE,
+            )
+        };
+    }
+    Ok(nix::sys::signal::SigSet::empty().thread_set_mask()?)
+}

@@ -41,6 +41,8 @@ pub(crate) struct Thread {
     pub(crate) clear_child_tid: Option<NonZeroU64>,
     /// The address of the [explorer](crate::system::explore)'s breakpoint in this thread.
     pub(crate) breakpoint: Option<u64>,
+    /// The nice value that the program sees.
+    pub(crate) nice: i32,
 
     /// The most recent system call.
     pub(crate) call: Option<Call>,
@@ -76,6 +78,7 @@ impl Thread {
             state: ThreadState::Running,
             clear_child_tid: None,
             breakpoint: None,
+            nice: 0,
             call: None,
             continuation: None,
             written: 0,
@@ -201,6 +204,10 @@ impl Threads {
 
     pub(crate) fn values(&self) -> impl Iterator<Item = &Thread> {
         self.0.values()
+    }
+
+    pub(crate) fn values_mut(&mut self) -> impl Iterator<Item = &mut Thread> {
+        self.0.values_mut()
     }
 
     pub(crate) fn of_node(&self, node: usize) -> impl Iterator<Item = &Thread> {
@@ -454,6 +461,16 @@ impl CallAction {
     /// Skips the system call, which fails with `errno`.
     pub(crate) fn fail(errno: i32) -> CallAction {
         CallAction::Return(-i64::from(errno))
+    }
+}
+
+impl From<rustix::io::Result<i64>> for CallAction {
+    /// Skips the system call, which has this result.
+    fn from(result: rustix::io::Result<i64>) -> CallAction {
+        match result {
+            Ok(value) => CallAction::Return(value),
+            Err(error) => CallAction::fail(error.raw_os_error()),
+        }
     }
 }
 

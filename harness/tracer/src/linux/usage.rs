@@ -61,6 +61,9 @@ fn hide_in_stat(line: &str) -> String {
         .zip(rest.split_whitespace())
         .map(|(number, value)| match number {
             3 if value == "t" => "R".to_owned(),
+            // The priority and the nice value.
+            18 => "20".to_owned(),
+            19 => "0".to_owned(),
             23 => VIRTUAL_SIZE.to_string(),
             24 => (RESIDENT_SIZE / page_size()).to_string(),
             // Page faults and CPU times, the start time, the last CPU, and I/O and guest times.

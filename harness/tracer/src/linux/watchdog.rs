@@ -9,6 +9,7 @@
 use crate::system::call::ThreadId;
 use crate::system::clock::{Clock, MILLISECOND, NEVER, SECOND};
 use crate::system::spin_loop::{SpinLoop, makes_system_calls};
+use crate::system::sys::StopReason;
 use crate::system::thread::{RETRY_INTERVAL, Resume, Thread, ThreadState, Wait};
 use crate::system::{Tracer, arch, proc, slowdown, sys};
 use crate::{Halt, Nondeterminism};
@@ -58,6 +59,16 @@ pub(super) enum Interruption {
     Polling,
     /// The process has exceeded the memory limit.
     MemoryLimit,
+}
+
+/// The way in which a thread goes on after an [`Interruption`].
+pub(super) enum Decision {
+    /// The thread continues as if it had not been interrupted.
+    Continue,
+    /// The thread has reached this stop on its own while it was inspected.
+    Handle(StopReason),
+    /// The thread no longer runs. With a halt, the node cannot continue either.
+    Deschedule(Option<Halt>),
 }
 
 /// The watchdog's observations of the running thread since its last ptrace stop.
@@ -209,57 +220,85 @@ impl Tracer {
         }
     }
 
-    /// Deschedules a thread that the watchdog has stopped. Returns the reason if the node cannot
-    /// continue.
+    /// Acts on a thread that the watchdog has stopped.
     pub(super) fn handle_interruption(
         &mut self,
         id: ThreadId,
         interruption: Interruption,
-    ) -> Option<Halt> {
+    ) -> Decision {
         let halt = match interruption {
             Interruption::MaybeSpinning => return self.park_if_spinning(id),
-            Interruption::TimeSliceExpired => return self.preempt(id),
+            Interruption::TimeSliceExpired => return Decision::Deschedule(self.preempt(id)),
             Interruption::Blocked { first_argument } => {
-                return self.retry_later(id, first_argument);
+                return Decision::Deschedule(self.retry_later(id, first_argument));
             }
             Interruption::Caller => Halt::Interrupted,
             Interruption::MemoryLimit => Halt::MemoryLimit,
             Interruption::Polling => Halt::BusyWait,
         };
         self.make_ready(id, Resume::Run);
-        Some(halt)
+        Decision::Deschedule(Some(halt))
     }
 
-    /// Parks a thread if it is in a spin loop without side effects. Otherwise the thread keeps
-    /// running.
-    ///
-    /// Returns a halt if the thread has entered more spin loops than its allowance.
-    fn park_if_spinning(&mut self, id: ThreadId) -> Option<Halt> {
-        let detection = SpinLoop::detect(self.threads[id].tid, &mut || self.step_in_loop(id));
-        let thread = &mut self.threads[id];
-        let spin_loop = match detection {
+    /// Parks a thread if it is in a spin loop, and halts if the thread has entered more spin loops
+    /// than its allowance. Whether any other thread is inspected depends on real time, so that must
+    /// have no effect on the run.
+    fn park_if_spinning(&mut self, id: ThreadId) -> Decision {
+        let spin_loop = match self.find_spin_loop(id) {
             Ok(Some(spin_loop)) => spin_loop,
             // The thread is doing real work, so it is not inspected again.
             Ok(None) => {
-                thread.is_computing = true;
-                self.make_next(id, Resume::Run);
-                return None;
+                self.threads[id].is_computing = true;
+                return Decision::Continue;
             }
-            // The thread reached a ptrace stop during the inspection.
-            Err(event) => {
-                self.make_next(id, Resume::Event(event));
-                return None;
-            }
+            Err(StopReason::Interrupted) => return Decision::Continue,
+            Err(event) => return Decision::Handle(event),
         };
+        self.sync_clock_reads(id);
 
         // A runtime may preempt the loop again and again, and each detection takes wall time.
+        let thread = &mut self.threads[id];
         thread.spin_count += 1;
         let seconds = (self.nodes[thread.node].clock.now() - Clock::START) / SECOND;
         let allowance = MAX_SPIN_LOOPS + MAX_SPIN_LOOPS_PER_SECOND * seconds;
         let is_over_limit = u64::from(thread.spin_count) > allowance;
 
         self.park_spinning(id, spin_loop);
-        is_over_limit.then_some(Halt::BusyWait)
+        Decision::Deschedule(is_over_limit.then_some(Halt::BusyWait))
+    }
+
+    /// Single-steps a thread to find a spin loop, and records a loop whose effect depends on how long
+    /// it has run.
+    ///
+    /// # Errors
+    /// Returns the stop reason if the thread reaches a ptrace stop, and `Interrupted` if it reaches
+    /// the explorer's breakpoint.
+    fn find_spin_loop(&mut self, id: ThreadId) -> Result<Option<SpinLoop>, StopReason> {
+        let tid = self.threads[id].tid;
+        let Some(spin_loop) = SpinLoop::detect(tid, &mut || self.step_to_breakpoint(id))? else {
+            return Ok(None);
+        };
+
+        // The check reads all memory of the process, so each loop is checked once.
+        let checked_loops = &mut self.nodes[self.threads[id].node].checked_loops;
+        if checked_loops.insert(spin_loop.address())
+            && spin_loop.changes_memory(tid, &mut || self.step_in_loop(id))?
+        {
+            self.record_nondeterminism(Nondeterminism::CountingSpinLoop);
+        }
+        Ok(Some(spin_loop))
+    }
+
+    /// Like [`Tracer::step_in_loop`], but returns `Interrupted` at the explorer's breakpoint. The
+    /// explorer counts its hits, and would miss one during a step.
+    fn step_to_breakpoint(&mut self, id: ThreadId) -> Result<(), StopReason> {
+        let Thread {
+            tid, breakpoint, ..
+        } = self.threads[id];
+        if breakpoint.is_some_and(|address| address == sys::registers(tid).instruction_pointer()) {
+            return Err(StopReason::Interrupted);
+        }
+        self.step_in_loop(id)
     }
 
     /// Preempts a thread that has used up its [`CPU_TIME_SLICE`], and advances virtual time.
@@ -286,13 +325,21 @@ impl Tracer {
         self.make_ready(id, resume);
 
         let is_endless = self.appears_endless(id);
-        if may_be_waiting {
+        let halt = if may_be_waiting {
             self.busy_waits += 1;
             let gives_up = is_endless || self.busy_waits > MAX_BUSY_WAITS;
             gives_up.then_some(Halt::BusyWait)
         } else {
             is_endless.then_some(Halt::InfiniteLoop)
+        };
+
+        // The run ends with a report of the loop, so its preemptions need no warning.
+        if halt.is_some() {
+            for thread in self.threads.values_mut() {
+                thread.preemptions = 0;
+            }
         }
+        halt
     }
 
     /// Returns `true` if a thread has been preempted too often to expect its loop to end.
@@ -305,7 +352,7 @@ impl Tracer {
     ///
     /// # Errors
     /// Returns the stop reason if the thread reaches a ptrace stop while it is inspected.
-    fn can_be_released(&mut self, id: ThreadId) -> Result<bool, sys::StopReason> {
+    fn can_be_released(&mut self, id: ThreadId) -> Result<bool, StopReason> {
         let thread = &self.threads[id];
         let handles_sigio =
             proc::signals(thread.tid, None).caught & sys::signal_bit(libc::SIGIO) != 0;

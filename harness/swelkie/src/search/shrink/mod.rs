@@ -39,7 +39,7 @@ use crate::error::{RunError, UsageError};
 use crate::harness::Harness;
 use crate::paths::relative_to_current_dir;
 use crate::plan::Plan;
-use crate::stored::{UnregisteredNode, check_registered, stored_spec};
+use crate::stored::{UnregisteredNode, check_registered, stored_harness, stored_spec};
 use crate::suite::regression_test;
 
 pub use setup::FailingRun;
@@ -120,7 +120,8 @@ pub enum ShrinkError {
     Run(#[from] RunError),
 }
 
-/// Minimizes a stored run, which may have been started in any directory.
+/// Minimizes a stored run, which may have been started in any directory, in the run's
+/// [environment](crate::stored_harness).
 ///
 /// The result fails with the most important cause of the run. It is also written as a suite file,
 /// `regression.toml` in the run's directory.
@@ -139,6 +140,7 @@ pub fn shrink(
     };
     check_registered(&run.report, &harness.registry)?;
 
+    let (harness, _) = &stored_harness(&run.report, harness);
     let setup = stored_setup(run, harness)?;
     let is_simulated = setup.spec.sim();
     let budget = options.budget(&setup.spec);

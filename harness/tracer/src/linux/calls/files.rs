@@ -1,13 +1,15 @@
 //! System calls that open, read and write files: those that may block, and those whose results must
 //! be deterministic.
 
+use std::path::PathBuf;
+
 use super::disk;
 use super::sockets::host;
 use crate::Stream;
 use crate::system::call::Call;
 use crate::system::clock::NEVER;
 use crate::system::network::Network;
-use crate::system::node::{PendingPatch, VirtualHost};
+use crate::system::node::PendingPatch;
 use crate::system::thread::{CallAction, Continuation, Interest, Probe, ReadinessBuffers, Wait};
 use crate::system::{Tracer, machine, proc, sys, usage, vdso};
 
@@ -39,14 +41,6 @@ pub(super) fn wait_until_readable(tracer: &mut Tracer, call: &Call) -> CallActio
     };
     let deadline = tracer.nodes[call.node].clock.after_timeout(timeout);
     CallAction::Wait(Wait::Files(files), deadline)
-}
-
-pub(super) fn read(tracer: &mut Tracer, call: &Call) -> CallAction {
-    let opened_random_device = tracer.nodes[call.node].opened_random_device;
-    if opened_random_device && proc::is_random_device(call.process, call.int_argument(0)) {
-        return fill_random(tracer, call, Buffer::in_arguments(call, 1));
-    }
-    wait_until_readable(tracer, call)
 }
 
 pub(super) fn recvfrom(tracer: &mut Tracer, call: &Call) -> CallAction {
@@ -228,17 +222,55 @@ fn write_output(tracer: &mut Tracer, call: &Call, buffers: &[Buffer]) -> CallAct
 }
 
 pub(super) fn open(tracer: &mut Tracer, call: &Call) -> CallAction {
-    handle_open(tracer, call, call.argument(0), call.int_argument(1))
+    handle_open(tracer, call, OpenedPath::Plain, call.int_argument(1))
+}
+
+pub(super) fn creat(tracer: &mut Tracer, call: &Call) -> CallAction {
+    let flags = libc::O_CREAT | libc::O_WRONLY | libc::O_TRUNC;
+    handle_open(tracer, call, OpenedPath::Plain, flags)
 }
 
 pub(super) fn openat(tracer: &mut Tracer, call: &Call) -> CallAction {
-    handle_open(tracer, call, call.argument(1), call.int_argument(2))
+    handle_open(tracer, call, OpenedPath::At, call.int_argument(2))
 }
 
-/// Emulates or hides the files that describe the host, and notes the files whose later use needs
-/// special handling. Paths are compared as the program spells them.
-fn handle_open(tracer: &mut Tracer, call: &Call, path_address: u64, flags: i32) -> CallAction {
-    let path = call.read_string(path_address);
+pub(super) fn openat2(tracer: &mut Tracer, call: &Call) -> CallAction {
+    // The flags are the first field of `struct open_how`.
+    let flags = call.read_u32(call.argument(2)).unwrap_or(0).cast_signed();
+    handle_open(tracer, call, OpenedPath::At, flags)
+}
+
+/// The way in which a variant of `open` names its file.
+#[derive(Clone, Copy)]
+enum OpenedPath {
+    /// The first argument is the path.
+    Plain,
+    /// The first argument is a directory, and the second one the path.
+    At,
+}
+
+impl OpenedPath {
+    fn address(self, call: &Call) -> u64 {
+        match self {
+            OpenedPath::Plain => call.argument(0),
+            OpenedPath::At => call.argument(1),
+        }
+    }
+
+    /// Returns a path through which the tracer reaches the file.
+    fn resolve(self, call: &Call) -> PathBuf {
+        match self {
+            OpenedPath::Plain => disk::path(call, 0),
+            OpenedPath::At => disk::path_at(call, 0),
+        }
+    }
+}
+
+/// Emulates or hides the files that describe the host, protects those that configure it, and notes
+/// the files whose later use needs special handling. Except for the protection, paths are compared as
+/// the program spells them.
+fn handle_open(tracer: &mut Tracer, call: &Call, opened: OpenedPath, flags: i32) -> CallAction {
+    let path = call.read_string(opened.address(call));
     let node = &mut tracer.nodes[call.node];
     if node
         .watch
@@ -246,21 +278,37 @@ fn handle_open(tracer: &mut Tracer, call: &Call, path_address: u64, flags: i32) 
     {
         node.opened_watched_file = true;
     }
-
-    if path == "/dev/random" || path == "/dev/urandom" {
-        node.opened_random_device = true;
-    } else if path.contains(vdso::LIBSTDCXX) {
+    node.opened_random_device |= path.ends_with("random");
+    if path.contains(vdso::LIBSTDCXX) {
         node.libstdcxx_patch = Some(PendingPatch::new(call.process));
-    } else if let Some(text) = emulated_file(node, call, &path) {
-        return open_emulated_file(call, path_address, flags, text);
-    } else if machine::is_hidden(&path) || (node.network.is_some() && Network::hides(&path)) {
+    }
+
+    let is_writing = flags & libc::O_ACCMODE != libc::O_RDONLY;
+    if is_writing && machine::is_kernel_setting(&opened.resolve(call)) {
+        return CallAction::fail(libc::EPERM);
+    }
+    if let Some(text) = emulated_file(tracer, call, &path) {
+        return open_emulated_file(call, opened.address(call), flags, text);
+    }
+
+    let is_simulated = tracer.nodes[call.node].network.is_some();
+    if machine::is_hidden(&path) || (is_simulated && Network::hides(&path)) {
         return CallAction::fail(libc::ENOENT);
+    }
+    // A node has no controlling terminal, even if Swelkie has one.
+    if path == "/dev/tty" && proc::shares_terminal(call.tid) {
+        return CallAction::fail(libc::ENXIO);
     }
     disk::delay(tracer, call)
 }
 
 /// Returns the contents of `path` if the file is emulated.
-fn emulated_file(node: &mut VirtualHost, call: &Call, path: &str) -> Option<String> {
+fn emulated_file(tracer: &mut Tracer, call: &Call, path: &str) -> Option<String> {
+    if path == "/proc/self/limits" {
+        return Some(tracer.processes[&call.process].limits.describe());
+    }
+
+    let node = &mut tracer.nodes[call.node];
     node.network
         .as_ref()
         .and_then(|network| network.emulated_file(path))
@@ -293,22 +341,5 @@ pub(crate) fn write_file_system_usage(call: &Call) {
     if let Some(mut result) = call.read::<{ size_of::<libc::statfs>() }>(address) {
         usage::hide_in_statfs(&mut result);
         call.write(address, &result);
-    }
-}
-
-pub(super) fn getrandom(tracer: &mut Tracer, call: &Call) -> CallAction {
-    fill_random(tracer, call, Buffer::in_arguments(call, 0))
-}
-
-fn fill_random(tracer: &mut Tracer, call: &Call, buffer: Buffer) -> CallAction {
-    /// Programs must expect a short read of a larger buffer.
-    const MAX_LEN: u64 = 1 << 20;
-
-    let mut bytes = vec![0; buffer.length.min(MAX_LEN) as usize];
-    (tracer.nodes[call.node].random)(&mut bytes);
-    if sys::write(call.tid, buffer.address, &bytes) {
-        CallAction::Return(bytes.len() as i64)
-    } else {
-        CallAction::fail(libc::EFAULT)
     }
 }

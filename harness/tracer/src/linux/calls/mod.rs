@@ -10,7 +10,9 @@ mod futex;
 pub(crate) mod metadata;
 mod polling;
 mod process;
+mod random;
 mod refused;
+mod resources;
 mod sleep;
 mod sockets;
 mod time;
@@ -40,6 +42,8 @@ const HANDLERS: &[(c_long, Handler)] = &[
     (libc::SYS_clock_gettime, time::clock_gettime),
     (libc::SYS_clock_getres, time::clock_getres),
     (libc::SYS_gettimeofday, time::gettimeofday),
+    (libc::SYS_adjtimex, time::adjtimex),
+    (libc::SYS_clock_adjtime, time::clock_adjtime),
     (libc::SYS_times, time::times),
     (libc::SYS_getrusage, time::getrusage),
     (libc::SYS_sysinfo, time::sysinfo),
@@ -56,12 +60,13 @@ const HANDLERS: &[(c_long, Handler)] = &[
     (libc::SYS_epoll_pwait, polling::epoll_wait),
     (libc::SYS_epoll_pwait2, polling::epoll_pwait2),
     // Reading and writing
-    (libc::SYS_read, files::read),
+    (libc::SYS_read, files::wait_until_readable),
     (libc::SYS_readv, files::wait_until_readable),
     (libc::SYS_write, files::write),
     (libc::SYS_writev, files::writev),
     (libc::SYS_openat, files::openat),
-    (libc::SYS_getrandom, files::getrandom),
+    (libc::SYS_openat2, files::openat2),
+    (libc::SYS_getrandom, random::getrandom),
     (libc::SYS_statfs, files::statfs),
     (libc::SYS_fstatfs, files::statfs),
     // Sockets that are not simulated
@@ -121,6 +126,12 @@ const HANDLERS: &[(c_long, Handler)] = &[
     (libc::SYS_getcpu, process::getcpu),
     (libc::SYS_sched_getaffinity, process::sched_getaffinity),
     (libc::SYS_sched_setaffinity, process::sched_setaffinity),
+    // Resource limits and priorities
+    (libc::SYS_prlimit64, resources::prlimit),
+    (syscalls::Sysno::getrlimit as c_long, resources::getrlimit),
+    (syscalls::Sysno::setrlimit as c_long, resources::setrlimit),
+    (libc::SYS_getpriority, resources::getpriority),
+    (libc::SYS_setpriority, resources::setpriority),
 ];
 
 /// Like [`HANDLERS`], for the calls that not every architecture has.
@@ -131,6 +142,7 @@ const LEGACY_HANDLERS: &[(LegacyCall, Handler)] = &[
     (LegacyCall::Select, polling::select),
     (LegacyCall::EpollWait, polling::epoll_wait),
     (LegacyCall::Open, files::open),
+    (LegacyCall::Creat, files::creat),
     (LegacyCall::Alarm, timer::alarm),
     (LegacyCall::Fork, process::clone),
     (LegacyCall::Vfork, process::clone),
@@ -138,7 +150,6 @@ const LEGACY_HANDLERS: &[(LegacyCall, Handler)] = &[
 
 /// The system calls that are intercepted only because they may affect the data directory.
 const DISK_ONLY: &[c_long] = &[
-    libc::SYS_openat2,
     libc::SYS_truncate,
     libc::SYS_ftruncate,
     libc::SYS_fallocate,
@@ -156,7 +167,6 @@ const DISK_ONLY: &[c_long] = &[
 
 /// Like [`DISK_ONLY`], for the calls that not every architecture has.
 const LEGACY_DISK_ONLY: &[LegacyCall] = &[
-    LegacyCall::Creat,
     LegacyCall::Mkdir,
     LegacyCall::Mknod,
     LegacyCall::Link,
@@ -191,6 +201,7 @@ pub(crate) fn intercepted() -> impl Iterator<Item = c_long> {
         .chain(disk::ATTRIBUTE_CALLS)
         .chain(standard_fds::closing_calls().map(|(number, _)| number))
         .chain(sockets::SOCKET_ONLY.iter().copied())
+        .chain(random::POSITIONED_READS)
         .chain([libc::SYS_utimensat])
         .filter(|&number| metadata::queries().all(|query| query != number))
 }
@@ -212,18 +223,25 @@ fn scheduled_handler(call: &Call) -> Option<Handler> {
 }
 
 /// Returns `true` if a call needs no handling, unless it has a
-/// [socket handler](Tracer::socket_handler).
+/// [file handler](Tracer::file_handler).
 fn is_only_observed(call: &Call) -> bool {
     sockets::is_socket_only(call)
         || standard_fds::is_closing_call(call.number())
         || metadata::is_query(call)
+        || random::POSITIONED_READS.contains(&call.number())
         || call.number() == libc::SYS_utimensat
 }
 
 impl Tracer {
-    /// Returns the handler of a system call, or `None` if it has none, as for an i386 or x32 call.
+    /// Returns the handler that a call needs because of its file: a socket or a random device.
+    fn file_handler(&self, call: &Call) -> Option<Handler> {
+        self.socket_handler(call)
+            .or_else(|| self.random_handler(call))
+    }
+
+    /// Returns the handler of a system call, or `None` if the call is not intercepted.
     pub(crate) fn handler(&self, call: &Call) -> Option<Handler> {
-        if let Some(handler) = self.socket_handler(call) {
+        if let Some(handler) = self.file_handler(call) {
             return Some(handler);
         }
         match scheduled_handler(call) {
@@ -234,11 +252,11 @@ impl Tracer {
         }
     }
 
-    /// Returns `true` if a call is intercepted only in case it concerns a socket or the data
-    /// directory, and does not, or if it only closes a standard stream or concerns
+    /// Returns `true` if a call is intercepted only in case it concerns a socket, a random device or
+    /// the data directory, and does not, or if it only closes a standard stream or concerns
     /// [`metadata`]. It must then run without any effect on scheduling.
     pub(crate) fn ignores(&mut self, call: &Call) -> bool {
-        let is_ignorable = self.socket_handler(call).is_none()
+        let is_ignorable = self.file_handler(call).is_none()
             && (is_only_observed(call) || self.is_ignored_by_disk(call));
         if is_ignorable && sockets::host::creates_blocking_socket(call) {
             self.nodes[call.node].has_blocking_sockets = true;

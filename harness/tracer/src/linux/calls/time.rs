@@ -2,6 +2,9 @@
 
 use std::mem::offset_of;
 
+use libc::timex;
+use rustix::io::{Errno, Result};
+
 use crate::system::Tracer;
 use crate::system::call::{Call, TimeFormat};
 use crate::system::clock::{Clock, SECOND, is_wall_clock};
@@ -39,6 +42,51 @@ pub(super) fn time(tracer: &mut Tracer, call: &Call) -> CallAction {
     let seconds = tracer.nodes[call.node].clock.read_wall() / SECOND;
     call.write(call.argument(0), &seconds.to_le_bytes());
     CallAction::Return(seconds.cast_signed())
+}
+
+pub(super) fn adjtimex(tracer: &mut Tracer, call: &Call) -> CallAction {
+    read_clock_state(tracer, call, call.argument(0)).into()
+}
+
+pub(super) fn clock_adjtime(tracer: &mut Tracer, call: &Call) -> CallAction {
+    if call.int_argument(0) != libc::CLOCK_REALTIME {
+        return CallAction::fail(libc::EOPNOTSUPP);
+    }
+    read_clock_state(tracer, call, call.argument(1)).into()
+}
+
+/// Fills the `struct timex` at `address` with the state of a clock that NTP keeps synchronized. A
+/// request to adjust the clock fails, as it does without `CAP_SYS_TIME`.
+fn read_clock_state(tracer: &mut Tracer, call: &Call, address: u64) -> Result<i64> {
+    /// The error bounds in microseconds. Like a real clock, a skewed one does not know better.
+    const MAX_ERROR: u64 = 1_000;
+    const ESTIMATED_ERROR: u64 = 100;
+    /// The kernel's constant maximum frequency error: 500 ppm, with a 16-bit fraction.
+    const TOLERANCE: u64 = 500 << 16;
+
+    let modes = call.read_u32(address).ok_or(Errno::FAULT)?;
+    if modes != 0 && modes != libc::ADJ_OFFSET_SS_READ {
+        return Err(Errno::PERM);
+    }
+
+    let mut state = [0; size_of::<timex>()];
+    for (offset, value) in [
+        (offset_of!(timex, modes), modes.into()),
+        (offset_of!(timex, maxerror), MAX_ERROR),
+        (offset_of!(timex, esterror), ESTIMATED_ERROR),
+        (offset_of!(timex, status), libc::STA_PLL as u64),
+        (offset_of!(timex, constant), 2),
+        (offset_of!(timex, precision), 1),
+        (offset_of!(timex, tolerance), TOLERANCE),
+        (offset_of!(timex, tick), CLOCK_TICK / 1_000),
+    ] {
+        set_field(&mut state, offset, value);
+    }
+    let time = TimeFormat::Timeval.encode(tracer.nodes[call.node].clock.read_wall());
+    state[offset_of!(timex, time)..][..TimeFormat::SIZE].copy_from_slice(&time);
+
+    call.try_write(address, &state)?;
+    Ok(libc::TIME_OK.into())
 }
 
 pub(super) fn times(tracer: &mut Tracer, call: &Call) -> CallAction {

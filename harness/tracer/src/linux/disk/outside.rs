@@ -93,17 +93,27 @@ fn current_path(handle: &File) -> Option<PathBuf> {
     Some(without_inode_number(path, &metadata))
 }
 
-/// Returns `true` for kernel interfaces, and for files that runtimes write on their own.
+/// Returns `true` for kernel interfaces, for volatile files, and for files that runtimes write on their own.
 ///
 /// Only the places that belong to a runtime count. A node may be run from any other directory,
 /// including one below `.cache`.
 fn is_runtime_file(path: &Path) -> bool {
     path.starts_with("/proc")
         || path.starts_with("/sys")
+        || is_volatile(path)
         || is_runtime_directory(path)
         || path.parent().is_some_and(is_runtime_directory)
         || path.ends_with(".cache")
         || path.ancestors().any(is_tool_cache)
+}
+
+/// Returns `true` for the files in `/run` and `/dev/shm`, which no program expects to survive a power
+/// failure. Swelkie's own directories there, such as `$TMPDIR`, stand for directories on a disk.
+fn is_volatile(path: &Path) -> bool {
+    let is_own = path
+        .iter()
+        .any(|name| name.as_bytes().starts_with(b"swelkie"));
+    (path.starts_with("/run") || path.starts_with("/dev/shm")) && !is_own
 }
 
 /// Returns `true` for the directories of Python's bytecode and of the JVM's performance counters.
@@ -128,11 +138,16 @@ mod tests {
             "/app/__pycache__",
             "/app/__pycache__/node.cpython-311.pyc",
             "/tmp/hsperfdata_root/7",
+            "/run/server.pid",
             "/home/a/.cache/go-build/00/a",
         ] {
             assert!(is_runtime_file(Path::new(path)), "{path}");
         }
-        for path in ["/home/a/.cache/state", "/home/a/.cache/work/state"] {
+        for path in [
+            "/home/a/.cache/state",
+            "/home/a/.cache/work/state",
+            "/dev/shm/swelkie/tmp/state",
+        ] {
             assert!(!is_runtime_file(Path::new(path)), "{path}");
         }
     }

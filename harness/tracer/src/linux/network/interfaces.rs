@@ -237,7 +237,8 @@ fn push_attribute(body: &mut Vec<u8>, kind: u16, value: &[u8]) {
 }
 
 /// Returns the datagrams that answer the netlink messages in `requests`, which the socket with the
-/// id `port` has sent. Listings are supported, and other requests fail with `EOPNOTSUPP`.
+/// id `port` has sent. Listings are supported. Changes fail with `EPERM`, and other requests with
+/// `EOPNOTSUPP`.
 pub(super) fn answer(mut requests: &[u8], port: u32, ip: Ipv4Addr) -> Vec<Vec<u8>> {
     let mut datagrams = Vec::new();
     while requests.len() >= HEADER_LEN {
@@ -263,10 +264,12 @@ impl Request<'_> {
     fn answer(&self, ip: Ipv4Addr) -> Vec<Vec<u8>> {
         let kind = u16::from_ne_bytes(field(self.bytes, 4));
         let flags = i32::from(u16::from_ne_bytes(field(self.bytes, 6)));
+        // The types come in groups of four: new, delete, get and set.
+        if kind % 4 != libc::RTM_GETLINK % 4 {
+            return vec![self.error(Errno::PERM)];
+        }
         if flags & libc::NLM_F_DUMP == 0 {
-            let error = (-libc::EOPNOTSUPP).to_ne_bytes();
-            let body = [&error, &self.bytes[..HEADER_LEN]].concat();
-            return vec![self.reply(libc::NLMSG_ERROR as u16, 0, &body)];
+            return vec![self.error(Errno::OPNOTSUPP)];
         }
 
         let family = self.bytes.get(HEADER_LEN).copied().unwrap_or(0);
@@ -292,6 +295,12 @@ impl Request<'_> {
         let status = 0_i32.to_ne_bytes();
         datagrams.push(self.reply(libc::NLMSG_DONE as u16, libc::NLM_F_MULTI, &status));
         datagrams
+    }
+
+    fn error(&self, error: Errno) -> Vec<u8> {
+        let code = (-error.raw_os_error()).to_ne_bytes();
+        let body = [&code, &self.bytes[..HEADER_LEN]].concat();
+        self.reply(libc::NLMSG_ERROR as u16, 0, &body)
     }
 
     fn reply(&self, kind: u16, flags: i32, body: &[u8]) -> Vec<u8> {

@@ -280,6 +280,13 @@ impl Tracer {
         }
     }
 
+    /// Returns the number of bytes that wait in a node's sockets until the node reads them.
+    #[must_use]
+    pub fn unread_socket_bytes(&self, node: usize) -> u64 {
+        let network = self.nodes[node].network.as_ref();
+        network.map_or(0, |network| network.stack.unread_bytes())
+    }
+
     /// Closes the sockets whose last file descriptor is gone. `close` is not intercepted, so this
     /// must precede everything that can observe its effect.
     pub(crate) fn collect_closed_sockets(&mut self, node: usize) {

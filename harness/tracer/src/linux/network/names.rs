@@ -147,6 +147,7 @@ mod tests {
             name: "c0".into(),
             nodes: ["two words".into(), "n1".into()].into(),
             port_seed: 0,
+            unread_limit: u64::MAX,
         }
     }
 

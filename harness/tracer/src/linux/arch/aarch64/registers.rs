@@ -20,7 +20,7 @@ pub(crate) type FpRegisters = libc::user_fpsimd_struct;
 /// The general-purpose registers of a thread, and the system call that it is in.
 ///
 /// At a syscall-exit-stop, the kernel shows 1 in place of `x7`, and ignores a new value.
-#[derive(Clone, Copy, PartialEq)]
+#[derive(Clone, Copy, PartialEq, Hash)]
 pub(crate) struct Registers {
     pub(super) raw: libc::user_regs_struct,
     syscall_number: c_int,

@@ -9,7 +9,7 @@ use crate::system::sys::Tid;
 pub(crate) type FpRegisters = libc::user_fpregs_struct;
 
 /// The general-purpose registers of a thread.
-#[derive(Clone, Copy, PartialEq)]
+#[derive(Clone, Copy, PartialEq, Hash)]
 pub(crate) struct Registers(pub(super) libc::user_regs_struct);
 
 impl Registers {

@@ -245,7 +245,7 @@ impl Classifier<'_> {
         if self.dir.is_root(&parent.metadata().ok()?) {
             return Some(name.into());
         }
-        let canonical = proc::canonical_directory(parent)?.join(name);
+        let canonical = proc::canonical_path(parent)?.join(name);
         self.dir.relative(self.call.tid, &canonical)
     }
 

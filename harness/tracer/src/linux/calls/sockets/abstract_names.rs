@@ -3,6 +3,9 @@
 //! These names belong to the whole host, so the nodes of a run would collide, as would parallel
 //! runs. For the duration of a call, the tracer XORs the start of each name with a random key of the
 //! node. That keeps the length, so the name can be replaced in the program's memory.
+//!
+//! The kernel also makes up names itself, of five random hexadecimal digits ("autobind"). The program
+//! sees consecutive numbers in their place.
 
 use std::hash::{BuildHasher as _, RandomState};
 use std::mem::offset_of;
@@ -16,12 +19,15 @@ use crate::system::sys;
 /// The offset of the name in `struct sockaddr_un`: after the family and a zero byte.
 const NAME_OFFSET: usize = offset_of!(libc::sockaddr_un, sun_path) + 1;
 const KEY_LEN: usize = 8;
+const AUTOBOUND_LEN: usize = 5;
 
 /// The key of one incarnation of a node.
 pub(crate) struct AbstractNames {
     key: [u8; KEY_LEN],
-    /// `true` once a program has passed a name to the kernel. Only then can calls return one.
+    /// `true` once a socket may have a name. Only then can calls return one.
     is_used: bool,
+    /// The names that the kernel has chosen, in the order in which the program has learned of them.
+    autobound: Vec<Vec<u8>>,
 }
 
 /// The addresses that a call passes or returns, which must be decoded when it ends.
@@ -35,9 +41,13 @@ pub(crate) enum EncodedNames {
 
 impl AbstractNames {
     pub(crate) fn new() -> AbstractNames {
+        let mut key = RandomState::new().hash_one(()).to_ne_bytes();
+        // No encoded text can then look like a name that the kernel has chosen.
+        key[AUTOBOUND_LEN - 1] |= 0x80;
         AbstractNames {
-            key: RandomState::new().hash_one(()).to_ne_bytes(),
+            key,
             is_used: false,
+            autobound: Vec::new(),
         }
     }
 
@@ -47,7 +57,7 @@ impl AbstractNames {
         passed.retain(|&(address, len)| is_abstract(call, address, len));
         passed.sort_unstable();
         passed.dedup_by_key(|(address, _)| *address);
-        if !passed.is_empty() {
+        if !passed.is_empty() || may_autobind(call) {
             return Some(EncodedNames::Passed(passed));
         }
         if !self.is_used {
@@ -68,18 +78,18 @@ impl AbstractNames {
         if let EncodedNames::Passed(addresses) = &names {
             self.is_used = true;
             for &(address, len) in addresses {
-                self.toggle(call, address, len);
+                replace_name(call, address, len, |name| self.to_real(name));
             }
         }
         Some(names)
     }
 
     /// Decodes the names of a call that has returned `result`.
-    pub(crate) fn decode(&self, call: &Call, names: EncodedNames, result: i64) {
+    pub(crate) fn decode(&mut self, call: &Call, names: EncodedNames, result: i64) {
         match names {
             EncodedNames::Passed(addresses) => {
                 for (address, len) in addresses {
-                    self.toggle(call, address, len);
+                    replace_name(call, address, len, |name| self.to_virtual(name));
                 }
             }
             EncodedNames::Returned(_) if result < 0 => {}
@@ -89,31 +99,82 @@ impl AbstractNames {
                 }
                 for (buffer, capacity) in buffers {
                     let len = buffer.capacity(call).unwrap_or(0).min(capacity);
-                    self.toggle(call, buffer.address, len);
+                    replace_name(call, buffer.address, len, |name| self.to_virtual(name));
                 }
             }
         }
     }
 
-    /// Encodes or decodes the `struct sockaddr` at `address`, if it holds an abstract name.
-    fn toggle(&self, call: &Call, address: u64, len: usize) {
-        if !is_abstract(call, address, len) {
-            return;
+    /// Returns the kernel's form of the start of a program's name.
+    fn to_real(&self, name: &[u8]) -> Vec<u8> {
+        match (0..self.autobound.len()).find(|&index| autobound_name(index) == name) {
+            Some(index) => self.autobound[index].clone(),
+            None => self.apply_key(name),
         }
-        let name_address = address + NAME_OFFSET as u64;
-        let mut name = vec![0; KEY_LEN.min(len - NAME_OFFSET)];
-        sys::read(call.tid, name_address, &mut name);
-        for (byte, key) in name.iter_mut().zip(self.key) {
-            *byte ^= key;
-        }
-        // The address may be a constant in read-only memory.
-        sys::patch(call.tid, name_address, &name);
     }
+
+    /// Returns the program's form of the start of a kernel's name.
+    fn to_virtual(&mut self, name: &[u8]) -> Vec<u8> {
+        if name.len() != AUTOBOUND_LEN || !name.iter().all(u8::is_ascii_hexdigit) {
+            return self.apply_key(name);
+        }
+        let known = self.autobound.iter().position(|real| real == name);
+        autobound_name(known.unwrap_or_else(|| {
+            self.autobound.push(name.to_vec());
+            self.autobound.len() - 1
+        }))
+    }
+
+    fn apply_key(&self, name: &[u8]) -> Vec<u8> {
+        name.iter()
+            .zip(self.key)
+            .map(|(byte, key)| byte ^ key)
+            .collect()
+    }
+}
+
+/// Returns the name under which a program sees its autobound socket with this index.
+fn autobound_name(index: usize) -> Vec<u8> {
+    /// Arbitrary, but unlike the small numbers that a program may use as names itself.
+    const FIRST: usize = 0x5_e1c0;
+    const COUNT: usize = 1 << (4 * AUTOBOUND_LEN);
+
+    format!("{:05x}", (FIRST + index) % COUNT).into_bytes()
+}
+
+/// Replaces the start of the name in the `struct sockaddr` at `address`, if it is an abstract one.
+fn replace_name(call: &Call, address: u64, len: usize, convert: impl FnOnce(&[u8]) -> Vec<u8>) {
+    if !is_abstract(call, address, len) {
+        return;
+    }
+    let name_address = address + NAME_OFFSET as u64;
+    let mut name = vec![0; KEY_LEN.min(len - NAME_OFFSET)];
+    sys::read(call.tid, name_address, &mut name);
+    // The address may be a constant in read-only memory.
+    sys::patch(call.tid, name_address, &convert(&name));
+}
+
+/// Returns `true` if the kernel chooses a name for the socket in this call, or in a later one.
+fn may_autobind(call: &Call) -> bool {
+    match call.number() {
+        libc::SYS_bind => call.int_argument(2) as usize == size_of::<libc::sa_family_t>(),
+        libc::SYS_setsockopt => {
+            (call.int_argument(1), call.int_argument(2)) == (libc::SOL_SOCKET, libc::SO_PASSCRED)
+        }
+        _ => false,
+    }
+}
+
+/// Returns `true` if a call passes the abstract name of length zero, which no key can make private.
+pub(super) fn passes_empty_name(call: &Call) -> bool {
+    passed_addresses(call)
+        .into_iter()
+        .any(|(address, len)| len == NAME_OFFSET && is_abstract(call, address, len))
 }
 
 fn is_abstract(call: &Call, address: u64, len: usize) -> bool {
     let [low, high] = (libc::AF_UNIX as u16).to_ne_bytes();
-    address != 0 && len > NAME_OFFSET && call.read(address) == Some([low, high, 0])
+    address != 0 && len >= NAME_OFFSET && call.read(address) == Some([low, high, 0])
 }
 
 /// Returns the location and the length of each address that a call passes to the kernel.

@@ -13,16 +13,10 @@ use crate::system::network::stack::{Kind, SocketId};
 /// The flags that `socket` and `accept4` take.
 const CREATION_FLAGS: i32 = libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC;
 
-/// Returns `true` if the socket that a call of `socket` asks for could reach or show the network.
+/// Returns `true` if the socket that a call of `socket` asks for could reach or show a network. Only
+/// Unix sockets are left to the kernel.
 pub(super) fn is_simulated_family(call: &Call) -> bool {
-    match call.int_argument(0) {
-        libc::AF_INET | libc::AF_INET6 | libc::AF_PACKET => true,
-        libc::AF_NETLINK => matches!(
-            call.int_argument(2),
-            libc::NETLINK_ROUTE | libc::NETLINK_SOCK_DIAG
-        ),
-        _ => false,
-    }
+    call.int_argument(0) != libc::AF_UNIX
 }
 
 /// Creates a socket, and returns its file descriptor.
@@ -44,23 +38,28 @@ fn requested_kind(call: &Call) -> Result<Kind, Failure> {
         (libc::AF_NETLINK, _, libc::NETLINK_SOCK_DIAG) => {
             Err(Failure::Unmodeled("socket(NETLINK_SOCK_DIAG)"))
         }
-        (libc::AF_NETLINK, ..) => Ok(Kind::Netlink),
+        (libc::AF_NETLINK, _, libc::NETLINK_ROUTE) => Ok(Kind::Netlink),
         // This is how a kernel without IPv6 answers, so runtimes fall back on IPv4.
         (libc::AF_INET6, ..) => Err(Failure::Refused {
             call: "socket(AF_INET6)",
             error: Errno::AFNOSUPPORT,
         }),
         (libc::AF_PACKET, ..) => Err(Failure::Unmodeled("socket(AF_PACKET)")),
-        (_, libc::SOCK_STREAM, 0 | libc::IPPROTO_TCP) => Ok(Kind::Tcp),
-        (_, libc::SOCK_DGRAM, 0 | libc::IPPROTO_UDP) => Ok(Kind::Udp),
-        (_, libc::SOCK_RAW, _) => Err(Failure::Unmodeled("socket(SOCK_RAW)")),
-        (_, libc::SOCK_DGRAM, libc::IPPROTO_ICMP) => {
+        (libc::AF_INET, libc::SOCK_STREAM, 0 | libc::IPPROTO_TCP) => Ok(Kind::Tcp),
+        (libc::AF_INET, libc::SOCK_DGRAM, 0 | libc::IPPROTO_UDP) => Ok(Kind::Udp),
+        (libc::AF_INET, libc::SOCK_RAW, _) => Err(Failure::Unmodeled("socket(SOCK_RAW)")),
+        (libc::AF_INET, libc::SOCK_DGRAM, libc::IPPROTO_ICMP) => {
             Err(Failure::Unmodeled("socket(IPPROTO_ICMP)"))
         }
-        // Many kernels lack Multipath TCP and SCTP, and programs probe for them.
-        _ => Err(Failure::Refused {
+        // Many kernels lack Multipath TCP, SCTP and auditing, and programs probe for them.
+        (libc::AF_INET | libc::AF_NETLINK, ..) => Err(Failure::Refused {
             call: "socket",
             error: Errno::PROTONOSUPPORT,
+        }),
+        // The other families, such as `AF_VSOCK`, are optional modules of the kernel.
+        _ => Err(Failure::Refused {
+            call: "socket",
+            error: Errno::AFNOSUPPORT,
         }),
     }
 }

@@ -6,7 +6,7 @@ use std::net::Ipv4Addr;
 use libc::{IPPROTO_IP, IPPROTO_TCP, SOL_SOCKET, c_ulong};
 use rustix::io::Errno;
 
-use super::memory::{ResultBuffer, read_bytes, write_bytes};
+use super::memory::{ResultBuffer, read_bytes};
 use super::{Failure, SocketCall};
 use crate::system::Tracer;
 use crate::system::call::{Call, field};
@@ -64,7 +64,7 @@ pub(super) fn ioctl(context: &mut SocketCall) -> Result<u64, Failure> {
         // There is no urgent data, and sent data leaves the socket at once.
         _ => 0,
     };
-    write_bytes(call, address, &answer.to_ne_bytes())?;
+    call.try_write(address, &answer.to_ne_bytes())?;
     Ok(0)
 }
 
@@ -176,16 +176,13 @@ pub(super) fn query_interfaces(tracer: &mut Tracer, call: &Call) -> CallAction {
         libc::SIOCGIFCONF => list_addresses(call, ip),
         request => describe_interface(call, request, ip),
     };
-    match result {
-        Ok(()) => CallAction::Return(0),
-        Err(error) => CallAction::fail(error.raw_os_error()),
-    }
+    result.map(|()| 0).into()
 }
 
 fn describe_interface(call: &Call, request: c_ulong, ip: Ipv4Addr) -> Result<(), Errno> {
     let address = call.argument(2);
     let ifreq = read_bytes(call, address, interfaces::REQUEST_LEN)?;
-    write_bytes(call, address, &interfaces::query(request, &ifreq, ip)?)
+    call.try_write(address, &interfaces::query(request, &ifreq, ip)?)
 }
 
 /// Fills a `struct ifconf`. Without a buffer, it receives only the length that is needed.
@@ -198,7 +195,7 @@ fn list_addresses(call: &Call, ip: Ipv4Addr) -> Result<(), Errno> {
     let mut list = interfaces::configuration(ip);
     if buffer != 0 {
         list.truncate(capacity - capacity % interfaces::REQUEST_LEN);
-        write_bytes(call, buffer, &list)?;
+        call.try_write(buffer, &list)?;
     }
-    write_bytes(call, address, &(list.len() as i32).to_ne_bytes())
+    call.try_write(address, &(list.len() as i32).to_ne_bytes())
 }

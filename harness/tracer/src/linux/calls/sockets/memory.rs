@@ -69,13 +69,6 @@ pub(super) fn read_bytes(call: &Call, address: u64, len: usize) -> Result<Vec<u8
     Ok(bytes)
 }
 
-pub(super) fn write_bytes(call: &Call, address: u64, bytes: &[u8]) -> Result<()> {
-    if !sys::write(call.tid, address, bytes) {
-        return Err(Errno::FAULT);
-    }
-    Ok(())
-}
-
 /// A buffer for a result of variable length. A `socklen_t` holds the size of the buffer before the
 /// call, and the length of the result afterward.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -106,8 +99,8 @@ impl ResultBuffer {
     /// Stores as much of `value` as fits, and its full length.
     pub(super) fn write(self, call: &Call, value: &[u8]) -> Result<()> {
         let len = value.len().min(self.capacity(call)?);
-        write_bytes(call, self.address, &value[..len])?;
-        write_bytes(call, self.len_address, &(value.len() as u32).to_ne_bytes())
+        call.try_write(self.address, &value[..len])?;
+        call.try_write(self.len_address, &(value.len() as u32).to_ne_bytes())
     }
 }
 
@@ -119,19 +112,19 @@ pub(super) struct Buffer {
 }
 
 /// The buffers of a transfer, which form one sequence of bytes.
-pub(super) struct Buffers(Vec<Buffer>);
+pub(crate) struct Buffers(Vec<Buffer>);
 
 impl Buffers {
     /// The number of bytes above which Linux shortens a transfer (`MAX_RW_COUNT`).
     const MAX_LEN: u64 = 0x7fff_f000;
 
-    fn single(address: u64, len: u64) -> Buffers {
+    pub(crate) fn single(address: u64, len: u64) -> Buffers {
         let len = len.min(Buffers::MAX_LEN) as usize;
         Buffers(vec![Buffer { address, len }])
     }
 
     /// Reads an array of `struct iovec`.
-    fn from_iovecs(call: &Call, address: u64, count: u64) -> Result<Buffers> {
+    pub(crate) fn from_iovecs(call: &Call, address: u64, count: u64) -> Result<Buffers> {
         if count > libc::UIO_MAXIOV as u64 {
             return Err(Errno::INVAL);
         }
@@ -143,7 +136,7 @@ impl Buffers {
         Ok(Buffers(buffers.collect()))
     }
 
-    pub(super) fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.0.iter().map(|buffer| buffer.len).sum()
     }
 
@@ -175,10 +168,10 @@ impl Buffers {
     }
 
     /// Stores as many of `bytes` as fit from `offset` on.
-    pub(super) fn write(&self, call: &Call, offset: usize, mut bytes: &[u8]) -> Result<()> {
+    pub(crate) fn write(&self, call: &Call, offset: usize, mut bytes: &[u8]) -> Result<()> {
         for part in self.range(offset, bytes.len()) {
             let (start, rest) = bytes.split_at(part.len);
-            write_bytes(call, part.address, start)?;
+            call.try_write(part.address, start)?;
             bytes = rest;
         }
         Ok(())
@@ -276,11 +269,7 @@ impl Message {
             control = &[];
             flags |= libc::MSG_CTRUNC;
         }
-        write_bytes(
-            call,
-            word(&header, offset_of!(msghdr, msg_control)),
-            control,
-        )?;
+        call.try_write(word(&header, offset_of!(msghdr, msg_control)), control)?;
 
         let control_len = control.len().to_ne_bytes();
         set_field(
@@ -293,7 +282,7 @@ impl Message {
             offset_of!(msghdr, msg_flags),
             &flags.to_ne_bytes(),
         );
-        write_bytes(call, address, &header)
+        call.try_write(address, &header)
     }
 
     fn header_field(&self, offset: usize) -> Option<u64> {

@@ -5,7 +5,7 @@ mod abstract_names;
 mod connection;
 mod control;
 pub(super) mod host;
-mod memory;
+pub(super) mod memory;
 mod splice;
 mod transfer;
 
@@ -120,6 +120,7 @@ impl Tracer {
             return Some(emulate);
         }
         match call.number() {
+            _ if is_simulated && abstract_names::passes_empty_name(call) => Some(use_empty_name),
             libc::SYS_socket if is_simulated && connection::is_simulated_family(call) => {
                 Some(create)
             }
@@ -216,6 +217,16 @@ impl SocketCall<'_, '_> {
     }
 }
 
+/// Handles a call that [passes the empty abstract name](abstract_names::passes_empty_name). No socket
+/// of the node can have that name.
+fn use_empty_name(tracer: &mut Tracer, call: &Call) -> CallAction {
+    let failure = match call.number() {
+        libc::SYS_bind => Failure::Unmodeled("bind(\"\\0\")"),
+        _ => Failure::Error(Errno::CONNREFUSED),
+    };
+    tracer.fail_socket_call(call, failure)
+}
+
 /// Handles `socket` for the families that are simulated.
 fn create(tracer: &mut Tracer, call: &Call) -> CallAction {
     tracer.collect_closed_sockets(call.node);
@@ -266,7 +277,10 @@ fn emulate(tracer: &mut Tracer, call: &Call) -> CallAction {
         network.lower_events(socket.id, &mut injector, socket.fd);
     }
 
+    // A node can fill its own sockets without ever returning to the tracer's caller.
+    let is_overfull = network.stack.unread_bytes() > network.stack.settings.unread_limit;
     let action = match result {
+        _ if is_overfull => tracer.end_run_in_call(call, Halt::Idle),
         Ok(result) => CallAction::Return(result.cast_signed()),
         Err(Failure::Blocked(events)) => {
             let wait = SocketWait::new(socket.id, events, &network.stack);
@@ -333,8 +347,12 @@ impl Tracer {
             }
         };
 
-        // The run ends, and the call never returns.
-        host.pending_halt = Some(halt);
+        self.end_run_in_call(call, halt)
+    }
+
+    /// Returns to the tracer's caller, which ends the run. The call never returns.
+    fn end_run_in_call(&mut self, call: &Call, halt: Halt) -> CallAction {
+        self.nodes[call.node].pending_halt = Some(halt);
         CallAction::Wait(Wait::Retry(Resume::Run), NEVER)
     }
 }

@@ -8,7 +8,6 @@ use std::os::unix::fs::{FileExt as _, FileTypeExt as _, OpenOptionsExt as _};
 use rustix::event::PollFlags;
 use rustix::io::Errno;
 
-use super::memory::write_bytes;
 use super::transfer::room_in_stream;
 use super::{Failure, SocketCall};
 use crate::system::call::Call;
@@ -48,7 +47,7 @@ pub(super) fn sendfile(context: &mut SocketCall) -> Result<u64, Failure> {
 
         let end = position + len;
         match call.pointer_argument(2) {
-            Some(address) => write_bytes(call, address, &end.to_ne_bytes())?,
+            Some(address) => call.try_write(address, &end.to_ne_bytes())?,
             None => {
                 let arguments = [input as u64, end, libc::SEEK_SET as u64];
                 context.injector.syscall(libc::SYS_lseek, &arguments)?;

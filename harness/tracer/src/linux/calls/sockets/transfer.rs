@@ -7,7 +7,7 @@ use libc::mmsghdr;
 use rustix::event::PollFlags;
 use rustix::io::Errno;
 
-use super::memory::{Message, RawAddress, write_bytes};
+use super::memory::{Message, RawAddress};
 use super::{Failure, SocketCall};
 use crate::system::network::interfaces;
 use crate::system::network::stack::{Kind, MAX_DATAGRAM_LEN, OptionName};
@@ -125,7 +125,9 @@ fn next_entry(context: &SocketCall) -> Option<u64> {
 
 fn complete_entry(context: &mut SocketCall, entry: u64, len: u64) -> Result<(), Errno> {
     let address = entry + offset_of!(mmsghdr, msg_len) as u64;
-    write_bytes(context.call, address, &(len as u32).to_ne_bytes())?;
+    context
+        .call
+        .try_write(address, &(len as u32).to_ne_bytes())?;
     context.done += 1;
     Ok(())
 }

@@ -37,6 +37,8 @@ pub(crate) struct Stack {
     /// The sockets of the connections to other nodes.
     connections: BTreeMap<ConnectionId, SocketId>,
     next_id: u64,
+    /// The sum of [`Socket::unread_memory`] over all sockets.
+    unread_bytes: usize,
     commands: Vec<Command>,
     /// The sockets that may have become ready since the last [`Stack::take_notified`].
     notified: Vec<SocketId>,
@@ -58,6 +60,7 @@ impl Stack {
             sockets: BTreeMap::new(),
             connections: BTreeMap::new(),
             next_id: 0,
+            unread_bytes: 0,
             commands: Vec::new(),
             notified: Vec::new(),
         }
@@ -70,6 +73,11 @@ impl Stack {
 
     pub(crate) fn get(&self, id: SocketId) -> Option<&Socket> {
         self.sockets.get(&id)
+    }
+
+    /// Returns the number of bytes that have arrived at the sockets, and have not been read.
+    pub(crate) fn unread_bytes(&self) -> u64 {
+        self.unread_bytes as u64
     }
 
     /// Returns the commands that the engine has yet to see.
@@ -98,6 +106,7 @@ impl Stack {
         self.stop_listening(id);
         self.end_connection(id);
         self.release_port(id);
+        self.unread_bytes -= self[id].unread_memory();
         self.sockets.remove(&id);
     }
 
@@ -107,6 +116,12 @@ impl Stack {
             self.stop_listening(id);
             self.reset_connection(id);
         }
+        self.forget_peer(id);
+    }
+
+    /// Returns a socket to its state before `connect`. It keeps its port.
+    fn forget_peer(&mut self, id: SocketId) {
+        self.unread_bytes -= self[id].received.len();
         self[id].forget_peer();
     }
 

@@ -174,12 +174,17 @@ impl Socket {
         }
     }
 
+    /// Returns the number of bytes that the unread stream or datagrams take up.
+    pub(super) fn unread_memory(&self) -> usize {
+        self.received.len() + self.datagram_memory
+    }
+
     /// Fails with the pending error, if there is one, and clears it.
     pub(super) fn check_error(&mut self) -> Result<()> {
         self.error.take().map_or(Ok(()), Err)
     }
 
-    /// Returns the socket to its state before `connect`. It keeps its port.
+    /// Discards the peer, and the unread bytes of its stream.
     pub(super) fn forget_peer(&mut self) {
         self.local.set_ip(*self.requested.ip());
         self.peer = None;
@@ -188,6 +193,6 @@ impl Socket {
         self.has_eof = false;
         self.is_read_shut = false;
         self.is_write_shut = false;
-        self.received.clear();
+        self.received = VecDeque::new();
     }
 }

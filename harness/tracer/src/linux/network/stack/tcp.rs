@@ -9,6 +9,9 @@ use swelkie_protocol::socket::{Address, Command, ConnectionError, ConnectionId, 
 use super::socket::State;
 use super::{Kind, Route, SocketId, Stack, destination};
 
+/// The size in bytes to which an empty receive buffer shrinks.
+const IDLE_CAPACITY: usize = 64 << 10;
+
 impl Stack {
     /// Makes a socket accept connections. The backlog is unlimited.
     pub(crate) fn listen(&mut self, id: SocketId) -> Result<()> {
@@ -23,7 +26,7 @@ impl Stack {
         if self.has_conflict(id, self[id].local) {
             return Err(Errno::ADDRINUSE);
         }
-        self[id].forget_peer();
+        self.forget_peer(id);
         self[id].state = State::Listening;
         self.report_listen(id);
         Ok(())
@@ -68,7 +71,7 @@ impl Stack {
             _ if socket.has_reported_connection => Err(Errno::ISCONN),
             State::Failed => {
                 let error = socket.error.take().unwrap_or(Errno::CONNABORTED);
-                socket.forget_peer();
+                self.forget_peer(id);
                 Err(error)
             }
             State::Remote { .. } | State::Local(_) | State::Orphaned => {
@@ -87,8 +90,8 @@ impl Stack {
         }
         self.ensure_bound(id).map_err(|_| Errno::ADDRNOTAVAIL)?;
 
+        self.forget_peer(id);
         let socket = &mut self[id];
-        socket.forget_peer();
         socket.error = None;
         socket.local.set_ip(source);
         socket.peer = Some(to);
@@ -201,7 +204,14 @@ impl Stack {
         if len == 0 {
             return;
         }
-        self[id].received.drain(..len);
+        self.unread_bytes -= len;
+        let received = &mut self[id].received;
+        received.drain(..len);
+        // An idle connection must not keep the memory of an earlier burst.
+        if received.is_empty() {
+            received.shrink_to(IDLE_CAPACITY);
+        }
+
         match self[id].state {
             State::Remote { id, .. } => self.commands.push(Command::Consumed { id, len }),
             State::Local(peer) => _ = self.notify(peer),
@@ -329,6 +339,7 @@ impl Stack {
         let socket = self.notify(id);
         socket.arrivals += 1;
         socket.received.extend(data);
+        self.unread_bytes += data.len();
     }
 
     fn end_input(&mut self, id: SocketId) {

@@ -15,6 +15,7 @@ fn stack(index: usize) -> Stack {
         name: "n0".into(),
         nodes: ["n0".into(), "n1".into()].into(),
         port_seed: 0,
+        unread_limit: u64::MAX,
     })
 }
 

@@ -110,8 +110,10 @@ impl Stack {
         match socket.datagrams.front() {
             Some(datagram) if peeks => Ok(Some(datagram.clone())),
             Some(datagram) => {
-                socket.datagram_memory -= memory(datagram);
-                Ok(socket.datagrams.pop_front())
+                let size = memory(datagram);
+                socket.datagram_memory -= size;
+                self.unread_bytes -= size;
+                Ok(self[id].datagrams.pop_front())
             }
             None if socket.is_read_shut => Ok(None),
             None => Err(Errno::AGAIN),
@@ -145,6 +147,7 @@ impl Stack {
         if self[id].datagram_memory > MAX_QUEUE_MEMORY {
             return;
         }
+        self.unread_bytes += memory(&datagram);
         let socket = self.notify(id);
         socket.arrivals += 1;
         socket.datagram_memory += memory(&datagram);

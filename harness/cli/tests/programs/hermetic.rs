@@ -1,0 +1,342 @@
+//! Tests that a simulation neither changes its host nor depends on the shell that starts it.
+
+use std::fs;
+use std::path::Path;
+use std::process::Output;
+
+use swelkie_store::archive::Archive;
+use swelkie_store::report::Determinism;
+use tempfile::TempDir;
+
+use super::virtual_time::{DOCKER, with_denied_syscalls};
+use crate::common::runtimes::prepare;
+use crate::common::{nodes_directory, plain_command, text};
+
+/// The start of a command that simulates one node.
+const TEST: &str = "swelkie test -w echo --sim --node-count 1 --time-limit 1 --seed 1 --no-report";
+
+/// A directory in which `./own_host.py` and `swelkie` can be run.
+struct Project(TempDir);
+
+impl Project {
+    fn new() -> Project {
+        let directory = tempfile::tempdir().unwrap();
+        let script = "own_host.py";
+        fs::copy(
+            nodes_directory().join(script),
+            directory.path().join(script),
+        )
+        .unwrap();
+        Project(directory)
+    }
+
+    fn path(&self) -> &Path {
+        self.0.path()
+    }
+
+    /// Runs a shell script. `$WRAP` is a prefix for its `swelkie` commands.
+    fn shell(&self, script: &str) -> Output {
+        let swelkie = env!("CARGO_BIN_EXE_swelkie");
+        plain_command(Path::new("bash"))
+            .current_dir(self.path())
+            .arg("-c")
+            .arg(format!(
+                "swelkie() {{ $WRAP '{swelkie}' \"$@\"; }}; {script}"
+            ))
+            .output()
+            .unwrap()
+    }
+
+    /// Runs a shell script that must exit with `status`, and returns its stdout and stderr.
+    #[track_caller]
+    fn expect(&self, status: i32, script: &str) -> String {
+        let output = self.shell(script);
+        let printed = text(&output.stdout) + &text(&output.stderr);
+        assert_eq!(output.status.code(), Some(status), "{script}\n{printed}");
+        // Long lines are wrapped.
+        printed.split_whitespace().collect::<Vec<_>>().join(" ")
+    }
+
+    /// Returns the stderr of `node` in the latest run.
+    fn log(&self, node: &str) -> String {
+        let path = format!("store/latest/nodes/{node}.stderr.log");
+        fs::read_to_string(self.path().join(path)).unwrap()
+    }
+
+    fn latest(&self) -> swelkie::Report {
+        Archive::open(&self.path().join("store/latest"))
+            .unwrap()
+            .report
+    }
+
+    fn determinism(&self) -> Determinism {
+        self.latest().run.virtual_time.unwrap().determinism
+    }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn node_cannot_change_or_reach_the_host() {
+    let project = Project::new();
+    let calls = project.path().join("calls");
+    fs::rename(&prepare("host_calls.c", project.path())[0], calls).unwrap();
+    prepare("deny_syscalls.c", project.path());
+
+    // The host listens on the empty abstract name, unless another test does so already.
+    #[cfg(target_os = "linux")]
+    let _listener = {
+        use std::os::linux::net::SocketAddrExt as _;
+        use std::os::unix::net::{SocketAddr, UnixListener};
+        UnixListener::bind_addr(&SocketAddr::from_abstract_name("").unwrap())
+    };
+
+    // A user namespace makes any user root, and a container denies namespaces.
+    let mut wrappers = vec![String::new(), format!("./node {DOCKER} --")];
+    if project.shell("unshare -Urun true").status.success() {
+        wrappers.push("unshare -Urun".to_owned());
+    }
+    for wrapper in wrappers {
+        project.shell(&format!(
+            "WRAP='{wrapper}' {TEST} --bin ./calls 9>inherited"
+        ));
+        assert_eq!(
+            project.log("n0"),
+            "settimeofday: Operation not permitted\n\
+             adjtimex: Operation not permitted\n\
+             sethostname: Operation not permitted\n\
+             reboot: Operation not permitted\n\
+             mtu: Operation not permitted\n\
+             address: Operation not permitted\n\
+             sysctl: Operation not permitted\n\
+             descriptor: Bad file descriptor\n\
+             vsock: Address family not supported by protocol\n\
+             uevent: Protocol not supported\n\
+             empty name: Connection refused\n\
+             i386: Function not implemented\n",
+            "{wrapper}"
+        );
+    }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn volatile_files_are_private_and_survive_only_a_kill() {
+    let project = Project::new();
+    let is_writable = |path: &&str| rustix::fs::access(*path, rustix::fs::Access::WRITE_OK).is_ok();
+    let volatile: Vec<&str> = ["/dev/shm", "/run", "/run/lock"]
+        .into_iter()
+        .filter(is_writable)
+        .collect();
+    let private = volatile.join(" ");
+
+    let schedule = "[[fault]]\nkind = 'kill'\ntargets = 'n1'\nat = '100ms'\nfor = '100ms'\n\
+                    [[fault]]\nkind = 'power'\ntargets = 'n1'\nat = '500ms'\nfor = '100ms'\n";
+    fs::write(project.path().join("faults.toml"), schedule).unwrap();
+    let run = format!("{TEST} --node-count 2 --bin ./own_host.py");
+    let printed = project.expect(
+        0,
+        &format!("{run} --faults faults.toml -- files {private} '$TMPDIR'"),
+    );
+    assert!(
+        printed.contains("did not test /dev/shm/swelkie/tmp/"),
+        "{printed}"
+    );
+
+    let log = project.log("n1");
+    let found: Vec<&str> = log
+        .lines()
+        .filter(|line| line.starts_with("found"))
+        .collect();
+    assert_eq!(
+        found,
+        [
+            "found $TMPDIR",
+            &format!("found {private} $TMPDIR"),
+            "found $TMPDIR"
+        ]
+    );
+    for directory in volatile {
+        assert!(!Path::new(directory).join("own-host-test.pid").exists());
+    }
+
+    // The host's entries may come and go, but not all of them.
+    let mut entries = fs::read_dir("/run").unwrap().flatten().peekable();
+    assert!(
+        entries.peek().is_none()
+            || entries.any(|entry| log.contains(&*entry.file_name().to_string_lossy()))
+    );
+
+    project.expect(0, &format!("{run} --host-network -- files /dev/shm"));
+    assert!(project.log("n1").starts_with("found /dev/shm\n"));
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn doctor_names_the_directories_that_nodes_share() {
+    let directory = tempfile::tempdir().unwrap();
+    for (calls, is_shared) in [("", false), (DOCKER, true)] {
+        let output = with_denied_syscalls(calls, directory.path())
+            .arg("doctor")
+            .output()
+            .unwrap();
+        let printed = text(&output.stdout);
+        assert_eq!(
+            printed.contains("/dev/shm, so they find"),
+            is_shared,
+            "{printed}"
+        );
+    }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn server_that_drops_root_can_write_temporary_files() {
+    Project::new().expect(
+        0,
+        &format!("umask 077; {TEST} --bin ./own_host.py -- drop-root"),
+    );
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn unread_socket_data_beyond_the_queue_limit_is_unknown() {
+    let project = Project::new();
+    let run = format!("{TEST} --bin ./own_host.py");
+    project.expect(0, &format!("{run} --queue-limit 32MiB -- unread"));
+
+    let printed = project.expect(2, &format!("{run} --queue-limit 1MB -- unread"));
+    assert!(
+        printed.contains("its sockets hold 1100000 unread bytes"),
+        "{printed}"
+    );
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn shell_is_not_an_input() {
+    let project = Project::new();
+    let run = format!("{TEST} --bin ./own_host.py -- shell");
+    project.expect(0, &run);
+    let plain = project.log("n0");
+
+    let shell =
+        "ulimit -Sn 200; ulimit -s 9000; ulimit -c 0; umask 077; trap '' USR1; export JOB=12345";
+    project.expect(0, &format!("{shell}; WRAP=nice {run}"));
+    assert_eq!(project.log("n0"), plain);
+    assert_ne!(project.determinism(), Determinism::BestEffort);
+
+    // The node sees the same limit, but would run out of files earlier.
+    let printed = project.expect(0, &format!("ulimit -n 200; {run}"));
+    assert_eq!(project.log("n0"), plain);
+    assert!(printed.contains("hard limit on open files"), "{printed}");
+    assert_eq!(project.determinism(), Determinism::BestEffort);
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn node_can_change_its_limits() {
+    Project::new().expect(0, &format!("{TEST} --bin ./own_host.py -- limits"));
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn seed_determines_random_devices_ntp_time_and_autobound_names() {
+    let project = Project::new();
+    let [first, second] = [(); 2].map(|()| {
+        project.expect(0, &format!("{TEST} --bin ./own_host.py -- random"));
+        project.log("n0")
+    });
+    assert_eq!(first, second);
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn variable_passed_by_name_reaches_the_node_but_not_the_store() {
+    let project = Project::new();
+    let run = format!("{TEST} --bin ./own_host.py");
+    let printed = project.expect(1, &format!("TOKEN=hunter2 {run} -- need TOKEN"));
+    assert!(
+        printed.contains("does not inherit the environment"),
+        "{printed}"
+    );
+    let printed = project.expect(1, &format!("{run} --env TOKEN -- need TOKEN"));
+    assert!(printed.contains("--env TOKEN has no effect"), "{printed}");
+
+    // The second variable would otherwise be inherited, and so recorded.
+    let secrets = "export TOKEN=hunter2 JAVA_OPTS=hunter2";
+    project.expect(
+        0,
+        &format!("{secrets}; {run} --env TOKEN --env JAVA_OPTS -- need TOKEN"),
+    );
+    project.expect(1, "grep -r hunter2 store");
+
+    project.expect(0, &format!("{secrets}; swelkie replay"));
+    let printed = project.expect(1, "TOKEN=other swelkie replay");
+    assert!(
+        printed.contains("the variable TOKEN may have changed"),
+        "{printed}"
+    );
+    assert!(
+        printed.contains("the variable JAVA_OPTS has changed"),
+        "{printed}"
+    );
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn replay_restores_the_environment_or_names_what_has_changed() {
+    let project = Project::new();
+    let run = format!("{TEST} --bin ./own_host.py -- need GEM_HOME");
+    project.expect(0, &format!("mkdir gems; GEM_HOME=$PWD/gems {run}"));
+    project.expect(0, "GEM_HOME=/ swelkie replay");
+
+    let printed = project.expect(1, "rmdir gems; GEM_HOME=/ swelkie replay");
+    assert!(printed.contains("using the current GEM_HOME"), "{printed}");
+    assert!(
+        printed.contains("the variable GEM_HOME has changed"),
+        "{printed}"
+    );
+
+    let printed = project.expect(
+        1,
+        "mkdir gems; sed -i 's/len(seen)/0/' own_host.py; swelkie replay",
+    );
+    assert!(
+        printed.contains("own_host.py has been modified"),
+        "{printed}"
+    );
+    assert!(!printed.contains("GEM_HOME"), "{printed}");
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn shrink_restores_the_environment() {
+    let project = Project::new();
+    let node =
+        r#"--bin sh -- -c 'test "$RUST_LOG" != fail && exec "$0" need PATH' "$PWD/own_host.py""#;
+    project.expect(1, &format!("RUST_LOG=fail {TEST} {node}"));
+    project.expect(1, "swelkie shrink");
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn spin_loop_is_left_at_the_same_point_in_every_run() {
+    let project = Project::new();
+    prepare("racing/flags.c", project.path());
+    let [first, second] = [(); 2].map(|()| {
+        project.shell(&format!("{TEST} --bin ./node"));
+        assert_ne!(project.determinism(), Determinism::BestEffort);
+        project.log("n0")
+    });
+    assert!(first.len() >= 16 && first == second, "{first} and {second}");
+}
+
+#[test]
+#[cfg(target_arch = "x86_64")]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn spin_loop_that_counts_is_best_effort() {
+    let project = Project::new();
+    prepare("racing/flags.c", project.path());
+    project.shell(&format!("{TEST} --bin ./node -- count"));
+    assert_eq!(project.determinism(), Determinism::BestEffort);
+}

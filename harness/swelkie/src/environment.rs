@@ -1,0 +1,187 @@
+//! The environment variables that simulated programs inherit.
+//!
+//! Every variable is an input of a simulation, even one that the program never reads: the size of the
+//! environment moves the stack and the heap. Simulated programs therefore inherit only what toolchains
+//! need, and a run records that, so that it can be repeated from another shell.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::env;
+use std::ffi::{OsStr, OsString};
+
+use swelkie_store::report::HostInputs;
+
+/// The names of the inherited variables, by toolchain. A `*` stands for any text. Runs store the
+/// values, so no pattern may match a variable that usually holds a secret.
+const INHERITED: [&str; 9] = [
+    "PATH HOME USER LOGNAME LANG LANGUAGE LC_* LOCALE_ARCHIVE TZ TZDIR XDG_CACHE_HOME \
+     XDG_CONFIG_HOME XDG_DATA_HOME",
+    "LD_LIBRARY_PATH LD_PRELOAD NIX_LD NIX_LD_LIBRARY_PATH *SAN_OPTIONS LLVM_PROFILE_FILE",
+    "PYTHONPATH PYTHONHOME PYTHONUSERBASE PYTHONNOUSERSITE PYTHONUNBUFFERED \
+     PYTHONDONTWRITEBYTECODE PYTHONHASHSEED VIRTUAL_ENV CONDA_PREFIX UV_CACHE_DIR UV_PYTHON \
+     UV_PYTHON_INSTALL_DIR",
+    "CARGO_HOME CARGO_TARGET_DIR RUSTUP_HOME RUSTUP_TOOLCHAIN RUSTFLAGS RUST_BACKTRACE RUST_LOG \
+     RUST_MIN_STACK",
+    "GOROOT GOPATH GOCACHE GOMODCACHE GOFLAGS GOTOOLCHAIN GOCOVERDIR GODEBUG GOGC GOMAXPROCS \
+     GOMEMLIMIT GOTRACEBACK",
+    "JAVA_HOME CLASSPATH JAVA_OPTS JAVA_TOOL_OPTIONS JDK_JAVA_OPTIONS",
+    "NODE_PATH NODE_OPTIONS DENO_DIR BUN_INSTALL",
+    "GEM_HOME GEM_PATH RUBYLIB RUBYOPT BUNDLE_GEMFILE BUNDLE_PATH PERL5LIB ERL_LIBS ERL_FLAGS \
+     MIX_HOME DOTNET_ROOT JULIA_DEPOT_PATH JULIA_PROJECT R_LIBS* LUA_PATH LUA_CPATH",
+    "*ENV_ROOT *ENV_VERSION ASDF_DIR ASDF_DATA_DIR ASDF_*_VERSION MISE_DATA_DIR MISE_CONFIG_DIR \
+     MISE_*_VERSION NVM_DIR SDKMAN_DIR VOLTA_HOME",
+];
+
+/// The variables that simulated programs inherit, such as `PATH` and `JAVA_HOME`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Environment(BTreeMap<String, OsString>);
+
+impl Environment {
+    /// Returns the variables of this process that simulated programs inherit.
+    #[must_use]
+    pub fn current() -> Environment {
+        let variables =
+            env::vars_os().filter_map(|(name, value)| Some((name.into_string().ok()?, value)));
+        Environment(variables.filter(|(name, _)| is_inherited(name)).collect())
+    }
+
+    /// Returns the environment that a run has `recorded`.
+    ///
+    /// A variable keeps its value in `self` if a path in the recorded value no longer exists. The names
+    /// of those variables are returned too.
+    pub(crate) fn restore(&self, recorded: &HostInputs) -> (Environment, Vec<String>) {
+        let mut restored = BTreeMap::new();
+        let mut replaced = Vec::new();
+        for (name, value) in &recorded.variables {
+            // `--env` passes on the variables without a recorded value.
+            let Some(value) = value.as_ref().filter(|_| is_inherited(name)) else {
+                continue;
+            };
+
+            let current = self.0.get(name);
+            let is_usable = current.is_some_and(|current| current == value.as_str())
+                || missing_paths(value.as_ref()).all(|path| recorded.missing_paths.contains(&path));
+            if is_usable {
+                restored.insert(name.clone(), value.into());
+            } else {
+                restored.extend(current.map(|current| (name.clone(), current.clone())));
+                replaced.push(name.clone());
+            }
+        }
+        (Environment(restored), replaced)
+    }
+
+    /// Returns the record of this environment, for a run in which `--env` passes on the variables
+    /// named `passed`. Only [`HostInputs::variables`] and [`HostInputs::missing_paths`] are set.
+    pub(crate) fn record(&self, passed: &BTreeSet<String>) -> HostInputs {
+        let mut inputs = HostInputs::default();
+        for (name, value) in self.0.iter().filter(|(name, _)| !passed.contains(*name)) {
+            inputs
+                .variables
+                .insert(name.clone(), Some(value.to_string_lossy().into_owned()));
+            inputs.missing_paths.extend(missing_paths(value));
+        }
+        inputs
+            .variables
+            .extend(passed.iter().map(|name| (name.clone(), None)));
+        inputs
+    }
+
+    pub(crate) fn get(&self, name: &str) -> Option<&OsStr> {
+        self.0.get(name).map(OsString::as_os_str)
+    }
+
+    pub(crate) fn to_pairs(&self) -> Vec<(OsString, OsString)> {
+        self.0
+            .iter()
+            .map(|(name, value)| (name.into(), value.clone()))
+            .collect()
+    }
+}
+
+fn patterns() -> impl Iterator<Item = &'static str> {
+    INHERITED.iter().flat_map(|names| names.split_whitespace())
+}
+
+fn is_inherited(name: &str) -> bool {
+    patterns().any(|pattern| match pattern.split_once('*') {
+        Some((prefix, suffix)) => name
+            .strip_prefix(prefix)
+            .is_some_and(|rest| rest.ends_with(suffix)),
+        None => name == pattern,
+    })
+}
+
+/// Iterates over the absolute paths that do not exist, in a value that may be a list like `PATH`.
+fn missing_paths(value: &OsStr) -> impl Iterator<Item = String> {
+    env::split_paths(value)
+        .filter(|path| path.is_absolute() && !path.exists())
+        .map(|path| path.to_string_lossy().into_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn environment(variables: &[(&str, &str)]) -> Environment {
+        Environment(
+            variables
+                .iter()
+                .map(|&(name, value)| (name.to_owned(), value.into()))
+                .collect(),
+        )
+    }
+
+    #[test]
+    fn inherits_the_variables_of_toolchains_but_not_their_secrets() {
+        for name in [
+            "PATH",
+            "LC_ALL",
+            "PYENV_ROOT",
+            "RBENV_VERSION",
+            "ASDF_NODEJS_VERSION",
+        ] {
+            assert!(is_inherited(name), "{name}");
+        }
+        for name in [
+            "PWD",
+            "SHLVL",
+            "CARGO_REGISTRY_TOKEN",
+            "MISE_GITHUB_TOKEN",
+            "GOPROXY",
+            "PATHS",
+        ] {
+            assert!(!is_inherited(name), "{name}");
+        }
+    }
+
+    #[test]
+    fn restores_a_variable_unless_one_of_its_paths_has_vanished() {
+        let directory = tempfile::tempdir().unwrap();
+        let toolchain = directory.path().to_str().unwrap().to_owned();
+        let original = environment(&[
+            ("PATH", "/usr:/never/existed"),
+            ("JAVA_HOME", &toolchain),
+            ("GOROOT", &toolchain),
+        ]);
+        let recorded = original.record(&BTreeSet::new());
+        let current = environment(&[("PATH", "/"), ("JAVA_HOME", "/usr"), ("LANG", "C")]);
+        assert_eq!(current.restore(&recorded), (original, Vec::new()));
+
+        drop(directory);
+        let (restored, replaced) = current.restore(&recorded);
+        assert_eq!(
+            restored,
+            environment(&[("PATH", "/usr:/never/existed"), ("JAVA_HOME", "/usr")])
+        );
+        assert_eq!(replaced, ["GOROOT", "JAVA_HOME"]);
+    }
+
+    #[test]
+    fn guide_lists_every_inherited_variable() {
+        let guide = concat!(env!("CARGO_MANIFEST_DIR"), "/../guide/simulation.md");
+        let text = std::fs::read_to_string(guide).unwrap();
+        for pattern in patterns() {
+            assert!(text.contains(&format!("`{pattern}`")), "{pattern}");
+        }
+    }
+}

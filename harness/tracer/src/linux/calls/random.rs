@@ -1,0 +1,65 @@
+//! System calls that return random bytes: `getrandom`, and reads of `/dev/random` and `/dev/urandom`.
+
+use libc::c_long;
+use rustix::io::Result;
+
+use super::Handler;
+use super::sockets::memory::Buffers;
+use crate::system::call::Call;
+use crate::system::thread::CallAction;
+use crate::system::{Tracer, proc};
+
+/// The system calls that are intercepted only because they may read a random device.
+pub(super) const POSITIONED_READS: [c_long; 2] = [libc::SYS_pread64, libc::SYS_preadv];
+
+impl Tracer {
+    /// Returns the handler of a call that reads from a random device.
+    pub(super) fn random_handler(&self, call: &Call) -> Option<Handler> {
+        if !self.nodes[call.node].opened_random_device {
+            return None;
+        }
+        let (fd_index, handler): (usize, Handler) = match call.number() {
+            libc::SYS_read | libc::SYS_pread64 => (0, read),
+            libc::SYS_readv | libc::SYS_preadv | libc::SYS_preadv2 => (0, readv),
+            libc::SYS_splice => (0, refuse_copy),
+            libc::SYS_sendfile => (1, refuse_copy),
+            _ => return None,
+        };
+        let fd = call.int_argument(fd_index);
+        let is_random = !self.is_standard_pipe(call, fd) && proc::is_random_device(call.tid, fd);
+        is_random.then_some(handler)
+    }
+}
+
+pub(super) fn getrandom(tracer: &mut Tracer, call: &Call) -> CallAction {
+    let buffers = Buffers::single(call.argument(0), call.argument(1));
+    fill(tracer, call, &buffers).into()
+}
+
+fn read(tracer: &mut Tracer, call: &Call) -> CallAction {
+    let buffers = Buffers::single(call.argument(1), call.argument(2));
+    fill(tracer, call, &buffers).into()
+}
+
+fn readv(tracer: &mut Tracer, call: &Call) -> CallAction {
+    let buffers = Buffers::from_iovecs(call, call.argument(1), call.argument(2));
+    buffers
+        .and_then(|buffers| fill(tracer, call, &buffers))
+        .into()
+}
+
+/// Fails a copy within the kernel, as Linux 5.10 does. Programs then fall back on `read`.
+fn refuse_copy(_: &mut Tracer, _: &Call) -> CallAction {
+    CallAction::fail(libc::EINVAL)
+}
+
+/// Stores the node's next random bytes in `buffers`, and returns their number.
+fn fill(tracer: &mut Tracer, call: &Call, buffers: &Buffers) -> Result<i64> {
+    /// Programs must expect a short read of a larger buffer.
+    const MAX_LEN: usize = 1 << 20;
+
+    let mut bytes = vec![0; buffers.len().min(MAX_LEN)];
+    (tracer.nodes[call.node].random)(&mut bytes);
+    buffers.write(call, 0, &bytes)?;
+    Ok(bytes.len() as i64)
+}
