@@ -114,11 +114,10 @@ pub(super) fn private_directories() -> Vec<PathBuf> {
 /// Returns the directories of [`RUN`] to which this user can write, such as `/run/lock`. Omits those
 /// that an overlay of [`RUN`] itself covers.
 fn writable_directories() -> Vec<PathBuf> {
-    let entries = fs::read_dir(RUN).into_iter().flatten().flatten();
-    let user_directory = format!("{RUN}/user/{}", rustix::process::geteuid().as_raw());
-    let candidates = entries
-        .map(|entry| entry.path())
-        .chain([user_directory.into()]);
+    let candidates = [RUN, "/run/user"]
+        .into_iter()
+        .flat_map(|parent| fs::read_dir(parent).into_iter().flatten().flatten())
+        .map(|entry| entry.path());
 
     let covered_device = writable_device(Path::new(RUN));
     let others = candidates
