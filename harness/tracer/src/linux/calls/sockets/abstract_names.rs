@@ -78,7 +78,7 @@ impl AbstractNames {
         if let EncodedNames::Passed(addresses) = &names {
             self.is_used = true;
             for &(address, len) in addresses {
-                replace_name(call, address, len, |name| self.to_real(name));
+                replace_name(call, address, len, |name| self.real_name(name));
             }
         }
         Some(names)
@@ -89,7 +89,7 @@ impl AbstractNames {
         match names {
             EncodedNames::Passed(addresses) => {
                 for (address, len) in addresses {
-                    replace_name(call, address, len, |name| self.to_virtual(name));
+                    replace_name(call, address, len, |name| self.virtual_name(name));
                 }
             }
             EncodedNames::Returned(_) if result < 0 => {}
@@ -99,14 +99,14 @@ impl AbstractNames {
                 }
                 for (buffer, capacity) in buffers {
                     let len = buffer.capacity(call).unwrap_or(0).min(capacity);
-                    replace_name(call, buffer.address, len, |name| self.to_virtual(name));
+                    replace_name(call, buffer.address, len, |name| self.virtual_name(name));
                 }
             }
         }
     }
 
     /// Returns the kernel's form of the start of a program's name.
-    fn to_real(&self, name: &[u8]) -> Vec<u8> {
+    fn real_name(&self, name: &[u8]) -> Vec<u8> {
         match (0..self.autobound.len()).find(|&index| autobound_name(index) == name) {
             Some(index) => self.autobound[index].clone(),
             None => self.apply_key(name),
@@ -114,7 +114,7 @@ impl AbstractNames {
     }
 
     /// Returns the program's form of the start of a kernel's name.
-    fn to_virtual(&mut self, name: &[u8]) -> Vec<u8> {
+    fn virtual_name(&mut self, name: &[u8]) -> Vec<u8> {
         if name.len() != AUTOBOUND_LEN || !name.iter().all(u8::is_ascii_hexdigit) {
             return self.apply_key(name);
         }
