@@ -88,6 +88,8 @@ fn changed_program_is_reported_at_its_first_difference() {
     let fixed = run(project.path(), "replay", 1);
     // The exact time depends on the system calls of this machine's shell.
     let time = regex_lite::Regex::new(r"\d\.\d{9} s").unwrap();
+    let directory = project.path().canonicalize().unwrap();
+    let fixed = fixed.replace(directory.to_str().unwrap(), "[project]");
     insta::assert_snapshot!("fixed_program", time.replace_all(&fixed, "[time]"));
 
     write_node(project.path(), r#"echo='"wrong"'; sleep 0.005"#);

@@ -67,10 +67,10 @@ fn changed_host_inputs(stored: &HostInputs, replayed: &HostInputs) -> Vec<Change
     for name in names {
         match (stored.variables.get(name), replayed.variables.get(name)) {
             (Some(None), Some(None)) => {
-                changes.push(ChangedInput::UnrecordedVariable(name.clone()))
+                changes.push(ChangedInput::UnrecordedVariable(name.clone()));
             }
             (before, after) if before != after => {
-                changes.push(ChangedInput::Variable(name.clone()))
+                changes.push(ChangedInput::Variable(name.clone()));
             }
             _ => {}
         }
