@@ -5,6 +5,7 @@ use std::fs;
 use std::mem::offset_of;
 use std::path::Path;
 
+use crate::CPU_COUNT;
 use crate::system::call::field;
 use crate::system::proc;
 use crate::system::sys::{Tid, page_size};
@@ -100,6 +101,9 @@ fn hidden_value(name: &str, value: &str) -> Option<String> {
     let bytes = match name {
         "VmPeak" | "VmSize" => VIRTUAL_SIZE,
         "VmHWM" | "VmRSS" | "RssAnon" | "VmData" => RESIDENT_SIZE,
+        // The real values name the core to which the tracer is pinned.
+        "Cpus_allowed" => return Some(format!("{:x}", (1_u32 << CPU_COUNT) - 1)),
+        "Cpus_allowed_list" => return Some(format!("0-{}", CPU_COUNT - 1)),
         // These describe the layout of a mapping.
         "Size" | "KernelPageSize" | "MMUPageSize" => return None,
         _ if value.ends_with(" kB") => 0,
@@ -149,6 +153,14 @@ mod tests {
         assert_eq!(
             hide_in_stat(line),
             format!("7 (a) b) R 1 7 7 0 -1 64 0 0 0 0 0 0 0 0 20 0 3 0 0 1073741824 {pages} 25\n")
+        );
+    }
+
+    #[test]
+    fn status_allows_all_simulated_cpus() {
+        assert_eq!(
+            hide_in_fields("Cpus_allowed:\t2\nCpus_allowed_list:\t1\n"),
+            "Cpus_allowed:\tf\nCpus_allowed_list:\t0-3\n"
         );
     }
 
