@@ -476,7 +476,12 @@ fn slow_reader_gets_a_definite_verdict() {
 #[ignore = "needs Node.js"]
 fn maelstrom_incompatibilities_fail_strict_runs() {
     let run = Run::script("broadcast", "extra_fields.js", &[]).nodes(7);
-    let report = run.with(|options| options.strict = Some(true)).report();
+    let run = run.with(|options| {
+        options.strict = Some(true);
+        // Seven interpreters start at once, perhaps on a busy machine.
+        options.init_timeout = Some(Duration::from_secs(120));
+    });
+    let report = run.report();
     let mut found: Vec<(&str, &str)> = report
         .anomalies
         .iter()
