@@ -218,10 +218,17 @@ pub enum Input {
         node: usize,
         /// The behavior that cannot be simulated.
         reason: String,
+        /// The last lines of the node's stderr.
+        stderr_tail: String,
     },
     /// A node never becomes idle. This can be legitimate, so it ends the run only during a
     /// [message storm](crate::storm).
-    NeverIdle,
+    NeverIdle {
+        /// The node's index.
+        node: usize,
+        /// `true` if the simulator has made the node slower than it would be natively.
+        is_throttled: bool,
+    },
     /// The user interrupted the run. Ends the run with the history recorded so far.
     Interrupt {
         /// The signal number: 2 (`SIGINT`) or 15 (`SIGTERM`).
@@ -285,7 +292,7 @@ impl Input {
             | Input::Suspended { .. }
             | Input::ReaperExited { .. }
             | Input::Overload { .. }
-            | Input::NeverIdle
+            | Input::NeverIdle { .. }
             | Input::Socket { .. }
             | Input::CrashPoint { .. }
             | Input::DiskCallFailed { .. }

@@ -67,6 +67,8 @@ pub enum EndReason {
         node: usize,
         /// The behavior that cannot be simulated.
         reason: String,
+        /// The last lines of the node's stderr.
+        stderr_tail: String,
     },
     /// A client program crashed, broke the protocol or missed a deadline.
     ClientFailed {

@@ -293,6 +293,9 @@ pub struct Refusals {
     pub tolerated: u64,
     /// The last refused call after which the node has not shown that.
     pub unresolved: Option<RefusedCall>,
+    /// Like `unresolved`, but only for a refusal that can explain why a running node is silent:
+    /// the thread that made the call has exited, or keeps repeating the call.
+    pub stuck: Option<RefusedCall>,
 }
 
 /// A system call that the tracer has refused.
@@ -302,6 +305,17 @@ pub struct RefusedCall {
     pub name: &'static str,
     /// The error with which the call failed.
     pub errno: i32,
+}
+
+/// The amount of work that a node has done without becoming idle.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Load {
+    /// No more than most programs need for their input.
+    Normal,
+    /// More than that. Each system call takes about as long as it would natively.
+    Busy,
+    /// So much that the work may be endless. Each system call takes up to a millisecond.
+    Throttled,
 }
 
 /// The standard streams of a node whose other end no process has open anymore.

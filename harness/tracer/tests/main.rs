@@ -1,5 +1,4 @@
-//! Checks that a program that uses every kind of blocking call behaves the same traced and
-//! natively.
+//! Checks that programs that use every kind of blocking call behave the same traced and natively.
 #![cfg(all(
     target_os = "linux",
     any(target_arch = "x86_64", target_arch = "aarch64")
@@ -77,8 +76,9 @@ fn spawn(program: &Path) -> Tracee {
     }
 }
 
-/// Traces a program until it exits. Returns its timestamped output chunks and the time of its exit.
-fn trace(program: &Path) -> (Vec<(u64, Vec<u8>)>, u64) {
+/// Traces a program until it exits with `status`. Returns its timestamped output chunks and the time
+/// of its exit.
+fn trace(program: &Path, status: i32) -> (Vec<(u64, Vec<u8>)>, u64) {
     let mut tracer = Tracer::new().unwrap();
     let node = tracer.attach(spawn(program)).unwrap();
     let mut now = 0;
@@ -91,7 +91,7 @@ fn trace(program: &Path) -> (Vec<(u64, Vec<u8>)>, u64) {
             chunks.push((chunk.time, chunk.bytes));
         }
         if let Some(exit) = tracer.exit_status(node) {
-            assert_eq!(exit, Exit::Code(9));
+            assert_eq!(exit, Exit::Code(status));
             let mut sources: Vec<_> = tracer.nondeterminism().keys().collect();
             sources.retain(|&source| *source != Nondeterminism::RealCounter);
             assert_eq!(sources, [&Nondeterminism::HostPids]);
@@ -109,7 +109,7 @@ fn traced_output_is_deterministic_and_matches_native() {
     let directory = tempfile::tempdir().unwrap();
     let program = compile("calls.c", directory.path());
     let native = Command::new(&program).output().unwrap();
-    let (chunks, end) = trace(&program);
+    let (chunks, end) = trace(&program, 9);
     let text: Vec<u8> = chunks.iter().flat_map(|(_, chunk)| chunk.clone()).collect();
     assert_eq!(
         String::from_utf8_lossy(&text),
@@ -118,9 +118,38 @@ fn traced_output_is_deterministic_and_matches_native() {
     // The program sleeps for 2 seconds in total, and does little else.
     assert!((1_900_000_000..2_700_000_000).contains(&end), "{end}");
     assert!(
-        trace(&program) == (chunks, end),
+        trace(&program, 9) == (chunks, end),
         "the second run differs from the first"
     );
+}
+
+/// Asserts that the program `name`, which prints its failed checks, prints none natively or traced.
+fn assert_checks_hold(name: &str) {
+    let directory = tempfile::tempdir().unwrap();
+    let program = compile(name, directory.path());
+    let native = Command::new(&program).output().unwrap();
+    assert_eq!(String::from_utf8_lossy(&native.stdout), "", "natively");
+
+    let (chunks, end) = trace(&program, 0);
+    let failures: Vec<u8> = chunks.into_iter().flat_map(|(_, chunk)| chunk).collect();
+    assert_eq!(String::from_utf8_lossy(&failures), "", "traced");
+    // No check may pass only because a wait has reached its long timeout.
+    assert!(end < 5_000_000_000, "{end}");
+}
+
+#[test]
+fn signals_behave_as_on_linux() {
+    assert_checks_hold("signals.c");
+}
+
+#[test]
+fn timers_behave_as_on_linux() {
+    assert_checks_hold("timers.c");
+}
+
+#[test]
+fn transfers_behave_as_on_linux() {
+    assert_checks_hold("transfers.c");
 }
 
 #[test]

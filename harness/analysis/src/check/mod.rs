@@ -15,6 +15,7 @@ mod stderr;
 mod storm;
 mod storm_stats;
 mod termination;
+mod throttling;
 mod unfired;
 mod violations;
 mod warnings;
@@ -129,8 +130,15 @@ pub fn check_run(
         require_some_check(run, &mut verdict);
     }
     let mut causes = conclude(run, checker, &analysis, &mut verdict);
-    if let Some(excused) = sockets::excuse(run, &verdict) {
-        verdict = excused;
+    let excuse = throttling::excuse(run, &verdict).or_else(|| sockets::excuse(run, &verdict));
+    if let Some(text) = excuse {
+        let metrics = verdict.metrics;
+        verdict = Verdict::valid();
+        verdict.metrics = metrics;
+        verdict.add_anomaly(
+            Validity::Unknown,
+            Anomaly::new(AnomalyKind::SimulatorLimit, text),
+        );
         causes = group_by_kind(&verdict.anomalies);
         if let Some(workload_verdict) = &mut workload_verdict {
             workload_verdict.validity = Validity::Unknown;
@@ -140,6 +148,7 @@ pub fn check_run(
 
     let mut warnings = warnings::of_run(run, requirements, &verdict);
     warnings.extend(sockets::warnings(run, &verdict));
+    warnings.extend(throttling::warning(run, &verdict));
     warnings.extend(analysis_warnings(run, &analysis, &verdict));
 
     let propagation = analysis

@@ -145,9 +145,9 @@ pub(super) fn suggest_simulation(stderr: &str) -> Option<&'static str> {
     }
 }
 
-/// Returns the verdict that replaces the failure of a run without faults, if the run may have
+/// Returns the reason why a run without faults is unknown, if the run may have
 /// failed only because a node could not reach an address outside the simulation.
-pub(super) fn excuse(run: &FinishedRun, verdict: &Verdict) -> Option<Verdict> {
+pub(super) fn excuse(run: &FinishedRun, verdict: &Verdict) -> Option<String> {
     let failure = verdict.anomalies.iter().find(|each| is_failure(each))?;
     if !may_be_limited(run) {
         return None;
@@ -161,12 +161,7 @@ pub(super) fn excuse(run: &FinishedRun, verdict: &Verdict) -> Option<Verdict> {
         failure.text,
         advice(run)
     );
-
-    let mut excused = Verdict::valid();
-    excused.metrics = verdict.metrics.clone();
-    let anomaly = Anomaly::new(AnomalyKind::SimulatorLimit, text);
-    excused.add_anomaly(Validity::Unknown, anomaly);
-    Some(excused)
+    Some(text)
 }
 
 /// Returns advice on the addresses that nodes could not reach.

@@ -29,10 +29,15 @@ pub(super) fn check(run: &FinishedRun) -> Verdict {
             let anomaly = Anomaly::new(AnomalyKind::Overload, description);
             verdict.add_anomaly(Validity::Invalid, anomaly);
         }
-        EndReason::SimulatorLimit { node, reason } => {
+        EndReason::SimulatorLimit {
+            node,
+            reason,
+            stderr_tail,
+        } => {
             let name = &run.nodes[*node];
             let text = format!("{name} cannot be simulated beyond {end}: {reason}");
             let mut anomaly = Anomaly::new(AnomalyKind::SimulatorLimit, text);
+            stderr::append_tail(&mut anomaly.text, stderr_tail);
             anomaly.node = Some(*node);
             anomaly.time = Some(end.nanos());
             verdict.add_anomaly(Validity::Unknown, anomaly);

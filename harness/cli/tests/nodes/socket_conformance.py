@@ -633,6 +633,49 @@ def batches():
 
 
 @scenario
+def write_to_peer_that_closed_with_unsent_data():
+    sender, receiver = tcp_pair()
+    sender.setblocking(False)
+    with contextlib.suppress(BlockingIOError):
+        while True:
+            sender.send(bytes(1 << 16))
+    sender.close()
+
+    receiver.send(b"late")
+    wait_for(receiver, select.POLLERR)
+    attempt("read to the end", lambda: all(receiver.recv(1 << 16) for _ in range(LARGE)))
+
+
+@scenario
+def epoll_after_second_connect():
+    server = bound(SOCK_STREAM)
+    client = socket.socket()
+    with select.epoll() as epoll:
+        epoll.register(client, select.EPOLLIN)
+        attempt("first", client.connect, server.getsockname())
+        server.listen()
+        attempt("second", client.connect, server.getsockname())
+        peer, _ = server.accept()
+        peer.send(b"a")
+        wait_for(client, select.POLLIN)
+        log("events", epoll_events(epoll))
+
+
+@scenario
+def edges_of_unread_arrivals():
+    sender, receiver = tcp_pair()
+    with select.epoll() as epoll:
+        epoll.register(receiver, select.EPOLLIN | select.EPOLLET)
+        log("every arrival", all(sender.send(b"a") and epoll.poll(10) for _ in range(300)))
+
+
+@scenario
+def credentials_of_tcp_peer():
+    client, _ = tcp_pair()
+    attempt("credentials", client.getsockopt, SOL_SOCKET, socket.SO_PEERCRED, 4)
+
+
+@scenario
 def abstract_names():
     name = b"\0conformance-%d" % os.getpid()
     listener = socket.socket(AF_UNIX)

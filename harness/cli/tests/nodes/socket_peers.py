@@ -6,6 +6,7 @@ import json
 import os
 import shutil
 import socket
+import subprocess
 import sys
 import threading
 import time
@@ -203,6 +204,33 @@ def wait_for_n0():
         connect_to_n0()
     elif "localhost" in sys.argv:
         listener = socket.create_server(("localhost", PORT))
+
+
+def tolerate_ipv6_and_hang():
+    outcome(ipv6)
+    threading.Event().wait()
+
+
+def retry_ipv6():
+    socket.create_server(("", PORT)).close()
+    while outcome(ipv6):
+        log("still no IPv6")
+        time.sleep(1)
+
+
+def poll_crashing_server():
+    server = subprocess.Popen(["sh", "-c", "sleep 0.1; exit 3"])
+    while server.poll() is None:
+        outcome(socket.create_connection, ("localhost", PORT))
+        time.sleep(0.03)
+    sys.exit(server.returncode)
+
+
+def force_buffer():
+    so_rcvbufforce = 33
+    sock = socket.socket(type=socket.SOCK_DGRAM)
+    sock.setsockopt(socket.SOL_SOCKET, so_rcvbufforce, 8 << 20)
+    assert sock.getsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF) == 16 << 20
 
 
 def crash_after_ipv6():

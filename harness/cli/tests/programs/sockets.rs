@@ -272,3 +272,25 @@ fn unmodeled_sockets_are_a_limit_of_the_simulator() {
     assert_limit(&peers(&["list_sockets"]).report(), "NETLINK_SOCK_DIAG");
     assert_invalid(&peers(&["crash_after_ipv6"]).report(), "crashed");
 }
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn failure_of_a_server_is_not_blamed_on_the_simulator() {
+    assert_invalid(&peers(&["poll_crashing_server"]).report(), "crashed");
+    assert_invalid(&peers(&["tolerate_ipv6_and_hang"]).report(), "init-timeout");
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn limit_of_a_server_shows_its_log_but_no_live_command() {
+    let report = peers(&["retry_ipv6"]).report();
+    assert_limit(&report, "`socket(AF_INET6)`");
+    assert_limit(&report, "still no IPv6");
+    assert_eq!(report.run.live_command, None);
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn any_user_can_force_the_size_of_a_buffer() {
+    assert_valid(&peers(&["force_buffer"]).report());
+}

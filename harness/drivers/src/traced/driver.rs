@@ -196,7 +196,7 @@ impl<'a> Driver<'a> {
 
         process.woken = false;
         let halt = self.run_process(&process)?;
-        self.check_throttling(&process);
+        self.check_load(&process);
 
         let exit = self.tracer.exit_status(tracer_index).map(to_engine_exit);
         if exit.is_some() {

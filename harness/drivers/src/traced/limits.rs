@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use swelkie_engine::{Exit, Input};
 use swelkie_protocol::Time;
-use swelkie_tracer::{ForeignProgram, Halt, RefusedCall};
+use swelkie_tracer::{ForeignProgram, Halt, Load, RefusedCall};
 
 use super::driver::Driver;
 use super::node::TracedProcess;
@@ -80,14 +80,13 @@ impl Driver<'_> {
         }
     }
 
-    pub(super) fn check_throttling(&mut self, process: &TracedProcess) {
-        if !self.tracer.is_throttled(process.tracer_index) {
-            return;
-        }
-        self.report(Input::NeverIdle);
-        // If the engine has finished, it has already reported a message storm.
-        if !self.engine.is_finished() {
-            self.nodes[process.id.node].was_throttled = true;
+    pub(super) fn check_load(&mut self, process: &TracedProcess) {
+        let load = self.tracer.peak_load(process.tracer_index);
+        if load > Load::Normal {
+            self.report(Input::NeverIdle {
+                node: process.id.node,
+                is_throttled: load == Load::Throttled,
+            });
         }
     }
 
@@ -113,7 +112,7 @@ impl Driver<'_> {
     /// replied to `init`. The error may have ended only the thread that made the call.
     pub(super) fn check_refusals_of_silent_node(&mut self, node: usize) {
         if let Some(process) = &self.nodes[node].process
-            && let Some(call) = self.tracer.refusals(process.tracer_index).unresolved
+            && let Some(call) = self.tracer.refusals(process.tracer_index).stuck
         {
             let reason = format!("it did not reply to init after {}", describe_refusal(call));
             self.report_limit(node, reason);
@@ -195,7 +194,12 @@ impl Driver<'_> {
     /// Ends the run without blaming the node.
     pub(super) fn report_limit(&mut self, node: usize, reason: impl Into<String>) {
         let reason = reason.into();
-        self.report(Input::SimulatorLimit { node, reason });
+        let stderr_tail = self.nodes[node].files.stderr.tail_excerpt();
+        self.report(Input::SimulatorLimit {
+            node,
+            reason,
+            stderr_tail,
+        });
     }
 
     /// Inspects the nodes' sockets before the time advances to `next`. Returns `true` if it must
@@ -274,6 +278,7 @@ fn errno_name(errno: i32) -> &'static str {
         libc::ENOPROTOOPT => "ENOPROTOOPT",
         libc::EOPNOTSUPP => "EOPNOTSUPP",
         libc::EINVAL => "EINVAL",
+        libc::EPERM => "EPERM",
         _ => "an error",
     }
 }

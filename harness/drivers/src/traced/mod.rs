@@ -47,7 +47,7 @@ pub struct DebuggedNode {
 pub struct TracedReport {
     /// The degree to which the run is deterministic.
     pub time: VirtualTime,
-    /// Warnings about sources of nondeterminism, throttled nodes and errors while writing logs.
+    /// Warnings about sources of nondeterminism and errors while writing logs.
     pub warnings: Vec<Warning>,
     /// The first panic in the stderr of each node's last incarnation.
     pub panics: Vec<Option<LoggedPanic>>,

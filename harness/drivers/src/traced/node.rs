@@ -20,8 +20,6 @@ pub(super) struct TracedNode {
     pub(super) failed_sync_rng: Rng,
     /// The largest number of refused system calls that an incarnation has coped with.
     pub(super) tolerated_refusals: u64,
-    /// `true` if the tracer has throttled the node because it never became idle.
-    pub(super) was_throttled: bool,
 }
 
 impl TracedNode {
@@ -35,7 +33,6 @@ impl TracedNode {
             clock_skew: ClockSkew::default(),
             power_failures: 0,
             tolerated_refusals: 0,
-            was_throttled: false,
         }
     }
 

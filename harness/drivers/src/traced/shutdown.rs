@@ -2,7 +2,7 @@
 
 use swelkie_engine::Input;
 use swelkie_protocol::Time;
-use swelkie_protocol::text::{counted, list};
+use swelkie_protocol::text::counted;
 use swelkie_store::report::{Determinism, VirtualTime};
 use swelkie_store::report::{Warning, WarningKind};
 use swelkie_tracer::{Halt, Stop};
@@ -14,8 +14,6 @@ use crate::programs::Error;
 
 /// The real time that all nodes together may compute during shutdown, in the tracer's ticks.
 const SHUTDOWN_TICKS: u32 = 50;
-/// The number of nodes that a warning names.
-const MAX_LISTED_NODES: usize = 5;
 
 impl Driver<'_> {
     /// Lets each node exit, kills the processes that remain, and returns the report of the run.
@@ -127,7 +125,7 @@ impl Driver<'_> {
         }
     }
 
-    /// Returns the warnings about nondeterminism, throttled nodes, files that power failures did
+    /// Returns the warnings about nondeterminism, files that power failures did
     /// not test, and logs that could not be written.
     fn warnings(&self) -> Vec<Warning> {
         let mut warnings = Vec::new();
@@ -136,22 +134,6 @@ impl Driver<'_> {
             let text =
                 format!("this run may not be reproducible from its seed: {source} ({times})");
             warnings.push(Warning::new(WarningKind::Nondeterminism, text).about(source));
-        }
-
-        let throttled: Vec<&str> = self
-            .nodes
-            .iter()
-            .filter(|node| node.was_throttled)
-            .map(|node| node.files.name.as_str())
-            .collect();
-        if !throttled.is_empty() {
-            let text = format!(
-                "{} never became idle and had to be throttled: a node that forwards messages must \
-                 remember what it has already sent, and a node that waits must block instead of \
-                 spinning",
-                list(&throttled, MAX_LISTED_NODES)
-            );
-            warnings.push(Warning::new(WarningKind::Throttled, text));
         }
 
         if let Some(text) = &self.outside_file_warning {

@@ -9,7 +9,7 @@ mod routing;
 mod segments;
 mod stages;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 use swelkie_checkers::node_assertions::{LineKind, NodeAssertions, Origin};
 use swelkie_faults::Participants;
@@ -47,6 +47,8 @@ pub struct Engine {
     assertions: NodeAssertions,
     socket_usage: SocketUsage,
     suspensions: Vec<Suspension>,
+    /// The nodes and client programs that the simulator has throttled.
+    throttled: BTreeSet<usize>,
     outputs: VecDeque<Output>,
 }
 
@@ -80,6 +82,7 @@ impl Engine {
             assertions: NodeAssertions::default(),
             socket_usage: SocketUsage::default(),
             suspensions: Vec::new(),
+            throttled: BTreeSet::new(),
             outputs: VecDeque::new(),
         }
     }
@@ -271,9 +274,16 @@ impl Engine {
             Input::Overload { .. }
             | Input::Runaway { .. }
             | Input::SimulatorLimit { .. }
-            | Input::NeverIdle
+            | Input::NeverIdle { .. }
             | Input::ReaperExited { .. }
             | Input::Interrupt { .. } => {
+                if let Input::NeverIdle {
+                    node,
+                    is_throttled: true,
+                } = input
+                {
+                    self.throttled.insert(node);
+                }
                 if let Some(reason) = self.end_reason_for(input) {
                     self.finish(now, reason);
                 }
@@ -342,11 +352,17 @@ impl Engine {
                 Some(EndReason::Overload { description })
             }
             Input::Runaway { description, .. } => Some(EndReason::Overload { description }),
-            Input::SimulatorLimit { node, reason } => {
-                Some(EndReason::SimulatorLimit { node, reason })
-            }
+            Input::SimulatorLimit {
+                node,
+                reason,
+                stderr_tail,
+            } => Some(EndReason::SimulatorLimit {
+                node,
+                reason,
+                stderr_tail,
+            }),
             // A node that is never idle may be healthy, so this ends the run only in a storm.
-            Input::NeverIdle => {
+            Input::NeverIdle { .. } => {
                 let storm = self.router.storm_detector()?.ongoing_storm()?;
                 Some(EndReason::Storm(storm.clone()))
             }

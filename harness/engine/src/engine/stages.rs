@@ -469,6 +469,11 @@ impl Engine {
         let is_healed = stages.milestones.healed.is_some();
         let nemesis = cluster.nemesis.into_outcome(&cluster.network, is_healed);
 
+        let nodes = self.throttled.iter();
+        let throttled = nodes
+            .filter_map(|&node| cx.directory.nodes().get(node).cloned())
+            .collect();
+
         FinishedRun {
             workload,
             nodes: cx.directory.nodes().to_vec(),
@@ -484,6 +489,7 @@ impl Engine {
             message_types: nemesis.message_types,
             sockets: self.socket_usage,
             stranded: cluster.fleet.stranded().to_vec(),
+            throttled,
             restarts: cluster.fleet.restarts(),
             end_reason: stages
                 .end_reason

@@ -89,6 +89,13 @@ impl SocketUsage {
         }
     }
 
+    /// Returns `true` if a node has listened on a port, or has tried to reach another node. Such
+    /// nodes need a host each.
+    #[must_use]
+    pub fn has_servers(&self) -> bool {
+        self.is_between_nodes || !self.listened.is_empty()
+    }
+
     fn record_contact(&mut self, protocol: Protocol, address: Address) {
         self.is_between_nodes = true;
         if self.contacted.len() < MAX_ATTEMPTS {

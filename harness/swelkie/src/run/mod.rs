@@ -95,11 +95,6 @@ fn record_verdict(report: &mut Report, resolved: &Resolved, checked: CheckResult
     report.propagation = checked.propagation;
     report.violations = checked.violations;
     report.warnings = [resolved.warnings.clone(), checked.warnings].concat();
-
-    let mut anomalies = report.anomalies.iter();
-    if anomalies.any(|anomaly| anomaly.kind == AnomalyKind::SimulatorLimit) {
-        report.run.live_command = Some(resolved.harness.live_command(&report.spec));
-    }
 }
 
 /// Fills in what the engine and the driver observed, and appends their warnings.
@@ -115,6 +110,14 @@ fn record_execution(report: &mut Report, resolved: &Resolved, execution: Executi
     report.warnings.extend(run_warnings.into_iter().flatten());
     report.warnings.extend(execution.store_warnings);
     report.warnings.extend(execution.driver_warnings);
+
+    // Nodes reach each other's sockets only in a simulation.
+    let mut anomalies = report.anomalies.iter();
+    if anomalies.any(|anomaly| anomaly.kind == AnomalyKind::SimulatorLimit)
+        && !outcome.sockets.has_servers()
+    {
+        report.run.live_command = Some(resolved.harness.live_command(&report.spec));
+    }
 
     report.assertions = outcome.assertions.outcomes().cloned().collect();
     report.links = check::links(&outcome);

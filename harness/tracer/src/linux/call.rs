@@ -7,9 +7,11 @@ use std::os::fd::OwnedFd;
 use std::rc::Rc;
 
 use libc::pollfd;
+use rustix::io::{Errno, Result};
 
-use crate::system::arch::{LegacyCall, Registers};
+use crate::system::arch::Registers;
 use crate::system::calls::OpenSocket;
+use crate::system::calls::row::{self, FileAccess, Row, Syscall};
 use crate::system::clock::SECOND;
 use crate::system::disk::Handling;
 use crate::system::proc;
@@ -34,6 +36,8 @@ pub(crate) struct Call {
     pub(crate) pollfds: OnceCell<Option<Rc<[pollfd]>>>,
     /// The simulated socket in the arguments, which takes a system call to determine.
     pub(crate) socket: OnceCell<Option<OpenSocket>>,
+    /// The result of [`Call::written_file`].
+    pub(crate) written_file: OnceCell<Option<Metadata>>,
 }
 
 impl Call {
@@ -41,14 +45,17 @@ impl Call {
         self.registers.syscall_number()
     }
 
-    /// Returns the call if it is one that not every architecture has.
-    pub(crate) fn legacy(&self) -> Option<LegacyCall> {
-        LegacyCall::from_number(self.number())
+    /// Returns the identity of the call, which is the same on every architecture.
+    pub(crate) fn identify(&self) -> Option<Syscall> {
+        row::identify(self.number())
     }
 
-    /// Returns the name of an intercepted call.
+    pub(crate) fn row(&self) -> &'static Row {
+        row::lookup(self.number())
+    }
+
     pub(crate) fn name(&self) -> &'static str {
-        sys::syscall_name(self.number()).expect("every intercepted call has a name")
+        sys::syscall_name(self.number()).unwrap_or("unknown")
     }
 
     pub(crate) fn argument(&self, index: usize) -> u64 {
@@ -73,20 +80,19 @@ impl Call {
         matches!(self.number(), libc::SYS_write | libc::SYS_writev)
     }
 
-    /// Returns `true` if the call writes to a standard stream. Such output is charged by the line.
-    pub(crate) fn is_output(&self) -> bool {
-        self.is_write() && self.int_argument(0) <= libc::STDERR_FILENO
+    /// Returns the file of a variant of `write`, as it was when this method was first called.
+    pub(crate) fn written_file(&self) -> Option<&Metadata> {
+        let file = self
+            .written_file
+            .get_or_init(|| self.fd_metadata(self.int_argument(0)));
+        file.as_ref()
     }
 
     /// Returns `true` if the only purpose of the call is to sync.
     pub(crate) fn is_sync(&self) -> bool {
         matches!(
-            self.number(),
-            libc::SYS_fsync
-                | libc::SYS_fdatasync
-                | libc::SYS_msync
-                | libc::SYS_sync
-                | libc::SYS_syncfs
+            self.row().file,
+            Some(FileAccess::Sync | FileAccess::SyncMapping | FileAccess::SyncAll)
         )
     }
 
@@ -94,11 +100,11 @@ impl Call {
     pub(crate) fn describe(&self) -> String {
         let name = self.name();
         let [first, second, third, ..] = self.registers.arguments();
-        match self.number() {
-            _ if self.legacy() == Some(LegacyCall::Open) => {
-                format!("{name}({:?}, {second:#x})", self.read_string(first))
+        match self.row().file {
+            Some(FileAccess::Open { path, flags }) => {
+                let path = self.read_string(path.address(self));
+                format!("{name}({path:?}, {:#x})", flags.read(self))
             }
-            libc::SYS_openat => format!("{name}({:?}, {third:#x})", self.read_string(second)),
             _ => format!("{name}({first:#x}, {second:#x}, {third:#x})"),
         }
     }
@@ -170,14 +176,26 @@ impl Call {
         path.to_string_lossy().into_owned()
     }
 
-    /// Reads a time as nanoseconds. Unmapped memory and negative fields count as zero.
-    pub(crate) fn read_time(&self, address: u64, format: TimeFormat) -> u64 {
-        let bytes: [u8; TimeFormat::SIZE] = self.read(address).unwrap_or_default();
-        format.decode(bytes)
+    /// Reads a time as nanoseconds.
+    ///
+    /// # Errors
+    /// Returns `EFAULT` if the memory is not mapped, and `EINVAL` if a field is out of range.
+    pub(crate) fn read_time(&self, address: u64, format: TimeFormat) -> Result<u64> {
+        let bytes = self.read(address).ok_or(Errno::FAULT)?;
+        let seconds = i64::from_le_bytes(field(&bytes, 0));
+        let fraction = u64::from_le_bytes(field(&bytes, 8));
+        if seconds < 0 || fraction >= SECOND / format.resolution() {
+            return Err(Errno::INVAL);
+        }
+        Ok(format.decode(bytes))
     }
 
-    pub(crate) fn read_timespec(&self, address: u64) -> u64 {
-        self.read_time(address, TimeFormat::Timespec)
+    /// Like [`Call::read_time`], for the `timespec` to which argument `index` points. A null
+    /// pointer means no timeout.
+    pub(crate) fn read_timeout(&self, index: usize) -> Result<Option<u64>> {
+        self.pointer_argument(index)
+            .map(|address| self.read_time(address, TimeFormat::Timespec))
+            .transpose()
     }
 
     /// Writes to the thread's memory, unless `address` is null.
@@ -188,9 +206,9 @@ impl Call {
     }
 
     /// Writes to the thread's memory. Returns `EFAULT` if it is not mapped.
-    pub(crate) fn try_write(&self, address: u64, bytes: &[u8]) -> rustix::io::Result<()> {
+    pub(crate) fn try_write(&self, address: u64, bytes: &[u8]) -> Result<()> {
         if !sys::write(self.tid, address, bytes) {
-            return Err(rustix::io::Errno::FAULT);
+            return Err(Errno::FAULT);
         }
         Ok(())
     }

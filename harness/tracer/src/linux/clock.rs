@@ -10,14 +10,20 @@
 //! a loop by doubling its length until it takes that long.
 //!
 //! Other operations that a program could repeat forever count as units of *work*. Work is free up
-//! to an allowance that exceeds what any program needs to start, and then costs exponentially more
-//! time. An infinite loop thus covers a virtual minute in about 200,000 steps during startup, and
-//! in a third of that afterward. The count is reset whenever the node becomes idle.
+//! to an allowance that exceeds what most programs need to start. Beyond that, a unit takes a
+//! microsecond, which is about the native cost of a system call. An infinite loop would take hours to
+//! cover a run at that price, so the scheduler eventually [throttles](Clock::throttle) the node. The
+//! count is reset whenever the node becomes idle.
 //!
 //! A node that is [`Clock::MAX_LEAD`] ahead of the run must stop until the other nodes have caught
 //! up.
 
+use rustix::io::{Errno, Result};
+
+use crate::Load;
+
 /// Durations in nanoseconds.
+pub(crate) const MICROSECOND: u64 = 1_000;
 pub(crate) const MILLISECOND: u64 = 1_000_000;
 pub(crate) const SECOND: u64 = 1_000_000_000;
 /// The denominator of a drift.
@@ -34,8 +40,11 @@ pub(crate) struct Clock {
     work: i64,
     /// `true` if the node has written to stdout.
     has_started: bool,
-    /// `true` if the node has ever done enough work to be throttled.
-    pub(crate) is_throttled: bool,
+    /// The value of `work` from which its cost grows, while the node is throttled.
+    throttled_from: Option<i64>,
+    pub(crate) peak_load: Load,
+    /// The total time in which the node has not run.
+    idle_time: u64,
     /// The time after which the node must yield to other nodes.
     pub(crate) limit: u64,
     /// The offset of the wall clock from the monotonic clock.
@@ -58,35 +67,53 @@ struct Rate {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Deadline {
     pub(crate) time: u64,
-    /// `true` for the wall clock, which may be stepped before the deadline is reached.
-    pub(crate) is_wall: bool,
+    pub(crate) clock: ClockKind,
 }
 
 impl Deadline {
-    /// Returns the deadline at which `clock` reads `time`.
-    pub(crate) fn on_clock(clock: libc::clockid_t, time: u64) -> Deadline {
-        Deadline {
-            time,
-            is_wall: is_wall_clock(clock),
-        }
+    /// Returns `true` if the deadline can be reached while no thread of the node runs.
+    pub(crate) fn passes_while_idle(self) -> bool {
+        self != NEVER && self.clock != ClockKind::Cpu
     }
 }
 
-/// Returns `true` if `clock` measures wall-clock time.
-pub(crate) fn is_wall_clock(clock: libc::clockid_t) -> bool {
-    matches!(
-        clock,
-        libc::CLOCK_REALTIME
+/// The quantity that a clock measures.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ClockKind {
+    Monotonic,
+    /// The date, which may be stepped before a deadline is reached.
+    Wall,
+    /// The virtual time in which any thread of the node has run. It stands for the CPU time of each
+    /// thread and process.
+    Cpu,
+}
+
+impl ClockKind {
+    /// Returns the kind of the clock `id`, or `EINVAL` if there is no such clock.
+    pub(crate) fn of(id: libc::clockid_t) -> Result<ClockKind> {
+        match id {
+            libc::CLOCK_REALTIME
             | libc::CLOCK_REALTIME_COARSE
             | libc::CLOCK_REALTIME_ALARM
-            | libc::CLOCK_TAI
-    )
+            | libc::CLOCK_TAI => Ok(ClockKind::Wall),
+            libc::CLOCK_MONOTONIC
+            | libc::CLOCK_MONOTONIC_RAW
+            | libc::CLOCK_MONOTONIC_COARSE
+            | libc::CLOCK_BOOTTIME
+            | libc::CLOCK_BOOTTIME_ALARM => Ok(ClockKind::Monotonic),
+            // A negative id encodes a process or a thread.
+            libc::CLOCK_PROCESS_CPUTIME_ID | libc::CLOCK_THREAD_CPUTIME_ID | ..0 => {
+                Ok(ClockKind::Cpu)
+            }
+            _ => Err(Errno::INVAL),
+        }
+    }
 }
 
 /// A deadline that is never reached.
 pub(crate) const NEVER: Deadline = Deadline {
     time: u64::MAX,
-    is_wall: false,
+    clock: ClockKind::Monotonic,
 };
 
 impl Clock {
@@ -96,12 +123,9 @@ impl Clock {
     const MAX_LEAD: u64 = 1_000_000;
     /// The time that one clock read takes. The assembly in `arch` duplicates this value.
     const READ_COST: u64 = 1_100;
-    /// The units of work that are free during startup, and after startup. Beyond the allowance, the
-    /// cost of a unit doubles with every tenth of the allowance, up to about 1 ms.
+    /// The units of work that are free during startup, and after startup.
     const FREE_STARTUP_WORK: i64 = 100_000;
     const FREE_WORK: i64 = 30_000;
-    /// The number of doublings after which a unit of work takes longer than it would natively.
-    const THROTTLED_DOUBLINGS: i64 = 4;
     /// The minimum wait after which a node counts as idle.
     const IDLE_THRESHOLD: u64 = 1_000_000;
     /// The work credit that every node gets per client request, and per byte beyond the size of a
@@ -122,7 +146,9 @@ impl Clock {
             reads: 0,
             work: 0,
             has_started: false,
-            is_throttled: false,
+            throttled_from: None,
+            peak_load: Load::Normal,
+            idle_time: 0,
             limit: 0,
             wall_offset: start_date.saturating_sub(Clock::START),
             start_date,
@@ -151,18 +177,50 @@ impl Clock {
         self.read() + self.wall_offset
     }
 
+    /// Like [`Clock::read`], for any kind of clock.
+    pub(crate) fn read_kind(&mut self, kind: ClockKind) -> u64 {
+        self.read();
+        self.time_on(kind)
+    }
+
+    fn time_on(&self, kind: ClockKind) -> u64 {
+        match kind {
+            ClockKind::Monotonic => self.now(),
+            ClockKind::Wall => self.wall_time(),
+            ClockKind::Cpu => self.now() - Clock::START - self.idle_time,
+        }
+    }
+
     /// Charges for work that a program could repeat forever in an infinite loop.
     pub(crate) fn charge_work(&mut self, units: u64) {
-        const BASE_COST: u64 = 1_000;
+        const WORK_PER_DOUBLING: i64 = 3_000;
         const MAX_DOUBLINGS: i64 = 10;
 
         self.work += units as i64;
-        let excess = self.work - self.free_work();
-        if excess >= 0 {
-            let doublings = excess / (self.free_work() / MAX_DOUBLINGS);
-            self.is_throttled |= doublings >= Clock::THROTTLED_DOUBLINGS;
-            self.base += units * (BASE_COST << doublings.min(MAX_DOUBLINGS));
+        if self.work < self.free_work() {
+            return;
         }
+
+        let excess = self.throttled_from.map_or(0, |start| self.work - start);
+        let doublings = (excess / WORK_PER_DOUBLING).clamp(0, MAX_DOUBLINGS);
+        self.base += units * (MICROSECOND << doublings);
+
+        let load = if doublings > 0 {
+            Load::Throttled
+        } else {
+            Load::Busy
+        };
+        self.peak_load = self.peak_load.max(load);
+    }
+
+    /// Returns the units of work since the node was last idle.
+    pub(crate) fn work(&self) -> i64 {
+        self.work
+    }
+
+    /// Lets the cost of work grow exponentially, up to a millisecond per unit, until the node is idle.
+    pub(crate) fn throttle(&mut self) {
+        self.throttled_from.get_or_insert(self.work);
     }
 
     /// Returns the units of work that take no time.
@@ -199,6 +257,12 @@ impl Clock {
         self.base += duration;
     }
 
+    /// Like [`Clock::advance`], for time in which the node does not use the CPU.
+    pub(crate) fn advance_idle(&mut self, duration: u64) {
+        self.base += duration;
+        self.idle_time += duration;
+    }
+
     /// Advances the clock to the run time `run`, and allows the node to continue. `was_blocked` is
     /// `true` if the node had no runnable threads until then.
     pub(crate) fn catch_up(&mut self, run: u64, was_blocked: bool) {
@@ -207,7 +271,9 @@ impl Clock {
         if time > self.now() {
             if was_blocked && time - self.now() >= Clock::IDLE_THRESHOLD {
                 self.work = 0;
+                self.throttled_from = None;
             }
+            self.idle_time += time - self.now();
             self.base = time;
             self.reads = 0;
         }
@@ -240,7 +306,7 @@ impl Clock {
     pub(crate) fn deadline_at(&self, run: u64) -> Deadline {
         Deadline {
             time: self.node_time(run),
-            is_wall: false,
+            clock: ClockKind::Monotonic,
         }
     }
 
@@ -261,12 +327,12 @@ impl Clock {
         self.run_time(self.after(0))
     }
 
-    /// Converts a deadline to monotonic time.
+    /// Converts a deadline to monotonic time. For CPU time, the node is assumed to keep running.
     pub(crate) fn to_monotonic(self, deadline: Deadline) -> u64 {
-        if deadline.is_wall {
-            deadline.time.saturating_sub(self.wall_offset)
-        } else {
-            deadline.time
+        match deadline.clock {
+            ClockKind::Monotonic => deadline.time,
+            ClockKind::Wall => deadline.time.saturating_sub(self.wall_offset),
+            ClockKind::Cpu => deadline.time.saturating_add(Clock::START + self.idle_time),
         }
     }
 
@@ -279,7 +345,20 @@ impl Clock {
     pub(crate) fn after(&self, duration: u64) -> Deadline {
         Deadline {
             time: self.now().saturating_add(duration),
-            is_wall: false,
+            clock: ClockKind::Monotonic,
+        }
+    }
+
+    /// Returns the deadline of a sleep or a timer on a clock of this `kind`. A relative `time` is not
+    /// affected by steps of the wall clock.
+    pub(crate) fn deadline(&self, kind: ClockKind, time: u64, is_absolute: bool) -> Deadline {
+        match kind {
+            _ if is_absolute => Deadline { time, clock: kind },
+            ClockKind::Monotonic | ClockKind::Wall => self.after(time),
+            ClockKind::Cpu => Deadline {
+                time: self.time_on(kind).saturating_add(time),
+                clock: kind,
+            },
         }
     }
 
@@ -317,14 +396,22 @@ mod tests {
         let mut clock = Clock::new(START_DATE);
         clock.charge_work(Clock::FREE_STARTUP_WORK as u64 - 1);
         assert_eq!(clock.now(), Clock::START);
+        for _ in 0..1_000_000 {
+            clock.charge_work(1);
+        }
+        assert_eq!(clock.now(), Clock::START + SECOND);
+        assert_eq!(clock.peak_load, Load::Busy);
+
+        clock.throttle();
         let mut steps = 0_u64;
-        while clock.now() < Clock::START + 60 * 1_000_000_000 {
+        while clock.now() < Clock::START + 60 * SECOND {
             clock.charge_work(1);
             // Such a short wait does not count as idle.
             clock.catch_up(clock.now() - Clock::START + 1_000, true);
             steps += 1;
         }
-        assert!((100_000..300_000).contains(&steps), "{steps}");
+        assert!(steps < 100_000, "{steps}");
+        assert_eq!(clock.peak_load, Load::Throttled);
         clock.catch_up(70_000_000_000, true);
         clock.charge_work(1);
         assert_eq!(clock.now(), Clock::START + 70_000_000_000);
@@ -332,12 +419,12 @@ mod tests {
 
     #[test]
     fn large_request_earns_more_credit() {
-        for (bytes, throttled) in [(80, true), (8_000, false)] {
+        for (bytes, load) in [(80, Load::Busy), (8_000, Load::Normal)] {
             let mut clock = Clock::new(START_DATE);
             clock.mark_started();
             clock.credit_request(bytes);
             clock.charge_work(100_000);
-            assert_eq!(clock.is_throttled, throttled, "{bytes} bytes");
+            assert_eq!(clock.peak_load, load, "{bytes} bytes");
         }
     }
 
@@ -368,7 +455,7 @@ mod tests {
         let monotonic = clock.after(2_000_000);
         let wall = Deadline {
             time: clock.now() + clock.wall_offset + 2_000_000,
-            is_wall: true,
+            clock: ClockKind::Wall,
         };
         assert_eq!(
             [monotonic, wall].map(|deadline| clock.run_time(deadline)),

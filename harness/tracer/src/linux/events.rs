@@ -7,7 +7,6 @@ use crate::system::call::{Call, ThreadId};
 use crate::system::calls::{self, CloneArguments};
 use crate::system::clock::{Deadline, NEVER};
 use crate::system::futexes::{FutexKey, MATCH_ANY};
-use crate::system::standard_fds::StandardFds;
 use crate::system::sys::{self, ERESTARTSYS, StopReason, Tid, Until};
 use crate::system::thread::{
     CallAction, Continuation, Flow, RETRY_INTERVAL, Resume, Thread, ThreadState, Wait,
@@ -46,10 +45,21 @@ impl Tracer {
         }
     }
 
+    /// Handles a system call whose stop was deferred, or which has had to wait.
+    pub(super) fn handle_syscall_entry(&mut self, call: Call) -> Flow {
+        match self.handler(&call) {
+            Some(handler) => self.handle_call(call, handler),
+            None => {
+                self.observe_ignored(&call);
+                self.continue_thread(call.thread)
+            }
+        }
+    }
+
     /// Runs the handler of an intercepted call. If the thread has used up its time slice or the
     /// node is too far ahead, the thread is descheduled instead, and the same stop is handled again
     /// later.
-    pub(super) fn handle_syscall_entry(&mut self, call: Call) -> Flow {
+    pub(super) fn handle_call(&mut self, call: Call, handler: calls::Handler) -> Flow {
         let id = call.thread;
         let thread = &mut self.threads[id];
         let node = &mut self.nodes[call.node];
@@ -61,16 +71,12 @@ impl Tracer {
             return Flow::Descheduled;
         }
 
-        // The handlers of `write` and `writev` charge for output.
-        if !call.is_output() {
+        // Output is charged by the line.
+        let is_output = self.output_stream(&call).is_some();
+        let node = &mut self.nodes[call.node];
+        if !is_output {
             node.clock.charge_work(1);
         }
-        let Some(handler) = self.handler(&call) else {
-            // A filter of the program's own has asked for a tracer, or the thread has been killed.
-            return self.continue_thread(id);
-        };
-
-        let node = &mut self.nodes[call.node];
         if let Some(log) = &mut node.syscall_log {
             log.push(call.describe());
         }
@@ -86,18 +92,18 @@ impl Tracer {
         let idle_count = self.nodes[call.node].idle_count;
         let action = handler(self, call);
 
-        // Any call other than a nonblocking poll or a yield ends a period of idling.
+        // Any call that may have achieved something ends a period of idling.
         let node = &mut self.nodes[call.node];
         if node.idle_count == idle_count {
             node.idle_count = 0;
         }
 
-        let halts_after_output = node.halt_after_output;
+        let halts_after_output = node.halt_after_output && self.output_stream(call).is_some();
         if matches!(action, CallAction::Native | CallAction::Then(_)) {
             self.observe_file_change(call);
         }
         match action {
-            CallAction::Native if halts_after_output && call.is_write() => {
+            CallAction::Native if halts_after_output => {
                 CallAction::Then(Continuation::HaltAfterOutput)
             }
             CallAction::Native => match self.encode_abstract_names(call) {
@@ -156,11 +162,11 @@ impl Tracer {
             return self.continue_thread(id);
         };
 
-        let Some(result) = prepare_return(thread, &call, &continuation) else {
-            // A split write restarts until its last chunk is written.
-            thread.enter_call(call);
-            return self.resume(id, Resume::Restart);
-        };
+        let result = restore_arguments(&call);
+
+        if continuation == Continuation::SentSignal {
+            return self.handle_sent_signal(id, call.node);
+        }
 
         // The write blocked on a full pipe, and the watchdog interrupted it.
         if continuation == Continuation::HaltAfterOutput && result == -ERESTARTSYS {
@@ -187,6 +193,19 @@ impl Tracer {
         self.continue_thread(id)
     }
 
+    /// Lets a signal take effect before the thread that has sent it continues.
+    fn handle_sent_signal(&mut self, id: ThreadId, node: usize) -> Flow {
+        self.mark_killed(node);
+        self.nodes[node].signal_pending = true;
+
+        let has_killed = self.threads.of_node(node).any(Thread::is_exiting);
+        if has_killed || self.wake_signaled(node) {
+            self.make_ready(id, Resume::Run);
+            return Flow::Descheduled;
+        }
+        self.continue_thread(id)
+    }
+
     /// Finishes a call that has returned `result`. Returns a wait if the thread must block first.
     fn run_continuation(
         &mut self,
@@ -196,7 +215,7 @@ impl Tracer {
     ) -> Option<(Wait, Deadline)> {
         let clock = &self.nodes[call.node].clock;
         match continuation {
-            Continuation::WaitForChild if !calls::found_child(call, result) => {
+            Continuation::WaitForChild if !calls::finish_wait(call, result) => {
                 return Some((Wait::Child, NEVER));
             }
             // A lock that is held is reported as either of these errors.
@@ -209,7 +228,6 @@ impl Tracer {
                 calls::write_hostname(call, self.nodes[call.node].hostname());
             }
             Continuation::DecodeNames(names) => self.decode_abstract_names(call, names, result),
-            Continuation::AwaitKilled => calls::await_killed(self, call),
             Continuation::FileSystemUsage if result == 0 => calls::write_file_system_usage(call),
             Continuation::FillFile(text) if result >= 0 => {
                 self.fill_emulated_file(call.tid, result as i32, &text);
@@ -268,11 +286,12 @@ impl Tracer {
         } else {
             self.add_process(child).ok()?;
             self.process_mut(child).stops_at_queries = self.processes[&process].stops_at_queries;
+            self.process_mut(child).parent = Some(process);
             self.process_mut(child).limits = self.processes[&process].limits;
             self.nodes[node].refusals.observe_start(child);
             if arguments.has_flag(libc::CLONE_FILES) {
-                // The child can close its parent's file descriptors.
-                self.process_mut(process).standard_fds = StandardFds::default();
+                self.process_mut(process).standard_fds.is_shared = true;
+                self.process_mut(child).standard_fds.is_shared = true;
             }
             child
         };
@@ -332,10 +351,9 @@ impl Tracer {
             .retain(|other, thread| other == id || thread.process != process);
         self.resume_vfork_parent(process);
         self.process_mut(process).reset_after_exec();
-        self.process_mut(process).standard_fds = StandardFds::inspect(tid, &self.nodes[node].pipes);
 
         let host = &mut self.nodes[node];
-        host.timers.disarm_process(process);
+        host.timers.observe_exec(process);
         host.refusals.observe_start(process);
 
         if let Some(program) = foreign::find_program(tid) {
@@ -474,6 +492,7 @@ impl Tracer {
         }
 
         self.wake_joiner(id);
+        self.wake_robust_futexes(self.threads[id].node);
         self.threads[id].state = ThreadState::Zombie;
     }
 
@@ -495,6 +514,8 @@ impl Tracer {
         }
         let thread = self.threads.remove(id);
         self.futexes.remove(id);
+        self.wake_robust_futexes(thread.node);
+        self.nodes[thread.node].refusals.observe_thread_exit(id);
 
         // A fatal signal kills all threads of the process.
         if let Exit::Signal(_) = exit {
@@ -511,17 +532,23 @@ impl Tracer {
 
     fn handle_process_exit(&mut self, process: Tid, node: usize, exit: Exit) {
         self.processes.remove(&process);
+        for other in self.processes.values_mut() {
+            other.parent.take_if(|parent| *parent == process);
+        }
         self.threads.retain(|_, thread| thread.process != process);
         self.resume_vfork_parent(process);
 
         let host = &mut self.nodes[node];
-        host.timers.disarm_process(process);
+        host.timers.observe_exit(process);
         host.stopped.remove(&process);
+        host.has_last_exit_failed = exit != Exit::Code(0);
         host.refusals.observe_exit(process, exit);
         if host.main_pid == process {
             host.exit = Some(exit);
         }
         self.notify_parents(node);
+        // The process may have killed its whole group, or have a child with `PR_SET_PDEATHSIG`.
+        self.mark_killed(node);
     }
 
     /// Wakes the threads that wait for a child process, after one has exited or stopped.
@@ -539,29 +566,18 @@ impl Tracer {
     }
 }
 
-/// Sets the registers that the program sees after `call`, and returns the kernel's result. Returns
-/// `None` if the call is a split write that has more chunks to write.
-fn prepare_return(thread: &mut Thread, call: &Call, continuation: &Continuation) -> Option<i64> {
-    // The handler may have rewritten the arguments, which the program expects to be preserved.
-    let original = sys::registers(thread.tid);
+/// Restores the arguments of a `call` that has returned, and returns its result. The handler may have
+/// rewritten the arguments, which the program expects to be preserved.
+fn restore_arguments(call: &Call) -> i64 {
+    let original = sys::registers(call.tid);
     let result = original.result();
     let mut registers = original;
     registers.set_arguments(call.registers.arguments());
     // The result may share its register with an argument.
     registers.set_result(result);
 
-    // After its last chunk, a split write returns the total of all chunks.
-    if *continuation == Continuation::ContinueWrite {
-        let requested_bytes = call.argument(2);
-        let Some(total) = thread.record_chunk(result, requested_bytes) else {
-            sys::set_registers(thread.tid, &registers);
-            return None;
-        };
-        registers.set_result(total);
-    }
-
     if registers != original {
-        sys::set_registers(thread.tid, &registers);
+        sys::set_registers(call.tid, &registers);
     }
-    Some(result)
+    result
 }

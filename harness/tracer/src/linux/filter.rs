@@ -1,4 +1,4 @@
-//! The seccomp filter that sends the system calls in [`calls::intercepted`] to the tracer. All
+//! The seccomp filter that sends system calls to the tracer, as their [rows](row) say. All
 //! other calls run at full speed. Calls of another ABI, such as i386 or x32, raise SIGSYS instead of
 //! executing. Their numbers have other meanings, so the tracer must not take them for native calls.
 //!
@@ -6,17 +6,15 @@
 //! kernel compiles it, and evaluates it for every number to find the calls that are always allowed.
 //! With a list of comparisons, this takes longer than loading a small program.
 
-use std::collections::BTreeMap;
 use std::mem::offset_of;
 use std::sync::LazyLock;
 
-use libc::{BPF_ABS, BPF_ALU, BPF_AND, BPF_JEQ, BPF_JGE, BPF_JMP, BPF_LD, BPF_RET, BPF_W};
-use libc::{c_long, seccomp_data, sock_filter};
+use libc::{BPF_ABS, BPF_ALU, BPF_AND, BPF_JA, BPF_JEQ, BPF_JGE, BPF_JMP, BPF_LD, BPF_RET, BPF_W};
+use libc::{seccomp_data, sock_filter};
 
 use crate::system::arch::{AUDIT_ARCH, FIRST_FOREIGN_NUMBER};
-use crate::system::calls::metadata;
+use crate::system::calls::row::{self, Uses};
 use crate::system::sys::{self, Tid};
-use crate::system::{calls, standard_fds};
 
 const ALLOW: sock_filter = instruction(BPF_RET, libc::SECCOMP_RET_ALLOW);
 const TRACE: sock_filter = instruction(BPF_RET, libc::SECCOMP_RET_TRACE);
@@ -24,56 +22,13 @@ const TRAP: sock_filter = instruction(BPF_RET, libc::SECCOMP_RET_TRAP | TRAP_DAT
 /// An arbitrary `si_errno` that tells the filter's SIGSYS from that of a program's own filter.
 const TRAP_DATA: u16 = 0x5357;
 
-/// The uses of a system call at which a thread stops.
+/// The treatment of a call number.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Rule {
-    Never,
-    Always,
+    /// The thread stops at these uses.
+    Trace(Uses),
     /// Every use raises SIGSYS.
     Trap,
-    /// The uses in which `arguments[index] & mask` is one of `values`.
-    IfArgument {
-        index: usize,
-        mask: u32,
-        values: &'static [u32],
-    },
-}
-
-impl Rule {
-    /// Returns the rule for the uses in which the argument at `index` is one of `values`.
-    fn if_one_of(index: usize, values: &'static [u32]) -> Rule {
-        Rule::IfArgument {
-            index,
-            mask: u32::MAX,
-            values,
-        }
-    }
-}
-
-/// Returns the rules of the intercepted calls by number.
-fn rules() -> BTreeMap<c_long, Rule> {
-    let mut rules: BTreeMap<_, _> = calls::intercepted()
-        .map(|number| (number, Rule::Always))
-        .collect();
-
-    // Of these frequent calls, only some uses are intercepted.
-    let is_sigsegv = Rule::if_one_of(0, &[libc::SIGSEGV as u32]);
-    rules.insert(libc::SYS_rt_sigaction, is_sigsegv);
-
-    let is_known_request = Rule::if_one_of(1, &calls::IOCTL_REQUESTS);
-    rules.insert(libc::SYS_ioctl, is_known_request);
-
-    let maps_shared_file = Rule::IfArgument {
-        index: 3,
-        mask: (libc::MAP_SHARED | libc::MAP_ANONYMOUS) as u32,
-        values: &[libc::MAP_SHARED as u32],
-    };
-    rules.insert(libc::SYS_mmap, maps_shared_file);
-
-    for (number, index) in standard_fds::closing_calls() {
-        rules.insert(number, Rule::if_one_of(index, &standard_fds::FDS));
-    }
-    rules
 }
 
 /// Consecutive call numbers with the same rule. They end where the next interval starts.
@@ -85,13 +40,14 @@ struct Interval {
 
 /// Divides all call numbers into intervals, in ascending order.
 fn intervals() -> Vec<Interval> {
-    let rules = rules();
-    let (&last, _) = rules.last_key_value().expect("calls are intercepted");
-
-    let mut intervals: Vec<Interval> = (0..=last + 1)
-        .map(|number| Interval {
-            start: number as u32,
-            rule: rules.get(&number).copied().unwrap_or(Rule::Never),
+    let mut intervals: Vec<Interval> = row::numbers()
+        .map(|number| {
+            let row = row::lookup(number);
+            let uses = if row.is_query() { Uses::None } else { row.uses };
+            Interval {
+                start: number as u32,
+                rule: Rule::Trace(uses),
+            }
         })
         .collect();
     intervals.dedup_by_key(|interval| interval.rule);
@@ -108,10 +64,13 @@ pub(crate) fn program() -> &'static [sock_filter] {
     &PROGRAM
 }
 
-/// Returns an additional filter, which sends the [`metadata::queries`] to the tracer. It need not
+/// Returns an additional filter, which sends the [queries](row::Row::is_query) to the tracer. It need not
 /// check the architecture, because [`program`] already traps all foreign calls.
 pub(crate) fn query_program() -> Vec<sock_filter> {
-    let numbers: Vec<u32> = metadata::queries().map(|number| number as u32).collect();
+    let numbers: Vec<u32> = row::numbers()
+        .filter(|&number| row::lookup(number).is_query())
+        .map(|number| number as u32)
+        .collect();
     let mut program = vec![load(offset_of!(seccomp_data, nr))];
     program.extend(trace_if_one_of(&numbers));
     program
@@ -142,7 +101,18 @@ fn compile_search(intervals: &[Interval]) -> Vec<sock_filter> {
     let (lower, upper) = intervals.split_at(intervals.len() / 2);
     let lower_code = compile_search(lower);
 
-    let mut code = vec![skip_if(BPF_JGE, upper[0].start, lower_code.len())];
+    let boundary = upper[0].start;
+    let mut code = if lower_code.len() <= u8::MAX.into() {
+        vec![skip_if(BPF_JGE, boundary, lower_code.len())]
+    } else {
+        // Only an unconditional jump reaches further.
+        let skip_if_lower = sock_filter {
+            jf: 1,
+            ..instruction(BPF_JMP | BPF_JGE, boundary)
+        };
+        let skip_lower_code = instruction(BPF_JMP | BPF_JA, lower_code.len() as u32);
+        vec![skip_if_lower, skip_lower_code]
+    };
     code.extend(lower_code);
     code.extend(compile_search(upper));
     code
@@ -150,14 +120,14 @@ fn compile_search(intervals: &[Interval]) -> Vec<sock_filter> {
 
 fn compile_rule(rule: Rule) -> Vec<sock_filter> {
     match rule {
-        Rule::Never => vec![ALLOW],
-        Rule::Always => vec![TRACE],
         Rule::Trap => vec![TRAP],
-        Rule::IfArgument {
+        Rule::Trace(Uses::None) => vec![ALLOW],
+        Rule::Trace(Uses::All) => vec![TRACE],
+        Rule::Trace(Uses::IfArgument {
             index,
             mask,
             values,
-        } => {
+        }) => {
             // The arguments are little-endian, so the low half comes first.
             let offset = offset_of!(seccomp_data, args) + index * size_of::<u64>();
             let mut code = vec![load(offset), instruction(BPF_ALU | BPF_AND, mask)];
@@ -205,7 +175,8 @@ fn skip_if(comparison: u32, value: u32, count: usize) -> sock_filter {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::system::arch::LegacyCall;
+    use crate::system::calls;
+    use crate::system::calls::row::Syscall;
 
     const AUDIT_ARCH_I386: u32 = 0x4000_0003;
 
@@ -236,6 +207,10 @@ mod tests {
                     loaded &= current.k;
                     false
                 }
+                code if code == BPF_JMP | BPF_JA => {
+                    position += current.k as usize;
+                    false
+                }
                 code if code == BPF_JMP | BPF_JEQ => loaded == current.k,
                 code if code == BPF_JMP | BPF_JGE => loaded >= current.k,
                 code => panic!("unexpected opcode {code:#x}"),
@@ -246,22 +221,26 @@ mod tests {
 
     /// The specification of the filter for native calls, as a linear search.
     fn should_trace(number: u32, arguments: [u64; 6]) -> bool {
-        match c_long::from(number) {
-            libc::SYS_rt_sigaction => arguments[0] as i32 == libc::SIGSEGV,
-            libc::SYS_ioctl => calls::IOCTL_REQUESTS.contains(&(arguments[1] as u32)),
-            libc::SYS_mmap => {
+        let Some(call) = row::identify(number.into()) else {
+            return true;
+        };
+        match call {
+            Syscall::rt_sigaction => arguments[0] as i32 == libc::SIGSEGV,
+            Syscall::ioctl => calls::IOCTL_REQUESTS.contains(&(arguments[1] as u32)),
+            Syscall::mmap => {
                 let flags = arguments[3] as i32;
                 flags & libc::MAP_SHARED != 0 && flags & libc::MAP_ANONYMOUS == 0
             }
-            libc::SYS_close | libc::SYS_close_range => arguments[0] as u32 <= 2,
-            libc::SYS_dup3 => arguments[1] as u32 <= 2,
-            number if Some(number) == LegacyCall::Dup2.number() => arguments[1] as u32 <= 2,
-            number => calls::intercepted().any(|intercepted| intercepted == number),
+            Syscall::close | Syscall::close_range => arguments[0] as u32 <= 2,
+            Syscall::dup2 | Syscall::dup3 => arguments[1] as u32 <= 2,
+            _ => {
+                let row = row::lookup(number.into());
+                row.uses == Uses::All && !row.is_query()
+            }
         }
     }
 
     #[test]
-    #[ignore = "slow"]
     fn agrees_with_linear_search_for_every_call() {
         let mut argument_lists = vec![[0; 6]];
         let anonymous = (libc::MAP_SHARED | libc::MAP_ANONYMOUS) as u32;

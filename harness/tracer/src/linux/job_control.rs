@@ -24,17 +24,15 @@ impl Tracer {
         self.notify_parents(node);
     }
 
-    /// Schedules the stopped processes that were sent SIGCONT. Returns `true` if there were any.
-    pub(super) fn wake_continued(&mut self, node: usize) -> bool {
+    /// Schedules the stopped processes that were sent SIGCONT.
+    pub(super) fn wake_continued(&mut self, node: usize) {
         let host = &mut self.nodes[node];
-        let before = host.stopped.len();
         host.stopped.retain(|&process, deferred| {
-            let continued = proc::signals(process, None).continued;
+            let continued = proc::signals(process).pending() & sys::signal_bit(libc::SIGCONT) != 0;
             if continued {
                 host.ready.extend(deferred.iter());
             }
             !continued
         });
-        host.stopped.len() < before
     }
 }

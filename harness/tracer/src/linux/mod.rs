@@ -35,6 +35,7 @@ mod spin_loop;
 mod standard_fds;
 mod sys;
 mod thread;
+mod timerfd;
 mod timers;
 mod usage;
 mod vdso;
@@ -51,7 +52,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use swelkie_protocol::{CallPhase, Rng};
 
 use crate::{
-    ClosedStreams, CpuLimit, DiskEvent, DiskSettings, Exit, LostWrites, Nondeterminism,
+    ClosedStreams, CpuLimit, DiskEvent, DiskSettings, Exit, Load, LostWrites, Nondeterminism,
     OutputChunk, Refusals, Tracee, UnmodeledStorage,
 };
 use affinity::PinnedCpu;
@@ -87,6 +88,8 @@ pub fn cpu_limits() -> Vec<CpuLimit> {
 /// A traced process.
 struct Process {
     pidfd: Rc<OwnedFd>,
+    /// The process that has created this one, for as long as that is running.
+    parent: Option<Tid>,
     /// The POSIX timers by id.
     timers: FxHashMap<i32, PosixTimer>,
     /// The action for SIGSEGV, if the program has installed a handler.
@@ -101,6 +104,7 @@ impl Process {
     fn reset_after_exec(&mut self) {
         self.timers.clear();
         self.segv_handler = None;
+        self.standard_fds = StandardFds::default();
     }
 }
 
@@ -302,10 +306,10 @@ impl Tracer {
         self.nodes[node].pipes.closed()
     }
 
-    /// Returns `true` if the node has been throttled because it kept working without becoming idle.
+    /// Returns the highest load that a node has reached.
     #[must_use]
-    pub fn is_throttled(&self, node: usize) -> bool {
-        self.nodes[node].clock.is_throttled
+    pub fn peak_load(&self, node: usize) -> Load {
+        self.nodes[node].clock.peak_load
     }
 
     /// Returns the exit status of a node's main process, or `None` if it is still running.
@@ -388,7 +392,7 @@ impl Tracer {
         }
         self.threads
             .blocked(node)
-            .filter(|blocked| blocked.deadline != clock::NEVER)
+            .filter(|blocked| blocked.deadline.passes_while_idle())
             .map(|blocked| host.clock.run_time(blocked.deadline))
             .chain(host.timers.next_expiration(&host.clock))
             .min()
@@ -494,6 +498,7 @@ impl Tracer {
     fn add_process(&mut self, process: Tid) -> io::Result<()> {
         let state = Process {
             pidfd: Rc::new(sys::pidfd(process)?),
+            parent: None,
             timers: FxHashMap::default(),
             segv_handler: None,
             standard_fds: StandardFds::default(),

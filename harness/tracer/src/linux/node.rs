@@ -6,7 +6,7 @@ use std::path::Path;
 use swelkie_protocol::socket::Command;
 
 use crate::system::call::ThreadId;
-use crate::system::clock::Clock;
+use crate::system::clock::{Clock, MICROSECOND, MILLISECOND};
 use crate::system::disk::{DataDir, DiskWatch};
 use crate::system::explore::Explorer;
 use crate::system::machine;
@@ -16,7 +16,7 @@ use crate::system::pipes::Pipes;
 use crate::system::refusals::RefusalLog;
 use crate::system::space;
 use crate::system::sys::Tid;
-use crate::system::timers::{TimerAction, Timers};
+use crate::system::timers::Timers;
 use crate::{DiskEvent, Exit, Halt, RandomSource, Stream, Tracee, Watch};
 
 /// The machine on which one incarnation of a node runs.
@@ -24,26 +24,32 @@ pub(crate) struct VirtualHost {
     /// The PID of the node's main process.
     pub(crate) main_pid: Tid,
     pub(crate) exit: Option<Exit>,
+    /// `true` if the process of the node that has exited last has failed.
+    pub(crate) has_last_exit_failed: bool,
     pub(crate) clock: Clock,
-    pub(crate) timers: Timers<TimerAction>,
+    pub(crate) timers: Timers,
     pub(crate) random: RandomSource,
 
     /// The run queue.
     pub(crate) ready: VecDeque<ThreadId>,
+    /// `true` if no thread may overtake the first one in the run queue.
+    pub(crate) is_next_fixed: bool,
     /// Threads that are parked in a spin loop.
     pub(crate) spinning: Vec<ThreadId>,
     /// The addresses of the spin loops that have been checked for changes to memory.
     pub(crate) checked_loops: BTreeSet<u64>,
     /// Stopped processes, each with the threads that can run once it is continued.
     pub(crate) stopped: BTreeMap<Tid, Vec<ThreadId>>,
-    /// The number of consecutive calls of [`VirtualHost::charge_idle`] without other activity.
+    /// The number of consecutive system calls that have achieved nothing.
     pub(crate) idle_count: u64,
     /// `true` if a blocked thread may have a pending signal.
     pub(crate) signal_pending: bool,
     /// The address of `Py_FatalError`, if the next thread to receive SIGABRT must call it.
     pub(crate) python_fatal_error: Option<u64>,
-    /// `true` if the scheduler sees even small writes to pipes, sockets and other files.
-    pub(crate) schedules_all_writes: bool,
+    /// `true` if the node has created a signalfd.
+    pub(crate) has_signalfd: bool,
+    /// The number of calls that may have changed a System V semaphore or message queue.
+    pub(crate) ipc_changes: u64,
     pub(crate) explorer: Option<Explorer>,
 
     /// The reason to return to the tracer's caller as soon as the running thread stops.
@@ -67,8 +73,6 @@ pub(crate) struct VirtualHost {
     pub(crate) opened_random_device: bool,
     /// `true` if the node has connected to a loopback address, other than to look up a name.
     pub(crate) has_connected_locally: bool,
-    /// `true` if the node has created a real socket in blocking mode.
-    pub(crate) has_blocking_sockets: bool,
     pub(crate) libstdcxx_patch: Option<PendingPatch>,
 }
 
@@ -90,27 +94,25 @@ impl PendingPatch {
 impl VirtualHost {
     /// Creates the state of a node whose main process is `main_pid`, and which has not run yet.
     pub(crate) fn new(main_pid: Tid, tracee: Tracee) -> VirtualHost {
-        let tracks_unsynced = tracee
-            .disk
-            .as_ref()
-            .is_some_and(|disk| disk.tracks_unsynced);
         let watched_texts = tracee.watch.map_or(&[][..], |watch| watch.stderr_texts);
         VirtualHost {
             main_pid,
             exit: None,
+            has_last_exit_failed: false,
             clock: Clock::new(tracee.start_date_ns),
-            timers: Timers::new(),
+            timers: Timers::default(),
             random: tracee.random,
 
             ready: VecDeque::new(),
+            is_next_fixed: false,
             spinning: Vec::new(),
             checked_loops: BTreeSet::new(),
             stopped: BTreeMap::new(),
             idle_count: 0,
             signal_pending: false,
             python_fatal_error: None,
-            // Output may also be written to a duplicate of stdout or stderr.
-            schedules_all_writes: tracee.halt_after_output || tracks_unsynced,
+            has_signalfd: false,
+            ipc_changes: 0,
             explorer: tracee.explore.map(Explorer::new),
 
             pending_halt: None,
@@ -129,26 +131,28 @@ impl VirtualHost {
             opened_watched_file: false,
             opened_random_device: false,
             has_connected_locally: false,
-            has_blocking_sockets: false,
             libstdcxx_patch: None,
         }
     }
 
-    /// Charges time for a nonblocking poll or a yield. A thread that does nothing else while no
-    /// other thread is runnable is waiting for time to pass. The cost therefore starts at the
-    /// native cost and grows quadratically.
+    /// Charges time for a nonblocking poll or a yield, which takes a microsecond at first.
     pub(crate) fn charge_idle(&mut self) {
-        const BASE_COST: u64 = 1_000;
-        const MAX_COST: u64 = 1_000_000;
-        const POLLS_PER_STEP: u64 = 128;
-
         if self.ready.is_empty() {
-            self.idle_count += 1;
-            let growth = (self.idle_count / POLLS_PER_STEP).pow(2).max(1);
-            self.clock.advance(MAX_COST.min(growth * BASE_COST));
+            self.clock.advance(MICROSECOND);
         } else {
             self.clock.read();
         }
+        self.charge_fruitless_call();
+    }
+
+    /// Charges time for a call that achieves nothing, such as a read that fails with `EAGAIN`. A node
+    /// that does nothing else is waiting for time to pass, so the cost grows quadratically.
+    pub(crate) fn charge_fruitless_call(&mut self) {
+        const CALLS_PER_STEP: u64 = 128;
+
+        self.idle_count += 1;
+        let growth = (self.idle_count / CALLS_PER_STEP).pow(2).saturating_sub(1);
+        self.clock.advance(MILLISECOND.min(growth * MICROSECOND));
     }
 
     /// Charges time for output, so that a node that writes endlessly does not stop the clock.

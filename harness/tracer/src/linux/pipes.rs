@@ -5,18 +5,26 @@ use std::collections::VecDeque;
 use std::fs::{File, Metadata};
 use std::io::{self, Read as _, Write as _};
 use std::os::fd::{AsRawFd as _, OwnedFd};
-use std::os::unix::fs::MetadataExt as _;
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
+use crate::system::disk::Inode;
 use crate::system::output_order::{OutputOrder, Sizes};
 use crate::{ClosedStreams, OutputChunk, Stream};
 
 /// The default capacity of a pipe in bytes.
 const PIPE_CAPACITY: usize = 1 << 16;
 
+/// One of the three pipes of a node.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum StandardPipe {
+    Input,
+    Output(Stream),
+}
+
 /// The nonblocking pipes of a node, with the data that is in transit.
 pub(crate) struct Pipes {
+    inodes: Vec<(Inode, StandardPipe)>,
     /// `None` once the tracer has closed it.
     stdin: Option<File>,
     stdout: OutputPipe,
@@ -43,10 +51,23 @@ impl Pipes {
         stderr: OwnedFd,
         watched_texts: &'static [&'static str],
     ) -> Pipes {
+        let stdin = File::from(stdin);
+        let stdout = OutputPipe::new(stdout);
+        let stderr = OutputPipe::new(stderr);
+        let inodes = [
+            (&stdin, StandardPipe::Input),
+            (&stdout.file, StandardPipe::Output(Stream::Stdout)),
+            (&stderr.file, StandardPipe::Output(Stream::Stderr)),
+        ]
+        .into_iter()
+        .filter_map(|(file, pipe)| Some((Inode::of(&file.metadata().ok()?), pipe)))
+        .collect();
+
         Pipes {
-            stdin: Some(stdin.into()),
-            stdout: OutputPipe::new(stdout),
-            stderr: OutputPipe::new(stderr),
+            inodes,
+            stdin: Some(stdin),
+            stdout,
+            stderr,
             stdin_queue: VecDeque::new(),
             has_input: OnceCell::new(),
             order: OutputOrder::default(),
@@ -62,16 +83,13 @@ impl Pipes {
         self.closed
     }
 
-    /// Returns `true` if `file` is the pipe of the standard stream `fd`.
-    pub(crate) fn is_pipe_of(&self, fd: i32, file: &Metadata) -> bool {
-        let pipe = match fd {
-            libc::STDIN_FILENO => self.stdin.as_ref(),
-            libc::STDOUT_FILENO => Some(&self.stdout.file),
-            libc::STDERR_FILENO => Some(&self.stderr.file),
-            _ => None,
-        };
-        pipe.and_then(|pipe| pipe.metadata().ok())
-            .is_some_and(|pipe| pipe.dev() == file.dev() && pipe.ino() == file.ino())
+    /// Returns the pipe that `file` is, if it is one of the node's.
+    pub(crate) fn identify(&self, file: &Metadata) -> Option<StandardPipe> {
+        let &(_, pipe) = self
+            .inodes
+            .iter()
+            .find(|entry| entry.0 == Inode::of(file))?;
+        Some(pipe)
     }
 
     /// Discards what is known about the contents of the pipes, because a thread of the node runs.
@@ -185,17 +203,6 @@ impl Pipes {
             self.drain();
         }
         self.undrained_bytes += bytes;
-    }
-
-    /// Like [`Pipes::drain`], but skips stderr if no write has been intercepted. Stdout is always
-    /// read, because writes to a duplicate of it are not intercepted.
-    pub(crate) fn poll_output(&mut self) {
-        if self.undrained_bytes > 0 {
-            self.drain();
-        } else {
-            self.poll_pipes();
-            self.stdout.read_available(&mut self.read_buffer);
-        }
     }
 
     /// Reads all data from the stdout and stderr pipes. Returns `true` if there was any.

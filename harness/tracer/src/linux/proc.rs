@@ -144,15 +144,29 @@ pub(crate) fn pid_from_pidfd(pidfd: &OwnedFd) -> io::Result<Tid> {
 
 /// The signal state of a thread. Bit `n - 1` of a mask represents signal `n`.
 pub(crate) struct Signals {
-    /// Signals pending for the thread that would interrupt a blocking call.
     pub(crate) thread_pending: u64,
-    /// Signals pending for the process that would interrupt a blocking call. Any thread may take
-    /// them.
+    /// The signals that are pending for the process. Any thread may take them.
     pub(crate) process_pending: u64,
-    /// Signals for which the process has installed a handler.
+    blocked: u64,
+    ignored: u64,
+    /// The signals for which the process has installed a handler.
     pub(crate) caught: u64,
-    /// `true` if SIGCONT is pending.
-    pub(crate) continued: bool,
+}
+
+impl Signals {
+    pub(crate) fn pending(&self) -> u64 {
+        self.thread_pending | self.process_pending
+    }
+
+    /// Returns the signals that would end a blocking call. `mask` replaces the thread's own mask,
+    /// and the call takes the `awaited` signals although they are blocked.
+    pub(crate) fn interrupting(&self, mask: Option<u64>, awaited: u64) -> u64 {
+        const UNBLOCKABLE: u64 = signal_bit(libc::SIGKILL) | signal_bit(libc::SIGSTOP);
+
+        let blocked = mask.unwrap_or(self.blocked) & !UNBLOCKABLE;
+        let has_effect = !self.ignored & (self.caught | !IGNORED_BY_DEFAULT);
+        (has_effect & !blocked) | (awaited & blocked)
+    }
 }
 
 const IGNORED_BY_DEFAULT: u64 = signal_bit(libc::SIGCHLD)
@@ -160,21 +174,25 @@ const IGNORED_BY_DEFAULT: u64 = signal_bit(libc::SIGCHLD)
     | signal_bit(libc::SIGURG)
     | signal_bit(libc::SIGWINCH);
 
-/// Returns the signal state of a thread. `blocked_override` replaces the thread's signal mask.
-pub(crate) fn signals(tid: Tid, blocked_override: Option<u64>) -> Signals {
+pub(crate) fn signals(tid: Tid) -> Signals {
     let status = read(tid, "status");
     let [thread_pending, process_pending, blocked, ignored, caught] =
         ["SigPnd:", "ShdPnd:", "SigBlk:", "SigIgn:", "SigCgt:"]
             .map(|name| named_field(&status, name).and_then(parse_hex).unwrap_or(0));
-
-    let has_effect = !ignored & (caught | !IGNORED_BY_DEFAULT);
-    let deliverable = has_effect & !blocked_override.unwrap_or(blocked);
     Signals {
-        thread_pending: thread_pending & deliverable,
-        process_pending: process_pending & deliverable,
+        thread_pending,
+        process_pending,
+        blocked,
+        ignored,
         caught,
-        continued: (thread_pending | process_pending) & signal_bit(libc::SIGCONT) != 0,
     }
+}
+
+/// Returns the number of file descriptors for which the kernel's table of a thread has room.
+pub(crate) fn fd_table_len(tid: Tid) -> usize {
+    named_field(&read(tid, "status"), "FDSize:")
+        .and_then(|len| len.parse().ok())
+        .unwrap_or(0)
 }
 
 /// Returns the TID of a thread in its own PID namespace.
@@ -328,6 +346,47 @@ fn fdinfo_field(process: Tid, fd: i32, name: &str) -> Option<String> {
     named_field(&info, name).map(str::to_owned)
 }
 
+/// Iterates over the file descriptors of a thread whose files have no inode of their own, and are of
+/// a `kind` such as `timerfd`.
+pub(crate) fn anonymous_fds(tid: Tid, kind: &str) -> impl Iterator<Item = i32> {
+    let name = PathBuf::from(format!("anon_inode:[{kind}]"));
+    let entries = fs::read_dir(format!("/proc/{tid}/fd"));
+    let entries = entries.into_iter().flatten().flatten();
+    entries
+        .filter(move |entry| fs::read_link(entry.path()).is_ok_and(|link| link == name))
+        .filter_map(|entry| entry.file_name().to_str()?.parse().ok())
+}
+
+/// An entry in the set of an epoll instance.
+pub(crate) struct EpollRegistration {
+    /// The file descriptor of the instance.
+    pub(crate) epoll: i32,
+    pub(crate) events: u32,
+    pub(crate) data: u64,
+}
+
+/// Returns the entries for `fd` in the epoll sets of a thread.
+pub(crate) fn epoll_registrations(tid: Tid, fd: i32) -> Vec<EpollRegistration> {
+    let mut registrations = Vec::new();
+    for epoll in anonymous_fds(tid, "eventpoll") {
+        // An entry looks like `tfd:  5 events: 1d data: ffff  pos:0 ino:61af sdev:7`.
+        for line in read(tid, &format!("fdinfo/{epoll}")).lines() {
+            let words: Vec<&str> = line.split_whitespace().collect();
+            if let ["tfd:", target, "events:", events, "data:", data, ..] = words[..]
+                && target.parse() == Ok(fd)
+                && let (Ok(events), Some(data)) = (u32::from_str_radix(events, 16), parse_hex(data))
+            {
+                registrations.push(EpollRegistration {
+                    epoll,
+                    events,
+                    data,
+                });
+            }
+        }
+    }
+    registrations
+}
+
 /// Returns the clock id of a timerfd.
 pub(crate) fn timerfd_clock(process: Tid, fd: i32) -> i32 {
     fdinfo_field(process, fd, "clockid:")
@@ -397,13 +456,6 @@ pub(crate) fn is_random_device(process: Tid, fd: i32) -> bool {
     const RANDOM: libc::dev_t = libc::makedev(1, 8);
     const URANDOM: libc::dev_t = libc::makedev(1, 9);
     fd_metadata(process, fd).is_some_and(|file| matches!(file.rdev(), RANDOM | URANDOM))
-}
-
-/// Returns `true` if a file descriptor is a pipe or socket, so that a write may block on its
-/// reader.
-pub(crate) fn is_pipe_or_socket(process: Tid, fd: i32) -> bool {
-    fd_metadata(process, fd)
-        .is_some_and(|file| file.file_type().is_fifo() || file.file_type().is_socket())
 }
 
 #[cfg(test)]

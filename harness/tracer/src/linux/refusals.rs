@@ -9,10 +9,10 @@ use std::collections::BTreeSet;
 use rustix::io::Errno;
 use swelkie_protocol::envelope::Envelope;
 
-use crate::system::arch::LegacyCall;
 use crate::system::call::{Call, ThreadId};
 use crate::system::calls::CloneArguments;
-use crate::system::pipes::Pipes;
+use crate::system::calls::row::Syscall;
+use crate::system::pipes::{Pipes, StandardPipe};
 use crate::system::sys::Tid;
 use crate::{Exit, Refusals, RefusedCall};
 
@@ -38,6 +38,10 @@ struct Refusal {
     successors: BTreeSet<Tid>,
     /// `true` if `process` has exited with status 0.
     has_succeeded: bool,
+    /// `true` if `thread` has slept since the refusal.
+    has_slept: bool,
+    /// `true` if `thread` has exited, or keeps trying after each sleep.
+    is_stuck: bool,
 }
 
 impl RefusalLog {
@@ -46,6 +50,11 @@ impl RefusalLog {
             count: self.count,
             tolerated: self.tolerated,
             unresolved: self.unresolved.last().map(|refusal| refusal.call),
+            stuck: self
+                .unresolved
+                .iter()
+                .rfind(|refusal| refusal.is_stuck && !refusal.has_succeeded)
+                .map(|refusal| refusal.call),
         }
     }
 
@@ -61,6 +70,10 @@ impl RefusalLog {
         error: Errno,
     ) {
         self.count += 1;
+        let is_retry = self
+            .unresolved
+            .iter()
+            .any(|earlier| earlier.process == process && (earlier.has_slept || earlier.is_stuck));
         self.unresolved.retain(|earlier| earlier.process != process);
         self.unresolved.push(Refusal {
             call: RefusedCall {
@@ -71,6 +84,8 @@ impl RefusalLog {
             thread,
             successors: BTreeSet::new(),
             has_succeeded: false,
+            has_slept: false,
+            is_stuck: is_retry,
         });
     }
 
@@ -85,10 +100,14 @@ impl RefusalLog {
             self.resolve(|refusal| refusal.thread == call.thread);
         }
 
+        for refusal in &mut self.unresolved {
+            refusal.has_slept |= refusal.thread == call.thread && may_sleep(call);
+        }
+
         // Another program may take over. A helper that reads a pipe of its own does not.
         if is_stdin_read(call)
             && let Some(file) = call.fd_metadata(libc::STDIN_FILENO)
-            && pipes.is_pipe_of(libc::STDIN_FILENO, &file)
+            && pipes.identify(&file) == Some(StandardPipe::Input)
         {
             self.resolve(|refusal| refusal.successors.contains(&call.process));
         }
@@ -112,6 +131,12 @@ impl RefusalLog {
         self.resolve(|refusal| refusal.process == process);
         for refusal in &mut self.unresolved {
             refusal.successors.insert(process);
+        }
+    }
+
+    pub(crate) fn observe_thread_exit(&mut self, thread: ThreadId) {
+        for refusal in &mut self.unresolved {
+            refusal.is_stuck |= refusal.thread == thread;
         }
     }
 
@@ -149,12 +174,23 @@ fn resumes_work(call: &Call) -> bool {
 /// Returns `true` if `call` may wait on an epoll instance. A timeout of zero does not count,
 /// because Node.js polls its event loop once more while it exits on an uncaught error.
 fn is_blocking_epoll_wait(call: &Call) -> bool {
-    let has_millis =
-        call.number() == libc::SYS_epoll_pwait || call.legacy() == Some(LegacyCall::EpollWait);
-    if has_millis {
-        call.int_argument(3) != 0
-    } else {
-        call.number() == libc::SYS_epoll_pwait2
+    match call.identify() {
+        Some(Syscall::epoll_wait | Syscall::epoll_pwait) => call.int_argument(3) != 0,
+        other => other == Some(Syscall::epoll_pwait2),
+    }
+}
+
+/// Returns `true` for the calls with which runtimes implement a sleep.
+fn may_sleep(call: &Call) -> bool {
+    use Syscall::{clock_nanosleep, futex, nanosleep, poll, ppoll, pselect6, select};
+
+    match call.identify() {
+        Some(futex) => {
+            let command = call.int_argument(1) & libc::FUTEX_CMD_MASK;
+            matches!(command, libc::FUTEX_WAIT | libc::FUTEX_WAIT_BITSET)
+        }
+        Some(nanosleep | clock_nanosleep | poll | ppoll | select | pselect6) => true,
+        _ => false,
     }
 }
 

@@ -12,7 +12,6 @@ use std::ops::ControlFlow;
 use swelkie_protocol::Time;
 
 use crate::system::call::{Call, ThreadId};
-use crate::system::calls::metadata;
 use crate::system::explore::{Explorer, Stall};
 use crate::system::spin_loop::SpinLoop;
 use crate::system::sys::{self, ERESTARTSYS, StopReason, Tid, Until, WaitStatus};
@@ -73,15 +72,16 @@ impl Tracer {
         let was_blocked = host.ready.is_empty();
         host.clock.catch_up(now, was_blocked);
         host.pipes.set_time(now);
+        self.throttle_if_endless(node);
 
         self.deliver_input_and_timeouts(node);
         if !was_blocked {
-            // Threads that never wait must not starve those that wait for input or a signal.
-            self.wake_signaled(node);
+            // Threads that never wait must not starve those that wait for input.
             self.wake_ready_files(node);
         }
 
         loop {
+            self.wake_signaled(node);
             let host = &self.nodes[node];
             if host.ready.is_empty() {
                 let may_have_work = self.wake_blocked(node);
@@ -100,6 +100,27 @@ impl Tracer {
         }
     }
 
+    /// Starts to throttle a node that is never idle, once the work of all nodes since they were idle
+    /// exceeds what is likely to be finite. Nodes that run the same program tend to loop at the same
+    /// time, so a limit for each would take too much real time.
+    fn throttle_if_endless(&mut self, node: usize) {
+        const MAX_TOTAL_WORK: i64 = 2_000_000;
+        const MIN_SHARE: i64 = MAX_TOTAL_WORK / 8;
+
+        if self.nodes[node].clock.work() < MIN_SHARE {
+            return;
+        }
+        let total: i64 = self
+            .nodes
+            .iter()
+            .filter(|host| host.exit.is_none())
+            .map(|host| host.clock.work())
+            .sum();
+        if total >= MAX_TOTAL_WORK {
+            self.nodes[node].clock.throttle();
+        }
+    }
+
     fn deliver_input_and_timeouts(&mut self, node: usize) {
         // A parked spin loop may poll stdin with a call that is not intercepted.
         if self.nodes[node].pipes.flush_stdin() {
@@ -110,10 +131,8 @@ impl Tracer {
 
     /// Looks for work while all threads of a node are blocked. Returns `true` if there may be any.
     fn wake_blocked(&mut self, node: usize) -> bool {
-        self.nodes[node].pipes.poll_output();
-        self.wake_signaled(node)
-            || self.wake_ready_files(node)
-            || self.nodes[node].pipes.flush_stdin()
+        self.nodes[node].pipes.drain();
+        self.wake_ready_files(node) || self.nodes[node].pipes.flush_stdin()
     }
 
     /// Returns the time of a node's next wakeup, unless that is after `until` or the caller has to
@@ -137,10 +156,9 @@ impl Tracer {
         node: usize,
         keep_running: &mut dyn FnMut() -> bool,
     ) -> ControlFlow<Halt> {
-        let id = self.nodes[node]
-            .ready
-            .pop_front()
-            .expect("a thread is ready");
+        let host = &mut self.nodes[node];
+        let id = host.ready.pop_front().expect("a thread is ready");
+        host.is_next_fixed = false;
         if self.dispatch(id) == Flow::Running {
             self.supervise(id, keep_running)?;
         }
@@ -275,14 +293,11 @@ impl Tracer {
         if let Some(call) = &call {
             self.intercept_queries(call);
         }
+        let handler = call.as_ref().and_then(|call| self.handler(call));
         if let Some(call) = &call
-            && self.ignores(call)
+            && handler.is_none()
         {
-            if metadata::is_query(call) {
-                self.execute_query(call);
-            } else {
-                self.observe_file_change(call);
-            }
+            self.observe_ignored(call);
 
             // This stop has canceled any interrupt from the watchdog, so request it again.
             if observation.interruption.is_some() {
@@ -321,10 +336,19 @@ impl Tracer {
         // The thread has stopped on its own, so the watchdog starts over.
         *observation = Observation::default();
         self.end_computation(id);
-        ControlFlow::Continue(match call {
-            Some(call) => self.handle_syscall_entry(call),
+        ControlFlow::Continue(match call.zip(handler) {
+            Some((call, handler)) => self.handle_call(call, handler),
             None => self.handle_stop(id, event),
         })
+    }
+
+    /// Keeps the metadata of files virtual at the entry of a call that has no handler.
+    pub(super) fn observe_ignored(&mut self, call: &Call) {
+        if call.row().is_query() {
+            self.execute_query(call);
+        } else {
+            self.observe_file_change(call);
+        }
     }
 
     /// Records that the computation of a thread was finite.
@@ -380,11 +404,13 @@ impl Tracer {
         }
     }
 
-    /// Puts the running thread at the front of the run queue, so that no other thread overtakes it.
+    /// Puts a thread at the front of the run queue, so that no other thread overtakes it.
     pub(super) fn make_next(&mut self, id: ThreadId, resume: Resume) {
         let thread = &mut self.threads[id];
         thread.state = ThreadState::Ready(resume);
-        self.nodes[thread.node].ready.push_front(id);
+        let host = &mut self.nodes[thread.node];
+        host.ready.push_front(id);
+        host.is_next_fixed = true;
     }
 
     /// Suspends a thread for `delay` nanoseconds of virtual time.
@@ -434,6 +460,7 @@ impl Tracer {
             // A thread that has exited since may have closed the socket.
             Call {
                 socket: OnceCell::new(),
+                written_file: OnceCell::new(),
                 ..thread.current_call().clone()
             }
         } else {
@@ -520,7 +547,7 @@ impl Tracer {
                 // An ignored call must not end the stall early, so step over it.
                 Err(StopReason::SyscallEntry) => {
                     let call = self.read_call(id);
-                    if !self.ignores(&call) {
+                    if self.handler(&call).is_some() {
                         return Err(StopReason::SyscallEntry);
                     }
                     self.step_over(&call)?;
@@ -541,19 +568,19 @@ impl Tracer {
         let result = self.step_thread(id);
         if result == Err(StopReason::SyscallEntry) {
             let call = self.read_call(id);
-            if metadata::is_query(&call) {
+            if call.row().is_query() {
                 return self.step_over(&call);
             }
         }
         result
     }
 
-    /// Single-steps a thread through an [ignored](Tracer::ignores) call, at whose entry it is.
+    /// Single-steps a thread through a call without a [handler](Tracer::handler), at whose entry it is.
     fn step_over(&mut self, call: &Call) -> Result<(), StopReason> {
         self.sync_clock_reads(call.thread);
         self.observe_file_change(call);
         self.step_thread(call.thread)?;
-        if metadata::is_query(call) {
+        if call.row().is_query() {
             self.finish_query(call, sys::registers(call.tid).result());
         }
         Ok(())

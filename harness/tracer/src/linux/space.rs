@@ -94,7 +94,7 @@ pub(crate) fn restore_segv_handler(tid: Tid, action: &SignalAction) {
     // so SIGBUS is a cheap indicator of whether SIGSEGV was blocked.
     let blocked = sys::signal_mask(tid);
     let was_blocked = blocked & sys::signal_bit(libc::SIGBUS) != 0;
-    let has_lost_handler = was_blocked && proc::signals(tid, None).caught & SEGV == 0;
+    let has_lost_handler = was_blocked && proc::signals(tid).caught & SEGV == 0;
     if !has_lost_handler {
         return;
     }

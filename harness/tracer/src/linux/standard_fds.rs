@@ -1,83 +1,90 @@
-//! Tracks whether file descriptors 0, 1 and 2 of a process refer to the pipes of its node.
+//! Tracks which pipes of its node the file descriptors 0, 1 and 2 of a process refer to.
 //!
 //! Most intercepted calls use these descriptors. Inspecting a tracee's descriptor takes three
-//! system calls, which the tracer can skip for a pipe that it already knows. A descriptor is
-//! inspected after `execve`, and the seccomp filter reports the calls that can close or replace it.
+//! system calls, so the result is kept until the seccomp filter reports a call that can close or
+//! replace the descriptor.
 
-use libc::c_long;
+use std::cell::OnceCell;
 
-use crate::system::arch::LegacyCall;
+use crate::Stream;
+use crate::system::Tracer;
 use crate::system::call::{Call, ThreadId};
-use crate::system::pipes::Pipes;
-use crate::system::sys::Tid;
-use crate::system::{Tracer, proc};
+use crate::system::calls::row::Syscall;
+use crate::system::pipes::StandardPipe;
 
 /// The standard file descriptors.
 pub(crate) const FDS: [u32; 3] = [0, 1, 2];
 
-/// Iterates over the calls that close file descriptors, each with the index of the argument that
-/// holds the lowest one. Only a call on one of [`FDS`] is intercepted, and it has no effect on
-/// scheduling.
-pub(crate) fn closing_calls() -> impl Iterator<Item = (c_long, usize)> {
-    let dup2 = LegacyCall::Dup2.number().map(|number| (number, 1));
-    [
-        (libc::SYS_close, 0),
-        (libc::SYS_close_range, 0),
-        (libc::SYS_dup3, 1),
-    ]
-    .into_iter()
-    .chain(dup2)
-}
-
-pub(crate) fn is_closing_call(number: c_long) -> bool {
-    closing_calls().any(|(closing, _)| closing == number)
-}
-
-/// For each standard file descriptor of a process, `true` if it is known to refer to its pipe.
+/// The standard file descriptors of a process.
 #[derive(Default)]
-pub(crate) struct StandardFds([bool; FDS.len()]);
+pub(crate) struct StandardFds {
+    /// For each one that has been inspected, the node's pipe, or `None` for another file.
+    pipes: [OnceCell<Option<StandardPipe>>; FDS.len()],
+    /// `true` if another process can close the file descriptors, so that nothing may be kept.
+    pub(crate) is_shared: bool,
+}
 
 impl StandardFds {
-    /// Compares the file descriptors of thread `tid` with the `pipes` of its node.
-    pub(crate) fn inspect(tid: Tid, pipes: &Pipes) -> StandardFds {
-        StandardFds(
-            FDS.map(u32::cast_signed).map(|fd| {
-                proc::fd_metadata(tid, fd).is_some_and(|file| pipes.is_pipe_of(fd, &file))
-            }),
-        )
-    }
-
     /// Forgets the file descriptors that `call` may close.
     fn observe_call(&mut self, call: &Call) {
         let first = call.argument(0) as u32;
         let second = call.argument(1) as u32;
-        let closed = match call.number() {
-            libc::SYS_close => first..=first,
-            libc::SYS_close_range => first..=second,
-            libc::SYS_dup3 => second..=second,
-            _ if call.legacy() == Some(LegacyCall::Dup2) => second..=second,
+        let closed = match call.identify() {
+            Some(Syscall::close) => first..=first,
+            Some(Syscall::close_range) => first..=second,
+            Some(Syscall::dup2 | Syscall::dup3) => second..=second,
             _ => return,
         };
 
-        for (fd, is_known) in FDS.iter().zip(&mut self.0) {
-            *is_known &= !closed.contains(fd);
+        for (fd, pipe) in FDS.iter().zip(&mut self.pipes) {
+            if closed.contains(fd) {
+                pipe.take();
+            }
         }
     }
 }
 
 impl Tracer {
     /// Returns the system call at whose entry a thread is stopped, and notes what it may close.
-    pub(super) fn read_call(&mut self, id: ThreadId) -> Call {
+    pub(crate) fn read_call(&mut self, id: ThreadId) -> Call {
         let call = self.threads.read_call(id);
         let process = self.process_mut(call.process);
         process.standard_fds.observe_call(&call);
         call
     }
 
-    /// Returns `true` if `fd` is a standard file descriptor of the process that makes `call`, and
-    /// is known to refer to the node's pipe for that stream.
-    pub(super) fn is_standard_pipe(&self, call: &Call, fd: i32) -> bool {
-        let StandardFds(known) = &self.processes[&call.process].standard_fds;
-        usize::try_from(fd).is_ok_and(|index| known.get(index) == Some(&true))
+    /// Returns the node's pipe to which `fd` refers, if `fd` is a standard file descriptor.
+    pub(crate) fn standard_pipe(&self, call: &Call, fd: i32) -> Option<StandardPipe> {
+        let fds = &self.processes[&call.process].standard_fds;
+        let known = fds.pipes.get(usize::try_from(fd).ok()?)?;
+        if let Some(&pipe) = known.get()
+            && !fds.is_shared
+        {
+            return pipe;
+        }
+
+        // A closed descriptor is not recorded, because any call may open it.
+        let pipe = self.nodes[call.node].pipes.identify(&call.fd_metadata(fd)?);
+        _ = known.set(pipe);
+        pipe
+    }
+
+    pub(crate) fn is_standard_pipe(&self, call: &Call, fd: i32) -> bool {
+        self.standard_pipe(call, fd).is_some()
+    }
+
+    /// Returns the output of the node to which a call writes, through whichever file descriptor.
+    pub(crate) fn output_stream(&self, call: &Call) -> Option<Stream> {
+        if !call.is_write() {
+            return None;
+        }
+        let pipe = match call.int_argument(0) {
+            fd @ ..=libc::STDERR_FILENO => self.standard_pipe(call, fd),
+            _ => self.nodes[call.node].pipes.identify(call.written_file()?),
+        };
+        match pipe? {
+            StandardPipe::Output(stream) => Some(stream),
+            StandardPipe::Input => None,
+        }
     }
 }

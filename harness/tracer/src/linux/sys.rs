@@ -27,7 +27,7 @@ use rustix::event::{PollFd, PollFlags, poll};
 use rustix::fs::SeekFrom;
 use rustix::net::sockopt::{self, Timeout};
 use rustix::process::{PidfdFlags, PidfdGetfdFlags};
-use rustix::time::{Itimerspec, TimerfdTimerFlags, Timespec};
+use rustix::time::Timespec;
 
 use crate::Exit;
 use crate::system::arch::{self, FpRegisters, Registers};
@@ -42,6 +42,8 @@ pub(crate) const CALLING_THREAD: Tid = 0;
 pub(crate) const MIN_PAGE_SIZE: u64 = 4096;
 /// The kernel's internal error for an interrupted system call that may be restarted.
 pub(crate) const ERESTARTSYS: i64 = 512;
+/// The kernel's internal error for a call that it restarts unless a signal handler runs.
+pub(crate) const ERESTARTNOHAND: i64 = 514;
 /// The period of the [`Watchdog`] in nanoseconds, on a machine without a [`slowdown`].
 pub(crate) const TICK_PERIOD: u64 = 10_000_000;
 
@@ -213,6 +215,78 @@ pub(crate) fn resume_with_signal(tid: Tid, until: Until, signal: Option<c_int>) 
 /// Returns the signal at which a thread has stopped, or `None` if the thread is not stopped.
 pub(crate) fn signal_info(tid: Tid) -> Option<libc::siginfo_t> {
     ptrace::getsiginfo(Pid::from_raw(tid)).ok()
+}
+
+/// Iterates over the signals that are pending for a stopped thread, or for its process.
+pub(crate) fn queued_signals(tid: Tid) -> impl Iterator<Item = SignalInfo> {
+    const THREAD_QUEUE: u32 = 0;
+    const PROCESS_QUEUE: u32 = 1;
+
+    /// The kernel's `struct ptrace_peeksiginfo_args`.
+    #[repr(C)]
+    struct Range {
+        offset: u64,
+        queue: u32,
+        count: i32,
+    }
+
+    [THREAD_QUEUE, PROCESS_QUEUE]
+        .into_iter()
+        .flat_map(move |queue| {
+            (0..).map_while(move |offset| {
+                let range = Range {
+                    offset,
+                    queue,
+                    count: 1,
+                };
+                let mut info = SignalInfo::default();
+                let (address, data) = (&raw const range, &raw mut info);
+                // SAFETY: the request reads `range`, and writes at most one `siginfo_t` to `info`.
+                unsafe {
+                    request(
+                        libc::PTRACE_PEEKSIGINFO,
+                        tid,
+                        address as usize,
+                        data as usize,
+                    )
+                };
+                (info.signal != 0).then_some(info)
+            })
+        })
+}
+
+/// Returns `true` if any signal is pending for a stopped thread. This is much faster than procfs.
+pub(crate) fn has_queued_signal(tid: Tid) -> bool {
+    queued_signals(tid).next().is_some()
+}
+
+/// A `siginfo_t`, with the fields that it has for `SI_TIMER`.
+#[derive(Default)]
+#[repr(C)]
+pub(crate) struct SignalInfo {
+    pub(crate) signal: c_int,
+    pub(crate) errno: c_int,
+    pub(crate) code: c_int,
+    pub(crate) padding: c_int,
+    pub(crate) timer: c_int,
+    pub(crate) overruns: c_int,
+    pub(crate) value: u64,
+    pub(crate) unused: [u64; 12],
+}
+
+const _: () = assert!(size_of::<SignalInfo>() == size_of::<libc::siginfo_t>());
+
+/// Like [`signal`], for a signal with details.
+pub(crate) fn queue_signal(process: Tid, thread: Option<Tid>, info: &SignalInfo) {
+    let signal = info.signal;
+    let info = std::ptr::from_ref(info);
+    // SAFETY: both calls only read the `siginfo_t` at `info`.
+    unsafe {
+        match thread {
+            Some(tid) => libc::syscall(libc::SYS_rt_tgsigqueueinfo, process, tid, signal, info),
+            None => libc::syscall(libc::SYS_rt_sigqueueinfo, process, signal, info),
+        };
+    }
 }
 
 /// Lets a stopped thread execute one instruction.
@@ -461,38 +535,13 @@ pub(crate) fn next_data(file: &File, offset: u64) -> Option<std::ops::Range<u64>
     Some(start..rustix::fs::seek(file, SeekFrom::Hole(start)).ok()?)
 }
 
-/// Disarms a timerfd, and discards its expirations.
-pub(crate) fn disarm_timerfd(timer: &OwnedFd) {
-    set_timerfd(timer, 0);
-}
+/// Replaces the number of expirations that a read of a timerfd returns. Returns `false` if the kernel
+/// lacks `CONFIG_CHECKPOINT_RESTORE`.
+pub(crate) fn set_timerfd_ticks(timer: &OwnedFd, ticks: u64) -> bool {
+    const TFD_IOC_SET_TICKS: libc::Ioctl = 0x4008_5400;
 
-/// Makes a timerfd readable.
-pub(crate) fn expire_timerfd(timer: &OwnedFd) {
-    const MAX_POLLS: u32 = 100;
-    const POLL_TIMEOUT: Timespec = Timespec {
-        tv_sec: 0,
-        tv_nsec: 10_000_000,
-    };
-
-    // Even a timer of 1 ns expires only when the kernel gets to it. A tick may end a poll.
-    set_timerfd(timer, 1);
-    let mut readable = [PollFd::new(timer, PollFlags::IN)];
-    for _ in 0..MAX_POLLS {
-        if poll(&mut readable, Some(&POLL_TIMEOUT)) == Ok(1) {
-            return;
-        }
-    }
-}
-
-fn set_timerfd(timer: &OwnedFd, nanos: i64) {
-    let setting = Itimerspec {
-        it_interval: Timespec::default(),
-        it_value: Timespec {
-            tv_sec: 0,
-            tv_nsec: nanos,
-        },
-    };
-    _ = rustix::time::timerfd_settime(timer, TimerfdTimerFlags::empty(), &setting);
+    // SAFETY: the request reads 8 bytes from `ticks`.
+    unsafe { libc::ioctl(timer.as_raw_fd(), TFD_IOC_SET_TICKS, &raw const ticks) == 0 }
 }
 
 /// Sends a signal to a process, or to one of its threads.

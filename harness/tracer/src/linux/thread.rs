@@ -48,9 +48,7 @@ pub(crate) struct Thread {
     pub(crate) call: Option<Call>,
     /// The work to do when `call` returns.
     pub(crate) continuation: Option<Continuation>,
-    /// The number of bytes written so far of a write that was split into chunks.
-    pub(crate) written: u64,
-    /// The progress of `call`, if it has had to wait for a socket.
+    /// The progress of `call`, if it has had to wait for a socket, a pipe or a System V object.
     pub(crate) transfer: Option<Transfer>,
     /// The number of system calls in the current time slice.
     pub(crate) slice_syscalls: u32,
@@ -81,7 +79,6 @@ impl Thread {
             nice: 0,
             call: None,
             continuation: None,
-            written: 0,
             transfer: None,
             slice_syscalls: 0,
             preemptions: 0,
@@ -125,21 +122,6 @@ impl Thread {
         let mut registers = self.current_call().registers;
         registers.skip_syscall(result);
         sys::set_registers(self.tid, &registers);
-    }
-
-    /// Records the `result` of one chunk of a write of `length` bytes. Returns the result of the
-    /// whole write, or `None` if another chunk must follow.
-    pub(crate) fn record_chunk(&mut self, result: i64, length: u64) -> Option<i64> {
-        if result > 0 {
-            self.written += result.cast_unsigned();
-            if self.written < length {
-                return None;
-            }
-        }
-
-        // An error is reported only if nothing was written before it.
-        let written = std::mem::take(&mut self.written).cast_signed();
-        Some(if written > 0 { written } else { result })
     }
 
     /// Removes the explorer's breakpoint if it would keep the thread from executing its next
@@ -253,6 +235,7 @@ impl Threads {
             disk_handling: OnceCell::new(),
             pollfds: OnceCell::new(),
             socket: OnceCell::new(),
+            written_file: OnceCell::new(),
         }
     }
 }
@@ -325,10 +308,13 @@ pub(crate) enum Wait {
     Futex,
     Files(PolledFiles),
     Socket(SocketWait),
-    /// A signal that is not blocked.
+    /// A signal that is not blocked, or is in the set `awaited`.
     Signal {
-        /// The signal mask during the wait, or `None` for the thread's own mask.
-        blocked: Option<u64>,
+        awaited: u64,
+    },
+    /// A change of a System V object, after the node has made this many `changes`.
+    Ipc {
+        changes: u64,
     },
     Child,
     /// The latency of a disk call. A signal does not interrupt it.
@@ -339,14 +325,14 @@ pub(crate) enum Wait {
     Retry(Resume),
 }
 
-/// A call on a socket that is waiting. Its handler runs again when the wait ends.
+/// A call on a socket, a pipe or a System V object that is waiting. Its handler runs again when the wait ends.
 #[derive(Clone, Copy)]
 pub(crate) struct Transfer {
     /// The socket, if it is simulated.
     pub(crate) socket: Option<OpenSocket>,
     /// The number of bytes or messages that the call has transferred.
     pub(crate) done: u64,
-    /// The end of the socket's timeout.
+    /// The end of the call's timeout.
     pub(crate) deadline: Deadline,
 }
 
@@ -449,7 +435,7 @@ pub(crate) enum CallAction {
     Return(i64),
     /// Blocks the thread until the event occurs or the deadline is reached.
     Wait(Wait, Deadline),
-    /// Blocks a call on a socket until the event occurs or its timeout ends.
+    /// Blocks a transfer until the event occurs or its timeout ends.
     Suspend(Wait, Transfer),
     /// Moves the thread to the back of the run queue. The call returns 0.
     Yield,
@@ -464,13 +450,16 @@ impl CallAction {
     }
 }
 
+impl From<rustix::io::Errno> for CallAction {
+    fn from(error: rustix::io::Errno) -> CallAction {
+        CallAction::fail(error.raw_os_error())
+    }
+}
+
 impl From<rustix::io::Result<i64>> for CallAction {
     /// Skips the system call, which has this result.
     fn from(result: rustix::io::Result<i64>) -> CallAction {
-        match result {
-            Ok(value) => CallAction::Return(value),
-            Err(error) => CallAction::fail(error.raw_os_error()),
-        }
+        result.map_or_else(CallAction::from, CallAction::Return)
     }
 }
 
@@ -481,22 +470,22 @@ pub(crate) enum Continuation {
     FillFile(String),
     /// Records the effect of a disk call.
     Disk(Handling),
-    /// Waits until the processes that were sent SIGKILL are dead.
-    AwaitKilled,
+    /// Lets the signal that the call has sent take effect.
+    SentSignal,
     /// Decodes the abstract names of Unix sockets.
     DecodeNames(EncodedNames),
     /// Replaces the usage of the file system in the result of `statfs`.
     FileSystemUsage,
     /// Replaces the hostname in the result of `uname`.
     Hostname,
-    /// Blocks the thread if no child has changed state.
+    /// Blocks the thread if no child has changed state, unless the call has `WNOHANG`.
     WaitForChild,
     /// Retries later if the file lock is held.
     RetryLock,
     /// Halts the node if the write produced output.
     HaltAfterOutput,
-    /// Continues a write that was split into chunks.
-    ContinueWrite,
+    /// Does nothing but restore the arguments.
+    RestoreArguments,
     /// Writes the time remaining until this deadline to the call's timeout argument.
     RemainingTime(Deadline),
     /// Records the timer that `timer_create` has created.

@@ -6,11 +6,10 @@ use std::mem::offset_of;
 use crate::system::call::{Call, ThreadId};
 use crate::system::clock::NEVER;
 use crate::system::inject::Injector;
-use crate::system::sys::{self, Tid};
+use crate::system::sys::{self, StopReason, Tid};
 use crate::system::thread::{
-    BlockedThread, Continuation, ReadinessBuffers, Resume, ThreadState, Transfer, Wait,
+    BlockedThread, Continuation, ReadinessBuffers, Resume, Thread, ThreadState, Transfer, Wait,
 };
-use crate::system::timers::TimerAction;
 use crate::system::{Tracer, calls, proc};
 
 impl Tracer {
@@ -29,16 +28,7 @@ impl Tracer {
         for (_, id) in expired {
             self.time_out(id);
         }
-
-        let host = &mut self.nodes[node];
-        host.timers.expire(&host.clock, |key, action| match action {
-            TimerAction::Timerfd(timer) => sys::expire_timerfd(timer),
-            TimerAction::Signal(notification) => {
-                sys::signal(key.process, notification.thread, notification.signal);
-                host.signal_pending = true;
-            }
-            TimerAction::Nothing => {}
-        });
+        self.expire_timers(node);
     }
 
     /// Wakes a thread whose deadline has been reached.
@@ -54,7 +44,7 @@ impl Tracer {
 
         // A disk wait models I/O latency, not a kernel timer, so it has no slack.
         if !matches!(wait, Wait::Disk(_)) {
-            self.nodes[thread.node].clock.advance(TIMER_SLACK);
+            self.nodes[thread.node].clock.advance_idle(TIMER_SLACK);
         }
 
         if let Some(transfer) = thread.transfer.take() {
@@ -84,81 +74,110 @@ impl Tracer {
             }
             Wait::Child | Wait::Memory => Resume::Run,
             Wait::Retry(resume) => resume,
-            Wait::Socket(_) => unreachable!("only a transfer waits for a socket"),
+            Wait::Socket(_) | Wait::Ipc { .. } => unreachable!("only a transfer waits for this"),
         };
         self.make_ready(id, resume);
     }
 
-    /// Wakes the blocked threads that have a pending signal. Returns `true` if there were any.
+    /// Wakes a blocked thread that has a pending signal. Returns `true` if there was one.
+    ///
+    /// The thread runs next. Any other thread of its process could take the signal first, and the
+    /// kernel would then execute the blocked call in real time.
     pub(super) fn wake_signaled(&mut self, node: usize) -> bool {
-        if !std::mem::take(&mut self.nodes[node].signal_pending) {
+        let host = &mut self.nodes[node];
+        if host.is_next_fixed || !std::mem::take(&mut host.signal_pending) {
             return false;
         }
+        self.wake_continued(node);
 
-        let has_continued = self.wake_continued(node);
-        let signaled = self.signaled_threads(node);
-        let has_signaled = !signaled.is_empty();
-        for (id, mut resume) in signaled {
-            self.futexes.remove(id);
-            let thread = &mut self.threads[id];
-            if let Some(transfer) = thread.transfer.take() {
-                resume = interrupt_transfer(transfer, thread.current_call());
-            }
+        let recipients = self.signal_recipients(node);
+        // A recipient that is not blocked yet may block before it takes its signal.
+        self.nodes[node].signal_pending = !recipients.is_empty();
+        let Some((id, mut resume)) = recipients
+            .into_iter()
+            .find_map(|id| Some((id, interruption(&self.threads[id])?)))
+        else {
+            return false;
+        };
 
-            // The interrupted call must report the virtual time that is left, not the real time.
-            let reports_time = thread
-                .call
-                .as_ref()
-                .is_some_and(calls::reports_remaining_time);
-            if reports_time && let ThreadState::Waiting(_, deadline) = thread.state {
-                thread.continuation = Some(Continuation::RemainingTime(deadline));
-            }
-            self.make_ready(id, resume);
+        self.futexes.remove(id);
+        let thread = &mut self.threads[id];
+        if let Some(transfer) = thread.transfer.take() {
+            resume = interrupt_transfer(transfer, thread);
         }
-        has_continued || has_signaled
+
+        // The interrupted call must report the virtual time that is left, not the real time.
+        let reports_time = thread
+            .call
+            .as_ref()
+            .is_some_and(calls::reports_remaining_time);
+        if reports_time && let ThreadState::Waiting(_, deadline) = thread.state {
+            thread.continuation = Some(Continuation::RemainingTime(deadline));
+        }
+        self.make_next(id, resume);
+        true
     }
 
-    /// Returns the blocked threads that a pending signal interrupts, and how each one resumes.
-    fn signaled_threads(&self, node: usize) -> Vec<(ThreadId, Resume)> {
-        // A process-directed signal wakes only one thread. For each process, this is the bit set of
-        // the signals that already have their thread.
+    /// Returns the threads that have a signal to take. A signal for a process goes to its first
+    /// thread that does not block the signal, so that the main thread is preferred, as on Linux.
+    fn signal_recipients(&self, node: usize) -> Vec<ThreadId> {
+        // For each process, the set of the signals that already have their thread.
         let mut assigned: BTreeMap<Tid, u64> = BTreeMap::new();
-        let mut signaled = Vec::new();
+        let mut recipients = Vec::new();
 
-        for blocked in self.threads.blocked(node) {
-            let thread = blocked.thread;
-            if self.nodes[node].stopped.contains_key(&thread.process) {
+        for (id, thread) in self.threads.iter() {
+            if thread.node != node
+                || self.nodes[node].stopped.contains_key(&thread.process)
+                || !sys::has_queued_signal(thread.tid)
+            {
                 continue;
             }
 
-            // A call such as `sigsuspend` has its own mask. `None` stands for the thread's mask.
-            let (mask, resume) = match blocked.wait {
-                Wait::Signal { blocked: mask } => (*mask, Resume::Run),
-                // These threads are stopped at system call exit, and would restart the call.
-                Wait::Child | Wait::Retry(Resume::Restart) => (None, Resume::Interrupted),
-                // These waits are not interruptible. The signal stays pending until they end.
-                Wait::Retry(_) | Wait::Disk(_) => continue,
-                // The kernel executes the call, and the pending signal interrupts it.
-                Wait::Time | Wait::Futex | Wait::Files(_) | Wait::Memory => (None, Resume::Run),
-                // `wake_signaled` decides how a transfer ends.
-                Wait::Socket(_) => (None, Resume::Run),
+            let (mask, awaited) = match thread.state {
+                ThreadState::Waiting(Wait::Signal { awaited }, _) => {
+                    (calls::temporary_mask(thread.current_call()), awaited)
+                }
+                ThreadState::Waiting(Wait::Files(_), _) => {
+                    (calls::temporary_mask(thread.current_call()), 0)
+                }
+                _ => (None, 0),
             };
-
-            let signals = proc::signals(thread.tid, mask);
+            let signals = proc::signals(thread.tid);
             let already_assigned = assigned.entry(thread.process).or_default();
-            let unassigned = signals.process_pending & !*already_assigned;
-            if signals.thread_pending != 0 || unassigned != 0 {
-                *already_assigned |= unassigned;
-                signaled.push((blocked.id, resume));
+            let available = signals.thread_pending | (signals.process_pending & !*already_assigned);
+            let taken = available & signals.interrupting(mask, awaited);
+            if taken != 0 {
+                *already_assigned |= taken & signals.process_pending;
+                recipients.push(id);
             }
         }
-        signaled
+        recipients
+    }
+
+    /// Marks the processes that SIGKILL has hit as exiting. No other signal acts on a stopped thread,
+    /// so their parents and peers would otherwise see them die after a real delay.
+    pub(super) fn mark_killed(&mut self, node: usize) {
+        let killed: Vec<Tid> = self
+            .threads
+            .of_node(node)
+            .filter(|thread| match thread.state {
+                ThreadState::Ready(Resume::Event(StopReason::Exited(_))) => false,
+                ThreadState::Ready(_) | ThreadState::Waiting(..) => {
+                    sys::signal_info(thread.tid).is_none()
+                }
+                _ => false,
+            })
+            .map(|thread| thread.process)
+            .collect();
+        for process in killed {
+            self.threads.mark_exiting(process);
+        }
     }
 
     /// Handles a nonblocking poll or a yield. First checks whether other threads have become
     /// runnable.
     pub(super) fn handle_idle(&mut self, node: usize) {
-        if self.nodes[node].ready.is_empty() && !self.wake_signaled(node) {
+        if self.nodes[node].ready.is_empty() {
             self.wake_ready_files(node);
         }
         self.nodes[node].charge_idle();
@@ -193,26 +212,44 @@ impl Tracer {
         match (blocked.wait, &self.nodes[blocked.thread.node].network) {
             (Wait::Files(files), _) => self.is_ready(blocked.thread.current_call(), files),
             (Wait::Socket(wait), Some(network)) => wait.is_over(&network.stack),
+            (Wait::Ipc { changes }, _) => *changes != self.nodes[blocked.thread.node].ipc_changes,
             _ => false,
         }
     }
 }
 
-/// Returns the result of a call on a socket that ends early, if it has transferred anything.
+/// Returns the way in which a thread resumes if a signal ends its wait, or `None` if no signal can.
+fn interruption(thread: &Thread) -> Option<Resume> {
+    let ThreadState::Waiting(wait, _) = &thread.state else {
+        return None;
+    };
+    match wait {
+        // These threads are stopped at system call exit, and would restart the call.
+        Wait::Child | Wait::Retry(Resume::Restart) => Some(Resume::Interrupted),
+        // The signal stays pending until the wait ends.
+        Wait::Retry(_) | Wait::Disk(_) => None,
+        // The kernel executes the call, and the pending signal interrupts it.
+        _ => Some(Resume::Run),
+    }
+}
+
+/// Returns the result of a transfer that ends early, if it has transferred anything.
 fn partial_result(transfer: Transfer) -> Option<Resume> {
     (transfer.done > 0).then_some(Resume::Return(transfer.done.cast_signed()))
 }
 
-/// Ends a `call` on a socket because of a signal. The kernel must not execute it. See signal(7).
-fn interrupt_transfer(transfer: Transfer, call: &Call) -> Resume {
+/// Ends the transfer of a `thread` because of a signal. The kernel must not execute the call. See
+/// signal(7).
+fn interrupt_transfer(transfer: Transfer, thread: &Thread) -> Resume {
     if let Some(result) = partial_result(transfer) {
         return result;
     }
-    // A call with a timeout is never restarted.
-    if transfer.deadline != NEVER {
+    // A call with a timeout is never restarted, and neither is a System V call.
+    let is_ipc = matches!(thread.state, ThreadState::Waiting(Wait::Ipc { .. }, _));
+    if transfer.deadline != NEVER || is_ipc {
         return Resume::fail(libc::EINTR);
     }
-    Injector::new(call).skip_call();
+    Injector::new(thread.current_call()).skip_call();
     Resume::Interrupted
 }
 

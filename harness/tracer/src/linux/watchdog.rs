@@ -354,8 +354,7 @@ impl Tracer {
     /// Returns the stop reason if the thread reaches a ptrace stop while it is inspected.
     fn can_be_released(&mut self, id: ThreadId) -> Result<bool, StopReason> {
         let thread = &self.threads[id];
-        let handles_sigio =
-            proc::signals(thread.tid, None).caught & sys::signal_bit(libc::SIGIO) != 0;
+        let handles_sigio = proc::signals(thread.tid).caught & sys::signal_bit(libc::SIGIO) != 0;
         if handles_sigio || self.has_concurrency(thread.node) {
             return Ok(true);
         }

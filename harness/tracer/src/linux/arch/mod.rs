@@ -21,9 +21,8 @@ use libc::c_long;
 
 pub(crate) use native::{
     AUDIT_ARCH, BREAKPOINT_REPEATS, CLONE_CHILD_TID_INDEX, ELF_MACHINE, FIRST_FOREIGN_NUMBER,
-    FpRegisters, LEGACY_CALLS, RED_ZONE, Registers, SYSCALL_INSTRUCTION, cpu, debug,
-    interrupted_call, is_at_system_call, prepare_single_step, restart_interrupted_call,
-    set_breakpoint, step, vdso,
+    FpRegisters, RED_ZONE, Registers, SYSCALL_INSTRUCTION, cpu, debug, interrupted_call,
+    is_at_system_call, prepare_single_step, restart_interrupted_call, set_breakpoint, step, vdso,
 };
 
 use crate::system::sys::StopReason;
@@ -31,50 +30,6 @@ use crate::system::sys::StopReason;
 /// A function that lets a thread advance by a single step. It returns the stop reason as an error
 /// if the thread stops for any other reason.
 pub(crate) type Step<'a> = &'a mut dyn FnMut() -> Result<(), StopReason>;
-
-/// An intercepted system call that only older architectures have. Elsewhere, the C library uses a
-/// more general call in its place, such as `openat` for `open`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[allow(dead_code, reason = "aarch64 has none of these calls")]
-pub(crate) enum LegacyCall {
-    Alarm,
-    Chmod,
-    Chown,
-    Creat,
-    Dup2,
-    EpollWait,
-    Fork,
-    Lchown,
-    Link,
-    Lstat,
-    Mkdir,
-    Mknod,
-    Open,
-    Pause,
-    Poll,
-    Rename,
-    Rmdir,
-    Select,
-    Stat,
-    Symlink,
-    Time,
-    Unlink,
-    Vfork,
-}
-
-impl LegacyCall {
-    /// Returns the legacy call that has this number on this architecture, if there is one.
-    pub(crate) fn from_number(number: c_long) -> Option<LegacyCall> {
-        let &(_, call) = LEGACY_CALLS.iter().find(|entry| entry.0 == number)?;
-        Some(call)
-    }
-
-    /// Returns the number of the call, or `None` if this architecture lacks it.
-    pub(crate) fn number(self) -> Option<c_long> {
-        let &(number, _) = LEGACY_CALLS.iter().find(|entry| entry.1 == self)?;
-        Some(number)
-    }
-}
 
 /// A blocking system call that `PTRACE_INTERRUPT` has ended.
 #[derive(Clone, Copy)]

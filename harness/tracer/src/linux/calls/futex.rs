@@ -1,14 +1,17 @@
 //! Emulation of futex(2).
 
+use rustix::io::Result;
+
 use super::refused;
 use crate::system::call::{Call, ThreadId};
-use crate::system::clock::{Deadline, NEVER};
+use crate::system::clock::{ClockKind, Deadline, NEVER};
 use crate::system::futexes::{FutexKey, MATCH_ANY};
 use crate::system::thread::{CallAction, Resume, Wait};
 use crate::system::{Tracer, proc};
 
-// The parts of a priority-inheritance futex word.
+// The parts of a robust or priority-inheritance futex word.
 const WAITERS_BIT: u32 = 0x8000_0000;
+const OWNER_DIED_BIT: u32 = 0x4000_0000;
 const OWNER_MASK: u32 = 0x3fff_ffff;
 
 /// The arguments of a `futex` call. The accessors have the names of the man page.
@@ -55,21 +58,22 @@ impl FutexCall<'_> {
     }
 
     /// Returns the deadline of an operation that takes a timeout.
-    fn deadline(&self, tracer: &Tracer) -> Deadline {
-        let Some(address) = self.call.pointer_argument(3) else {
-            return NEVER;
+    fn deadline(&self, tracer: &Tracer) -> Result<Deadline> {
+        let Some(time) = self.call.read_timeout(3)? else {
+            return Ok(NEVER);
         };
 
         // Only `FUTEX_WAIT` takes a relative time.
-        let time = self.call.read_timespec(address);
         if self.command == libc::FUTEX_WAIT {
-            return tracer.nodes[self.call.node].clock.after(time);
+            return Ok(tracer.nodes[self.call.node].clock.after(time));
         }
         let has_realtime_flag = self.call.int_argument(1) & libc::FUTEX_CLOCK_REALTIME != 0;
-        Deadline {
-            time,
-            is_wall: has_realtime_flag || self.command == libc::FUTEX_LOCK_PI,
-        }
+        let clock = if has_realtime_flag || self.command == libc::FUTEX_LOCK_PI {
+            ClockKind::Wall
+        } else {
+            ClockKind::Monotonic
+        };
+        Ok(Deadline { time, clock })
     }
 }
 
@@ -117,8 +121,12 @@ fn wait(tracer: &mut Tracer, futex: &FutexCall, bitset: u32) -> CallAction {
 }
 
 fn block(tracer: &mut Tracer, futex: &FutexCall, bitset: u32) -> CallAction {
+    let deadline = match futex.deadline(tracer) {
+        Ok(deadline) => deadline,
+        Err(error) => return error.into(),
+    };
     tracer.futexes.wait(futex.key, futex.call.thread, bitset);
-    CallAction::Wait(Wait::Futex, futex.deadline(tracer))
+    CallAction::Wait(Wait::Futex, deadline)
 }
 
 fn wake(tracer: &mut Tracer, futex: &FutexCall, bitset: u32) -> CallAction {
@@ -244,6 +252,26 @@ impl Tracer {
             self.make_ready(thread, Resume::Return(0));
         }
         woken.len()
+    }
+
+    /// Wakes the waiters of the robust futexes that a thread held when it exited. The kernel has
+    /// marked those futexes, but does not know their waiters.
+    pub(crate) fn wake_robust_futexes(&mut self, node: usize) {
+        let is_abandoned = |call: &Call| {
+            let is_shared = call.int_argument(1) & libc::FUTEX_PRIVATE_FLAG == 0;
+            is_shared && call.read_u32(call.argument(0)) == Some(WAITERS_BIT | OWNER_DIED_BIT)
+        };
+        let waiters: Vec<ThreadId> = self
+            .threads
+            .blocked(node)
+            .filter(|blocked| matches!(blocked.wait, Wait::Futex))
+            .filter(|blocked| is_abandoned(blocked.thread.current_call()))
+            .map(|blocked| blocked.id)
+            .collect();
+        for id in waiters {
+            self.futexes.remove(id);
+            self.make_ready(id, Resume::Reenter);
+        }
     }
 }
 

@@ -1,48 +1,59 @@
 //! System calls that wait until one of several file descriptors is ready.
 
 use std::mem::offset_of;
+use std::ops::BitOr;
 
 use libc::pollfd;
 use rustix::event::PollFlags;
 
+use super::signals::temporary_mask;
 use super::sleep::reports_remaining_time;
-use crate::system::Tracer;
-use crate::system::call::{Call, TimeFormat};
+use crate::system::call::{Call, TimeFormat, field};
 use crate::system::clock::MILLISECOND;
 use crate::system::inject::{Injector, SCRATCH_LEN};
 use crate::system::network::stack::SocketId;
 use crate::system::network::with_synonyms;
+use crate::system::pipes::StandardPipe;
 use crate::system::sys::{self, Tid};
 use crate::system::thread::{
     CallAction, Continuation, Interest, PolledFiles, Probe, ReadinessBuffers, Wait,
 };
+use crate::system::{Tracer, proc};
 
 pub(super) fn poll(tracer: &mut Tracer, call: &Call) -> CallAction {
     poll_with_timeout(tracer, call, timeout_from_millis(call, 2))
 }
 
 pub(super) fn ppoll(tracer: &mut Tracer, call: &Call) -> CallAction {
-    poll_with_timeout(
-        tracer,
-        call,
-        timeout_from_pointer(call, 2, TimeFormat::Timespec),
-    )
+    match call.read_timeout(2) {
+        Ok(timeout) => poll_with_timeout(tracer, call, timeout),
+        Err(error) => error.into(),
+    }
 }
 
 pub(super) fn select(tracer: &mut Tracer, call: &Call) -> CallAction {
-    select_with_timeout(
-        tracer,
-        call,
-        timeout_from_pointer(call, 4, TimeFormat::Timeval),
-    )
+    let Some(address) = call.pointer_argument(4) else {
+        return select_with_timeout(tracer, call, None);
+    };
+    let Some(bytes) = call.read(address) else {
+        return CallAction::fail(libc::EFAULT);
+    };
+
+    // Unlike other calls, this one accepts a million microseconds or more.
+    if [0, 8]
+        .iter()
+        .any(|&offset| i64::from_le_bytes(field(&bytes, offset)) < 0)
+    {
+        return CallAction::fail(libc::EINVAL);
+    }
+    select_with_timeout(tracer, call, Some(TimeFormat::Timeval.decode(bytes)))
 }
 
 pub(super) fn pselect6(tracer: &mut Tracer, call: &Call) -> CallAction {
-    select_with_timeout(
-        tracer,
-        call,
-        timeout_from_pointer(call, 4, TimeFormat::Timespec),
-    )
+    match call.read_timeout(4) {
+        Ok(timeout) => select_with_timeout(tracer, call, timeout),
+        Err(error) => error.into(),
+    }
 }
 
 pub(super) fn epoll_wait(tracer: &mut Tracer, call: &Call) -> CallAction {
@@ -50,22 +61,16 @@ pub(super) fn epoll_wait(tracer: &mut Tracer, call: &Call) -> CallAction {
 }
 
 pub(super) fn epoll_pwait2(tracer: &mut Tracer, call: &Call) -> CallAction {
-    epoll_with_timeout(
-        tracer,
-        call,
-        timeout_from_pointer(call, 3, TimeFormat::Timespec),
-    )
+    match call.read_timeout(3) {
+        Ok(timeout) => epoll_with_timeout(tracer, call, timeout),
+        Err(error) => error.into(),
+    }
 }
 
 /// Converts a timeout argument in milliseconds to nanoseconds. A negative value means no timeout.
 fn timeout_from_millis(call: &Call, argument: usize) -> Option<u64> {
     let millis = u64::try_from(call.int_argument(argument)).ok()?;
     Some(millis * MILLISECOND)
-}
-
-/// Reads a timeout argument that points to a struct. A null pointer means no timeout.
-fn timeout_from_pointer(call: &Call, argument: usize, format: TimeFormat) -> Option<u64> {
-    Some(call.read_time(call.pointer_argument(argument)?, format))
 }
 
 /// Handles `poll` and `ppoll`. `timeout` is in nanoseconds, and `None` waits forever.
@@ -127,7 +132,13 @@ fn complete_socket_poll(tracer: &mut Tracer, call: &Call, interests: &[Interest]
 fn select_with_timeout(tracer: &mut Tracer, call: &Call, timeout: Option<u64>) -> CallAction {
     const SET_EVENTS: [i16; 3] = [libc::POLLIN, libc::POLLOUT, libc::POLLPRI];
 
-    let count = call.argument(0).min(libc::FD_SETSIZE as u64) as usize;
+    let Ok(mut count) = usize::try_from(call.int_argument(0)) else {
+        return CallAction::fail(libc::EINVAL);
+    };
+    // The kernel reads no more than its table of file descriptors holds, so the sets may be shorter.
+    if count > libc::FD_SETSIZE {
+        count = count.min(proc::fd_table_len(call.tid));
+    }
     // The arguments are the bitmaps for reading, writing and exceptions. Each may be null.
     let sets = [1, 2, 3].map(|index| call.pointer_argument(index));
 
@@ -159,6 +170,9 @@ fn read_fd_set(tid: Tid, address: u64, count: usize) -> Option<Vec<i32>> {
 }
 
 fn epoll_with_timeout(tracer: &mut Tracer, call: &Call, timeout: Option<u64>) -> CallAction {
+    if call.int_argument(2) <= 0 {
+        return CallAction::fail(libc::EINVAL);
+    }
     // An epoll instance is readable while it has events.
     let interests = vec![Interest::readable(call.int_argument(0))];
     wait_until_ready(tracer, call, interests, ReadinessBuffers::None, timeout)
@@ -185,6 +199,10 @@ fn wait_until_ready(
     if reports_remaining_time(call) && complete_single_poll(tracer, call, &files) {
         CallAction::Return(1)
     } else if !tracer.is_ready(call, &files) {
+        // The call may unblock a signal that is already pending.
+        if temporary_mask(call).is_some() && sys::has_queued_signal(call.tid) {
+            tracer.nodes[call.node].signal_pending = true;
+        }
         CallAction::Wait(Wait::Files(files), deadline)
     } else if reports_remaining_time(call) {
         // The kernel computes the remaining time from the real clock, so it must be replaced.
@@ -201,7 +219,7 @@ fn complete_single_poll(tracer: &Tracer, call: &Call, files: &PolledFiles) -> bo
         return false;
     };
     let has_signal_mask = call.pointer_argument(3).is_some();
-    let Some(&[revents]) = tracer.poll_events(files).as_deref() else {
+    let Some(&[revents]) = tracer.poll_events(call, files).as_deref() else {
         return false;
     };
     if revents == 0 || has_signal_mask {
@@ -235,7 +253,7 @@ impl Tracer {
         }
 
         let is_stdin = interests == [Interest::readable(libc::STDIN_FILENO)]
-            && self.is_standard_pipe(call, libc::STDIN_FILENO);
+            && self.standard_pipe(call, libc::STDIN_FILENO) == Some(StandardPipe::Input);
         if is_stdin && self.nodes[call.node].pipes.is_stdin_open() {
             return Probe::Stdin { node: call.node };
         }
@@ -247,10 +265,13 @@ impl Tracer {
         duplicates.map_or(Probe::Unavailable, Probe::Duplicates)
     }
 
-    /// Returns `revents` for each interest without blocking, or `None` if there is no probe.
-    fn poll_events(&self, files: &PolledFiles) -> Option<Vec<u16>> {
+    /// Returns `revents` for each interest without blocking, or `None` if the tracer cannot tell.
+    fn poll_events(&self, call: &Call, files: &PolledFiles) -> Option<Vec<u16>> {
         match &files.probe {
             Probe::Stdin { node } => Some(vec![self.nodes[*node].pipes.stdin_events().bits()]),
+            // A signalfd shows the signals of the thread that polls it. If the tracer polled an
+            // epoll instance that contains one, the event would even be lost.
+            _ if self.nodes[call.node].has_signalfd && sys::has_queued_signal(call.tid) => None,
             Probe::Duplicates(duplicates) => {
                 let events = files.interests.iter().map(|interest| interest.events);
                 Some(sys::poll_ready(duplicates.iter().zip(events)))
@@ -291,23 +312,41 @@ impl Tracer {
     /// Returns `true` if any of the file descriptors is ready or invalid. The thread must be
     /// stopped at system call entry.
     pub(crate) fn is_ready(&self, call: &Call, files: &PolledFiles) -> bool {
+        self.readiness(call, files) != Readiness::None
+    }
+
+    pub(super) fn readiness(&self, call: &Call, files: &PolledFiles) -> Readiness {
         if let Some(network) = &self.nodes[call.node].network
             && network.shows_any(&files.sockets)
         {
-            return true;
+            return Readiness::Ready;
         }
-        match self.poll_events(files) {
-            Some(results) => results.iter().any(|&revents| revents != 0),
-            None if self.pidfd_getfd_denied => inject_poll(call, &files.interests),
-            None => true,
+
+        let events = match self.poll_events(call, files) {
+            Some(results) => results.into_iter().fold(0, BitOr::bitor),
+            None if inject_poll(call, &files.interests) => return Readiness::Ready,
+            None => 0,
+        };
+        match events.cast_signed() {
+            0 => Readiness::None,
+            libc::POLLHUP => Readiness::HungUp,
+            _ => Readiness::Ready,
         }
     }
 }
 
-/// Injects a nonblocking poll into a thread that is stopped at the entry of `call`. This is the
-/// fallback for systems that deny `pidfd_getfd`.
+/// The combined state of the files for which a thread waits.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Readiness {
+    None,
+    /// The only event is the end of a pipe.
+    HungUp,
+    Ready,
+}
+
+/// Injects a nonblocking poll into a thread that is stopped at the entry of `call`.
 ///
-/// Returns `true` if a file descriptor is ready, or if the poll fails.
+/// Returns `true` if a file descriptor is ready or invalid, or if the poll fails.
 fn inject_poll(call: &Call, interests: &[Interest]) -> bool {
     const NO_WAIT: [u8; TimeFormat::SIZE] = [0; TimeFormat::SIZE];
     const NO_RETURNED_EVENTS: i16 = 0;
@@ -323,7 +362,11 @@ fn inject_poll(call: &Call, interests: &[Interest]) -> bool {
         }
         let timeout = injector.stage(&arguments);
         let entries = timeout + NO_WAIT.len() as u64;
-        injector.syscall(libc::SYS_ppoll, &[entries, batch.len() as u64, timeout]) != Ok(0)
+        match injector.syscall(libc::SYS_ppoll, &[entries, batch.len() as u64, timeout]) {
+            Ok(count) => count > 0,
+            // A pending signal interrupts the poll only if nothing is ready.
+            Err(error) => i64::from(error.raw_os_error()) != sys::ERESTARTNOHAND,
+        }
     });
     injector.return_to_entry();
     is_ready

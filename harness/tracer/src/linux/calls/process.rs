@@ -1,15 +1,16 @@
-//! System calls for process and thread management: creation, signals, exit, file locks and
-//! affinity.
+//! System calls for process and thread management: creation, exit and file locks.
 
 use std::mem::offset_of;
 use std::num::NonZeroU64;
 
-use crate::system::arch::{self, LegacyCall, Registers};
+use super::row::{self, Syscall};
+use super::time::RUSAGE_SIZE;
+use crate::system::Tracer;
+use crate::system::arch::{self, Registers};
 use crate::system::call::{Call, field};
-use crate::system::space::SignalAction;
+use crate::system::inject::SCRATCH;
 use crate::system::sys::{self, Tid};
 use crate::system::thread::{CallAction, Continuation};
-use crate::system::{Tracer, proc};
 
 /// The arguments of `clone` and its relatives that the tracer needs.
 pub(crate) struct CloneArguments {
@@ -34,12 +35,10 @@ impl CloneArguments {
                     child_tid: u64::from_le_bytes(field(&bytes, 16)),
                 }
             }
-            number if LegacyCall::from_number(number) == Some(LegacyCall::Vfork) => {
-                CloneArguments {
-                    flags: (libc::CLONE_VM | libc::CLONE_VFORK) as u64,
-                    child_tid: 0,
-                }
-            }
+            number if row::identify(number) == Some(Syscall::vfork) => CloneArguments {
+                flags: (libc::CLONE_VM | libc::CLONE_VFORK) as u64,
+                child_tid: 0,
+            },
             // `fork` takes no arguments.
             _ => CloneArguments {
                 flags: 0,
@@ -84,75 +83,71 @@ pub(super) fn clone(tracer: &mut Tracer, call: &Call) -> CallAction {
     }
 }
 
-/// Runs natively, and notes that blocked threads may have a pending signal.
-pub(super) fn kill(tracer: &mut Tracer, call: &Call) -> CallAction {
-    tracer.nodes[call.node].signal_pending = true;
-    if call.number() == libc::SYS_kill && call.int_argument(1) == libc::SIGKILL {
-        CallAction::Then(Continuation::AwaitKilled)
-    } else {
-        CallAction::Native
-    }
+/// Keeps address space layout randomization off for the programs that the process starts.
+pub(super) fn personality(_: &mut Tracer, call: &Call) -> CallAction {
+    // A query has all bits set, so it remains one.
+    let persona = call.argument(0) | libc::ADDR_NO_RANDOMIZE as u64;
+    replace_argument(call, 0, persona, Continuation::RestoreArguments)
 }
 
-/// Waits until the processes that a call has sent SIGKILL have closed their files. No other signal
-/// acts on a stopped thread, so their peers would otherwise see that after a real delay.
-pub(crate) fn await_killed(tracer: &Tracer, call: &Call) {
-    for thread in tracer.threads.of_node(call.node) {
-        let pending = proc::signals(thread.tid, None).process_pending;
-        let is_killed = pending & sys::signal_bit(libc::SIGKILL) != 0;
-        while is_killed && !proc::has_exited(thread.tid) {
-            std::thread::yield_now();
+/// The arguments of `wait4` or `waitid`.
+struct ChildWait {
+    options_index: usize,
+    /// The address of the `siginfo_t` of `waitid`. Only that shows whether a child was found.
+    info: Option<u64>,
+    usage: u64,
+}
+
+impl ChildWait {
+    fn of(call: &Call) -> ChildWait {
+        let is_waitid = call.number() == libc::SYS_waitid;
+        let options_index = if is_waitid { 3 } else { 2 };
+        ChildWait {
+            options_index,
+            info: is_waitid.then(|| call.pointer_argument(2).unwrap_or(SCRATCH)),
+            usage: call.argument(options_index + 1),
         }
     }
-}
 
-/// Records the SIGSEGV handler, so that it can be restored after an instruction is emulated.
-pub(super) fn rt_sigaction(tracer: &mut Tracer, call: &Call) -> CallAction {
-    // The seccomp filter intercepts this call only for SIGSEGV. A null action is only a query.
-    let action: Option<SignalAction> = call.read(call.argument(1));
-    if let Some(action) = action {
-        let has_handler = usize::from_le_bytes(field(&action, 0)) != libc::SIG_DFL;
-        tracer.process_mut(call.process).segv_handler = has_handler.then_some(action);
+    fn is_blocking(&self, call: &Call) -> bool {
+        call.int_argument(self.options_index) & libc::WNOHANG == 0
     }
-    CallAction::Native
 }
 
-pub(super) fn wait4(_: &mut Tracer, call: &Call) -> CallAction {
-    wait_for_child(call, 2)
-}
-
-pub(super) fn waitid(_: &mut Tracer, call: &Call) -> CallAction {
-    // Without `infop`, the tracer cannot tell whether `WNOHANG` found a child.
-    if call.pointer_argument(2).is_none() {
+/// Handles `wait4` and `waitid` by adding `WNOHANG`. If no child has changed state, the tracer
+/// blocks the thread.
+pub(super) fn wait(tracer: &mut Tracer, call: &Call) -> CallAction {
+    let wait = ChildWait::of(call);
+    let is_pidfd = wait.info.is_some() && call.argument(0) as u32 == libc::P_PIDFD;
+    if is_pidfd && call.fd_has_flag(call.int_argument(1), libc::O_NONBLOCK) {
         return CallAction::Native;
     }
-    wait_for_child(call, 3)
-}
-
-/// Adds `WNOHANG`. If no child has changed state, the tracer blocks the thread.
-fn wait_for_child(call: &Call, flags_index: usize) -> CallAction {
-    const NO_HANG: u64 = libc::WNOHANG as u64;
-
-    let flags = call.argument(flags_index);
-    if flags & NO_HANG != 0 {
-        return CallAction::Native;
+    if !wait.is_blocking(call) {
+        tracer.nodes[call.node].charge_fruitless_call();
     }
-    replace_argument(
-        call,
-        flags_index,
-        flags | NO_HANG,
-        Continuation::WaitForChild,
-    )
+
+    let mut registers = call.registers;
+    let options = call.argument(wait.options_index) | libc::WNOHANG as u64;
+    registers.set_argument(wait.options_index, options);
+    if let Some(info) = wait.info {
+        registers.set_argument(2, info);
+    }
+    CallAction::Rewrite(Box::new(registers), Continuation::WaitForChild)
 }
 
-/// Returns `true` unless `wait4` or `waitid` found no child that has changed state.
-pub(crate) fn found_child(call: &Call, result: i64) -> bool {
-    if result == 0 && call.number() == libc::SYS_waitid {
+/// Hides the real resource usage of the child that `wait4` or `waitid` has found. Returns `false` if
+/// the call has found none, and must wait.
+pub(crate) fn finish_wait(call: &Call, result: i64) -> bool {
+    let wait = ChildWait::of(call);
+    let has_found_child = match wait.info {
         // `waitid` sets `si_signo` to 0 if it found no child.
-        call.read_u32(call.argument(2)) != Some(0)
-    } else {
-        result != 0
+        Some(info) => result == 0 && call.read_u32(info) != Some(0),
+        None => result > 0,
+    };
+    if has_found_child {
+        call.write(wait.usage, &[0; RUSAGE_SIZE]);
     }
+    has_found_child || result < 0 || !wait.is_blocking(call)
 }
 
 /// Adds `LOCK_NB`. If the lock is held, the thread retries later.
@@ -207,13 +202,6 @@ pub(super) fn set_tid_address(tracer: &mut Tracer, call: &Call) -> CallAction {
     CallAction::Native
 }
 
-/// Reports CPU 0 and NUMA node 0.
-pub(super) fn getcpu(_: &mut Tracer, call: &Call) -> CallAction {
-    call.write(call.argument(0), &0_u32.to_le_bytes());
-    call.write(call.argument(1), &0_u32.to_le_bytes());
-    CallAction::Return(0)
-}
-
 pub(super) fn uname(_: &mut Tracer, _: &Call) -> CallAction {
     CallAction::Then(Continuation::Hostname)
 }
@@ -226,15 +214,4 @@ pub(crate) fn write_hostname(call: &Call, hostname: &str) {
     name[..hostname.len()].copy_from_slice(hostname.as_bytes());
     let offset = offset_of!(libc::utsname, nodename) as u64;
     call.write(call.argument(0) + offset, &name);
-}
-
-pub(super) fn sched_getaffinity(_: &mut Tracer, call: &Call) -> CallAction {
-    let mask = ((1_u64 << crate::CPU_COUNT) - 1).to_le_bytes();
-    call.write(call.argument(2), &mask);
-    CallAction::Return(mask.len() as i64)
-}
-
-/// Pretends to succeed. All tracees stay on the tracer's CPU.
-pub(super) fn sched_setaffinity(_: &mut Tracer, _: &Call) -> CallAction {
-    CallAction::Return(0)
 }

@@ -1,6 +1,5 @@
 //! System calls that return random bytes: `getrandom`, and reads of `/dev/random` and `/dev/urandom`.
 
-use libc::c_long;
 use rustix::io::Result;
 
 use super::Handler;
@@ -9,22 +8,13 @@ use crate::system::call::Call;
 use crate::system::thread::CallAction;
 use crate::system::{Tracer, proc};
 
-/// The system calls that are intercepted only because they may read a random device.
-pub(super) const POSITIONED_READS: [c_long; 2] = [libc::SYS_pread64, libc::SYS_preadv];
-
 impl Tracer {
     /// Returns the handler of a call that reads from a random device.
     pub(super) fn random_handler(&self, call: &Call) -> Option<Handler> {
         if !self.nodes[call.node].opened_random_device {
             return None;
         }
-        let (fd_index, handler): (usize, Handler) = match call.number() {
-            libc::SYS_read | libc::SYS_pread64 => (0, read),
-            libc::SYS_readv | libc::SYS_preadv | libc::SYS_preadv2 => (0, readv),
-            libc::SYS_splice => (0, refuse_copy),
-            libc::SYS_sendfile => (1, refuse_copy),
-            _ => return None,
-        };
+        let (fd_index, handler) = call.row().random_device?;
         let fd = call.int_argument(fd_index);
         let is_random = !self.is_standard_pipe(call, fd) && proc::is_random_device(call.tid, fd);
         is_random.then_some(handler)
@@ -36,12 +26,12 @@ pub(super) fn getrandom(tracer: &mut Tracer, call: &Call) -> CallAction {
     fill(tracer, call, &buffers).into()
 }
 
-fn read(tracer: &mut Tracer, call: &Call) -> CallAction {
+pub(super) fn read(tracer: &mut Tracer, call: &Call) -> CallAction {
     let buffers = Buffers::single(call.argument(1), call.argument(2));
     fill(tracer, call, &buffers).into()
 }
 
-fn readv(tracer: &mut Tracer, call: &Call) -> CallAction {
+pub(super) fn readv(tracer: &mut Tracer, call: &Call) -> CallAction {
     let buffers = Buffers::from_iovecs(call, call.argument(1), call.argument(2));
     buffers
         .and_then(|buffers| fill(tracer, call, &buffers))
@@ -49,7 +39,7 @@ fn readv(tracer: &mut Tracer, call: &Call) -> CallAction {
 }
 
 /// Fails a copy within the kernel, as Linux 5.10 does. Programs then fall back on `read`.
-fn refuse_copy(_: &mut Tracer, _: &Call) -> CallAction {
+pub(super) fn refuse_copy(_: &mut Tracer, _: &Call) -> CallAction {
     CallAction::fail(libc::EINVAL)
 }
 

@@ -2,16 +2,21 @@
 
 use rustix::io::Errno;
 
+use super::row::Support;
 use crate::Halt;
 use crate::system::Tracer;
 use crate::system::call::Call;
 use crate::system::thread::CallAction;
 
-/// Fails with `ENOSYS`. Most programs have a fallback.
+/// Fails with the error in the call's row, or else with `ENOSYS`. Most programs have a fallback.
 pub(super) fn refuse(tracer: &mut Tracer, call: &Call) -> CallAction {
+    let error = match call.row().support {
+        Support::Refused(error) => error,
+        _ => Errno::NOSYS,
+    };
     let refusals = &mut tracer.nodes[call.node].refusals;
-    refusals.record(call.process, call.thread, call.name(), Errno::NOSYS);
-    CallAction::fail(libc::ENOSYS)
+    refusals.record(call.process, call.thread, call.name(), error);
+    error.into()
 }
 
 /// Refuses `rseq`. The attempt that glibc makes at the start of every program is not recorded.

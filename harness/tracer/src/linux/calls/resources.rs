@@ -1,4 +1,5 @@
-//! System calls that read and change [resource limits](crate::system::limits) and nice values.
+//! System calls that read and change [resource limits](crate::system::limits), nice values
+//! and CPU affinity.
 
 use rustix::io::{Errno, Result};
 
@@ -118,4 +119,22 @@ fn find_thread(tracer: &Tracer, call: &Call, tid: i32) -> Result<ThreadId> {
         .threads
         .find(|thread| thread.node == call.node && proc::namespace_tid(thread.tid) == tid)
         .ok_or(Errno::SRCH)
+}
+
+/// Reports CPU 0 and NUMA node 0.
+pub(super) fn getcpu(_: &mut Tracer, call: &Call) -> CallAction {
+    call.write(call.argument(0), &0_u32.to_le_bytes());
+    call.write(call.argument(1), &0_u32.to_le_bytes());
+    CallAction::Return(0)
+}
+
+pub(super) fn sched_getaffinity(_: &mut Tracer, call: &Call) -> CallAction {
+    let mask = ((1_u64 << crate::CPU_COUNT) - 1).to_le_bytes();
+    call.write(call.argument(2), &mask);
+    CallAction::Return(mask.len() as i64)
+}
+
+/// Pretends to succeed. All tracees stay on the tracer's CPU.
+pub(super) fn sched_setaffinity(_: &mut Tracer, _: &Call) -> CallAction {
+    CallAction::Return(0)
 }

@@ -7,39 +7,44 @@ use rustix::io::{Errno, Result};
 
 use crate::system::Tracer;
 use crate::system::call::{Call, TimeFormat};
-use crate::system::clock::{Clock, SECOND, is_wall_clock};
+use crate::system::clock::{ClockKind, SECOND};
 use crate::system::machine::{self, CLOCK_TICK};
 use crate::system::thread::CallAction;
 
+/// The size of the kernel's `struct rusage`. Some C libraries pad theirs.
+pub(super) const RUSAGE_SIZE: usize = 144;
+
+/// Reads a clock without the vDSO. A node that does nothing else is waiting for time to pass.
+fn read_clock(tracer: &mut Tracer, call: &Call, kind: ClockKind) -> u64 {
+    let host = &mut tracer.nodes[call.node];
+    host.charge_fruitless_call();
+    host.clock.read_kind(kind)
+}
+
 pub(super) fn clock_gettime(tracer: &mut Tracer, call: &Call) -> CallAction {
-    let clock = &mut tracer.nodes[call.node].clock;
-    let time = match call.int_argument(0) {
-        id if is_wall_clock(id) => clock.read_wall(),
-        libc::CLOCK_MONOTONIC
-        | libc::CLOCK_MONOTONIC_RAW
-        | libc::CLOCK_MONOTONIC_COARSE
-        | libc::CLOCK_BOOTTIME
-        | libc::CLOCK_BOOTTIME_ALARM => clock.read(),
-        // A CPU-time clock of a process or thread.
-        _ => clock.read() - Clock::START,
-    };
-    call.write(call.argument(1), &TimeFormat::Timespec.encode(time));
-    CallAction::Return(0)
+    let result = ClockKind::of(call.int_argument(0)).and_then(|kind| {
+        let time = read_clock(tracer, call, kind);
+        call.try_write(call.argument(1), &TimeFormat::Timespec.encode(time))
+    });
+    result.map(|()| 0).into()
 }
 
 pub(super) fn clock_getres(_: &mut Tracer, call: &Call) -> CallAction {
+    if let Err(error) = ClockKind::of(call.int_argument(0)) {
+        return error.into();
+    }
     call.write(call.argument(1), &TimeFormat::Timespec.encode(1));
     CallAction::Return(0)
 }
 
 pub(super) fn gettimeofday(tracer: &mut Tracer, call: &Call) -> CallAction {
-    let time = tracer.nodes[call.node].clock.read_wall();
+    let time = read_clock(tracer, call, ClockKind::Wall);
     call.write(call.argument(0), &TimeFormat::Timeval.encode(time));
     CallAction::Return(0)
 }
 
 pub(super) fn time(tracer: &mut Tracer, call: &Call) -> CallAction {
-    let seconds = tracer.nodes[call.node].clock.read_wall() / SECOND;
+    let seconds = read_clock(tracer, call, ClockKind::Wall) / SECOND;
     call.write(call.argument(0), &seconds.to_le_bytes());
     CallAction::Return(seconds.cast_signed())
 }
@@ -90,8 +95,8 @@ fn read_clock_state(tracer: &mut Tracer, call: &Call, address: u64) -> Result<i6
 }
 
 pub(super) fn times(tracer: &mut Tracer, call: &Call) -> CallAction {
-    let now = tracer.nodes[call.node].clock.read();
-    let user_ticks = (now - Clock::START) / CLOCK_TICK;
+    let user_ticks = read_clock(tracer, call, ClockKind::Cpu) / CLOCK_TICK;
+    let now = tracer.nodes[call.node].clock.now();
 
     let mut usage = [0; size_of::<libc::tms>()];
     set_field(&mut usage, offset_of!(libc::tms, tms_utime), user_ticks);
@@ -100,13 +105,15 @@ pub(super) fn times(tracer: &mut Tracer, call: &Call) -> CallAction {
 }
 
 pub(super) fn getrusage(tracer: &mut Tracer, call: &Call) -> CallAction {
-    /// The size of the kernel's `struct rusage`. Some C libraries pad theirs.
-    const SIZE: usize = 144;
     const MAX_RESIDENT_KIB: u64 = 20_000;
 
-    let user_time = tracer.nodes[call.node].clock.read() - Clock::START;
+    let user_time = match call.int_argument(0) {
+        libc::RUSAGE_SELF | libc::RUSAGE_THREAD => read_clock(tracer, call, ClockKind::Cpu),
+        libc::RUSAGE_CHILDREN => 0,
+        _ => return CallAction::fail(libc::EINVAL),
+    };
 
-    let mut usage = [0; SIZE];
+    let mut usage = [0; RUSAGE_SIZE];
     usage[..TimeFormat::SIZE].copy_from_slice(&TimeFormat::Timeval.encode(user_time));
     set_field(
         &mut usage,

@@ -1,12 +1,14 @@
 //! Emulation of timerfds, POSIX timers and interval timers.
 
+use rustix::io::{Errno, Result};
+
 use crate::Nondeterminism;
 use crate::system::call::{Call, TimeFormat, field};
-use crate::system::clock::{Deadline, SECOND};
+use crate::system::clock::{ClockKind, SECOND};
 use crate::system::node::VirtualHost;
 use crate::system::thread::{CallAction, Continuation};
-use crate::system::timers::{Notification, PosixTimer, TimerAction, TimerId, TimerKey};
-use crate::system::{Tracer, proc, sys};
+use crate::system::timers::{ArmedTimer, Notification, PosixTimer, TimerKey};
+use crate::system::{Tracer, proc, sys, timerfd};
 
 /// An `itimerspec` or `itimerval`, in nanoseconds.
 #[derive(Clone, Copy, Default)]
@@ -18,76 +20,104 @@ struct Setting {
 }
 
 impl Setting {
-    fn read(call: &Call, address: u64, format: TimeFormat) -> Setting {
-        Setting {
-            interval: call.read_time(address, format),
-            value: call.read_time(address + TimeFormat::SIZE as u64, format),
-        }
+    fn read(call: &Call, address: u64, format: TimeFormat) -> Result<Setting> {
+        Ok(Setting {
+            interval: call.read_time(address, format)?,
+            value: call.read_time(address + TimeFormat::SIZE as u64, format)?,
+        })
+    }
+
+    fn write(self, call: &Call, address: u64, format: TimeFormat) {
+        // An armed timer must not look disarmed.
+        let value = match self.value {
+            0 => 0,
+            value => value.max(format.resolution()),
+        };
+        let bytes = [format.encode(self.interval), format.encode(value)];
+        call.write(address, bytes.as_flattened());
     }
 }
 
-/// Writes a timer's interval and remaining time to `address`.
-fn write_current_setting(
-    node: &VirtualHost,
-    call: &Call,
-    id: TimerId,
-    address: u64,
-    format: TimeFormat,
-) {
-    let setting = match node.timers.get(timer_key(call, id)) {
-        Some(timer) => Setting {
-            interval: timer.interval,
-            // An armed timer must not look disarmed.
-            value: node
-                .clock
-                .remaining(timer.deadline)
-                .max(format.resolution()),
-        },
-        None => Setting::default(),
-    };
-    let bytes = [
-        format.encode(setting.interval),
-        format.encode(setting.value),
-    ];
-    call.write(address, bytes.as_flattened());
-}
-
-/// Arms or disarms a timer. The first expiration is an absolute time on `absolute_clock` if that is
-/// given, and relative to now otherwise.
-fn apply_setting(
-    node: &mut VirtualHost,
+/// A timer that a call names.
+struct Timer {
     key: TimerKey,
-    setting: Setting,
-    absolute_clock: Option<libc::clockid_t>,
-    action: TimerAction,
-) {
-    if setting.value == 0 {
-        node.timers.disarm(key);
-        return;
-    }
-    let deadline = match absolute_clock {
-        Some(clock) => Deadline::on_clock(clock, setting.value),
-        None => node.clock.after(setting.value),
-    };
-    node.timers.arm(key, deadline, setting.interval, action);
+    clock: ClockKind,
+    /// The process and the file descriptor of a timerfd.
+    location: Option<(sys::Tid, i32)>,
 }
 
-fn timer_key(call: &Call, id: TimerId) -> TimerKey {
-    TimerKey {
-        process: call.process,
-        id,
+impl Timer {
+    /// Returns the interval timer of type `which`, an `ITIMER_*` constant.
+    fn interval(call: &Call, which: i32) -> Result<Timer> {
+        let (signal, clock) = match which {
+            libc::ITIMER_REAL => (libc::SIGALRM, ClockKind::Monotonic),
+            libc::ITIMER_VIRTUAL => (libc::SIGVTALRM, ClockKind::Cpu),
+            libc::ITIMER_PROF => (libc::SIGPROF, ClockKind::Cpu),
+            _ => return Err(Errno::INVAL),
+        };
+        let process = call.process;
+        Ok(Timer {
+            key: TimerKey::Interval { process, signal },
+            clock,
+            location: None,
+        })
+    }
+
+    /// Returns the POSIX timer whose id is the first argument.
+    fn posix(tracer: &Tracer, call: &Call) -> Result<Timer> {
+        Ok(Timer {
+            key: posix_key(call),
+            clock: posix_timer(tracer, call)?.clock,
+            location: None,
+        })
+    }
+
+    /// Replaces the setting of the timer, and returns the previous one.
+    fn set(&self, node: &mut VirtualHost, setting: Setting, is_absolute: bool) -> Setting {
+        let previous = current_setting(node, self.key);
+        if setting.value == 0 {
+            node.timers.disarm(self.key);
+        } else {
+            node.timers.arm(ArmedTimer {
+                key: self.key,
+                deadline: node.clock.deadline(self.clock, setting.value, is_absolute),
+                interval: setting.interval,
+                location: self.location,
+            });
+        }
+        previous
     }
 }
 
-/// Arms a virtual timer in place of the kernel's timer. The tracer keeps a duplicate of the
-/// timerfd, through which it makes the timerfd readable when the virtual timer expires.
+/// Returns the interval and the remaining time of a timer.
+fn current_setting(node: &VirtualHost, key: TimerKey) -> Setting {
+    node.timers
+        .get(key)
+        .map_or_else(Setting::default, |timer| Setting {
+            interval: timer.interval,
+            value: node.clock.remaining(timer.deadline).max(1),
+        })
+}
+
+/// Writes the setting of a timer to the second argument.
+fn get_setting(tracer: &Tracer, call: &Call, key: TimerKey, format: TimeFormat) -> i64 {
+    current_setting(&tracer.nodes[call.node], key).write(call, call.argument(1), format);
+    0
+}
+
+/// Applies the arguments that `timer_settime` and `timerfd_settime` share.
+fn set_time(tracer: &mut Tracer, call: &Call, timer: &Timer) -> Result<i64> {
+    let setting = Setting::read(call, call.argument(2), TimeFormat::Timespec)?;
+    let is_absolute = call.int_argument(1) & libc::TIMER_ABSTIME != 0;
+    let previous = timer.set(&mut tracer.nodes[call.node], setting, is_absolute);
+    previous.write(call, call.argument(3), TimeFormat::Timespec);
+    Ok(0)
+}
+
+/// Arms a virtual timer in place of the kernel's [timerfd].
 pub(super) fn timerfd_settime(tracer: &mut Tracer, call: &Call) -> CallAction {
     let fd = call.int_argument(0);
-    let flags = call.int_argument(1);
-    let new_setting_address = call.argument(2);
-    let old_setting_address = call.argument(3);
-
-    let Some(timer) = sys::duplicate_fd(&call.pidfd, fd) else {
+    let Some(file) = sys::duplicate_fd(&call.pidfd, fd) else {
         // Either duplication is denied, and the kernel arms a real timer, or `fd` is invalid, and
         // the kernel fails the call. Only the real timer is nondeterministic.
         if tracer.pidfd_getfd_denied {
@@ -95,41 +125,39 @@ pub(super) fn timerfd_settime(tracer: &mut Tracer, call: &Call) -> CallAction {
         }
         return CallAction::Native;
     };
+    let tag = match timerfd::tag(&file) {
+        Ok(tag) => tag.unwrap_or_else(|| tracer.new_id()),
+        Err(error) => return error.into(),
+    };
 
-    let node = &mut tracer.nodes[call.node];
-    let id = TimerId::Timerfd(fd);
-    let new_setting = Setting::read(call, new_setting_address, TimeFormat::Timespec);
-    write_current_setting(node, call, id, old_setting_address, TimeFormat::Timespec);
+    // Only an absolute time depends on the clock, which is slow to look up.
+    let is_absolute = call.int_argument(1) & libc::TFD_TIMER_ABSTIME != 0;
+    let is_wall =
+        is_absolute && ClockKind::of(proc::timerfd_clock(call.process, fd)) == Ok(ClockKind::Wall);
+    let timer = Timer {
+        key: TimerKey::Timerfd(tag),
+        clock: if is_wall {
+            ClockKind::Wall
+        } else {
+            ClockKind::Monotonic
+        },
+        location: Some((call.process, fd)),
+    };
 
-    // Setting a timerfd also discards the expirations that have not been read.
-    sys::disarm_timerfd(&timer);
-
-    let is_absolute = flags & libc::TFD_TIMER_ABSTIME != 0;
-    let absolute_clock = is_absolute.then(|| proc::timerfd_clock(call.process, fd));
-    let action = TimerAction::Timerfd(timer);
-    let key = timer_key(call, id);
-    apply_setting(node, key, new_setting, absolute_clock, action);
-    CallAction::Return(0)
+    let result = set_time(tracer, call, &timer);
+    if result.is_ok() {
+        timerfd::reset(&file, tag);
+    }
+    result.into()
 }
 
 pub(super) fn timerfd_gettime(tracer: &mut Tracer, call: &Call) -> CallAction {
-    let id = TimerId::Timerfd(call.int_argument(0));
-    get_setting(tracer, call, id, TimeFormat::Timespec)
-}
-
-pub(super) fn timer_gettime(tracer: &mut Tracer, call: &Call) -> CallAction {
-    let id = TimerId::Posix(call.int_argument(0));
-    get_setting(tracer, call, id, TimeFormat::Timespec)
-}
-
-pub(super) fn getitimer(tracer: &mut Tracer, call: &Call) -> CallAction {
-    let id = TimerId::Interval(call.int_argument(0));
-    get_setting(tracer, call, id, TimeFormat::Timeval)
-}
-
-fn get_setting(tracer: &Tracer, call: &Call, id: TimerId, format: TimeFormat) -> CallAction {
-    write_current_setting(&tracer.nodes[call.node], call, id, call.argument(1), format);
-    CallAction::Return(0)
+    let file = sys::duplicate_fd(&call.pidfd, call.int_argument(0));
+    let Some(Ok(Some(tag))) = file.as_ref().map(timerfd::tag) else {
+        return CallAction::Native;
+    };
+    let key = TimerKey::Timerfd(tag);
+    CallAction::Return(get_setting(tracer, call, key, TimeFormat::Timespec))
 }
 
 /// Lets the kernel create the timer. The kernel's timer is never armed.
@@ -139,118 +167,130 @@ pub(super) fn timer_create(_: &mut Tracer, _: &Call) -> CallAction {
 
 /// Records the settings of a timer that `timer_create` has created.
 pub(crate) fn register_timer(tracer: &mut Tracer, call: &Call) {
-    let Some(id) = call.read_u32(call.argument(2)) else {
+    let (Some(id), Ok(clock)) = (
+        call.read_u32(call.argument(2)),
+        ClockKind::of(call.int_argument(0)),
+    ) else {
         return;
     };
     let timer = PosixTimer {
-        clock: call.int_argument(0),
-        notification: read_notification(tracer, call, call.argument(1)),
+        clock,
+        notification: read_notification(tracer, call, id),
+        overruns: 0,
     };
     let process = tracer.process_mut(call.process);
     process.timers.insert(id.cast_signed(), timer);
 }
 
-/// Reads a `struct sigevent`. Returns `None` if it asks for no notification.
-fn read_notification(tracer: &Tracer, call: &Call, address: u64) -> Option<Notification> {
+/// Reads the `struct sigevent` of the new timer `id`. Returns `None` if it asks for no notification.
+fn read_notification(tracer: &Tracer, call: &Call, id: u32) -> Option<Notification> {
     // The offsets of the 32-bit fields that follow `sigev_value`.
     const SIGNAL: usize = 8;
     const METHOD: usize = 12;
     const THREAD_ID: usize = 16;
 
-    let Some(event) = call.read::<{ THREAD_ID + 4 }>(address) else {
-        // The pointer is null, for which `timer_create` defaults to SIGALRM.
-        return Some(Notification::to_process(libc::SIGALRM));
+    let Some(event) = call.read::<{ THREAD_ID + 4 }>(call.argument(1)) else {
+        // The pointer is null, which selects the defaults.
+        return Some(Notification {
+            thread: None,
+            signal: libc::SIGALRM,
+            value: id.into(),
+        });
     };
-    let signal = i32::from_le_bytes(field(&event, SIGNAL));
 
-    match i32::from_le_bytes(field(&event, METHOD)) {
-        libc::SIGEV_NONE => None,
+    let thread = match i32::from_le_bytes(field(&event, METHOD)) {
+        libc::SIGEV_NONE => return None,
         libc::SIGEV_THREAD_ID => {
             // The TID is relative to the tracee's PID namespace.
             let target = i32::from_le_bytes(field(&event, THREAD_ID));
-            let thread = tracer
+            tracer
                 .threads
                 .values()
                 .filter(|thread| thread.process == call.process)
                 .map(|thread| thread.tid)
-                .find(|&tid| proc::namespace_tid(tid) == target);
-            Some(Notification { thread, signal })
+                .find(|&tid| proc::namespace_tid(tid) == target)
         }
-        _ => Some(Notification::to_process(signal)),
+        _ => None,
+    };
+    Some(Notification {
+        thread,
+        signal: i32::from_le_bytes(field(&event, SIGNAL)),
+        value: u64::from_le_bytes(field(&event, 0)),
+    })
+}
+
+fn posix_key(call: &Call) -> TimerKey {
+    TimerKey::Posix {
+        process: call.process,
+        id: call.int_argument(0),
     }
 }
 
+fn posix_timer(tracer: &Tracer, call: &Call) -> Result<PosixTimer> {
+    let timers = &tracer.processes[&call.process].timers;
+    timers
+        .get(&call.int_argument(0))
+        .copied()
+        .ok_or(Errno::INVAL)
+}
+
 pub(super) fn timer_settime(tracer: &mut Tracer, call: &Call) -> CallAction {
-    let number = call.int_argument(0);
-    let Some(&timer) = tracer.processes[&call.process].timers.get(&number) else {
-        return CallAction::fail(libc::EINVAL);
-    };
+    Timer::posix(tracer, call)
+        .and_then(|timer| set_time(tracer, call, &timer))
+        .into()
+}
 
-    let node = &mut tracer.nodes[call.node];
-    let id = TimerId::Posix(number);
-    let setting = Setting::read(call, call.argument(2), TimeFormat::Timespec);
-    write_current_setting(node, call, id, call.argument(3), TimeFormat::Timespec);
+pub(super) fn timer_gettime(tracer: &mut Tracer, call: &Call) -> CallAction {
+    Timer::posix(tracer, call)
+        .map(|timer| get_setting(tracer, call, timer.key, TimeFormat::Timespec))
+        .into()
+}
 
-    let is_absolute = call.int_argument(1) & libc::TIMER_ABSTIME != 0;
-    let clock = is_absolute.then_some(timer.clock);
-    let action = timer
-        .notification
-        .map_or(TimerAction::Nothing, TimerAction::Signal);
-    apply_setting(node, timer_key(call, id), setting, clock, action);
-    CallAction::Return(0)
+pub(super) fn timer_getoverrun(tracer: &mut Tracer, call: &Call) -> CallAction {
+    posix_timer(tracer, call)
+        .map(|timer| i64::from(timer.overruns))
+        .into()
 }
 
 pub(super) fn timer_delete(tracer: &mut Tracer, call: &Call) -> CallAction {
-    let number = call.int_argument(0);
-    let key = timer_key(call, TimerId::Posix(number));
-    tracer.nodes[call.node].timers.disarm(key);
-    tracer.process_mut(call.process).timers.remove(&number);
+    tracer.nodes[call.node].timers.disarm(posix_key(call));
+    let process = tracer.process_mut(call.process);
+    process.timers.remove(&call.int_argument(0));
     CallAction::Native
 }
 
 pub(super) fn setitimer(tracer: &mut Tracer, call: &Call) -> CallAction {
-    let node = &mut tracer.nodes[call.node];
-    let which = call.int_argument(0);
     let setting = match call.pointer_argument(1) {
         Some(address) => Setting::read(call, address, TimeFormat::Timeval),
-        None => Setting::default(),
+        None => Ok(Setting::default()),
     };
+    match (Timer::interval(call, call.int_argument(0)), setting) {
+        (Ok(timer), Ok(setting)) => {
+            let previous = timer.set(&mut tracer.nodes[call.node], setting, false);
+            previous.write(call, call.argument(2), TimeFormat::Timeval);
+            CallAction::Return(0)
+        }
+        (Err(error), _) | (_, Err(error)) => error.into(),
+    }
+}
 
-    write_current_setting(
-        node,
-        call,
-        TimerId::Interval(which),
-        call.argument(2),
-        TimeFormat::Timeval,
-    );
-    set_interval_timer(node, call, which, setting);
-    CallAction::Return(0)
+pub(super) fn getitimer(tracer: &mut Tracer, call: &Call) -> CallAction {
+    Timer::interval(call, call.int_argument(0))
+        .map(|timer| get_setting(tracer, call, timer.key, TimeFormat::Timeval))
+        .into()
 }
 
 pub(super) fn alarm(tracer: &mut Tracer, call: &Call) -> CallAction {
-    let node = &mut tracer.nodes[call.node];
-    let previous = node
-        .timers
-        .get(timer_key(call, TimerId::Interval(libc::ITIMER_REAL)));
-    let remaining = previous.map_or(0, |timer| node.clock.remaining(timer.deadline));
-
-    let seconds = call.argument(0) as u32;
     let setting = Setting {
         interval: 0,
-        value: u64::from(seconds) * SECOND,
+        value: u64::from(call.argument(0) as u32) * SECOND,
     };
-    set_interval_timer(node, call, libc::ITIMER_REAL, setting);
-    CallAction::Return(remaining.div_ceil(SECOND).cast_signed())
-}
+    let timer = Timer::interval(call, libc::ITIMER_REAL).expect("the type is valid");
+    let remaining = timer
+        .set(&mut tracer.nodes[call.node], setting, false)
+        .value;
 
-/// Sets the interval timer of type `which`, an `ITIMER_*` constant.
-fn set_interval_timer(node: &mut VirtualHost, call: &Call, which: i32, setting: Setting) {
-    let signal = match which {
-        libc::ITIMER_REAL => libc::SIGALRM,
-        libc::ITIMER_VIRTUAL => libc::SIGVTALRM,
-        _ => libc::SIGPROF,
-    };
-    let key = timer_key(call, TimerId::Interval(which));
-    let action = TimerAction::Signal(Notification::to_process(signal));
-    apply_setting(node, key, setting, None, action);
+    // Linux rounds to the nearest second, but not down to zero.
+    let seconds = ((remaining + SECOND / 2) / SECOND).max(u64::from(remaining > 0));
+    CallAction::Return(seconds.cast_signed())
 }

@@ -27,8 +27,9 @@ use std::sync::Arc;
 
 use swelkie_protocol::Time;
 
-use crate::system::arch::{self, LegacyCall, debug};
+use crate::system::arch::{self, debug};
 use crate::system::call::ThreadId;
+use crate::system::calls::row::{self, Syscall};
 use crate::system::sys::{self, StopReason, Until};
 use crate::system::thread::{Thread, Threads};
 use crate::system::{Tracer, proc};
@@ -47,7 +48,7 @@ fn ends_step(number: libc::c_long) -> bool {
         libc::SYS_exit | libc::SYS_exit_group => true,
         libc::SYS_execve | libc::SYS_execveat => true,
         libc::SYS_clone | libc::SYS_clone3 => true,
-        _ => LegacyCall::from_number(number) == Some(LegacyCall::Vfork),
+        _ => row::identify(number) == Some(Syscall::vfork),
     }
 }
 

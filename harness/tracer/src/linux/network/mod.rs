@@ -31,7 +31,7 @@ use crate::system::{Tracer, proc};
 use placeholder::{Placeholder, Switchboard};
 use stack::{Socket, SocketId, Stack};
 
-/// The number of detached placeholders that may accumulate before the closed ones are searched.
+/// The number of detached placeholders that may always accumulate before the closed ones are searched.
 const MAX_NEW_DETACHED: usize = 64;
 
 pub(crate) struct Network {
@@ -184,7 +184,9 @@ impl Network {
     fn should_search_detached(&mut self) -> bool {
         self.watched
             .retain(|&id| self.stack.get(id).is_some_and(Socket::would_reset_peer));
-        self.newly_detached > MAX_NEW_DETACHED || !self.watched.is_empty()
+        // A search visits all open files, so its cost must be spread over a share of them.
+        let limit = MAX_NEW_DETACHED.max(self.placeholders.len() / 4);
+        self.newly_detached > limit || !self.watched.is_empty()
     }
 
     /// Adds the sockets whose detached placeholders none of the `threads` has open to `closed`.

@@ -12,12 +12,13 @@
 //! | hangup | closing | |
 //! | error | closing with an unread byte, the *anchor* | reading `SO_ERROR` |
 //!
-//! The tracer never holds the program's end, so it sees when the last file descriptor is closed.
+//! The tracer never keeps the program's end, so it sees when the last file descriptor is closed.
 //! That suffices, because a socket only ceases to be ready in a call of the program, into which the
 //! tracer can inject other calls.
 
 use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::fs::MetadataExt as _;
+use std::rc::Rc;
 
 use rustix::buffer::spare_capacity;
 use rustix::event::{PollFlags, Timespec, epoll};
@@ -29,15 +30,14 @@ use rustix::net::{
 use super::stack::SocketId;
 use crate::system::call::Call;
 use crate::system::inject::{Injector, SCRATCH};
-use crate::system::{proc, vdso};
+use crate::system::{proc, sys, vdso};
 
 /// The value of `SO_SNDBUF`, which the kernel doubles. A Unix socket is writable while its unread
 /// data takes up at most a quarter of the result, including about 1 KiB of overhead per send.
 const SEND_BUFFER: i32 = 8_192;
 const PLUG_LEN: usize = 4_096;
 const ANCHOR_LEN: usize = 1;
-/// The number of unread marks at which arrivals cause no more edges. The marks must fit into the
-/// default send buffer.
+/// The largest number of unread marks, which must fit into the default send buffer.
 const MAX_MARKS: usize = 128;
 
 /// The tracer's side of all placeholders of a node.
@@ -100,6 +100,7 @@ impl Switchboard {
             id,
             inode: proc::fd_metadata(call.tid, fd).ok_or(Errno::ACCESS)?.ino(),
             end: Some(end),
+            last_use: (Rc::clone(&call.pidfd), fd),
             events: PollFlags::OUT,
             marks: 0,
             marked_arrivals: 0,
@@ -146,6 +147,8 @@ pub(super) struct Placeholder {
     pub(super) inode: u64,
     /// The tracer's end, or `None` after a hangup.
     end: Option<OwnedFd>,
+    /// The pidfd of the process that has used the program's end last, and its file descriptor.
+    last_use: (Rc<OwnedFd>, i32),
     /// The events that the kernel reports for the program's end.
     pub(super) events: PollFlags,
     /// The number of marks that the program's end has not received.
@@ -163,6 +166,9 @@ impl Placeholder {
 
     /// Makes the placeholder readable or writable if the socket, which has `events`, is.
     pub(super) fn raise(&mut self, events: PollFlags, arrivals: u64) {
+        if self.marks == MAX_MARKS {
+            self.remove_old_marks();
+        }
         let Some(end) = &self.end else {
             return;
         };
@@ -183,6 +189,17 @@ impl Placeholder {
             self.marks += sent.unwrap_or(0);
             self.marked_arrivals = arrivals;
             self.events |= PollFlags::IN;
+        }
+    }
+
+    /// Makes room for the marks of further arrivals, although the program does not read.
+    fn remove_old_marks(&mut self) {
+        let (pidfd, fd) = &self.last_use;
+        if let Some(socket) = sys::duplicate_fd(pidfd, *fd)
+            && rustix::fs::fstat(&socket).is_ok_and(|file| file.st_ino == self.inode)
+            && let Ok((len, _)) = net::recv(&socket, &mut [0; MAX_MARKS - 1], RecvFlags::DONTWAIT)
+        {
+            self.marks -= len;
         }
     }
 
@@ -211,6 +228,7 @@ impl Placeholder {
     /// Clears the events that the socket, which has `events`, does not have. The calling thread has
     /// the placeholder open as `fd`.
     pub(super) fn lower(&mut self, events: PollFlags, injector: &mut Injector, fd: i32) {
+        self.last_use = (Rc::clone(&injector.call().pidfd), fd);
         let excess = self.events - events;
         if excess.contains(PollFlags::ERR) {
             _ = injector.socket_option::<4>(fd, libc::SO_ERROR);

@@ -12,7 +12,7 @@ pub(crate) mod vdso;
 
 use libc::c_long;
 
-use super::{InterruptedCall, LegacyCall};
+use super::InterruptedCall;
 use crate::system::sys::{self, ERESTARTSYS, Tid};
 
 pub(crate) use debug::set_breakpoint;
@@ -34,8 +34,6 @@ pub(crate) const CLONE_CHILD_TID_INDEX: usize = 4;
 pub(crate) const RED_ZONE: u64 = 16;
 /// `true` if a hardware breakpoint fires again when its thread resumes.
 pub(crate) const BREAKPOINT_REPEATS: bool = true;
-
-pub(crate) const LEGACY_CALLS: &[(c_long, LegacyCall)] = &[];
 
 const INSTRUCTION_LEN: usize = 4;
 const SVC: u32 = 0xd400_0001;

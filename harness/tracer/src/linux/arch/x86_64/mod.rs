@@ -7,9 +7,7 @@ mod faulting;
 mod registers;
 pub(crate) mod vdso;
 
-use libc::c_long;
-
-use super::{InterruptedCall, LegacyCall, Step};
+use super::{InterruptedCall, Step};
 use crate::system::sys::{self, StopReason, Tid};
 
 pub(crate) use debug::set_breakpoint;
@@ -30,32 +28,6 @@ pub(crate) const RED_ZONE: u64 = 128;
 /// `true` if a hardware breakpoint fires again when its thread resumes. Here, the kernel prevents
 /// that with the resume flag.
 pub(crate) const BREAKPOINT_REPEATS: bool = false;
-
-pub(crate) const LEGACY_CALLS: &[(c_long, LegacyCall)] = &[
-    (libc::SYS_alarm, LegacyCall::Alarm),
-    (libc::SYS_chmod, LegacyCall::Chmod),
-    (libc::SYS_chown, LegacyCall::Chown),
-    (libc::SYS_creat, LegacyCall::Creat),
-    (libc::SYS_dup2, LegacyCall::Dup2),
-    (libc::SYS_epoll_wait, LegacyCall::EpollWait),
-    (libc::SYS_fork, LegacyCall::Fork),
-    (libc::SYS_lchown, LegacyCall::Lchown),
-    (libc::SYS_link, LegacyCall::Link),
-    (libc::SYS_lstat, LegacyCall::Lstat),
-    (libc::SYS_mkdir, LegacyCall::Mkdir),
-    (libc::SYS_mknod, LegacyCall::Mknod),
-    (libc::SYS_open, LegacyCall::Open),
-    (libc::SYS_pause, LegacyCall::Pause),
-    (libc::SYS_poll, LegacyCall::Poll),
-    (libc::SYS_rename, LegacyCall::Rename),
-    (libc::SYS_rmdir, LegacyCall::Rmdir),
-    (libc::SYS_select, LegacyCall::Select),
-    (libc::SYS_stat, LegacyCall::Stat),
-    (libc::SYS_symlink, LegacyCall::Symlink),
-    (libc::SYS_time, LegacyCall::Time),
-    (libc::SYS_unlink, LegacyCall::Unlink),
-    (libc::SYS_vfork, LegacyCall::Vfork),
-];
 
 /// Does nothing, because a single step needs no preparation.
 pub(crate) fn prepare_single_step(_: Tid) {}
@@ -82,10 +54,7 @@ pub(crate) fn interrupted_call(tid: Tid) -> Option<InterruptedCall> {
 
 /// Makes a thread repeat an [interrupted call](interrupted_call) that has failed with `EINTR`.
 pub(crate) fn restart_interrupted_call(tid: Tid, _first_argument: u64) {
-    /// The kernel's internal error for a call that it restarts unless a signal handler runs.
-    const ERESTARTNOHAND: i64 = 514;
-
     let mut registers = sys::registers(tid);
-    registers.set_result(-ERESTARTNOHAND);
+    registers.set_result(-sys::ERESTARTNOHAND);
     sys::set_registers(tid, &registers);
 }

@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 use swelkie_protocol::CrashPoint;
 
 use crate::UnmodeledStorage;
-use crate::system::arch::LegacyCall;
 use crate::system::call::Call;
+use crate::system::calls::INODE_FLAG_REQUESTS;
+use crate::system::calls::row::FileAccess;
 use crate::system::disk::{DataDir, DelayedCall, Disk, DiskEffect, Handling, OpenKind};
 use crate::system::proc::{self, Mapping};
-use crate::system::sys;
 
 /// A system call, with the state that is needed to find its files.
 pub(super) struct Classifier<'a> {
@@ -22,77 +22,34 @@ pub(super) struct Classifier<'a> {
 
 impl Classifier<'_> {
     /// Returns the handling of the call, or `None` if it does not affect the data directory.
-    ///
-    /// The numbers are positions of arguments, as in each call's manual page. `path(call, n)` reads
-    /// the path in argument `n`, and `path_at(call, n)` the `dirfd, path` pair that starts there.
     pub(super) fn classify(&mut self) -> Option<Handling> {
-        use CrashPoint::{Create, Remove, Rename};
-
-        const NO_FLAGS: i32 = 0;
-
         let call = self.call;
         let fd = call.int_argument(0);
-        match call.number() {
-            libc::SYS_write
-            | libc::SYS_writev
-            | libc::SYS_pwrite64
-            | libc::SYS_pwritev
-            | libc::SYS_sendfile => self.write(fd, NO_FLAGS),
-            libc::SYS_pwritev2 => self.write(fd, call.int_argument(5)),
-            libc::SYS_copy_file_range | libc::SYS_splice => {
-                self.write(call.int_argument(2), NO_FLAGS)
+        match call.row().file? {
+            FileAccess::Write { fd } => self.write(call.int_argument(fd)),
+            FileAccess::Open { path, flags } => self.open(flags.read(call), || path.resolve(call)),
+
+            FileAccess::Truncate(path) => self.truncate(path.resolve(call)),
+            FileAccess::Resize => self.resize(fd, DiskEffect::Resize),
+            FileAccess::Allocate => self.fallocate(fd, call.int_argument(1)),
+
+            FileAccess::Create(path) | FileAccess::Link(path) => {
+                self.entries(CrashPoint::Create, &[path.resolve(call)])
+            }
+            FileAccess::Remove(path) => self.entries(CrashPoint::Remove, &[path.resolve(call)]),
+            FileAccess::Rename(from, to) => {
+                self.entries(CrashPoint::Rename, &[from.resolve(call), to.resolve(call)])
             }
 
-            libc::SYS_openat => self.open(call.int_argument(2), || path_at(call, 0)),
-            libc::SYS_openat2 => {
-                // The flags are the first field of `struct open_how`.
-                let flags = call.read_u32(call.argument(2))?.cast_signed();
-                self.open(flags, || path_at(call, 0))
-            }
-
-            libc::SYS_truncate => self.truncate(path(call, 0)),
-            libc::SYS_ftruncate => self.resize(fd, DiskEffect::Resize),
-            libc::SYS_fallocate => self.fallocate(fd, call.int_argument(1)),
-
-            libc::SYS_mkdirat | libc::SYS_mknodat => self.entries(Create, &[path_at(call, 0)]),
-            libc::SYS_linkat => self.entries(Create, &[path_at(call, 2)]),
-            libc::SYS_symlinkat => self.entries(Create, &[path_at(call, 1)]),
-            libc::SYS_unlinkat => self.entries(Remove, &[path_at(call, 0)]),
-            libc::SYS_renameat | libc::SYS_renameat2 => {
-                self.entries(Rename, &[path_at(call, 0), path_at(call, 2)])
-            }
-
-            libc::SYS_fsync | libc::SYS_fdatasync => self.sync_of_fd(fd).map(Handling::Delay),
-            libc::SYS_msync => self.msync(),
-            libc::SYS_sync | libc::SYS_syncfs => {
+            FileAccess::Sync => self.sync_of_fd(fd).map(Handling::Delay),
+            FileAccess::SyncMapping => self.msync(),
+            FileAccess::SyncAll => {
                 Some(delay(CrashPoint::Sync, PathBuf::new(), DiskEffect::SyncAll))
             }
 
-            libc::SYS_ioctl => self.set_inode_flags(fd),
-            number if ATTRIBUTE_CALLS.contains(&number) => self.observe(DiskEffect::Entries),
-            _ => self.classify_legacy(call.legacy()?),
-        }
-    }
-
-    /// Like [`Classifier::classify`], for a call that not every architecture has.
-    fn classify_legacy(&mut self, legacy: LegacyCall) -> Option<Handling> {
-        use CrashPoint::{Create, Remove, Rename};
-
-        let call = self.call;
-        match legacy {
-            LegacyCall::Open => self.open(call.int_argument(1), || path(call, 0)),
-            LegacyCall::Creat => {
-                let flags = libc::O_CREAT | libc::O_WRONLY | libc::O_TRUNC;
-                self.open(flags, || path(call, 0))
-            }
-            LegacyCall::Mkdir | LegacyCall::Mknod => self.entries(Create, &[path(call, 0)]),
-            LegacyCall::Link | LegacyCall::Symlink => self.entries(Create, &[path(call, 1)]),
-            LegacyCall::Unlink | LegacyCall::Rmdir => self.entries(Remove, &[path(call, 0)]),
-            LegacyCall::Rename => self.entries(Rename, &[path(call, 0), path(call, 1)]),
-            LegacyCall::Chmod | LegacyCall::Chown | LegacyCall::Lchown => {
-                self.observe(DiskEffect::Entries)
-            }
-            _ => None,
+            FileAccess::SetInodeFlags => self.set_inode_flags(fd),
+            FileAccess::SetAttributes => self.observe(DiskEffect::Entries),
+            FileAccess::SetTimes(_) | FileAccess::Map | FileAccess::Query(_) => None,
         }
     }
 
@@ -101,8 +58,7 @@ impl Classifier<'_> {
         self.disk.is_some().then_some(Handling::Observe(effect))
     }
 
-    /// Classifies a write. `flags` are those of `pwritev2`.
-    fn write(&mut self, fd: i32, flags: i32) -> Option<Handling> {
+    fn write(&mut self, fd: i32) -> Option<Handling> {
         if !self.dir.has_writers {
             return None;
         }
@@ -110,7 +66,9 @@ impl Classifier<'_> {
         // A FIFO may be in the directory too.
         let file = self.call.fd_metadata(fd).filter(Metadata::is_file)?;
         let path = self.locate_fd(fd, &file)?;
-        let syncs = flags & (libc::RWF_SYNC | libc::RWF_DSYNC) != 0 || self.is_synchronous(fd);
+        let has_sync_flag = self.call.number() == libc::SYS_pwritev2
+            && self.call.int_argument(5) & (libc::RWF_SYNC | libc::RWF_DSYNC) != 0;
+        let syncs = has_sync_flag || self.is_synchronous(fd);
         let effect = DiskEffect::Write { fd, syncs };
         Some(delay(CrashPoint::Write, path, effect))
     }
@@ -232,8 +190,11 @@ impl Classifier<'_> {
         Some(delay(CrashPoint::Sync, first, DiskEffect::Sync(files)))
     }
 
-    /// Classifies one of the [`INODE_FLAG_REQUESTS`](crate::system::calls::INODE_FLAG_REQUESTS).
+    /// Classifies an `ioctl`.
     fn set_inode_flags(&mut self, fd: i32) -> Option<Handling> {
+        if !INODE_FLAG_REQUESTS.contains(&(self.call.argument(1) as u32)) {
+            return None;
+        }
         self.locate_fd(fd, &self.call.fd_metadata(fd)?)?;
         self.observe(DiskEffect::Unmodeled(UnmodeledStorage::InodeFlags))
     }
@@ -271,20 +232,6 @@ impl Classifier<'_> {
     }
 }
 
-/// The calls that change the mode, the owner or the extended attributes of a file.
-pub(crate) const ATTRIBUTE_CALLS: [libc::c_long; 10] = [
-    libc::SYS_fchmod,
-    libc::SYS_fchmodat,
-    libc::SYS_fchown,
-    libc::SYS_fchownat,
-    libc::SYS_setxattr,
-    libc::SYS_fsetxattr,
-    libc::SYS_lsetxattr,
-    libc::SYS_removexattr,
-    libc::SYS_fremovexattr,
-    libc::SYS_lremovexattr,
-];
-
 /// Returns `true` if `flags` has all bits of `flag`. Some flags, such as `O_TMPFILE`, have several.
 fn has_flag(flags: i32, flag: i32) -> bool {
     flags & flag == flag
@@ -292,25 +239,4 @@ fn has_flag(flags: i32, flag: i32) -> bool {
 
 fn delay(kind: CrashPoint, path: PathBuf, effect: DiskEffect) -> Handling {
     Handling::Delay(DelayedCall::new(kind, path, effect))
-}
-
-/// Returns a path through procfs for the path in argument `index`.
-pub(crate) fn path(call: &Call, index: usize) -> PathBuf {
-    resolve(call, libc::AT_FDCWD, call.argument(index))
-}
-
-/// Like [`path`], but for a directory file descriptor in argument `index` and a path in the next.
-pub(crate) fn path_at(call: &Call, index: usize) -> PathBuf {
-    resolve(call, call.int_argument(index), call.argument(index + 1))
-}
-
-fn resolve(call: &Call, dir_fd: i32, address: u64) -> PathBuf {
-    let path = sys::read_path(call.tid, address);
-    if path.is_absolute() {
-        proc::rooted(call.tid, &path)
-    } else if dir_fd == libc::AT_FDCWD {
-        proc::cwd_path(call.tid).join(path)
-    } else {
-        proc::fd_path(call.tid, dir_fd).join(path)
-    }
 }

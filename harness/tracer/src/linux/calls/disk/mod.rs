@@ -15,6 +15,7 @@ use std::path::Path;
 
 use swelkie_protocol::CallPhase;
 
+use super::row::FileAccess;
 use crate::system::call::{Call, ThreadId};
 use crate::system::clock::Deadline;
 use crate::system::disk::{self, DelayedCall, Descriptor, Disk, DiskEffect, Handling, OpenKind};
@@ -22,12 +23,6 @@ use crate::system::thread::{CallAction, Continuation, Flow, Resume, Wait};
 use crate::system::{Tracer, proc};
 use crate::{DiskEvent, UnmodeledStorage};
 use classify::Classifier;
-
-pub(super) use classify::{ATTRIBUTE_CALLS, path, path_at};
-
-/// The size up to which a write is assumed not to block, unless it goes to stdout, to stderr or to
-/// a full socket.
-pub(super) const SMALL_WRITE: u32 = 4_096;
 
 /// Delays or observes the call if it affects the data directory.
 pub(super) fn delay(tracer: &mut Tracer, call: &Call) -> CallAction {
@@ -63,19 +58,6 @@ pub(super) fn sync(tracer: &mut Tracer, call: &Call) -> CallAction {
 }
 
 impl Tracer {
-    /// Returns `true` if a call is intercepted only in case it affects the data directory, and does
-    /// not.
-    pub(super) fn is_ignored_by_disk(&mut self, call: &Call) -> bool {
-        let is_disk_only = match call.number() {
-            libc::SYS_write => {
-                let is_small = call.argument(2) as u32 <= SMALL_WRITE;
-                is_small && !call.is_output() && !self.nodes[call.node].schedules_all_writes
-            }
-            number => super::is_disk_only(number),
-        };
-        is_disk_only && self.disk_handling(call).is_none()
-    }
-
     fn classifier<'a>(&'a mut self, call: &'a Call) -> Option<Classifier<'a>> {
         let node = &mut self.nodes[call.node];
         let directory = node.tracked_directory();
@@ -99,7 +81,7 @@ impl Tracer {
     /// change in itself, so it must not affect scheduling.
     fn observe_mapping(&mut self, call: &Call) {
         // The filter lets only shared mappings of files through.
-        if call.number() == libc::SYS_mmap
+        if matches!(call.row().file, Some(FileAccess::Map))
             && call.int_argument(2) & libc::PROT_WRITE != 0
             && let Some(disk) = self.tracked_disk(call.node)
             && let Some(file) = call.fd_metadata(call.int_argument(4))

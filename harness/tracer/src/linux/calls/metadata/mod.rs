@@ -11,11 +11,10 @@ use std::mem::offset_of;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
-use libc::{c_long, timespec};
+use libc::timespec;
 
-use super::disk::{path, path_at};
+use super::row::{FileAccess, Report};
 use crate::Nondeterminism;
-use crate::system::arch::LegacyCall;
 use crate::system::call::Call;
 use crate::system::disk::Inode;
 use crate::system::inject::Injector;
@@ -23,23 +22,6 @@ use crate::system::inodes::Inodes;
 use crate::system::thread::{Resume, ThreadState, Wait};
 use crate::system::{Tracer, filter};
 use results::{Status, replace_entries, replace_status};
-
-/// Iterates over the numbers of the calls that report metadata.
-pub(crate) fn queries() -> impl Iterator<Item = c_long> {
-    const QUERIES: [c_long; 4] = [
-        libc::SYS_fstat,
-        libc::SYS_newfstatat,
-        libc::SYS_statx,
-        libc::SYS_getdents64,
-    ];
-    let legacy = [LegacyCall::Stat, LegacyCall::Lstat].into_iter();
-    legacy.filter_map(LegacyCall::number).chain(QUERIES)
-}
-
-/// Returns `true` if a call only reports metadata.
-pub(crate) fn is_query(call: &Call) -> bool {
-    queries().any(|number| number == call.number())
-}
 
 impl Tracer {
     /// Records the changes to files of a call that the kernel is about to execute. A call that then
@@ -105,7 +87,7 @@ impl Tracer {
         }
     }
 
-    /// Executes a [query](is_query) whose result may have to be replaced, and leaves the thread at
+    /// Executes a [query](FileAccess::Query) whose result may have to be replaced, and leaves the thread at
     /// its exit. Leaves the thread at the entry of any other query.
     pub(crate) fn execute_query(&mut self, call: &Call) {
         // Inspecting a file descriptor is faster than another ptrace stop.
@@ -120,17 +102,19 @@ impl Tracer {
         }
     }
 
-    /// Replaces the metadata that a [query](is_query) has stored, after it has returned `result`.
+    /// Replaces the metadata that a [query](FileAccess::Query) has stored, after it has returned `result`.
     pub(crate) fn finish_query(&mut self, call: &Call, result: i64) {
-        let Ok(len) = usize::try_from(result) else {
+        let (Some(FileAccess::Query(report)), Ok(len)) = (call.row().file, usize::try_from(result))
+        else {
             return;
         };
         let inodes = &mut self.inodes;
-        match call.number() {
-            libc::SYS_getdents64 => replace_entries(inodes, call, len),
-            libc::SYS_statx => replace_status(inodes, call, call.argument(4), Status::Statx),
-            libc::SYS_newfstatat => replace_status(inodes, call, call.argument(2), Status::Stat),
-            _ => replace_status(inodes, call, call.argument(1), Status::Stat),
+        match report {
+            Report::Entries => replace_entries(inodes, call, len),
+            Report::Statx => replace_status(inodes, call, call.argument(4), Status::Statx),
+            Report::Stat { buffer } => {
+                replace_status(inodes, call, call.argument(buffer), Status::Stat);
+            }
         }
     }
 }
@@ -155,60 +139,41 @@ struct Change<'a> {
 }
 
 impl Change<'_> {
-    /// Updates the records. The numbers are positions of arguments, as in each call's manual page.
+    /// Updates the records.
     fn record(&mut self) {
         let call = self.call;
-        match call.number() {
-            libc::SYS_write
-            | libc::SYS_writev
-            | libc::SYS_pwrite64
-            | libc::SYS_pwritev
-            | libc::SYS_pwritev2
-            | libc::SYS_sendfile
-            | libc::SYS_ftruncate
-            | libc::SYS_fallocate => self.write(call.int_argument(0)),
-            libc::SYS_copy_file_range | libc::SYS_splice => self.write(call.int_argument(2)),
-            libc::SYS_utimensat if omits_modification_time(call) => {}
-            libc::SYS_utimensat if call.argument(1) == 0 => self.modify_fd(call.int_argument(0)),
-            libc::SYS_utimensat => self.modify(&path_at(call, 0)),
-            libc::SYS_truncate => self.modify(&path(call, 0)),
+        let Some(access) = call.row().file else {
+            return;
+        };
+        match access {
+            FileAccess::Write { fd } => self.write(call.int_argument(fd)),
+            FileAccess::Resize | FileAccess::Allocate => self.write(call.int_argument(0)),
+            FileAccess::Truncate(path) => self.modify(&path.resolve(call)),
 
-            libc::SYS_openat if may_write(call.int_argument(2)) => {
-                self.open(&path_at(call, 0), call.int_argument(2));
+            FileAccess::SetTimes(_) if omits_modification_time(call) => {}
+            FileAccess::SetTimes(path) if path.address(call) == 0 => {
+                self.modify_fd(call.int_argument(0));
             }
-            libc::SYS_openat2 => {
-                // The flags are the first field of `struct open_how`.
-                let flags = call.read_u32(call.argument(2)).unwrap_or(0).cast_signed();
+            FileAccess::SetTimes(path) => self.modify(&path.resolve(call)),
+
+            FileAccess::Open { path, flags } => {
+                let flags = flags.read(call);
                 if may_write(flags) {
-                    self.open(&path_at(call, 0), flags);
+                    self.open(&path.resolve(call), flags);
                 }
             }
+            FileAccess::Create(path) => self.create(&path.resolve(call)),
+            FileAccess::Link(path) => self.link(&path.resolve(call)),
+            FileAccess::Remove(path) => self.remove(&path.resolve(call)),
+            FileAccess::Rename(from, to) => self.rename(&from.resolve(call), &to.resolve(call)),
 
-            libc::SYS_mkdirat | libc::SYS_mknodat => self.create(&path_at(call, 0)),
-            libc::SYS_symlinkat => self.create(&path_at(call, 1)),
-            libc::SYS_linkat => self.link(&path_at(call, 2)),
-            libc::SYS_unlinkat => self.remove(&path_at(call, 0)),
-            libc::SYS_renameat | libc::SYS_renameat2 => {
-                self.rename(&path_at(call, 0), &path_at(call, 2));
-            }
-            _ => self.record_legacy(),
-        }
-    }
-
-    /// Like [`Change::record`], for the calls that not every architecture has.
-    fn record_legacy(&mut self) {
-        let call = self.call;
-        match call.legacy() {
-            Some(LegacyCall::Open) if may_write(call.int_argument(1)) => {
-                self.open(&path(call, 0), call.int_argument(1));
-            }
-            Some(LegacyCall::Creat) => self.open(&path(call, 0), libc::O_CREAT | libc::O_TRUNC),
-            Some(LegacyCall::Mkdir | LegacyCall::Mknod) => self.create(&path(call, 0)),
-            Some(LegacyCall::Symlink) => self.create(&path(call, 1)),
-            Some(LegacyCall::Link) => self.link(&path(call, 1)),
-            Some(LegacyCall::Unlink | LegacyCall::Rmdir) => self.remove(&path(call, 0)),
-            Some(LegacyCall::Rename) => self.rename(&path(call, 0), &path(call, 1)),
-            _ => {}
+            FileAccess::SetAttributes
+            | FileAccess::SetInodeFlags
+            | FileAccess::Map
+            | FileAccess::Sync
+            | FileAccess::SyncMapping
+            | FileAccess::SyncAll
+            | FileAccess::Query(_) => {}
         }
     }
 
@@ -263,13 +228,14 @@ impl Change<'_> {
     }
 }
 
-/// Returns `true` if a call of `utimensat` leaves the modification time alone, as `touch -a` does.
+/// Returns `true` if a call leaves the modification time alone, as `touch -a` does.
 fn omits_modification_time(call: &Call) -> bool {
     // The argument is null, or an array of the access time and the modification time.
     const OFFSET: usize = size_of::<timespec>() + offset_of!(timespec, tv_nsec);
 
     let address = call.argument(2).wrapping_add(OFFSET as u64);
-    call.read(address) == Some(libc::UTIME_OMIT.to_ne_bytes())
+    call.number() == libc::SYS_utimensat
+        && call.read(address) == Some(libc::UTIME_OMIT.to_ne_bytes())
 }
 
 /// Returns `true` if an `open` with these flags can change a file, or lets the program do so.

@@ -9,6 +9,7 @@ use crate::system::call::Call;
 use crate::system::inject::Injector;
 use crate::system::network::Network;
 use crate::system::network::stack::{Kind, SocketId};
+use crate::system::proc;
 
 /// The flags that `socket` and `accept4` take.
 const CREATION_FLAGS: i32 = libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC;
@@ -97,13 +98,28 @@ fn renew_placeholder(context: &mut SocketCall) -> Result<(), Failure> {
     let closes_on_exec = injector.syscall(libc::SYS_fcntl, &[fd, libc::F_GETFD as u64])? != 0;
     let fd_flags = if closes_on_exec { libc::O_CLOEXEC } else { 0 };
 
+    let registrations = proc::epoll_registrations(context.call.tid, context.fd);
+
     let new = open_placeholder(context.call, injector, context.network, context.id, flags)? as u64;
     injector.syscall(libc::SYS_dup3, &[new, fd, fd_flags as u64])?;
     injector.syscall(libc::SYS_close, &[new])?;
+
+    // The old placeholder has left its epoll sets.
+    for registration in registrations {
+        // The struct is packed on some architectures, but always ends with the data.
+        let mut event = registration.events.to_ne_bytes().to_vec();
+        event.resize(size_of::<libc::epoll_event>() - size_of::<u64>(), 0);
+        event.extend(registration.data.to_ne_bytes());
+
+        let add = libc::EPOLL_CTL_ADD as u64;
+        let arguments = [registration.epoll as u64, add, fd, injector.stage(&event)];
+        // Two file descriptors may refer to one epoll instance.
+        _ = injector.syscall(libc::SYS_epoll_ctl, &arguments);
+    }
     Ok(())
 }
 
-pub(super) fn bind(context: &mut SocketCall) -> Result<u64, Failure> {
+pub(crate) fn bind(context: &mut SocketCall) -> Result<u64, Failure> {
     let address = RawAddress::in_arguments(context.call, 1)?;
     // A netlink socket has its port id from the start, and the interfaces never change.
     if context.socket().kind != Kind::Netlink {
@@ -112,14 +128,14 @@ pub(super) fn bind(context: &mut SocketCall) -> Result<u64, Failure> {
     Ok(0)
 }
 
-pub(super) fn listen(context: &mut SocketCall) -> Result<u64, Failure> {
+pub(crate) fn listen(context: &mut SocketCall) -> Result<u64, Failure> {
     context.network.stack.listen(context.id)?;
     renew_placeholder(context)?;
     Ok(0)
 }
 
 /// Handles `accept` and `accept4`.
-pub(super) fn accept(context: &mut SocketCall) -> Result<u64, Failure> {
+pub(crate) fn accept(context: &mut SocketCall) -> Result<u64, Failure> {
     let call = context.call;
     let flags = match call.number() {
         libc::SYS_accept4 => call.int_argument(3),
@@ -141,7 +157,7 @@ pub(super) fn accept(context: &mut SocketCall) -> Result<u64, Failure> {
     Ok(fd as u64)
 }
 
-pub(super) fn connect(context: &mut SocketCall) -> Result<u64, Failure> {
+pub(crate) fn connect(context: &mut SocketCall) -> Result<u64, Failure> {
     let address = RawAddress::in_arguments(context.call, 1)?;
     let kind = context.socket().kind;
     let stack = &mut context.network.stack;
@@ -155,6 +171,9 @@ pub(super) fn connect(context: &mut SocketCall) -> Result<u64, Failure> {
 }
 
 fn connect_stream(context: &mut SocketCall, to: std::net::SocketAddrV4) -> Result<(), Failure> {
+    if context.may_await_server {
+        context.network.stack.awaited_ports.insert(to.port());
+    }
     let mut result = context.network.stack.connect_stream(context.id, to);
     let is_blocking = !context.socket().is_nonblocking;
     if result == Err(Errno::INPROGRESS) {
@@ -176,7 +195,7 @@ fn connect_stream(context: &mut SocketCall, to: std::net::SocketAddrV4) -> Resul
     }
 }
 
-pub(super) fn shutdown(context: &mut SocketCall) -> Result<u64, Failure> {
+pub(crate) fn shutdown(context: &mut SocketCall) -> Result<u64, Failure> {
     let how = context.call.int_argument(1);
     if !matches!(how, libc::SHUT_RD | libc::SHUT_WR | libc::SHUT_RDWR) {
         return Err(Errno::INVAL.into());
@@ -190,7 +209,7 @@ pub(super) fn shutdown(context: &mut SocketCall) -> Result<u64, Failure> {
     Ok(0)
 }
 
-pub(super) fn getsockname(context: &mut SocketCall) -> Result<u64, Failure> {
+pub(crate) fn getsockname(context: &mut SocketCall) -> Result<u64, Failure> {
     let address = match context.socket().kind {
         Kind::Netlink => RawAddress::from_netlink_port(context.id.netlink_port()),
         Kind::Tcp | Kind::Udp => RawAddress::from_ip(context.socket().local),
@@ -199,7 +218,7 @@ pub(super) fn getsockname(context: &mut SocketCall) -> Result<u64, Failure> {
     Ok(0)
 }
 
-pub(super) fn getpeername(context: &mut SocketCall) -> Result<u64, Failure> {
+pub(crate) fn getpeername(context: &mut SocketCall) -> Result<u64, Failure> {
     let address = RawAddress::from_ip(context.socket().peer_address()?);
     ResultBuffer::in_arguments(context.call, 1).write(context.call, &address.0)?;
     Ok(0)

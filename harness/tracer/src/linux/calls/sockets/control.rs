@@ -10,6 +10,7 @@ use super::memory::{ResultBuffer, read_bytes};
 use super::{Failure, SocketCall};
 use crate::system::Tracer;
 use crate::system::call::{Call, field};
+use crate::system::calls::Handler;
 use crate::system::network::interfaces;
 use crate::system::network::stack::{Kind, OptionName, Socket};
 use crate::system::proc;
@@ -43,12 +44,15 @@ pub(super) fn is_socket_request(call: &Call) -> bool {
     SOCKET_REQUESTS.contains(&request(call))
 }
 
-pub(super) fn is_interface_request(call: &Call) -> bool {
-    interfaces::IOCTL_REQUESTS.contains(&request(call))
+/// Returns the handler of an `ioctl` that asks about simulated interfaces.
+pub(crate) fn interface_handler(tracer: &Tracer, call: &Call) -> Option<Handler> {
+    let is_simulated = tracer.nodes[call.node].network.is_some();
+    let is_about_interfaces = interfaces::IOCTL_REQUESTS.contains(&request(call));
+    (is_simulated && is_about_interfaces).then_some(query_interfaces)
 }
 
 /// Handles the [`SOCKET_REQUESTS`].
-pub(super) fn ioctl(context: &mut SocketCall) -> Result<u64, Failure> {
+pub(crate) fn ioctl(context: &mut SocketCall) -> Result<u64, Failure> {
     let call = context.call;
     let address = call.argument(2);
     let is_enabled = call.read_u32(address).ok_or(Errno::FAULT)? != 0;
@@ -69,7 +73,7 @@ pub(super) fn ioctl(context: &mut SocketCall) -> Result<u64, Failure> {
 }
 
 /// Handles `fcntl` with `F_SETFL`.
-pub(super) fn set_status_flags(context: &mut SocketCall) -> Result<u64, Failure> {
+pub(crate) fn set_status_flags(context: &mut SocketCall) -> Result<u64, Failure> {
     let flags = context.call.int_argument(2);
     if flags & libc::O_ASYNC != 0 {
         return Err(Failure::Unmodeled("fcntl(F_SETFL, O_ASYNC)"));
@@ -90,7 +94,7 @@ fn option_name(call: &Call) -> OptionName {
     OptionName(call.int_argument(1), call.int_argument(2))
 }
 
-pub(super) fn setsockopt(context: &mut SocketCall) -> Result<u64, Failure> {
+pub(crate) fn setsockopt(context: &mut SocketCall) -> Result<u64, Failure> {
     /// An upper bound on the length of the supported options.
     const MAX_LEN: usize = 64;
 
@@ -113,7 +117,7 @@ pub(super) fn setsockopt(context: &mut SocketCall) -> Result<u64, Failure> {
     Ok(0)
 }
 
-pub(super) fn getsockopt(context: &mut SocketCall) -> Result<u64, Failure> {
+pub(crate) fn getsockopt(context: &mut SocketCall) -> Result<u64, Failure> {
     let call = context.call;
     let name = option_name(call);
     let buffer = ResultBuffer::in_arguments(call, 3);
@@ -154,6 +158,10 @@ fn state_option(socket: &mut Socket, name: OptionName) -> Option<Vec<u8>> {
         OptionName(SOL_SOCKET, libc::SO_ERROR) => {
             socket.error.take().map_or(0, Errno::raw_os_error)
         }
+        // The process, user and group of the peer, which only a Unix socket knows.
+        OptionName(SOL_SOCKET, libc::SO_PEERCRED) => {
+            return Some([0, -1, -1].map(i32::to_ne_bytes).concat());
+        }
         OptionName(IPPROTO_TCP, libc::TCP_INFO) if socket.kind == Kind::Tcp => {
             // The state is the first byte of `struct tcp_info`. The statistics are all zero.
             let mut info = vec![0; size_of::<libc::tcp_info>()];
@@ -166,7 +174,7 @@ fn state_option(socket: &mut Socket, name: OptionName) -> Option<Vec<u8>> {
 }
 
 /// Handles the `ioctl` requests about interfaces, which work on a socket of any family.
-pub(super) fn query_interfaces(tracer: &mut Tracer, call: &Call) -> CallAction {
+fn query_interfaces(tracer: &mut Tracer, call: &Call) -> CallAction {
     if proc::socket_inode(call.tid, call.int_argument(0)).is_none() {
         return CallAction::Native;
     }

@@ -5,14 +5,14 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use rustix::event::PollFlags;
 use rustix::io::Errno;
 
 use super::memory::{self, Message};
 use crate::Nondeterminism;
 use crate::system::call::{Call, TimeFormat};
+use crate::system::calls::{Handler, pipes};
 use crate::system::inject::Injector;
-use crate::system::thread::{CallAction, Interest, ReadinessBuffers, Transfer, Wait};
+use crate::system::thread::{CallAction, Interest, ReadinessBuffers, Wait};
 use crate::system::{Tracer, proc, sys};
 
 /// Notes that a socket can be reached from outside its node.
@@ -97,7 +97,7 @@ fn address_family(call: &Call) -> i32 {
 /// Returns `true` if a call that sends or receives is on a socket, and waits for it.
 pub(crate) fn may_block(call: &Call) -> bool {
     let flags = match call.number() {
-        libc::SYS_sendto | libc::SYS_recvfrom => call.int_argument(3),
+        libc::SYS_sendto | libc::SYS_sendmmsg | libc::SYS_recvfrom => call.int_argument(3),
         libc::SYS_sendmsg | libc::SYS_recvmsg => call.int_argument(2),
         _ => 0,
     };
@@ -117,24 +117,32 @@ pub(crate) fn may_block(call: &Call) -> bool {
     }
 }
 
-/// Returns `true` if a call creates a socket, or a pair of them, without `SOCK_NONBLOCK`.
-pub(crate) fn creates_blocking_socket(call: &Call) -> bool {
-    matches!(call.number(), libc::SYS_socket | libc::SYS_socketpair)
-        && call.int_argument(1) & libc::SOCK_NONBLOCK == 0
-}
-
-/// Returns `true` if the file to which a call writes is known to have room.
-pub(crate) fn is_writable(call: &Call) -> bool {
-    let Some(duplicate) = sys::duplicate_fd(&call.pidfd, call.int_argument(0)) else {
-        return false;
-    };
-    sys::poll_ready([(&duplicate, libc::POLLOUT)].into_iter()) != [0]
+/// Returns the handler of a `sendto` or `sendmsg` that [may block](may_block).
+pub(crate) fn send_handler(_: &Tracer, call: &Call) -> Option<Handler> {
+    may_block(call).then_some(send)
 }
 
 /// Handles a variant of `write` or `send` that [may block](may_block).
 pub(crate) fn send(tracer: &mut Tracer, call: &Call) -> CallAction {
+    with_real_names(tracer, call, |tracer, call| {
+        transfer_all(tracer, call, Direction::Send)
+    })
+}
+
+/// Sends as many messages as fit, once the socket has room for the first one.
+pub(crate) fn sendmmsg(tracer: &mut Tracer, call: &Call) -> CallAction {
+    if !may_block(call) {
+        return CallAction::Native;
+    }
+    with_real_names(tracer, call, |tracer, call| {
+        pipes::attempt_once(tracer, call, Interest::writable(call.int_argument(0)))
+    })
+}
+
+/// Runs a `handler` that executes the call itself, while the call's abstract names are encoded.
+fn with_real_names(tracer: &mut Tracer, call: &Call, handler: Handler) -> CallAction {
     let names = tracer.encode_abstract_names(call);
-    let action = transfer_all(tracer, call, Direction::Send);
+    let action = handler(tracer, call);
     if let Some(names) = names {
         tracer.decode_abstract_names(call, names, 0);
     }
@@ -144,41 +152,6 @@ pub(crate) fn send(tracer: &mut Tracer, call: &Call) -> CallAction {
 /// Handles a variant of `recv` that [may block](may_block), and has `MSG_WAITALL`.
 pub(crate) fn receive_all(tracer: &mut Tracer, call: &Call) -> CallAction {
     transfer_all(tracer, call, Direction::Receive)
-}
-
-/// Handles a `sendfile` that [may block](may_block).
-pub(crate) fn send_file(tracer: &mut Tracer, call: &Call) -> CallAction {
-    let previous = tracer.threads[call.thread].transfer;
-    let mut done = previous.map_or(0, |transfer| transfer.done);
-
-    let mut injector = Injector::new(call);
-    loop {
-        let len = match send_part_of_file(call, &mut injector, done) {
-            Ok(len) => len,
-            Err(Errno::AGAIN) => return suspend(tracer, call, injector, Direction::Send, done),
-            // An error is reported only if nothing was transferred before it.
-            Err(_) if done > 0 => 0,
-            Err(error) => return CallAction::fail(error.raw_os_error()),
-        };
-        done += len;
-        if len == 0 || done >= call.argument(3) {
-            return CallAction::Return(done.cast_signed());
-        }
-    }
-}
-
-/// Continues a `sendfile` after its first `done` bytes, as far as is possible without blocking.
-fn send_part_of_file(call: &Call, injector: &mut Injector, done: u64) -> Result<u64, Errno> {
-    const SET_FLAGS: u64 = libc::F_SETFL as u64;
-
-    // The call has no `MSG_DONTWAIT`. No other thread runs while the socket is nonblocking.
-    let [fd, input, offset, len, ..] = call.registers.arguments();
-    let flags = injector.syscall(libc::SYS_fcntl, &[fd, libc::F_GETFL as u64])?;
-    let nonblocking = flags | libc::O_NONBLOCK as u64;
-    injector.syscall(libc::SYS_fcntl, &[fd, SET_FLAGS, nonblocking])?;
-    let result = injector.syscall(libc::SYS_sendfile, &[fd, input, offset, len - done]);
-    injector.syscall(libc::SYS_fcntl, &[fd, SET_FLAGS, flags])?;
-    result
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -201,7 +174,13 @@ fn transfer_all(tracer: &mut Tracer, call: &Call, direction: Direction) -> CallA
     loop {
         let len = match transfer_part(call, &mut injector, &message, direction, done) {
             Ok(len) => len,
-            Err(Errno::AGAIN) => return suspend(tracer, call, injector, direction, done),
+            Err(Errno::AGAIN) => {
+                let interest = match direction {
+                    Direction::Send => Interest::writable(fd),
+                    Direction::Receive => Interest::readable(fd),
+                };
+                return suspend(tracer, call, injector, interest, done);
+            }
             // An error is reported only if nothing was transferred before it.
             Err(_) if done > 0 => 0,
             Err(error) => return CallAction::fail(error.raw_os_error()),
@@ -213,33 +192,25 @@ fn transfer_all(tracer: &mut Tracer, call: &Call, direction: Direction) -> CallA
     }
 }
 
-/// Makes a call that has transferred `done` bytes wait until it can continue.
-fn suspend(
-    tracer: &mut Tracer,
+/// Makes a call that has transferred `done` bytes wait until it can continue. Only a socket can have
+/// a timeout.
+pub(crate) fn suspend(
+    tracer: &Tracer,
     call: &Call,
     mut injector: Injector,
-    direction: Direction,
+    interest: Interest,
     done: u64,
 ) -> CallAction {
-    let fd = call.int_argument(0);
-    let (events, timeout_option) = match direction {
-        Direction::Send => (PollFlags::OUT, libc::SO_SNDTIMEO),
-        Direction::Receive => (PollFlags::IN, libc::SO_RCVTIMEO),
+    let option = if interest.events == libc::POLLOUT {
+        libc::SO_SNDTIMEO
+    } else {
+        libc::SO_RCVTIMEO
     };
-    let deadline = match tracer.threads[call.thread].transfer {
-        Some(transfer) => transfer.deadline,
-        None => {
-            let timeout = timeout(&mut injector, fd, timeout_option);
-            tracer.nodes[call.node].clock.after_timeout(timeout)
-        }
-    };
-    let transfer = Transfer {
-        socket: None,
-        done,
-        deadline,
-    };
-    let wait = wait_for_file(tracer, call, fd, events);
-    injector.finish(CallAction::Suspend(wait, transfer))
+    let wait = wait_for_file(tracer, call, interest);
+    let action = tracer.suspend_transfer(call, wait, done, || {
+        timeout(&mut injector, interest.fd, option)
+    });
+    injector.finish(action)
 }
 
 /// Transfers as much of a message after its first `done` bytes as is possible without blocking.
@@ -304,9 +275,7 @@ fn is_stream(injector: &mut Injector, fd: i32) -> bool {
     injector.socket_option(fd, libc::SO_TYPE) == Ok(libc::SOCK_STREAM.to_ne_bytes())
 }
 
-/// Returns the wait of a [`Transfer`] until the real file `fd` has `events`.
-pub(super) fn wait_for_file(tracer: &mut Tracer, call: &Call, fd: i32, events: PollFlags) -> Wait {
-    let events = events.bits().cast_signed();
-    let interests = vec![Interest { fd, events }];
-    Wait::Files(tracer.polled_files(call, interests, ReadinessBuffers::None))
+/// Returns the wait of a transfer for a real file.
+pub(super) fn wait_for_file(tracer: &Tracer, call: &Call, interest: Interest) -> Wait {
+    Wait::Files(tracer.polled_files(call, vec![interest], ReadinessBuffers::None))
 }

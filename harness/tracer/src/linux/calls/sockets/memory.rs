@@ -106,9 +106,9 @@ impl ResultBuffer {
 
 /// A range of a thread's memory.
 #[derive(Clone, Copy)]
-pub(super) struct Buffer {
-    pub(super) address: u64,
-    pub(super) len: usize,
+pub(crate) struct Buffer {
+    pub(crate) address: u64,
+    pub(crate) len: usize,
 }
 
 /// The buffers of a transfer, which form one sequence of bytes.
@@ -141,7 +141,7 @@ impl Buffers {
     }
 
     /// Returns the nonempty buffers that hold up to `len` bytes from `offset` on.
-    pub(super) fn range(&self, mut offset: usize, mut len: usize) -> Vec<Buffer> {
+    pub(crate) fn range(&self, mut offset: usize, mut len: usize) -> Vec<Buffer> {
         let mut parts = Vec::new();
         for buffer in &self.0 {
             let skipped = offset.min(buffer.len);
@@ -159,7 +159,7 @@ impl Buffers {
     }
 
     /// Reads up to `len` bytes from `offset` on.
-    pub(super) fn read(&self, call: &Call, offset: usize, len: usize) -> Result<Vec<u8>> {
+    pub(crate) fn read(&self, call: &Call, offset: usize, len: usize) -> Result<Vec<u8>> {
         let mut bytes = Vec::new();
         for part in self.range(offset, len) {
             bytes.append(&mut read_bytes(call, part.address, part.len)?);
@@ -179,8 +179,8 @@ impl Buffers {
 }
 
 /// The arguments of any call that sends or receives one message.
-pub(super) struct Message {
-    pub(super) buffers: Buffers,
+pub(crate) struct Message {
+    pub(crate) buffers: Buffers,
     /// The `MSG_*` flags of the call.
     pub(super) flags: i32,
     /// The address of the `struct msghdr`, if the call has one.
@@ -191,7 +191,7 @@ pub(super) struct Message {
 
 impl Message {
     /// Reads the arguments of a variant of `read`, `write`, `recv` or `send`.
-    pub(super) fn of(call: &Call) -> Result<Message> {
+    pub(crate) fn of(call: &Call) -> Result<Message> {
         let address = call.argument(1);
         let len = call.argument(2);
         let (buffers, flags, name) = match call.number() {

@@ -2,14 +2,13 @@
 //! those on [real](host) ones run in the kernel.
 
 mod abstract_names;
-mod connection;
-mod control;
+pub(super) mod connection;
+pub(super) mod control;
 pub(super) mod host;
 pub(super) mod memory;
-mod splice;
-mod transfer;
+pub(super) mod splice;
+pub(super) mod transfer;
 
-use libc::c_long;
 use rustix::event::PollFlags;
 use rustix::io::Errno;
 
@@ -21,31 +20,17 @@ use crate::system::clock::NEVER;
 use crate::system::inject::Injector;
 use crate::system::network::Network;
 use crate::system::network::stack::{OptionName, Socket, SocketId};
-use crate::system::thread::{CallAction, Resume, SocketWait, Transfer, Wait};
+use crate::system::sys::Tid;
+use crate::system::thread::{CallAction, Interest, Resume, SocketWait, Wait};
 
 pub(crate) use abstract_names::{AbstractNames, EncodedNames};
 pub(crate) use control::ioctl_requests;
 
-/// The system calls that are intercepted only because they may concern a socket.
-pub(super) const SOCKET_ONLY: &[c_long] = &[
-    libc::SYS_socket,
-    libc::SYS_socketpair,
-    libc::SYS_shutdown,
-    libc::SYS_getsockname,
-    libc::SYS_getpeername,
-    libc::SYS_getsockopt,
-    libc::SYS_setsockopt,
-    libc::SYS_sendto,
-    libc::SYS_sendmsg,
-    libc::SYS_sendmmsg,
-    libc::SYS_preadv2,
-];
-
 /// The function that emulates a call on a simulated socket, and returns the call's result.
-type Emulation = fn(&mut SocketCall) -> Result<u64, Failure>;
+pub(super) type Emulation = fn(&mut SocketCall) -> Result<u64, Failure>;
 
 /// The reason why an emulated call has no result.
-enum Failure {
+pub(crate) enum Failure {
     Error(Errno),
     /// An error by which the simulator declines a feature that programs can usually do without.
     Refused {
@@ -71,37 +56,15 @@ impl From<Errno> for Failure {
     }
 }
 
-/// Returns the emulation of a call, in case its file descriptor is a simulated socket.
-fn emulation(call: &Call) -> Option<Emulation> {
-    /// The offset with which `preadv2` and `pwritev2` act like `readv` and `writev`.
-    const NO_OFFSET: u64 = u64::MAX;
-
-    Some(match call.number() {
-        libc::SYS_bind => connection::bind,
-        libc::SYS_listen => connection::listen,
-        libc::SYS_accept | libc::SYS_accept4 => connection::accept,
-        libc::SYS_connect => connection::connect,
-        libc::SYS_shutdown => connection::shutdown,
-        libc::SYS_getsockname => connection::getsockname,
-        libc::SYS_getpeername => connection::getpeername,
-
-        libc::SYS_getsockopt => control::getsockopt,
-        libc::SYS_setsockopt => control::setsockopt,
-        libc::SYS_ioctl if control::is_socket_request(call) => control::ioctl,
-
-        libc::SYS_read | libc::SYS_readv | libc::SYS_recvfrom | libc::SYS_recvmsg => {
-            transfer::receive
-        }
-        libc::SYS_write | libc::SYS_writev | libc::SYS_sendto | libc::SYS_sendmsg => transfer::send,
-        libc::SYS_preadv2 if call.argument(3) == NO_OFFSET => transfer::receive,
-        libc::SYS_pwritev2 if call.argument(3) == NO_OFFSET => transfer::send,
-        libc::SYS_recvmmsg => transfer::recvmmsg,
-        libc::SYS_sendmmsg => transfer::sendmmsg,
-        libc::SYS_sendfile => splice::sendfile,
-        libc::SYS_splice => splice::splice,
-        libc::SYS_fcntl if call.int_argument(1) == libc::F_SETFL => control::set_status_flags,
-        _ => return None,
-    })
+/// Returns the arguments of a call that may be a simulated socket, and the emulation if one is.
+fn emulation(call: &Call) -> Option<(&'static [usize], Emulation)> {
+    let applies = match call.number() {
+        libc::SYS_ioctl => control::is_socket_request(call),
+        libc::SYS_fcntl => call.int_argument(1) == libc::F_SETFL,
+        libc::SYS_preadv2 | libc::SYS_pwritev2 => call.argument(3) == super::files::NO_OFFSET,
+        _ => true,
+    };
+    call.row().socket.filter(|_| applies)
 }
 
 /// A simulated socket, and the file descriptor through which a call refers to it.
@@ -112,28 +75,20 @@ pub(crate) struct OpenSocket {
 }
 
 impl Tracer {
-    /// Returns the handler of a call that the socket layer must handle.
-    pub(crate) fn socket_handler(&self, call: &Call) -> Option<Handler> {
-        let network = self.nodes[call.node].network.as_ref();
-        let is_simulated = network.is_some();
+    /// Returns the handler of a call on a simulated socket, or with an address that no socket has.
+    pub(super) fn socket_handler(&self, call: &Call) -> Option<Handler> {
+        self.nodes[call.node].network.as_ref()?;
         if self.resumed_socket(call).is_some() || self.simulated_socket(call).is_some() {
             return Some(emulate);
         }
-        match call.number() {
-            _ if is_simulated && abstract_names::passes_empty_name(call) => Some(use_empty_name),
-            libc::SYS_socket if is_simulated && connection::is_simulated_family(call) => {
-                Some(create)
-            }
-            libc::SYS_ioctl if is_simulated && control::is_interface_request(call) => {
-                Some(control::query_interfaces)
-            }
-            libc::SYS_sendto | libc::SYS_sendmsg if host::may_block(call) => Some(host::send),
-            _ if is_socket_only(call) => {
-                let has_name = network?.abstract_names.find(call).is_some();
-                has_name.then_some(run_natively)
-            }
-            _ => None,
-        }
+        abstract_names::passes_empty_name(call).then_some(use_empty_name)
+    }
+
+    /// Returns a handler if a native call has abstract names, which must be encoded.
+    pub(super) fn abstract_name_handler(&self, call: &Call) -> Option<Handler> {
+        let network = self.nodes[call.node].network.as_ref()?;
+        network.abstract_names.find(call)?;
+        Some(|_, _| CallAction::Native)
     }
 
     /// Encodes the abstract names of a call that the kernel is about to execute, if it has any.
@@ -149,15 +104,10 @@ impl Tracer {
     }
 
     /// Returns the simulated socket that an emulated call names in its arguments.
-    fn simulated_socket(&self, call: &Call) -> Option<OpenSocket> {
+    pub(super) fn simulated_socket(&self, call: &Call) -> Option<OpenSocket> {
         *call.socket.get_or_init(|| {
             let network = self.nodes[call.node].network.as_ref()?;
-            emulation(call)?;
-            let positions: &[usize] = match call.number() {
-                libc::SYS_sendfile => &[0, 1],
-                libc::SYS_splice => &[0, 2],
-                _ => &[0],
-            };
+            let (positions, _) = emulation(call)?;
             positions.iter().find_map(|&position| {
                 let fd = call.int_argument(position);
                 if self.is_standard_pipe(call, fd) {
@@ -170,25 +120,19 @@ impl Tracer {
     }
 
     /// Returns the socket on which a call has been blocked. Its file descriptor may be gone.
-    fn resumed_socket(&self, call: &Call) -> Option<OpenSocket> {
+    pub(super) fn resumed_socket(&self, call: &Call) -> Option<OpenSocket> {
         self.threads[call.thread].transfer?.socket
     }
 }
 
-/// Returns `true` if a call that has no [handler](Tracer::socket_handler) is of no interest.
-pub(super) fn is_socket_only(call: &Call) -> bool {
-    match call.number() {
-        libc::SYS_ioctl => control::is_socket_request(call) || control::is_interface_request(call),
-        number => SOCKET_ONLY.contains(&number),
-    }
-}
-
-pub(super) fn run_natively(_: &mut Tracer, _: &Call) -> CallAction {
-    CallAction::Native
+/// Returns the handler of a `socket` call whose family is simulated.
+pub(super) fn creation_handler(tracer: &Tracer, call: &Call) -> Option<Handler> {
+    let is_simulated = tracer.nodes[call.node].network.is_some();
+    (is_simulated && connection::is_simulated_family(call)).then_some(create)
 }
 
 /// A call on a simulated socket, with the state that its emulation needs.
-struct SocketCall<'call, 'network> {
+pub(crate) struct SocketCall<'call, 'network> {
     call: &'call Call,
     injector: Injector<'call>,
     network: &'network mut Network,
@@ -196,6 +140,8 @@ struct SocketCall<'call, 'network> {
     fd: i32,
     /// `true` if the call has been blocked before.
     is_resumed: bool,
+    /// `true` if the call is a `connect` that [may be for the node's own server](Tracer::may_have_server).
+    may_await_server: bool,
     /// The bytes or messages that the call has transferred, including before it was blocked.
     done: u64,
 }
@@ -244,7 +190,7 @@ fn emulate(tracer: &mut Tracer, call: &Call) -> CallAction {
     let previous = tracer.threads[call.thread].transfer;
     let named = tracer.simulated_socket(call);
     let socket = tracer.resumed_socket(call).or(named);
-    let (Some(socket), Some(emulation)) = (socket, emulation(call)) else {
+    let (Some(socket), Some((_, emulation))) = (socket, emulation(call)) else {
         // The thread was killed while it waited, so its registers are gone.
         return CallAction::Native;
     };
@@ -254,6 +200,7 @@ fn emulate(tracer: &mut Tracer, call: &Call) -> CallAction {
         tracer.collect_detached_sockets(call.node);
     }
 
+    let may_await_server = call.number() == libc::SYS_connect && tracer.may_have_server(call);
     let host = &mut tracer.nodes[call.node];
     let mut socket_call = SocketCall {
         call,
@@ -262,6 +209,7 @@ fn emulate(tracer: &mut Tracer, call: &Call) -> CallAction {
         id: socket.id,
         fd: socket.fd,
         is_resumed: previous.is_some(),
+        may_await_server,
         done: previous.map_or(0, |transfer| transfer.done),
     };
     let result = emulation(&mut socket_call);
@@ -287,7 +235,11 @@ fn emulate(tracer: &mut Tracer, call: &Call) -> CallAction {
             tracer.block_on_socket(call, socket, Wait::Socket(wait), events, done)
         }
         Err(Failure::BlockedOnPipe { fd, events }) => {
-            let wait = host::wait_for_file(tracer, call, fd, events);
+            let interest = Interest {
+                fd,
+                events: events.bits().cast_signed(),
+            };
+            let wait = host::wait_for_file(tracer, call, interest);
             tracer.block_on_socket(call, socket, wait, events, done)
         }
         // An error is reported only if nothing was transferred before it.
@@ -298,6 +250,16 @@ fn emulate(tracer: &mut Tracer, call: &Call) -> CallAction {
 }
 
 impl Tracer {
+    /// Returns `true` if the node may have started a server in another process than the calling one:
+    /// a process other than the caller's wrappers is running, or has just failed.
+    fn may_have_server(&self, call: &Call) -> bool {
+        let parent = |process: &Tid| self.processes.get(process)?.parent;
+        let lineage: Vec<Tid> = std::iter::successors(Some(call.process), parent).collect();
+        let mut threads = self.threads.of_node(call.node);
+        self.nodes[call.node].has_last_exit_failed
+            || threads.any(|thread| !lineage.contains(&thread.process))
+    }
+
     /// Blocks a call that has transferred `done` units, and waits for `events`.
     fn block_on_socket(
         &mut self,
@@ -307,33 +269,23 @@ impl Tracer {
         events: PollFlags,
         done: u64,
     ) -> CallAction {
-        let host = &mut self.nodes[call.node];
-        let deadline = match self.threads[call.thread].transfer {
-            Some(previous) => previous.deadline,
-            None => {
-                let option = if events == PollFlags::OUT {
-                    OptionName::SEND_TIMEOUT
-                } else {
-                    OptionName::RECEIVE_TIMEOUT
-                };
-                let timeout = host.simulated_network().stack[socket.id]
-                    .options
-                    .timeout(option);
-                host.clock.after_timeout(timeout)
-            }
+        let option = if events == PollFlags::OUT {
+            OptionName::SEND_TIMEOUT
+        } else {
+            OptionName::RECEIVE_TIMEOUT
         };
-        let transfer = Transfer {
-            socket: Some(socket),
-            done,
-            deadline,
-        };
-        CallAction::Suspend(wait, transfer)
+        let stack = &self.nodes[call.node].simulated_network().stack;
+        let timeout = stack[socket.id].options.timeout(option);
+        self.suspend_transfer(call, wait, done, || timeout)
     }
 
     fn fail_socket_call(&mut self, call: &Call, failure: Failure) -> CallAction {
         let host = &mut self.nodes[call.node];
         let halt = match failure {
-            Failure::Error(error) => return CallAction::fail(error.raw_os_error()),
+            Failure::Error(error) => {
+                host.charge_fruitless_call();
+                return error.into();
+            }
             Failure::Refused { call: name, error } => {
                 host.refusals.record(call.process, call.thread, name, error);
                 return CallAction::fail(error.raw_os_error());

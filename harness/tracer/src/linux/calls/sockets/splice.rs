@@ -17,7 +17,7 @@ use crate::system::{proc, sys};
 /// The number of bytes that `splice` moves at most, which is the default capacity of a pipe.
 const MAX_SPLICE_LEN: u64 = 1 << 16;
 
-pub(super) fn sendfile(context: &mut SocketCall) -> Result<u64, Failure> {
+pub(crate) fn sendfile(context: &mut SocketCall) -> Result<u64, Failure> {
     let call = context.call;
     let input = call.int_argument(1);
     if context.fd == input || context.socket().kind != Kind::Tcp {
@@ -57,7 +57,7 @@ pub(super) fn sendfile(context: &mut SocketCall) -> Result<u64, Failure> {
     Ok(context.done)
 }
 
-pub(super) fn splice(context: &mut SocketCall) -> Result<u64, Failure> {
+pub(crate) fn splice(context: &mut SocketCall) -> Result<u64, Failure> {
     let call = context.call;
     let is_receiving = context.fd == call.int_argument(0);
     let pipe = call.int_argument(if is_receiving { 2 } else { 0 });

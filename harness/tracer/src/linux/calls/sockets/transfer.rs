@@ -14,7 +14,7 @@ use crate::system::network::stack::{Kind, MAX_DATAGRAM_LEN, OptionName};
 use crate::system::sys;
 
 /// Handles the variants of `write` and `send`.
-pub(super) fn send(context: &mut SocketCall) -> Result<u64, Failure> {
+pub(crate) fn send(context: &mut SocketCall) -> Result<u64, Failure> {
     let message = Message::of(context.call)?;
     check_send_flags(context, message.flags)?;
     if context.socket().kind != Kind::Tcp {
@@ -96,7 +96,7 @@ fn send_datagram(context: &mut SocketCall, message: &Message) -> Result<u64, Fai
     Ok(len as u64)
 }
 
-pub(super) fn sendmmsg(context: &mut SocketCall) -> Result<u64, Failure> {
+pub(crate) fn sendmmsg(context: &mut SocketCall) -> Result<u64, Failure> {
     let flags = context.call.int_argument(3);
     check_send_flags(context, flags)?;
 
@@ -133,7 +133,7 @@ fn complete_entry(context: &mut SocketCall, entry: u64, len: u64) -> Result<(), 
 }
 
 /// Handles the variants of `read` and `recv`.
-pub(super) fn receive(context: &mut SocketCall) -> Result<u64, Failure> {
+pub(crate) fn receive(context: &mut SocketCall) -> Result<u64, Failure> {
     let message = Message::of(context.call)?;
     let len = message.buffers.len();
     if len == 0 && matches!(context.call.number(), libc::SYS_read | libc::SYS_readv) {
@@ -256,7 +256,7 @@ fn packet_info(ip: Ipv4Addr) -> Vec<u8> {
     control
 }
 
-pub(super) fn recvmmsg(context: &mut SocketCall) -> Result<u64, Failure> {
+pub(crate) fn recvmmsg(context: &mut SocketCall) -> Result<u64, Failure> {
     let mut flags = context.call.int_argument(3);
     check_receive_flags(context, flags)?;
     // Linux checks the timeout only after each message. Here it has always expired by then.

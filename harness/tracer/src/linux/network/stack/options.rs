@@ -186,6 +186,16 @@ pub(crate) struct Options(BTreeMap<OptionName, Vec<u8>>);
 
 impl Options {
     pub(super) fn set(&mut self, kind: Kind, name: OptionName, value: &[u8]) -> Result<()> {
+        match name {
+            OptionName(SOL_SOCKET, libc::SO_RCVBUFFORCE) => {
+                return self.force_buffer(libc::SO_RCVBUF, value);
+            }
+            OptionName(SOL_SOCKET, libc::SO_SNDBUFFORCE) => {
+                return self.force_buffer(libc::SO_SNDBUF, value);
+            }
+            _ => {}
+        }
+
         let format = name.format().ok_or(Errno::NOPROTOOPT)?;
         if !name.applies_to(kind) {
             return Err(Errno::NOPROTOOPT);
@@ -197,6 +207,18 @@ impl Options {
             _ => format.normalize(value)?,
         };
         self.0.insert(name, value);
+        Ok(())
+    }
+
+    /// Sets the size of a buffer regardless of its limit. Linux allows that only to root, but a run
+    /// must not depend on who starts it.
+    fn force_buffer(&mut self, option: i32, value: &[u8]) -> Result<()> {
+        let name = OptionName(SOL_SOCKET, option);
+        self.set(Kind::Tcp, name, value)?;
+
+        let requested = i32::from_ne_bytes(field(value, 0)).saturating_mul(2);
+        let size = requested.max(self.number(SOL_SOCKET, option).cast_signed());
+        self.0.insert(name, size.to_ne_bytes().to_vec());
         Ok(())
     }
 

@@ -15,6 +15,9 @@ const EPHEMERAL_PORTS: RangeInclusive<u16> = 32_768..=60_999;
 
 pub(super) struct Ports {
     bound: BTreeSet<(Kind, u16, SocketId)>,
+    /// The TCP sockets that have their port from a listener. A port can have thousands, which the
+    /// search for its listener must not visit.
+    accepted: BTreeSet<(u16, SocketId)>,
     /// A counter that selects the next ephemeral port.
     next: u64,
 }
@@ -23,14 +26,29 @@ impl Ports {
     pub(super) fn new(seed: u64) -> Ports {
         Ports {
             bound: BTreeSet::new(),
+            accepted: BTreeSet::new(),
             next: seed % EPHEMERAL_PORTS.len() as u64,
         }
     }
 
     /// Iterates over the sockets that are bound to a port, oldest first.
-    pub(super) fn users(&self, kind: Kind, port: u16) -> impl Iterator<Item = SocketId> {
+    fn owners(&self, kind: Kind, port: u16) -> impl Iterator<Item = SocketId> {
         let range = (kind, port, SocketId(0))..=(kind, port, SocketId(u64::MAX));
         self.bound.range(range).map(|&(_, _, id)| id)
+    }
+
+    /// Like [`Ports::owners`], but also iterates over the connections that were accepted there.
+    pub(super) fn users(&self, kind: Kind, port: u16) -> impl Iterator<Item = SocketId> {
+        let accepted = self
+            .accepted
+            .range((port, SocketId(0))..=(port, SocketId(u64::MAX)))
+            .take_while(move |_| kind == Kind::Tcp)
+            .map(|&(_, id)| id);
+        self.owners(kind, port).chain(accepted)
+    }
+
+    pub(super) fn insert_accepted(&mut self, port: u16, id: SocketId) {
+        self.accepted.insert((port, id));
     }
 
     pub(super) fn insert(&mut self, kind: Kind, port: u16, id: SocketId) {
@@ -90,6 +108,7 @@ impl Stack {
 
     pub(super) fn release_port(&mut self, id: SocketId) {
         let key = (self[id].kind, self[id].local.port(), id);
+        self.ports.accepted.remove(&(key.1, id));
         if self.ports.bound.remove(&key) && self[id].kind == Kind::Udp {
             self.report_unlisten(id);
         }
@@ -115,7 +134,7 @@ impl Stack {
     ) -> Option<SocketId> {
         let mut candidates: Vec<SocketId> = self
             .ports
-            .users(kind, to.port())
+            .owners(kind, to.port())
             .filter(|&id| accepts(&self[id], from, to))
             .collect();
         let best = candidates.iter().map(|&id| specificity(&self[id])).max()?;

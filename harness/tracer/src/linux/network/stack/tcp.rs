@@ -27,6 +27,7 @@ impl Stack {
             return Err(Errno::ADDRINUSE);
         }
         self.forget_peer(id);
+        self.ports.insert(Kind::Tcp, self[id].local.port(), id);
         self[id].state = State::Listening;
         self.report_listen(id);
         Ok(())
@@ -119,7 +120,9 @@ impl Stack {
         match self.enqueue_connection(self[id].local, to, State::Local(id)) {
             Some(accepted) => self.notify(id).state = State::Local(accepted),
             None => {
-                self.report_unreachable(id, to);
+                if !self.awaited_ports.contains(&to.port()) {
+                    self.report_unreachable(id, to);
+                }
                 self.fail(id, Errno::CONNREFUSED);
             }
         }
@@ -135,7 +138,7 @@ impl Stack {
         let listener = self.find_receiver(Kind::Tcp, from, to)?;
         let options = self[listener].options.clone();
         let id = self.open(Kind::Tcp);
-        self.ports.insert(Kind::Tcp, to.port(), id);
+        self.ports.insert_accepted(to.port(), id);
 
         let socket = &mut self[id];
         socket.options = options;
@@ -350,6 +353,19 @@ impl Stack {
 
     /// Ends a connection with an `error`. The data that has arrived can still be read.
     fn fail(&mut self, id: SocketId, error: Errno) {
+        // On Linux, what exceeds the receive buffer would still be with the sender, and so would
+        // the end of the stream.
+        let socket = &mut self[id];
+        let unsent = socket
+            .received
+            .len()
+            .saturating_sub(socket.options.receive_buffer());
+        if unsent > 0 {
+            socket.received.truncate(socket.options.receive_buffer());
+            socket.has_eof = false;
+            self.unread_bytes -= unsent;
+        }
+
         let socket = self.notify(id);
         if !socket.is_finished() {
             let follows_eof = error == Errno::CONNRESET && socket.has_eof;
