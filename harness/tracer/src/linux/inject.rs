@@ -30,10 +30,6 @@ impl<'a> Injector<'a> {
         }
     }
 
-    pub(crate) fn call(&self) -> &Call {
-        self.call
-    }
-
     /// Copies `bytes` to [`SCRATCH`], and returns that address.
     pub(crate) fn stage(&self, bytes: &[u8]) -> u64 {
         self.call.write(SCRATCH, bytes);

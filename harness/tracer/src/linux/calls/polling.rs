@@ -173,6 +173,10 @@ fn epoll_with_timeout(tracer: &mut Tracer, call: &Call, timeout: Option<u64>) ->
     if call.int_argument(2) <= 0 {
         return CallAction::fail(libc::EINVAL);
     }
+    if let Some(network) = &mut tracer.nodes[call.node].network {
+        network.prepare_for_edges(call);
+    }
+
     // An epoll instance is readable while it has events.
     let interests = vec![Interest::readable(call.int_argument(0))];
     wait_until_ready(tracer, call, interests, ReadinessBuffers::None, timeout)

@@ -49,6 +49,8 @@ pub(crate) struct Network {
     newly_detached: usize,
     /// The sockets with detached placeholders whose peer must learn when they are closed.
     watched: Vec<SocketId>,
+    /// The sockets whose placeholders may be [crowded](Placeholder::is_crowded).
+    crowded: BTreeSet<SocketId>,
 }
 
 impl Network {
@@ -62,6 +64,7 @@ impl Network {
             closed: BTreeSet::new(),
             newly_detached: 0,
             watched: Vec::new(),
+            crowded: BTreeSet::new(),
         }
     }
 
@@ -145,6 +148,9 @@ impl Network {
             let socket = &self.stack[id];
             if !socket.has_hung_up() {
                 placeholder.raise(self.stack.poll(id), socket.arrivals);
+                if placeholder.is_crowded() {
+                    self.crowded.insert(id);
+                }
             } else if !placeholder.is_detached() {
                 placeholder.hang_up(socket.error.is_some(), switchboard, count);
                 self.newly_detached += 1;
@@ -159,6 +165,23 @@ impl Network {
         if let Some(placeholder) = self.placeholders.get_mut(&id) {
             placeholder.lower(self.stack.poll(id), injector, fd);
         }
+    }
+
+    /// Ensures that the next arrival at each socket is an edge for the epoll wait `call`, even if the
+    /// program never reads the socket.
+    pub(crate) fn prepare_for_edges(&mut self, call: &Call) {
+        let mut injector = Injector::new(call);
+        for id in std::mem::take(&mut self.crowded) {
+            let Some(fd) = self.placeholders.get(&id).map(|each| each.last_fd) else {
+                continue;
+            };
+            if self.socket_at(call.tid, fd) == Some(id) {
+                self.lower_events(id, &mut injector, fd);
+            } else {
+                self.crowded.insert(id);
+            }
+        }
+        injector.return_to_entry();
     }
 
     /// Like [`Network::lower_events`], as if the socket had no events. Those that it has become new

@@ -12,13 +12,12 @@
 //! | hangup | closing | |
 //! | error | closing with an unread byte, the *anchor* | reading `SO_ERROR` |
 //!
-//! The tracer never keeps the program's end, so it sees when the last file descriptor is closed.
+//! The tracer never holds the program's end, so it sees when the last file descriptor is closed.
 //! That suffices, because a socket only ceases to be ready in a call of the program, into which the
 //! tracer can inject other calls.
 
 use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::fs::MetadataExt as _;
-use std::rc::Rc;
 
 use rustix::buffer::spare_capacity;
 use rustix::event::{PollFlags, Timespec, epoll};
@@ -30,7 +29,7 @@ use rustix::net::{
 use super::stack::SocketId;
 use crate::system::call::Call;
 use crate::system::inject::{Injector, SCRATCH};
-use crate::system::{proc, sys, vdso};
+use crate::system::{proc, vdso};
 
 /// The value of `SO_SNDBUF`, which the kernel doubles. A Unix socket is writable while its unread
 /// data takes up at most a quarter of the result, including about 1 KiB of overhead per send.
@@ -100,7 +99,7 @@ impl Switchboard {
             id,
             inode: proc::fd_metadata(call.tid, fd).ok_or(Errno::ACCESS)?.ino(),
             end: Some(end),
-            last_use: (Rc::clone(&call.pidfd), fd),
+            last_fd: fd,
             events: PollFlags::OUT,
             marks: 0,
             marked_arrivals: 0,
@@ -147,8 +146,8 @@ pub(super) struct Placeholder {
     pub(super) inode: u64,
     /// The tracer's end, or `None` after a hangup.
     end: Option<OwnedFd>,
-    /// The pidfd of the process that has used the program's end last, and its file descriptor.
-    last_use: (Rc<OwnedFd>, i32),
+    /// The file descriptor through which the program has used its end last.
+    pub(super) last_fd: i32,
     /// The events that the kernel reports for the program's end.
     pub(super) events: PollFlags,
     /// The number of marks that the program's end has not received.
@@ -166,9 +165,6 @@ impl Placeholder {
 
     /// Makes the placeholder readable or writable if the socket, which has `events`, is.
     pub(super) fn raise(&mut self, events: PollFlags, arrivals: u64) {
-        if self.marks == MAX_MARKS {
-            self.remove_old_marks();
-        }
         let Some(end) = &self.end else {
             return;
         };
@@ -192,15 +188,9 @@ impl Placeholder {
         }
     }
 
-    /// Makes room for the marks of further arrivals, although the program does not read.
-    fn remove_old_marks(&mut self) {
-        let (pidfd, fd) = &self.last_use;
-        if let Some(socket) = sys::duplicate_fd(pidfd, *fd)
-            && rustix::fs::fstat(&socket).is_ok_and(|file| file.st_ino == self.inode)
-            && let Ok((len, _)) = net::recv(&socket, &mut [0; MAX_MARKS - 1], RecvFlags::DONTWAIT)
-        {
-            self.marks -= len;
-        }
+    /// Returns `true` if [`Placeholder::lower`] must remove marks to make room for new ones.
+    pub(super) fn is_crowded(&self) -> bool {
+        self.marks > MAX_MARKS / 2
     }
 
     /// Raises all events for good, and the error if `has_error` is `true`. `count` is at least the
@@ -228,7 +218,7 @@ impl Placeholder {
     /// Clears the events that the socket, which has `events`, does not have. The calling thread has
     /// the placeholder open as `fd`.
     pub(super) fn lower(&mut self, events: PollFlags, injector: &mut Injector, fd: i32) {
-        self.last_use = (Rc::clone(&injector.call().pidfd), fd);
+        self.last_fd = fd;
         let excess = self.events - events;
         if excess.contains(PollFlags::ERR) {
             _ = injector.socket_option::<4>(fd, libc::SO_ERROR);
@@ -247,7 +237,7 @@ impl Placeholder {
         // While input remains, marks are only removed to make room for new ones.
         let kept = match self.marks {
             _ if !has_input(events) => 0,
-            marks if marks > MAX_MARKS / 2 => 1,
+            _ if self.is_crowded() => 1,
             marks => marks,
         };
         if kept < self.marks {

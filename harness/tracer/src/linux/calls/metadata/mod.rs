@@ -146,6 +146,11 @@ impl Change<'_> {
             return;
         };
         match access {
+            FileAccess::Write { .. } if call.is_write() => {
+                if let Some(file) = call.written_file().filter(|_| self.inodes.has_writers) {
+                    self.inodes.modify(file, self.time);
+                }
+            }
             FileAccess::Write { fd } => self.write(call.int_argument(fd)),
             FileAccess::Resize | FileAccess::Allocate => self.write(call.int_argument(0)),
             FileAccess::Truncate(path) => self.modify(&path.resolve(call)),
