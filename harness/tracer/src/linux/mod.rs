@@ -1,46 +1,21 @@
 //! The tracer for Linux: its state and public API.
+//!
+//! [`calls`] decodes the system calls of a program, and decides what each one does. The state that
+//! they act on belongs to one module per subject: [`time`], [`stdio`], [`disk`], [`network`] and
+//! [`machine`]. The [`scheduler`] runs the threads, through the tools in [`kernel`].
 
-mod affinity;
 mod arch;
-mod call;
 mod calls;
-mod clock;
 mod debugger;
 mod disk;
-mod elf;
-mod events;
-mod explore;
-mod filter;
-mod foreign;
-mod futexes;
-mod inject;
-mod inodes;
-mod job_control;
-mod limits;
+mod kernel;
 mod machine;
 mod network;
 mod node;
-mod output;
-mod output_order;
-mod pipes;
-mod proc;
-mod python;
-mod refusals;
-mod schedule;
-mod slowdown;
-mod sockets;
-mod space;
-mod spawn;
-mod spin_loop;
-mod standard_fds;
-mod sys;
-mod thread;
-mod timerfd;
-mod timers;
-mod usage;
-mod vdso;
-mod wakeups;
-mod watchdog;
+mod program;
+mod scheduler;
+mod stdio;
+mod time;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -55,26 +30,27 @@ use crate::{
     ClosedStreams, CpuLimit, DiskEvent, DiskSettings, Exit, Load, LostWrites, Nondeterminism,
     OutputChunk, Refusals, Tracee, UnmodeledStorage,
 };
-use affinity::PinnedCpu;
 use arch::cpu::Faulting;
-use call::ThreadId;
+use calls::call::ThreadId;
 use debugger::Debugger;
 use disk::Disk;
-use futexes::Futexes;
-use inodes::Inodes;
-use limits::Limits;
+use disk::inodes::Inodes;
+use kernel::affinity::PinnedCpu;
+use kernel::proc;
+use kernel::sys::{self, SharedPage, StopReason, Tid, Until, Watchdog};
+use machine::limits::Limits;
 use node::VirtualHost;
-use pipes::Pipes;
-use space::SignalAction;
-use standard_fds::StandardFds;
-use sys::{SharedPage, StopReason, Tid, Until, Watchdog};
-use thread::{Resume, Thread, ThreadState, Threads, Wait};
-use timers::PosixTimer;
-use watchdog::Stagnation;
+use program::space::SignalAction;
+use scheduler::futexes::Futexes;
+use scheduler::thread::{Resume, Thread, ThreadState, Threads, Wait};
+use scheduler::watchdog::Stagnation;
+use stdio::pipes::Pipes;
+use stdio::standard_fds::StandardFds;
+use time::timers::PosixTimer;
 
-pub use foreign::is_emulated;
-pub use limits::lacking_resources;
-pub use spawn::spawn;
+pub use machine::limits::lacking_resources;
+pub use program::foreign::is_emulated;
+pub use program::spawn::spawn;
 
 pub(crate) const IS_SUPPORTED: bool = true;
 
@@ -96,7 +72,7 @@ struct Process {
     segv_handler: Option<SignalAction>,
     standard_fds: StandardFds,
     limits: Limits,
-    /// `true` if the process has the [filter for queries](filter::query_program).
+    /// `true` if the process has the [filter for queries](calls::filter::query_program).
     stops_at_queries: bool,
 }
 

@@ -5,18 +5,18 @@ use std::path::Path;
 
 use swelkie_protocol::socket::Command;
 
-use crate::system::call::ThreadId;
-use crate::system::clock::{Clock, MICROSECOND, MILLISECOND};
+use crate::system::calls::call::ThreadId;
+use crate::system::calls::refusals::RefusalLog;
 use crate::system::disk::{DataDir, DiskWatch};
-use crate::system::explore::Explorer;
+use crate::system::kernel::sys::Tid;
 use crate::system::machine;
 use crate::system::network::Network;
-use crate::system::output::OutputMeter;
-use crate::system::pipes::Pipes;
-use crate::system::refusals::RefusalLog;
-use crate::system::space;
-use crate::system::sys::Tid;
-use crate::system::timers::Timers;
+use crate::system::program::space;
+use crate::system::scheduler::explore::Explorer;
+use crate::system::stdio::output::OutputMeter;
+use crate::system::stdio::pipes::Pipes;
+use crate::system::time::clock::{Clock, MICROSECOND, MILLISECOND};
+use crate::system::time::timers::Timers;
 use crate::{DiskEvent, Exit, Halt, RandomSource, Stream, Tracee, Watch};
 
 /// The machine on which one incarnation of a node runs.

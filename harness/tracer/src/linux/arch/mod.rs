@@ -25,7 +25,7 @@ pub(crate) use native::{
     is_at_system_call, prepare_single_step, restart_interrupted_call, set_breakpoint, step, vdso,
 };
 
-use crate::system::sys::StopReason;
+use crate::system::kernel::sys::StopReason;
 
 /// A function that lets a thread advance by a single step. It returns the stop reason as an error
 /// if the thread stops for any other reason.

@@ -7,11 +7,16 @@ use super::sockets::host;
 use super::sockets::memory::{Buffers, Message};
 use super::{disk, pipes};
 use crate::Stream;
-use crate::system::call::Call;
+use crate::system::calls::call::Call;
+use crate::system::kernel::{proc, sys};
+use crate::system::machine::usage;
 use crate::system::network::Network;
 use crate::system::node::PendingPatch;
-use crate::system::thread::{CallAction, Continuation, Interest, Probe, ReadinessBuffers, Wait};
-use crate::system::{Tracer, machine, proc, sys, usage, vdso};
+use crate::system::scheduler::thread::{
+    CallAction, Continuation, Interest, Probe, ReadinessBuffers, Wait,
+};
+use crate::system::time::vdso;
+use crate::system::{Tracer, machine};
 
 /// The offset with which `preadv2` and `pwritev2` act like `readv` and `writev`.
 pub(super) const NO_OFFSET: u64 = u64::MAX;

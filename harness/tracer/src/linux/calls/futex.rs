@@ -3,11 +3,12 @@
 use rustix::io::Result;
 
 use super::refused;
-use crate::system::call::{Call, ThreadId};
-use crate::system::clock::{ClockKind, Deadline, NEVER};
-use crate::system::futexes::{FutexKey, MATCH_ANY};
-use crate::system::thread::{CallAction, Resume, Wait};
-use crate::system::{Tracer, proc};
+use crate::system::Tracer;
+use crate::system::calls::call::{Call, ThreadId};
+use crate::system::kernel::proc;
+use crate::system::scheduler::futexes::{FutexKey, MATCH_ANY};
+use crate::system::scheduler::thread::{CallAction, Resume, Wait};
+use crate::system::time::clock::{ClockKind, Deadline, NEVER};
 
 // The parts of a robust or priority-inheritance futex word.
 const WAITERS_BIT: u32 = 0x8000_0000;

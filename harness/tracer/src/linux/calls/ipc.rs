@@ -7,9 +7,9 @@ use libc::sembuf;
 use rustix::io::{Errno, Result};
 
 use crate::system::Tracer;
-use crate::system::call::{Call, TimeFormat};
-use crate::system::inject::Injector;
-use crate::system::thread::{CallAction, Wait};
+use crate::system::calls::call::{Call, TimeFormat};
+use crate::system::kernel::inject::Injector;
+use crate::system::scheduler::thread::{CallAction, Wait};
 
 const NO_WAIT: u64 = libc::IPC_NOWAIT as u64;
 

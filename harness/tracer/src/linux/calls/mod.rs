@@ -4,8 +4,10 @@
 //! A handler may change the state of the node, but never the state of the calling thread. It
 //! returns a [`CallAction`], which determines how the thread continues.
 
+pub(crate) mod call;
 mod disk;
 mod files;
+pub(crate) mod filter;
 mod futex;
 mod ipc;
 pub(crate) mod metadata;
@@ -13,6 +15,7 @@ mod pipes;
 mod polling;
 mod process;
 mod random;
+pub(crate) mod refusals;
 mod refused;
 mod resources;
 pub(crate) mod row;
@@ -26,8 +29,8 @@ mod timer;
 use std::sync::LazyLock;
 
 use crate::system::Tracer;
-use crate::system::call::Call;
-use crate::system::thread::{CallAction, Transfer, Wait};
+use crate::system::calls::call::Call;
+use crate::system::scheduler::thread::{CallAction, Transfer, Wait};
 use row::Support;
 
 pub(crate) use files::write_file_system_usage;

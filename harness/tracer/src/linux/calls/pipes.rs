@@ -12,9 +12,9 @@ use super::disk;
 use super::sockets::host;
 use super::sockets::memory::Buffers;
 use crate::system::Tracer;
-use crate::system::call::Call;
-use crate::system::inject::Injector;
-use crate::system::thread::{CallAction, Interest, ReadinessBuffers, Wait};
+use crate::system::calls::call::Call;
+use crate::system::kernel::inject::Injector;
+use crate::system::scheduler::thread::{CallAction, Interest, ReadinessBuffers, Wait};
 
 /// Returns `true` if a file can be full or empty.
 fn is_channel(file: &Metadata) -> bool {

@@ -8,17 +8,18 @@ use rustix::event::PollFlags;
 
 use super::signals::temporary_mask;
 use super::sleep::reports_remaining_time;
-use crate::system::call::{Call, TimeFormat, field};
-use crate::system::clock::MILLISECOND;
-use crate::system::inject::{Injector, SCRATCH_LEN};
+use crate::system::Tracer;
+use crate::system::calls::call::{Call, TimeFormat, field};
+use crate::system::kernel::inject::{Injector, SCRATCH_LEN};
+use crate::system::kernel::proc;
+use crate::system::kernel::sys::{self, Tid};
 use crate::system::network::stack::SocketId;
 use crate::system::network::with_synonyms;
-use crate::system::pipes::StandardPipe;
-use crate::system::sys::{self, Tid};
-use crate::system::thread::{
+use crate::system::scheduler::thread::{
     CallAction, Continuation, Interest, PolledFiles, Probe, ReadinessBuffers, Wait,
 };
-use crate::system::{Tracer, proc};
+use crate::system::stdio::pipes::StandardPipe;
+use crate::system::time::clock::MILLISECOND;
 
 pub(super) fn poll(tracer: &mut Tracer, call: &Call) -> CallAction {
     poll_with_timeout(tracer, call, timeout_from_millis(call, 2))

@@ -7,10 +7,10 @@ use super::row::{self, Syscall};
 use super::time::RUSAGE_SIZE;
 use crate::system::Tracer;
 use crate::system::arch::{self, Registers};
-use crate::system::call::{Call, field};
-use crate::system::inject::SCRATCH;
-use crate::system::sys::{self, Tid};
-use crate::system::thread::{CallAction, Continuation};
+use crate::system::calls::call::{Call, field};
+use crate::system::kernel::inject::SCRATCH;
+use crate::system::kernel::sys::{self, Tid};
+use crate::system::scheduler::thread::{CallAction, Continuation};
 
 /// The arguments of `clone` and its relatives that the tracer needs.
 pub(crate) struct CloneArguments {

@@ -4,9 +4,10 @@ use rustix::io::Result;
 
 use super::Handler;
 use super::sockets::memory::Buffers;
-use crate::system::call::Call;
-use crate::system::thread::CallAction;
-use crate::system::{Tracer, proc};
+use crate::system::Tracer;
+use crate::system::calls::call::Call;
+use crate::system::kernel::proc;
+use crate::system::scheduler::thread::CallAction;
 
 impl Tracer {
     /// Returns the handler of a call that reads from a random device.

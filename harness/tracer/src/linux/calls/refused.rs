@@ -5,8 +5,8 @@ use rustix::io::Errno;
 use super::row::Support;
 use crate::Halt;
 use crate::system::Tracer;
-use crate::system::call::Call;
-use crate::system::thread::CallAction;
+use crate::system::calls::call::Call;
+use crate::system::scheduler::thread::CallAction;
 
 /// Fails with the error in the call's row, or else with `ENOSYS`. Most programs have a fallback.
 pub(super) fn refuse(tracer: &mut Tracer, call: &Call) -> CallAction {

@@ -1,13 +1,14 @@
-//! System calls that read and change [resource limits](crate::system::limits), nice values
+//! System calls that read and change [resource limits](crate::system::machine::limits), nice values
 //! and CPU affinity.
 
 use rustix::io::{Errno, Result};
 
-use crate::system::call::{Call, ThreadId};
-use crate::system::inject::Injector;
-use crate::system::limits::Limit;
-use crate::system::thread::CallAction;
-use crate::system::{Tracer, proc};
+use crate::system::Tracer;
+use crate::system::calls::call::{Call, ThreadId};
+use crate::system::kernel::inject::Injector;
+use crate::system::kernel::proc;
+use crate::system::machine::limits::Limit;
+use crate::system::scheduler::thread::CallAction;
 
 /// The arguments of `prlimit`, of which `getrlimit` and `setrlimit` have a part.
 struct LimitRequest {

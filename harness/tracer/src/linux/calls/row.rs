@@ -8,8 +8,9 @@ use rustix::io::Errno;
 
 use super::sockets::Emulation;
 use super::{Handler, table};
-use crate::system::call::Call;
-use crate::system::{Tracer, proc, sys};
+use crate::system::Tracer;
+use crate::system::calls::call::Call;
+use crate::system::kernel::{proc, sys};
 
 /// A system call of either architecture. x86-64 has all calls of aarch64, but under other numbers,
 /// so only [`identify`] may relate a call to a number.

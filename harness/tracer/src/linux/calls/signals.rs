@@ -1,11 +1,12 @@
 //! System calls that send signals, or wait for them. The kernel keeps the signals, and the tracer
-//! [wakes](crate::system::wakeups) the threads that they interrupt.
+//! [wakes](crate::system::scheduler::wakeups) the threads that they interrupt.
 
-use crate::system::call::{Call, field};
-use crate::system::clock::NEVER;
-use crate::system::space::SignalAction;
-use crate::system::thread::{CallAction, Continuation, Wait};
-use crate::system::{Tracer, proc, sys};
+use crate::system::Tracer;
+use crate::system::calls::call::{Call, field};
+use crate::system::kernel::{proc, sys};
+use crate::system::program::space::SignalAction;
+use crate::system::scheduler::thread::{CallAction, Continuation, Wait};
+use crate::system::time::clock::NEVER;
 
 /// Handles the calls that send a signal.
 pub(super) fn send(_: &mut Tracer, _: &Call) -> CallAction {

@@ -4,9 +4,9 @@ use rustix::io::Result;
 
 use super::row::Syscall;
 use crate::system::Tracer;
-use crate::system::call::{Call, TimeFormat};
-use crate::system::clock::{ClockKind, Deadline};
-use crate::system::thread::{CallAction, Wait};
+use crate::system::calls::call::{Call, TimeFormat};
+use crate::system::scheduler::thread::{CallAction, Wait};
+use crate::system::time::clock::{ClockKind, Deadline};
 
 /// Handles `nanosleep` and `clock_nanosleep`.
 pub(super) fn nanosleep(tracer: &mut Tracer, call: &Call) -> CallAction {

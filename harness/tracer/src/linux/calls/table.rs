@@ -16,7 +16,7 @@ use super::{
     disk, files, futex, ipc, pipes, polling, process, random, refused, resources, signals, sleep,
     time, timer,
 };
-use crate::system::standard_fds;
+use crate::system::stdio::standard_fds;
 
 /// The row of a call that fails as on a kernel that was built without it.
 pub(super) const MISSING: Row = refused(Errno::NOSYS);

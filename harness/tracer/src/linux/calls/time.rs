@@ -6,10 +6,10 @@ use libc::timex;
 use rustix::io::{Errno, Result};
 
 use crate::system::Tracer;
-use crate::system::call::{Call, TimeFormat};
-use crate::system::clock::{ClockKind, SECOND};
+use crate::system::calls::call::{Call, TimeFormat};
 use crate::system::machine::{self, CLOCK_TICK};
-use crate::system::thread::CallAction;
+use crate::system::scheduler::thread::CallAction;
+use crate::system::time::clock::{ClockKind, SECOND};
 
 /// The size of the kernel's `struct rusage`. Some C libraries pad theirs.
 pub(super) const RUSAGE_SIZE: usize = 144;

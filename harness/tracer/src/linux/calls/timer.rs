@@ -3,12 +3,14 @@
 use rustix::io::{Errno, Result};
 
 use crate::Nondeterminism;
-use crate::system::call::{Call, TimeFormat, field};
-use crate::system::clock::{ClockKind, SECOND};
+use crate::system::Tracer;
+use crate::system::calls::call::{Call, TimeFormat, field};
+use crate::system::kernel::{proc, sys};
 use crate::system::node::VirtualHost;
-use crate::system::thread::{CallAction, Continuation};
-use crate::system::timers::{ArmedTimer, Notification, PosixTimer, TimerKey};
-use crate::system::{Tracer, proc, sys, timerfd};
+use crate::system::scheduler::thread::{CallAction, Continuation};
+use crate::system::time::clock::{ClockKind, SECOND};
+use crate::system::time::timerfd;
+use crate::system::time::timers::{ArmedTimer, Notification, PosixTimer, TimerKey};
 
 /// An `itimerspec` or `itimerval`, in nanoseconds.
 #[derive(Clone, Copy, Default)]

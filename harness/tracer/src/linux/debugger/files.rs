@@ -13,7 +13,7 @@ use gdbstub::target::ext::host_io::{
 };
 
 use super::target::Debuggee;
-use crate::system::sys::Tid;
+use crate::system::kernel::sys::Tid;
 
 /// The files that gdb has opened, by descriptor.
 #[derive(Default)]

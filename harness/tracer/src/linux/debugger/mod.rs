@@ -27,12 +27,13 @@ use std::sync::Arc;
 
 use swelkie_protocol::Time;
 
+use crate::system::Tracer;
 use crate::system::arch::{self, debug};
-use crate::system::call::ThreadId;
+use crate::system::calls::call::ThreadId;
 use crate::system::calls::row::{self, Syscall};
-use crate::system::sys::{self, StopReason, Until};
-use crate::system::thread::{Thread, Threads};
-use crate::system::{Tracer, proc};
+use crate::system::kernel::proc;
+use crate::system::kernel::sys::{self, StopReason, Until};
+use crate::system::scheduler::thread::{Thread, Threads};
 use crate::{DebugFrontend, DebugSettings, Exit};
 use program::Incarnation;
 use session::{Cause, Ending, Session};

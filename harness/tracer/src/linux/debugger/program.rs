@@ -12,10 +12,10 @@ use std::path::Path;
 
 use libc::{Elf64_Ehdr, Elf64_Shdr};
 
-use crate::system::call::field;
-use crate::system::proc;
-use crate::system::sys::{self, Tid};
-use crate::system::thread::Thread;
+use crate::system::calls::call::field;
+use crate::system::kernel::proc;
+use crate::system::kernel::sys::{self, Tid};
+use crate::system::scheduler::thread::Thread;
 
 /// The current incarnation of the debugged node.
 pub(super) struct Incarnation {

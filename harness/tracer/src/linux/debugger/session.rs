@@ -13,8 +13,8 @@ use super::connection::Connection;
 use super::signals;
 use super::target::{Debuggee, Step, StoppedThread, gdb_thread_id};
 use super::traps::{Trap, WantedTraps, Watchpoint};
-use crate::system::call::ThreadId;
-use crate::system::sys::{self, StopReason, Tid};
+use crate::system::calls::call::ThreadId;
+use crate::system::kernel::sys::{self, StopReason, Tid};
 use crate::{DebugFrontend, Exit};
 
 /// The longest time for which the debugger waits for gdb without asking the frontend.

@@ -23,9 +23,9 @@ use swelkie_protocol::Time;
 use super::files::OpenFiles;
 use super::traps::{WantedTraps, Watchpoint};
 use crate::system::arch::debug;
-use crate::system::call::ThreadId;
-use crate::system::proc;
-use crate::system::sys::{self, MIN_PAGE_SIZE, Tid};
+use crate::system::calls::call::ThreadId;
+use crate::system::kernel::proc;
+use crate::system::kernel::sys::{self, MIN_PAGE_SIZE, Tid};
 
 /// The answer to a write, which would change the execution.
 const READ_ONLY: TargetError<Infallible> = TargetError::Errno(libc::EPERM as u8);

@@ -9,10 +9,10 @@ use gdbstub::target::ext::breakpoints::WatchKind;
 
 use super::target::StoppedThread;
 use crate::system::arch::debug::{self, BREAKPOINT};
-use crate::system::call::ThreadId;
-use crate::system::proc;
-use crate::system::sys::{self, Tid};
-use crate::system::thread::{Thread, Threads};
+use crate::system::calls::call::ThreadId;
+use crate::system::kernel::proc;
+use crate::system::kernel::sys::{self, Tid};
+use crate::system::scheduler::thread::{Thread, Threads};
 
 /// The bytes that a breakpoint replaces.
 type Code = [u8; BREAKPOINT.len()];

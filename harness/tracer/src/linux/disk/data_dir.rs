@@ -10,8 +10,8 @@ use swelkie_protocol::CrashPoint;
 
 use super::tree::{Inode, without_inode_number};
 use crate::DiskSettings;
-use crate::system::proc;
-use crate::system::sys::Tid;
+use crate::system::kernel::proc;
+use crate::system::kernel::sys::Tid;
 
 /// Locates the files of one incarnation in its data directory, and draws the latency of its calls.
 pub(crate) struct DataDir {

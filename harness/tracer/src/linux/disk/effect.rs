@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use swelkie_protocol::{CallPhase, CrashPoint};
 
-use crate::system::call::ThreadId;
+use crate::system::calls::call::ThreadId;
 use crate::{DiskEvent, DiskFailure, UnmodeledStorage};
 
 /// The way in which the tracer handles a call on a file.

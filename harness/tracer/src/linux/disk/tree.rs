@@ -16,7 +16,7 @@ use rustix::io::Errno;
 
 use super::contents::Contents;
 use super::model::{Attributes, Entry, FileId, Survivors, Target, Times};
-use crate::system::sys;
+use crate::system::kernel::sys;
 
 /// The name that is displayed for a file that was created with `O_TMPFILE`.
 pub(super) const UNNAMED: &str = "(unnamed)";

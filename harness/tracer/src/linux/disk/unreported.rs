@@ -10,8 +10,8 @@ use std::fs::Metadata;
 use super::Disk;
 use super::tree::Inode;
 use crate::DiskFailure;
-use crate::system::proc;
-use crate::system::sys::{self, Tid};
+use crate::system::kernel::proc;
+use crate::system::kernel::sys::{self, Tid};
 
 /// A file descriptor of a process.
 ///

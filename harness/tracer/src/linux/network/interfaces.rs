@@ -7,7 +7,7 @@ use std::net::Ipv4Addr;
 use rustix::io::{Errno, Result};
 use swelkie_protocol::socket::PREFIX_LEN;
 
-use crate::system::call::field;
+use crate::system::calls::call::field;
 
 /// The size of `struct ifreq`, which is a name followed by a union.
 pub(crate) const REQUEST_LEN: usize = size_of::<libc::ifreq>();

@@ -9,6 +9,7 @@
 //! The [`Stack`] holds all state and data, and the tracer emulates every call on its sockets. The
 //! file descriptors that programs hold are [placeholders](placeholder), which mirror readiness.
 
+mod host;
 pub(crate) mod interfaces;
 mod names;
 mod placeholder;
@@ -23,11 +24,12 @@ use rustix::io::Result;
 use swelkie_protocol::socket::{Command, Event};
 
 use crate::NetworkSettings;
-use crate::system::call::Call;
+use crate::system::Tracer;
 use crate::system::calls::AbstractNames;
-use crate::system::inject::Injector;
-use crate::system::sys::Tid;
-use crate::system::{Tracer, proc};
+use crate::system::calls::call::Call;
+use crate::system::kernel::inject::Injector;
+use crate::system::kernel::proc;
+use crate::system::kernel::sys::Tid;
 use placeholder::{Placeholder, Switchboard};
 use stack::{Socket, SocketId, Stack};
 

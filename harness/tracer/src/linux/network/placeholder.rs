@@ -27,9 +27,10 @@ use rustix::net::{
 };
 
 use super::stack::SocketId;
-use crate::system::call::Call;
-use crate::system::inject::{Injector, SCRATCH};
-use crate::system::{proc, vdso};
+use crate::system::calls::call::Call;
+use crate::system::kernel::inject::{Injector, SCRATCH};
+use crate::system::kernel::proc;
+use crate::system::time::vdso;
 
 /// The value of `SO_SNDBUF`, which the kernel doubles. A Unix socket is writable while its unread
 /// data takes up at most a quarter of the result, including about 1 KiB of overhead per send.

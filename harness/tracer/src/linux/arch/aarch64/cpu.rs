@@ -11,8 +11,8 @@ use libc::c_ulong;
 use super::{bits, read_instruction};
 use crate::CpuLimit;
 use crate::system::arch::SetupCall;
-use crate::system::clock::{Clock, SECOND};
-use crate::system::sys::{self, Tid};
+use crate::system::kernel::sys::{self, Tid};
+use crate::system::time::clock::{Clock, SECOND};
 
 /// The lines that describe each CPU in `/proc/cpuinfo`. The implementer 0 is reserved for software.
 pub(crate) const DESCRIPTION: &str = "model name\t: Swelkie\n\

@@ -7,7 +7,7 @@ use gdbstub_arch::aarch64::reg::AArch64CoreRegs;
 use super::Registers;
 use super::registers::{read_register_set, write_register_set};
 use crate::system::debugger::Watchpoint;
-use crate::system::sys::{self, Tid};
+use crate::system::kernel::sys::{self, Tid};
 
 pub(crate) type GdbRegisters = AArch64CoreRegs;
 

@@ -13,7 +13,7 @@
 
 use super::{Registers, SVC, bits, read_instruction};
 use crate::system::arch::Step;
-use crate::system::sys::{self, StopReason, Tid};
+use crate::system::kernel::sys::{self, StopReason, Tid};
 
 /// The maximum number of instructions in a sequence. The architecture guarantees progress only if
 /// the load and the store are within 128 bytes. A failed comparison has no store at all.

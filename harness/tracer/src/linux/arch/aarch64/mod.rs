@@ -13,7 +13,7 @@ pub(crate) mod vdso;
 use libc::c_long;
 
 use super::InterruptedCall;
-use crate::system::sys::{self, ERESTARTSYS, Tid};
+use crate::system::kernel::sys::{self, ERESTARTSYS, Tid};
 
 pub(crate) use debug::set_breakpoint;
 pub(crate) use exclusive::step;

@@ -4,7 +4,7 @@ use libc::{c_int, c_uint};
 use nix::sys::ptrace;
 use nix::unistd::Pid;
 
-use crate::system::sys::{self, Tid};
+use crate::system::kernel::sys::{self, Tid};
 
 /// The register set that holds the number of the current system call.
 const NT_ARM_SYSTEM_CALL: usize = 0x404;

@@ -1,8 +1,8 @@
-//! The machine code of the [virtual clock](crate::system::vdso).
+//! The machine code of the [virtual clock](crate::system::time::vdso).
 
 use std::arch::global_asm;
 
-use crate::system::vdso::Function;
+use crate::system::time::vdso::Function;
 
 /// The address of the code page in every tracee. It fits into the smallest address space, of 39
 /// bits, and lies below Go's heap and AddressSanitizer's shadow memory.

@@ -3,8 +3,8 @@
 use super::cpuid;
 use crate::CpuLimit;
 use crate::system::arch::SetupCall;
-use crate::system::clock::Clock;
-use crate::system::sys::{self, Tid};
+use crate::system::kernel::sys::{self, Tid};
+use crate::system::time::clock::Clock;
 
 pub(crate) use super::faulting::Faulting;
 

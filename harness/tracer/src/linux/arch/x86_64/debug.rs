@@ -10,7 +10,7 @@ use nix::sys::ptrace::{self, AddressType};
 use nix::unistd::Pid;
 
 use crate::system::debugger::Watchpoint;
-use crate::system::sys::{self, Tid};
+use crate::system::kernel::sys::{self, Tid};
 
 pub(crate) type Arch = gdbstub_arch::x86::X86_64_SSE;
 pub(crate) type GdbRegisters = X86_64CoreRegs;

@@ -8,7 +8,7 @@ mod registers;
 pub(crate) mod vdso;
 
 use super::{InterruptedCall, Step};
-use crate::system::sys::{self, StopReason, Tid};
+use crate::system::kernel::sys::{self, StopReason, Tid};
 
 pub(crate) use debug::set_breakpoint;
 pub(crate) use registers::{FpRegisters, Registers};

@@ -3,7 +3,7 @@
 use nix::sys::ptrace;
 use nix::unistd::Pid;
 
-use crate::system::sys::Tid;
+use crate::system::kernel::sys::Tid;
 
 /// The floating-point and vector registers of a thread.
 pub(crate) type FpRegisters = libc::user_fpregs_struct;

@@ -1,8 +1,8 @@
-//! The machine code of the [virtual clock](crate::system::vdso).
+//! The machine code of the [virtual clock](crate::system::time::vdso).
 
 use std::arch::global_asm;
 
-use crate::system::vdso::Function;
+use crate::system::time::vdso::Function;
 
 /// The address of the clock page in every tracee.
 pub(crate) const DATA_ADDRESS: u64 = 0x6f00_0000_0000;

@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 use swelkie_protocol::CrashPoint;
 
 use crate::UnmodeledStorage;
-use crate::system::call::Call;
 use crate::system::calls::INODE_FLAG_REQUESTS;
+use crate::system::calls::call::Call;
 use crate::system::calls::row::FileAccess;
 use crate::system::disk::{DataDir, DelayedCall, Disk, DiskEffect, Handling, OpenKind};
-use crate::system::proc::{self, Mapping};
+use crate::system::kernel::proc::{self, Mapping};
 
 /// A system call, with the state that is needed to find its files.
 pub(super) struct Classifier<'a> {

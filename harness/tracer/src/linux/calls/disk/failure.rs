@@ -6,10 +6,11 @@ use std::path::Path;
 use rand::RngExt as _;
 use swelkie_protocol::{DiskError, FailedCall, FallibleCall};
 
-use crate::system::call::{Call, ThreadId};
+use crate::system::Tracer;
+use crate::system::calls::call::{Call, ThreadId};
 use crate::system::disk::{self, Cut, DelayedCall, Descriptor, DiskEffect};
-use crate::system::thread::{ThreadState, Wait};
-use crate::system::{Tracer, proc, sys};
+use crate::system::kernel::{proc, sys};
+use crate::system::scheduler::thread::{ThreadState, Wait};
 use crate::{DiskEvent, DiskFailure};
 
 impl Tracer {

@@ -16,11 +16,12 @@ use std::path::Path;
 use swelkie_protocol::CallPhase;
 
 use super::row::FileAccess;
-use crate::system::call::{Call, ThreadId};
-use crate::system::clock::Deadline;
+use crate::system::Tracer;
+use crate::system::calls::call::{Call, ThreadId};
 use crate::system::disk::{self, DelayedCall, Descriptor, Disk, DiskEffect, Handling, OpenKind};
-use crate::system::thread::{CallAction, Continuation, Flow, Resume, Wait};
-use crate::system::{Tracer, proc};
+use crate::system::kernel::proc;
+use crate::system::scheduler::thread::{CallAction, Continuation, Flow, Resume, Wait};
+use crate::system::time::clock::Deadline;
 use crate::{DiskEvent, UnmodeledStorage};
 use classify::Classifier;
 

@@ -1,4 +1,4 @@
-//! The system calls that change or report the [virtual metadata](crate::system::inodes) of files.
+//! The system calls that change or report the [virtual metadata](crate::system::disk::inodes) of files.
 //!
 //! Interpreters make hundreds of queries while they start, so queries are not intercepted until the
 //! first change of a file. The processes of all nodes then get a second seccomp filter, because nodes
@@ -15,12 +15,13 @@ use libc::timespec;
 
 use super::row::{FileAccess, Report};
 use crate::Nondeterminism;
-use crate::system::call::Call;
+use crate::system::Tracer;
+use crate::system::calls::call::Call;
+use crate::system::calls::filter;
 use crate::system::disk::Inode;
-use crate::system::inject::Injector;
-use crate::system::inodes::Inodes;
-use crate::system::thread::{Resume, ThreadState, Wait};
-use crate::system::{Tracer, filter};
+use crate::system::disk::inodes::Inodes;
+use crate::system::kernel::inject::Injector;
+use crate::system::scheduler::thread::{Resume, ThreadState, Wait};
 use results::{Status, replace_entries, replace_status};
 
 impl Tracer {

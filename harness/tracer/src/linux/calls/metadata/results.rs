@@ -7,10 +7,10 @@ use std::os::unix::fs::MetadataExt as _;
 use libc::{dirent64, stat, statx};
 use rustc_hash::FxBuildHasher;
 
-use crate::system::call::{Call, TimeFormat, field, set_field};
+use crate::system::calls::call::{Call, TimeFormat, field, set_field};
 use crate::system::disk::Inode;
-use crate::system::inodes::{FileRecord, Inodes};
-use crate::system::sys;
+use crate::system::disk::inodes::{FileRecord, Inodes};
+use crate::system::kernel::sys;
 
 /// A C struct with the status of a file.
 #[derive(Clone, Copy)]

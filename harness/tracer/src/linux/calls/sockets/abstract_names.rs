@@ -13,8 +13,8 @@ use std::mem::offset_of;
 use libc::{mmsghdr, msghdr};
 
 use super::memory::ResultBuffer;
-use crate::system::call::Call;
-use crate::system::sys;
+use crate::system::calls::call::Call;
+use crate::system::kernel::sys;
 
 /// The offset of the name in `struct sockaddr_un`: after the family and a zero byte.
 const NAME_OFFSET: usize = offset_of!(libc::sockaddr_un, sun_path) + 1;

@@ -5,11 +5,11 @@ use rustix::io::Errno;
 
 use super::memory::{RawAddress, ResultBuffer};
 use super::{Failure, SocketCall};
-use crate::system::call::Call;
-use crate::system::inject::Injector;
+use crate::system::calls::call::Call;
+use crate::system::kernel::inject::Injector;
+use crate::system::kernel::proc;
 use crate::system::network::Network;
 use crate::system::network::stack::{Kind, SocketId};
-use crate::system::proc;
 
 /// The flags that `socket` and `accept4` take.
 const CREATION_FLAGS: i32 = libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC;

@@ -9,12 +9,12 @@ use rustix::io::Errno;
 use super::memory::{ResultBuffer, read_bytes};
 use super::{Failure, SocketCall};
 use crate::system::Tracer;
-use crate::system::call::{Call, field};
 use crate::system::calls::Handler;
+use crate::system::calls::call::{Call, field};
+use crate::system::kernel::proc;
 use crate::system::network::interfaces;
 use crate::system::network::stack::{Kind, OptionName, Socket};
-use crate::system::proc;
-use crate::system::thread::CallAction;
+use crate::system::scheduler::thread::CallAction;
 
 const SIOCATMARK: c_ulong = 0x8905;
 /// The `ioctl` requests that depend on the state of a socket, or change it.

@@ -9,11 +9,12 @@ use rustix::io::Errno;
 
 use super::memory::{self, Message};
 use crate::Nondeterminism;
-use crate::system::call::{Call, TimeFormat};
+use crate::system::Tracer;
+use crate::system::calls::call::{Call, TimeFormat};
 use crate::system::calls::{Handler, pipes};
-use crate::system::inject::Injector;
-use crate::system::thread::{CallAction, Interest, ReadinessBuffers, Wait};
-use crate::system::{Tracer, proc, sys};
+use crate::system::kernel::inject::Injector;
+use crate::system::kernel::{proc, sys};
+use crate::system::scheduler::thread::{CallAction, Interest, ReadinessBuffers, Wait};
 
 /// Notes that a socket can be reached from outside its node.
 pub(crate) fn bind(tracer: &mut Tracer, call: &Call) -> CallAction {

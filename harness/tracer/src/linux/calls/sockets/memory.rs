@@ -6,8 +6,8 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use libc::{iovec, msghdr, sockaddr_in};
 use rustix::io::{Errno, Result};
 
-use crate::system::call::{Call, field, set_field};
-use crate::system::sys;
+use crate::system::calls::call::{Call, field, set_field};
+use crate::system::kernel::sys;
 
 /// The contents of a `struct sockaddr`.
 pub(super) struct RawAddress(pub(super) Vec<u8>);

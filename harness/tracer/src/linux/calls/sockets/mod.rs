@@ -15,13 +15,13 @@ use rustix::io::Errno;
 use super::Handler;
 use crate::Halt;
 use crate::system::Tracer;
-use crate::system::call::Call;
-use crate::system::clock::NEVER;
-use crate::system::inject::Injector;
+use crate::system::calls::call::Call;
+use crate::system::kernel::inject::Injector;
+use crate::system::kernel::sys::Tid;
 use crate::system::network::Network;
 use crate::system::network::stack::{OptionName, Socket, SocketId};
-use crate::system::sys::Tid;
-use crate::system::thread::{CallAction, Interest, Resume, SocketWait, Wait};
+use crate::system::scheduler::thread::{CallAction, Interest, Resume, SocketWait, Wait};
+use crate::system::time::clock::NEVER;
 
 pub(crate) use abstract_names::{AbstractNames, EncodedNames};
 pub(crate) use control::ioctl_requests;

@@ -10,9 +10,9 @@ use rustix::io::Errno;
 
 use super::transfer::room_in_stream;
 use super::{Failure, SocketCall};
-use crate::system::call::Call;
+use crate::system::calls::call::Call;
+use crate::system::kernel::{proc, sys};
 use crate::system::network::stack::Kind;
-use crate::system::{proc, sys};
 
 /// The number of bytes that `splice` moves at most, which is the default capacity of a pipe.
 const MAX_SPLICE_LEN: u64 = 1 << 16;

@@ -9,9 +9,9 @@ use rustix::io::Errno;
 
 use super::memory::{Message, RawAddress};
 use super::{Failure, SocketCall};
+use crate::system::kernel::sys;
 use crate::system::network::interfaces;
 use crate::system::network::stack::{Kind, MAX_DATAGRAM_LEN, OptionName};
-use crate::system::sys;
 
 /// Handles the variants of `write` and `send`.
 pub(crate) fn send(context: &mut SocketCall) -> Result<u64, Failure> {

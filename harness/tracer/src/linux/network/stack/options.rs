@@ -8,7 +8,7 @@ use rustix::io::{Errno, Result};
 use swelkie_protocol::socket::{Keepalive, Timeouts};
 
 use super::Kind;
-use crate::system::call::{TimeFormat, field};
+use crate::system::calls::call::{TimeFormat, field};
 
 /// The level and the number of an option.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -1,0 +1,90 @@
+//! Real sockets: Unix sockets, and all sockets of a node on the host's network.
+//!
+//! Data on a loopback socket normally arrives before the call that sent it returns, so virtual time
+//! does not matter. TCP also holds data back until a timer expires: for Nagle's algorithm,
+//! `TCP_CORK`, a closed window or a full backlog. Those timers run in real time, in which a
+//! simulated minute may take less than one delayed acknowledgment.
+
+use std::net::SocketAddr;
+use std::os::fd::OwnedFd;
+
+use crate::system::Tracer;
+use crate::system::kernel::proc;
+use crate::system::kernel::sys::{self, TcpState};
+
+/// The state of a TCP socket of a node.
+struct TcpSocket {
+    node: usize,
+    local: SocketAddr,
+    peer: Option<SocketAddr>,
+    state: TcpState,
+    has_unsent_data: bool,
+}
+
+impl TcpSocket {
+    fn inspect(node: usize, socket: &OwnedFd) -> Option<TcpSocket> {
+        let peer = rustix::net::getpeername(socket).ok().flatten();
+        Some(TcpSocket {
+            node,
+            local: rustix::net::getsockname(socket).ok()?.try_into().ok()?,
+            peer: peer.and_then(|peer| peer.try_into().ok()),
+            state: sys::tcp_state(socket),
+            has_unsent_data: sys::unsent_bytes(socket) > 0,
+        })
+    }
+
+    fn is_loopback(&self) -> bool {
+        let address = self.local.ip();
+        address.to_canonical().is_loopback() || self.peer.is_some_and(|peer| peer.ip() == address)
+    }
+
+    /// Returns `true` if the socket waits for a kernel timer, or for a process that is not traced.
+    fn depends_on_real_time(&self, all: &[TcpSocket]) -> bool {
+        let is_traced =
+            |peer: SocketAddr| all.iter().any(|other| other.local.port() == peer.port());
+        match self.state {
+            TcpState::Connecting => true,
+            TcpState::Established => self.has_unsent_data || !self.peer.is_none_or(is_traced),
+            TcpState::Other => self.has_unsent_data,
+        }
+    }
+}
+
+impl Tracer {
+    /// Returns `true` if any node has bound a real socket or connected one to a network address.
+    /// From then on, [`Tracer::run`] does not advance the time, and the caller should use
+    /// [`Tracer::poll_files`] and [`Tracer::stalled_on_tcp`] before it does.
+    #[must_use]
+    pub fn uses_sockets(&self) -> bool {
+        self.uses_sockets
+    }
+
+    /// Wakes the threads of a node whose file descriptors have become ready since it last ran, as
+    /// when another node has written to a socket. Returns `true` if there were any.
+    pub fn poll_files(&mut self, node: usize) -> bool {
+        self.wake_ready_files(node)
+    }
+
+    /// Returns a node with a loopback TCP connection that only real time can advance.
+    #[must_use]
+    pub fn stalled_on_tcp(&self) -> Option<usize> {
+        let mut sockets = Vec::new();
+        for leader in self.threads.values().filter(|thread| thread.is_leader()) {
+            for fd in proc::tcp_sockets(leader.process) {
+                match sys::duplicate_fd(&leader.pidfd, fd) {
+                    Some(socket) => sockets.extend(TcpSocket::inspect(leader.node, &socket)),
+                    // Without `pidfd_getfd`, a stall cannot be ruled out.
+                    None if self.nodes[leader.node].has_connected_locally => {
+                        return Some(leader.node);
+                    }
+                    None => {}
+                }
+            }
+        }
+
+        sockets
+            .iter()
+            .find(|socket| socket.is_loopback() && socket.depends_on_real_time(&sockets))
+            .map(|socket| socket.node)
+    }
+}

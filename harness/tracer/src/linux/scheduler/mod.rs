@@ -1,0 +1,623 @@
+//! The thread scheduler. One thread of a node runs until it blocks, and then the next one runs.
+//!
+//! ```text
+//!   run(node) ──► expire timeouts ──► pick a ready thread ──► handle its calls ──► it blocks ─┐
+//!        ▲                                                                                    │
+//!        └──────── no thread is ready: check for signals and ready file descriptors ◄─────────┘
+//! ```
+
+mod events;
+pub(crate) mod explore;
+pub(crate) mod futexes;
+mod job_control;
+pub(crate) mod spin_loop;
+pub(crate) mod thread;
+pub(crate) mod wakeups;
+pub(crate) mod watchdog;
+
+use std::cell::OnceCell;
+use std::ops::ControlFlow;
+
+use swelkie_protocol::Time;
+
+use crate::system::calls::call::{Call, ThreadId};
+use crate::system::kernel::sys::{self, ERESTARTSYS, StopReason, Tid, Until, WaitStatus};
+use crate::system::scheduler::explore::{Explorer, Stall};
+use crate::system::scheduler::spin_loop::SpinLoop;
+use crate::system::scheduler::thread::{Flow, Resume, Thread, ThreadState, Wait};
+use crate::system::scheduler::watchdog::{Decision, Observation};
+use crate::system::time::vdso;
+use crate::system::{Tracer, arch};
+use crate::{Exit, Halt, Nondeterminism, Stop};
+
+impl Tracer {
+    /// Runs a node from time `now` until all of its threads are blocked.
+    ///
+    /// As long as the node produces no output, the tracer skips ahead to its next wakeup, up to
+    /// `until`. The caller must ensure that no other event is due before `until`. `keep_running` is
+    /// called at every [tick](crate#ticks) while a thread computes, and can return `false` to
+    /// interrupt the node.
+    pub fn run(
+        &mut self,
+        node: usize,
+        now: u64,
+        until: u64,
+        keep_running: &mut dyn FnMut() -> bool,
+    ) -> Stop {
+        self.faulting.set(true);
+
+        let mut time = now;
+        let halt = loop {
+            if let ControlFlow::Break(halt) = self.run_at(node, time, keep_running) {
+                break halt;
+            }
+            match self.skippable_wakeup(node, until) {
+                Some(wakeup) => time = wakeup,
+                None => break Halt::Idle,
+            }
+        };
+
+        if let Some(debugger) = &mut self.debugger
+            && !matches!(halt, Halt::Idle | Halt::Interrupted)
+        {
+            debugger.observe_halt(&self.threads, node);
+        }
+        self.nodes[node].pipes.drain();
+        Stop { halt, time }
+    }
+
+    /// Runs a node at the run time `now`, until its threads are blocked or it is too far ahead.
+    /// Breaks if the tracer must return to its caller.
+    fn run_at(
+        &mut self,
+        node: usize,
+        now: u64,
+        keep_running: &mut dyn FnMut() -> bool,
+    ) -> ControlFlow<Halt> {
+        if let Some(debugger) = &mut self.debugger {
+            debugger.observe_time(&self.threads, Time(now));
+        }
+
+        let host = &mut self.nodes[node];
+        let was_blocked = host.ready.is_empty();
+        host.clock.catch_up(now, was_blocked);
+        host.pipes.set_time(now);
+        self.throttle_if_endless(node);
+
+        self.deliver_input_and_timeouts(node);
+        if !was_blocked {
+            // Threads that never wait must not starve those that wait for input.
+            self.wake_ready_files(node);
+        }
+
+        loop {
+            self.wake_signaled(node);
+            let host = &self.nodes[node];
+            if host.ready.is_empty() {
+                let may_have_work = self.wake_blocked(node);
+                if !may_have_work {
+                    return ControlFlow::Continue(());
+                }
+            } else if host.clock.is_ahead() {
+                // The ready threads stay queued until the run time catches up with the node.
+                return ControlFlow::Continue(());
+            } else {
+                self.run_next_thread(node, keep_running)?;
+            }
+
+            // The node's clock may have advanced, so more input and timeouts may be due.
+            self.deliver_input_and_timeouts(node);
+        }
+    }
+
+    /// Starts to throttle a node that is never idle, once the work of all nodes since they were idle
+    /// exceeds what is likely to be finite. Nodes that run the same program tend to loop at the same
+    /// time, so a limit for each would take too much real time.
+    fn throttle_if_endless(&mut self, node: usize) {
+        const MAX_TOTAL_WORK: i64 = 2_000_000;
+        const MIN_SHARE: i64 = MAX_TOTAL_WORK / 8;
+
+        if self.nodes[node].clock.work() < MIN_SHARE {
+            return;
+        }
+        let total: i64 = self
+            .nodes
+            .iter()
+            .filter(|host| host.exit.is_none())
+            .map(|host| host.clock.work())
+            .sum();
+        if total >= MAX_TOTAL_WORK {
+            self.nodes[node].clock.throttle();
+        }
+    }
+
+    fn deliver_input_and_timeouts(&mut self, node: usize) {
+        // A parked spin loop may poll stdin with a call that is not intercepted.
+        if self.nodes[node].pipes.flush_stdin() {
+            self.wake_spinning(node);
+        }
+        self.expire_deadlines(node);
+    }
+
+    /// Looks for work while all threads of a node are blocked. Returns `true` if there may be any.
+    fn wake_blocked(&mut self, node: usize) -> bool {
+        self.nodes[node].pipes.drain();
+        self.wake_ready_files(node) || self.nodes[node].pipes.flush_stdin()
+    }
+
+    /// Returns the time of a node's next wakeup, unless that is after `until` or the caller has to
+    /// see the node at its current time.
+    fn skippable_wakeup(&self, node: usize, until: u64) -> Option<u64> {
+        let host = &self.nodes[node];
+        let needs_caller = host.pipes.has_timed_output()
+            || !host.socket_commands().is_empty()
+            || host.exit.is_some()
+            || host.opened_watched_file
+            || self.uses_sockets;
+        if needs_caller {
+            return None;
+        }
+        self.next_wakeup(node).filter(|&wakeup| wakeup <= until)
+    }
+
+    /// Runs the first thread in a node's run queue, and handles the consequences for the others.
+    fn run_next_thread(
+        &mut self,
+        node: usize,
+        keep_running: &mut dyn FnMut() -> bool,
+    ) -> ControlFlow<Halt> {
+        let host = &mut self.nodes[node];
+        let id = host.ready.pop_front().expect("a thread is ready");
+        host.is_next_fixed = false;
+        if self.dispatch(id) == Flow::Running {
+            self.supervise(id, keep_running)?;
+        }
+
+        self.reap_exiting(node);
+        if let Some(debugger) = &mut self.debugger {
+            debugger.observe_descheduling(&self.threads, id);
+        }
+
+        // The thread may have written the memory that other threads spin on. A thread that is
+        // itself parked must not wake them, or spinning threads would wake each other forever.
+        if !self.is_spinning(id) {
+            self.wake_spinning(node);
+        }
+        match self.nodes[node].pending_halt.take() {
+            Some(halt) => ControlFlow::Break(halt),
+            None => ControlFlow::Continue(()),
+        }
+    }
+
+    /// Resumes a thread from the run queue, unless it can no longer run.
+    fn dispatch(&mut self, id: ThreadId) -> Flow {
+        // The thread may have exited or been killed since it was queued.
+        let Some(thread) = self.threads.get_mut(id) else {
+            return Flow::Descheduled;
+        };
+        if !matches!(thread.state, ThreadState::Ready(_)) {
+            return Flow::Descheduled;
+        }
+
+        // A thread of a stopped process is queued again when the process receives SIGCONT.
+        if let Some(deferred) = self.nodes[thread.node].stopped.get_mut(&thread.process) {
+            deferred.push(id);
+            return Flow::Descheduled;
+        }
+
+        let ThreadState::Ready(resume) = std::mem::replace(&mut thread.state, ThreadState::Running)
+        else {
+            unreachable!("the thread is ready");
+        };
+        // A thread that only halted after its output continues its time slice.
+        if !matches!(resume, Resume::AfterOutput) {
+            thread.slice_syscalls = 0;
+        }
+
+        if let Some(spin_loop) = thread.spin_loop.take()
+            && matches!(resume, Resume::Run)
+        {
+            return self.resume_parked(id, spin_loop);
+        }
+        self.resume(id, resume)
+    }
+
+    /// Resumes a thread that was parked in `spin_loop`, or parks it again.
+    ///
+    /// A parked thread is woken whenever memory may have changed. One iteration of its loop shows
+    /// whether the thread can leave it.
+    fn resume_parked(&mut self, id: ThreadId, spin_loop: SpinLoop) -> Flow {
+        match spin_loop.is_still_spinning(self.threads[id].tid, &mut || self.step_in_loop(id)) {
+            Ok(true) => {
+                self.park_spinning(id, spin_loop);
+                Flow::Descheduled
+            }
+            Ok(false) => self.resume(id, Resume::Run),
+            Err(event) => self.handle_stop(id, event),
+        }
+    }
+
+    /// Handles ptrace stops and watchdog ticks until the running thread `id` is descheduled. Breaks
+    /// if the node cannot continue.
+    fn supervise(
+        &mut self,
+        id: ThreadId,
+        keep_running: &mut dyn FnMut() -> bool,
+    ) -> ControlFlow<Halt> {
+        let mut tid = self.threads[id].tid;
+        let mut observation = Observation::default();
+        loop {
+            let flow = match sys::wait() {
+                WaitStatus::Event(stopped, event) if stopped == tid => {
+                    self.handle_running_stop(id, event, &mut observation, keep_running)?
+                }
+                // A non-leader thread called `execve`. It takes over the PID, and the leader
+                // disappears.
+                WaitStatus::Event(leader, StopReason::Exec) if sys::event_tid(leader) == tid => {
+                    self.threads.retain(|_, thread| thread.tid != leader);
+                    self.threads[id].tid = leader;
+                    tid = leader;
+                    self.handle_stop(id, StopReason::Exec)
+                }
+                WaitStatus::Event(other, event) => {
+                    self.handle_background_stop(other, event);
+                    Flow::Running
+                }
+                WaitStatus::Tick => {
+                    self.handle_watchdog_tick(id, &mut observation, keep_running);
+                    Flow::Running
+                }
+                WaitStatus::NoChildren => {
+                    // No exit status can be collected anymore, so treat the thread as killed.
+                    self.handle_thread_exit(id, Exit::Signal(libc::SIGKILL));
+                    Flow::Descheduled
+                }
+            };
+            if flow == Flow::Descheduled {
+                return ControlFlow::Continue(());
+            }
+        }
+    }
+
+    /// Handles a ptrace stop that the running thread has just reached.
+    ///
+    /// Breaks if the watchdog has stopped the thread and the node cannot continue.
+    fn handle_running_stop(
+        &mut self,
+        id: ThreadId,
+        event: StopReason,
+        observation: &mut Observation,
+        keep_running: &mut dyn FnMut() -> bool,
+    ) -> ControlFlow<Halt, Flow> {
+        if let Some(debugger) = &mut self.debugger
+            && debugger.intercept(&self.threads, id, event)
+        {
+            // Traps cost CPU time, which the watchdog must not take for a long computation.
+            observation.restart();
+            self.stagnation.reset();
+            return ControlFlow::Continue(Flow::Running);
+        }
+
+        self.sync_clock_reads(id);
+        let call = (event == StopReason::SyscallEntry).then(|| self.read_call(id));
+        if let Some(call) = &call {
+            self.intercept_queries(call);
+        }
+        let handler = call.as_ref().and_then(|call| self.handler(call));
+        if let Some(call) = &call
+            && handler.is_none()
+        {
+            self.observe_ignored(call);
+
+            // This stop has canceled any interrupt from the watchdog, so request it again.
+            if observation.interruption.is_some() {
+                sys::interrupt(call.tid);
+            }
+            self.resume_thread(id, Until::Event, None);
+
+            // A tick interrupts the tracer's wait only if no stop is pending. A loop of ignored
+            // calls would therefore hide most ticks, and on a busy machine nearly all.
+            if self.watchdog.take_tick() {
+                self.handle_watchdog_tick(id, observation, keep_running);
+            }
+            return ControlFlow::Continue(Flow::Running);
+        }
+
+        if event == StopReason::Interrupted {
+            // An interrupt that raced with another stop arrives late, and has lost its reason.
+            let decision = match observation.interruption.take() {
+                Some(interruption) => self.handle_interruption(id, interruption),
+                None => Decision::Continue,
+            };
+            return match decision {
+                Decision::Continue => {
+                    self.update_breakpoint(id);
+                    self.resume_thread(id, Until::Event, None);
+                    ControlFlow::Continue(Flow::Running)
+                }
+                Decision::Handle(event) => {
+                    self.handle_running_stop(id, event, observation, keep_running)
+                }
+                Decision::Deschedule(None) => ControlFlow::Continue(Flow::Descheduled),
+                Decision::Deschedule(Some(halt)) => ControlFlow::Break(halt),
+            };
+        }
+
+        // The thread has stopped on its own, so the watchdog starts over.
+        *observation = Observation::default();
+        self.end_computation(id);
+        ControlFlow::Continue(match call.zip(handler) {
+            Some((call, handler)) => self.handle_call(call, handler),
+            None => self.handle_stop(id, event),
+        })
+    }
+
+    /// Keeps the metadata of files virtual at the entry of a call that has no handler.
+    fn observe_ignored(&mut self, call: &Call) {
+        if call.row().is_query() {
+            self.execute_query(call);
+        } else {
+            self.observe_file_change(call);
+        }
+    }
+
+    /// Records that the computation of a thread was finite.
+    fn end_computation(&mut self, id: ThreadId) {
+        let thread = &mut self.threads[id];
+        let was_preempted = thread.preemptions > 0;
+        thread.preemptions = 0;
+        thread.is_computing = false;
+
+        // The point of a preemption depends on real time.
+        if was_preempted {
+            self.record_nondeterminism(Nondeterminism::LongComputation);
+        }
+    }
+
+    /// Handles a ptrace stop of a thread other than the running one.
+    fn handle_background_stop(&mut self, tid: Tid, event: StopReason) {
+        let Some(id) = self.threads.find(|thread| thread.tid == tid) else {
+            // A new thread whose `clone` event has not been reported yet.
+            self.early_children.insert(tid);
+            return;
+        };
+        match event {
+            StopReason::Exited(exit) => self.handle_thread_exit(id, exit),
+            event => self.make_ready(id, Resume::Event(event)),
+        }
+    }
+
+    /// Waits until all exiting threads of a node have exited.
+    pub(crate) fn reap_exiting(&mut self, node: usize) {
+        while self.threads.of_node(node).any(Thread::is_exiting) {
+            match sys::wait() {
+                WaitStatus::Event(tid, event @ StopReason::Exited(_)) => {
+                    self.handle_background_stop(tid, event);
+                }
+                // The thread is being killed, so its pending stop is irrelevant.
+                WaitStatus::Event(tid, _) => sys::resume(tid, Until::Event),
+                WaitStatus::Tick => {}
+                WaitStatus::NoChildren => {
+                    self.threads
+                        .retain(|_, thread| thread.node != node || !thread.is_exiting());
+                }
+            }
+        }
+    }
+
+    /// Appends a thread to its node's run queue, unless the thread is exiting.
+    pub(crate) fn make_ready(&mut self, id: ThreadId, resume: Resume) {
+        let thread = &mut self.threads[id];
+        if !matches!(thread.state, ThreadState::Exiting | ThreadState::Zombie) {
+            thread.state = ThreadState::Ready(resume);
+            self.nodes[thread.node].ready.push_back(id);
+        }
+    }
+
+    /// Puts a thread at the front of the run queue, so that no other thread overtakes it.
+    pub(crate) fn make_next(&mut self, id: ThreadId, resume: Resume) {
+        let thread = &mut self.threads[id];
+        thread.state = ThreadState::Ready(resume);
+        let host = &mut self.nodes[thread.node];
+        host.ready.push_front(id);
+        host.is_next_fixed = true;
+    }
+
+    /// Suspends a thread for `delay` nanoseconds of virtual time.
+    pub(crate) fn suspend(&mut self, id: ThreadId, resume: Resume, delay: u64) {
+        let thread = &mut self.threads[id];
+        let deadline = self.nodes[thread.node].clock.after(delay);
+        thread.state = ThreadState::Waiting(Wait::Retry(resume), deadline);
+    }
+
+    /// Continues a stopped thread in the way that `resume` describes.
+    pub(crate) fn resume(&mut self, id: ThreadId, resume: Resume) -> Flow {
+        let thread = &self.threads[id];
+        match resume {
+            Resume::Run | Resume::AfterOutput => {}
+            Resume::Event(event) => return self.handle_stop(id, event),
+            Resume::Reenter => {
+                let call = self.blocked_call(id);
+                return self.handle_syscall_entry(call);
+            }
+            Resume::Disk(call) => return self.execute_disk_call(id, call),
+            Resume::Return(result) => thread.set_result(result),
+            Resume::Restart => {
+                let mut registers = thread.current_call().registers;
+                registers.rewind_syscall();
+                sys::set_registers(thread.tid, &registers);
+            }
+            Resume::Interrupted => {
+                let mut registers = sys::registers(thread.tid);
+                registers.set_syscall_number(thread.current_call().number());
+                registers.set_result(-ERESTARTSYS);
+                sys::set_registers(thread.tid, &registers);
+            }
+        }
+
+        if thread.continuation.is_some() {
+            self.continue_to_syscall_exit(id)
+        } else {
+            self.continue_thread(id)
+        }
+    }
+
+    /// Returns the call at whose entry a thread has been blocked.
+    fn blocked_call(&mut self, id: ThreadId) -> Call {
+        // What the tracer has read about the call is still valid, unless other threads have run.
+        let thread = &self.threads[id];
+        if self.threads.of_node(thread.node).count() == 1 {
+            // A thread that has exited since may have closed the socket.
+            Call {
+                socket: OnceCell::new(),
+                written_file: OnceCell::new(),
+                ..thread.current_call().clone()
+            }
+        } else {
+            self.read_call(id)
+        }
+    }
+
+    /// Lets a thread run until its next ptrace event, unless the explorer stalls it.
+    pub(crate) fn continue_thread(&mut self, id: ThreadId) -> Flow {
+        self.publish_clock(id);
+
+        let thread = &self.threads[id];
+        let node = &mut self.nodes[thread.node];
+        if let Some(explorer) = &mut node.explorer
+            && matches!(thread.state, ThreadState::Running)
+            && let Some(stall) = explorer.poll_stall(node.clock.now())
+        {
+            self.stall(id, stall);
+            return Flow::Descheduled;
+        }
+
+        // If the thread has died, `waitpid` will report its exit.
+        self.update_breakpoint(id);
+        self.resume_thread(id, Until::Event, None);
+        Flow::Running
+    }
+
+    /// Lets a thread run until its system call returns.
+    fn continue_to_syscall_exit(&mut self, id: ThreadId) -> Flow {
+        self.publish_clock(id);
+        self.update_breakpoint(id);
+        self.resume_thread(id, Until::SyscallExit, None);
+        Flow::Running
+    }
+
+    /// Delivers the signal at which a thread has stopped, and lets the thread run.
+    fn continue_with_signal(&mut self, id: ThreadId, signal: i32) -> Flow {
+        self.publish_clock(id);
+        self.update_breakpoint(id);
+        self.resume_thread(id, Until::Event, Some(signal));
+        Flow::Running
+    }
+
+    /// Installs the explorer's current breakpoint in a thread.
+    fn update_breakpoint(&mut self, id: ThreadId) {
+        let thread = &mut self.threads[id];
+        let explorer = self.nodes[thread.node].explorer.as_ref();
+        let breakpoint = explorer.and_then(Explorer::breakpoint);
+        if thread.breakpoint != breakpoint {
+            thread.breakpoint = breakpoint;
+            arch::set_breakpoint(thread.tid, breakpoint);
+        }
+    }
+
+    /// Single-steps a thread for the explorer if it can race, and then suspends it.
+    fn stall(&mut self, id: ThreadId, stall: Stall) {
+        // Stepping is slow, and without concurrency, nothing in the node can tell where it stalls.
+        let other_stop = if self.has_concurrency(self.threads[id].node) {
+            self.record_steps(id, stall.instructions).err()
+        } else {
+            None
+        };
+
+        if let Some(StopReason::Exited(exit)) = other_stop {
+            self.handle_thread_exit(id, exit);
+            return;
+        }
+        self.sync_clock_reads(id);
+        self.suspend(
+            id,
+            other_stop.map_or(Resume::Run, Resume::Event),
+            stall.delay,
+        );
+    }
+
+    /// Single-steps a thread, and shows the explorer each address.
+    ///
+    /// # Errors
+    /// Returns the stop reason if the thread stops for any reason other than a single step.
+    fn record_steps(&mut self, id: ThreadId, count: u64) -> Result<(), StopReason> {
+        let Thread { tid, node, .. } = self.threads[id];
+        for _ in 0..count {
+            match self.step_thread(id) {
+                // An ignored call must not end the stall early, so step over it.
+                Err(StopReason::SyscallEntry) => {
+                    let call = self.read_call(id);
+                    if self.handler(&call).is_some() {
+                        return Err(StopReason::SyscallEntry);
+                    }
+                    self.step_over(&call)?;
+                }
+                result => result?,
+            }
+
+            let explorer = self.nodes[node].explorer.as_mut();
+            let explorer = explorer.expect("only an explorer requests stalls");
+            explorer.record_address(sys::registers(tid).instruction_pointer());
+        }
+        Ok(())
+    }
+
+    /// Like [`Tracer::step_thread`], for a thread that may be in a spin loop. Such a loop may poll
+    /// the status of a file, so a query counts as one instruction.
+    fn step_in_loop(&mut self, id: ThreadId) -> Result<(), StopReason> {
+        let result = self.step_thread(id);
+        if result == Err(StopReason::SyscallEntry) {
+            let call = self.read_call(id);
+            if call.row().is_query() {
+                return self.step_over(&call);
+            }
+        }
+        result
+    }
+
+    /// Single-steps a thread through a call without a [handler](Tracer::handler), at whose entry it is.
+    fn step_over(&mut self, call: &Call) -> Result<(), StopReason> {
+        self.sync_clock_reads(call.thread);
+        self.observe_file_change(call);
+        self.step_thread(call.thread)?;
+        if call.row().is_query() {
+            self.finish_query(call, sys::registers(call.tid).result());
+        }
+        Ok(())
+    }
+
+    /// Returns `true` if a node has a second thread or an armed timer, which could end a spin loop.
+    fn has_concurrency(&self, node: usize) -> bool {
+        self.threads.of_node(node).count() > 1 || !self.nodes[node].timers.is_empty()
+    }
+
+    /// Copies the node's clock to the page from which the thread reads it.
+    fn publish_clock(&self, id: ThreadId) {
+        let thread = &self.threads[id];
+        let clock = &self.nodes[thread.node].clock;
+        if let Some(page) = self.spaces.get(&thread.space) {
+            page.set(vdso::BASE, clock.base);
+            page.set(vdso::READS, clock.reads);
+            page.set(vdso::LIMIT, clock.limit);
+            page.set(vdso::WALL_OFFSET, clock.wall_offset);
+        }
+    }
+
+    /// Copies the number of clock reads from the thread's shared page to the node's clock.
+    fn sync_clock_reads(&mut self, id: ThreadId) {
+        let thread = &self.threads[id];
+        if let Some(page) = self.spaces.get(&thread.space) {
+            self.nodes[thread.node].clock.reads = page.get(vdso::READS);
+        }
+    }
+}

@@ -1,0 +1,434 @@
+//! Handles a running thread that does not reach a ptrace stop on its own: one that computes, spins
+//! or blocks in the kernel.
+//!
+//! A timer interrupts the tracer's `waitpid` every 10 ms of real time. The tracer then inspects the
+//! thread through procfs, and stops it with `PTRACE_INTERRUPT` if it has to act.
+//!
+//! All real times and CPU times here are those of a machine without a [`slowdown`].
+
+use crate::system::calls::call::ThreadId;
+use crate::system::kernel::sys::StopReason;
+use crate::system::kernel::{proc, slowdown, sys};
+use crate::system::scheduler::spin_loop::{SpinLoop, makes_system_calls};
+use crate::system::scheduler::thread::{RETRY_INTERVAL, Resume, Thread, ThreadState, Wait};
+use crate::system::time::clock::{Clock, MILLISECOND, NEVER, SECOND};
+use crate::system::{Tracer, arch};
+use crate::{Halt, Nondeterminism};
+
+/// The number of ticks without a ptrace stop after which a thread is inspected.
+const INSPECT_AFTER_TICKS: u32 = 3;
+/// The CPU time in nanoseconds after which a thread is preempted. Exceeds typical startup times.
+const CPU_TIME_SLICE: u64 = SECOND;
+/// A thread is considered to be in an infinite loop once both its own consecutive preemptions and
+/// those of all threads reach these limits. Nodes that run the same program tend to loop at the
+/// same time.
+const MAX_THREAD_PREEMPTIONS: u32 = 2;
+const MAX_TOTAL_PREEMPTIONS: u32 = 4;
+/// Number of preemptions of possible busy-waits that a run tolerates. Each takes
+/// [`CPU_TIME_SLICE`].
+const MAX_BUSY_WAITS: u32 = 5;
+/// Number of waits inside the kernel that a run tolerates. Each takes up to
+/// [`INSPECT_AFTER_TICKS`].
+const MAX_NATIVE_WAITS: u32 = 200;
+/// CPU time in nanoseconds that started nodes may use without progress: without any output, and
+/// without virtual time advancing by [`MIN_PROGRESS`].
+const MAX_STAGNATION: u64 = 4 * CPU_TIME_SLICE;
+const MIN_PROGRESS: u64 = 100 * MILLISECOND;
+/// The number of spin loops that a thread may enter: a base allowance, plus a rate per virtual
+/// second.
+const MAX_SPIN_LOOPS: u64 = 100;
+const MAX_SPIN_LOOPS_PER_SECOND: u64 = 30;
+/// The maximum resident set size of a process in bytes.
+const MEMORY_LIMIT: u64 = 2 << 30;
+
+/// The reason why the watchdog interrupted the running thread.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Interruption {
+    /// The caller's callback returned `false`.
+    Caller,
+    /// The thread is blocked in a system call that the tracer does not emulate.
+    Blocked {
+        /// The first argument of the call, which its result may overwrite. `None` if the call has
+        /// just returned.
+        first_argument: Option<u64>,
+    },
+    /// The thread may be in a spin loop.
+    MaybeSpinning,
+    /// The thread has used up its CPU time slice.
+    TimeSliceExpired,
+    /// The thread makes system calls, but too rarely for virtual time to advance.
+    Polling,
+    /// The process has exceeded the memory limit.
+    MemoryLimit,
+}
+
+/// The way in which a thread goes on after an [`Interruption`].
+pub(super) enum Decision {
+    /// The thread continues as if it had not been interrupted.
+    Continue,
+    /// The thread has reached this stop on its own while it was inspected.
+    Handle(StopReason),
+    /// The thread no longer runs. With a halt, the node cannot continue either.
+    Deschedule(Option<Halt>),
+}
+
+/// The watchdog's observations of the running thread since its last ptrace stop.
+#[derive(Default)]
+pub(super) struct Observation {
+    ticks: u32,
+    /// The thread's CPU time in nanoseconds when it was first inspected.
+    initial_cpu_time: Option<u64>,
+    /// `true` if the thread was found asleep in the kernel.
+    has_slept: bool,
+    pub(super) interruption: Option<Interruption>,
+}
+
+impl Observation {
+    /// Forgets the time that has passed. An interruption that is under way remains in effect.
+    pub(super) fn restart(&mut self) {
+        *self = Observation {
+            interruption: self.interruption,
+            ..Observation::default()
+        };
+    }
+}
+
+/// A period in which the run has made no progress.
+#[derive(Default)]
+pub(crate) struct Stagnation {
+    /// The start of the period, in virtual time.
+    since: u64,
+    /// The CPU time that nodes have used in the period, sampled by the watchdog.
+    cpu_time: u64,
+}
+
+impl Stagnation {
+    pub(crate) fn reset(&mut self) {
+        *self = Stagnation::default();
+    }
+
+    /// Records that a node with this `clock` has used `cpu_time` since it was last sampled.
+    fn sample(&mut self, clock: &Clock, cpu_time: u64) {
+        let now = clock.current_run_time();
+        if now >= self.since + MIN_PROGRESS {
+            self.since = now;
+            self.cpu_time = 0;
+        } else if clock.has_started() {
+            self.cpu_time += cpu_time.min(sys::TICK_PERIOD);
+        }
+    }
+}
+
+impl Tracer {
+    /// Inspects the running thread, and interrupts it if necessary.
+    pub(super) fn handle_watchdog_tick(
+        &mut self,
+        id: ThreadId,
+        observation: &mut Observation,
+        keep_running: &mut dyn FnMut() -> bool,
+    ) {
+        if let Some(debugger) = &mut self.debugger {
+            debugger.observe_tick(&self.threads[id]);
+        }
+
+        let is_asleep = self.observe_thread(id, observation);
+        let is_overdue = observation.ticks >= INSPECT_AFTER_TICKS;
+        let has_spun_before = self.threads[id].spin_count > 0;
+
+        let should_continue = self.ask_caller(keep_running);
+        if !should_continue {
+            observation.interruption = Some(Interruption::Caller);
+        } else if is_asleep {
+            // A wait may end by itself within a few ticks. Once the run has used up its allowance
+            // of such waits, the thread gets no grace period.
+            let is_blocked = is_overdue || self.native_waits > MAX_NATIVE_WAITS;
+            observation.interruption = is_blocked.then(|| Interruption::Blocked {
+                first_argument: proc::first_syscall_argument(self.threads[id].tid),
+            });
+        } else if self.stagnation.cpu_time > MAX_STAGNATION {
+            observation.interruption = Some(Interruption::Polling);
+        } else if is_overdue || has_spun_before {
+            // A thread that has spun before is likely to spin again, so it is inspected early.
+            observation.interruption = self.inspect_computation(id, observation);
+        }
+
+        if observation.interruption.is_some() {
+            sys::interrupt(self.threads[id].tid);
+        }
+    }
+
+    /// Services the node's pipes, and adds one tick to the `observation` of the running thread.
+    /// Returns `true` if the thread is asleep in the kernel.
+    fn observe_thread(&mut self, id: ThreadId, observation: &mut Observation) -> bool {
+        let Thread { tid, node, .. } = self.threads[id];
+
+        // Moving data may unblock a thread that waits for a pipe, so the observation starts over.
+        let pipes = &mut self.nodes[node].pipes;
+        let has_transferred = pipes.drain() || pipes.flush_stdin();
+        pipes.invalidate();
+        if has_transferred {
+            *observation = Observation::default();
+        }
+        observation.ticks += 1;
+
+        // File I/O may take arbitrarily long, so it does not count as sleep.
+        let is_asleep = !has_transferred && proc::is_asleep(tid);
+        if is_asleep && !observation.has_slept {
+            observation.has_slept = true;
+            self.native_waits += 1;
+        }
+
+        self.sample_cpu_time(id);
+        is_asleep
+    }
+
+    fn sample_cpu_time(&mut self, id: ThreadId) {
+        let thread = &mut self.threads[id];
+        let cpu_time = proc::cpu_time(thread.tid) / slowdown::factor();
+        let used = cpu_time.saturating_sub(thread.cpu_time);
+        thread.cpu_time = cpu_time;
+        self.stagnation.sample(&self.nodes[thread.node].clock, used);
+    }
+
+    /// Calls the caller's callback, which may read the real clock.
+    fn ask_caller(&mut self, keep_running: &mut dyn FnMut() -> bool) -> bool {
+        self.faulting.set(false);
+        let answer = keep_running();
+        self.faulting.set(true);
+        answer
+    }
+
+    /// Returns the reason to interrupt a thread that is using the CPU, if there is one.
+    fn inspect_computation(
+        &self,
+        id: ThreadId,
+        observation: &mut Observation,
+    ) -> Option<Interruption> {
+        let thread = &self.threads[id];
+        let initial_cpu_time = *observation.initial_cpu_time.get_or_insert(thread.cpu_time);
+        let computed = thread.cpu_time.saturating_sub(initial_cpu_time);
+
+        // Detection is slow, so it is tried early only for a thread that has spun before.
+        let is_suspect = thread.spin_count > 0 || computed >= CPU_TIME_SLICE / 10;
+        if proc::resident_bytes(thread.tid) > MEMORY_LIMIT {
+            Some(Interruption::MemoryLimit)
+        } else if computed > CPU_TIME_SLICE {
+            Some(Interruption::TimeSliceExpired)
+        } else if is_suspect && !thread.is_computing && self.has_concurrency(thread.node) {
+            Some(Interruption::MaybeSpinning)
+        } else {
+            None
+        }
+    }
+
+    /// Acts on a thread that the watchdog has stopped.
+    pub(super) fn handle_interruption(
+        &mut self,
+        id: ThreadId,
+        interruption: Interruption,
+    ) -> Decision {
+        let halt = match interruption {
+            Interruption::MaybeSpinning => return self.park_if_spinning(id),
+            Interruption::TimeSliceExpired => return Decision::Deschedule(self.preempt(id)),
+            Interruption::Blocked { first_argument } => {
+                return Decision::Deschedule(self.retry_later(id, first_argument));
+            }
+            Interruption::Caller => Halt::Interrupted,
+            Interruption::MemoryLimit => Halt::MemoryLimit,
+            Interruption::Polling => Halt::BusyWait,
+        };
+        self.make_ready(id, Resume::Run);
+        Decision::Deschedule(Some(halt))
+    }
+
+    /// Parks a thread if it is in a spin loop, and halts if the thread has entered more spin loops
+    /// than its allowance. Whether any other thread is inspected depends on real time, so that must
+    /// have no effect on the run.
+    fn park_if_spinning(&mut self, id: ThreadId) -> Decision {
+        let spin_loop = match self.find_spin_loop(id) {
+            Ok(Some(spin_loop)) => spin_loop,
+            // The thread is doing real work, so it is not inspected again.
+            Ok(None) => {
+                self.threads[id].is_computing = true;
+                return Decision::Continue;
+            }
+            Err(StopReason::Interrupted) => return Decision::Continue,
+            Err(event) => return Decision::Handle(event),
+        };
+        self.sync_clock_reads(id);
+
+        // A runtime may preempt the loop again and again, and each detection takes wall time.
+        let thread = &mut self.threads[id];
+        thread.spin_count += 1;
+        let seconds = (self.nodes[thread.node].clock.now() - Clock::START) / SECOND;
+        let allowance = MAX_SPIN_LOOPS + MAX_SPIN_LOOPS_PER_SECOND * seconds;
+        let is_over_limit = u64::from(thread.spin_count) > allowance;
+
+        self.park_spinning(id, spin_loop);
+        Decision::Deschedule(is_over_limit.then_some(Halt::BusyWait))
+    }
+
+    /// Single-steps a thread to find a spin loop, and records a loop whose effect depends on how long
+    /// it has run.
+    ///
+    /// # Errors
+    /// Returns the stop reason if the thread reaches a ptrace stop, and `Interrupted` if it reaches
+    /// the explorer's breakpoint.
+    fn find_spin_loop(&mut self, id: ThreadId) -> Result<Option<SpinLoop>, StopReason> {
+        let tid = self.threads[id].tid;
+        let Some(spin_loop) = SpinLoop::detect(tid, &mut || self.step_to_breakpoint(id))? else {
+            return Ok(None);
+        };
+
+        // The check reads all memory of the process, so each loop is checked once.
+        let checked_loops = &mut self.nodes[self.threads[id].node].checked_loops;
+        if checked_loops.insert(spin_loop.address())
+            && spin_loop.changes_memory(tid, &mut || self.step_in_loop(id))?
+        {
+            self.record_nondeterminism(Nondeterminism::CountingSpinLoop);
+        }
+        Ok(Some(spin_loop))
+    }
+
+    /// Like [`Tracer::step_in_loop`], but returns `Interrupted` at the explorer's breakpoint. The
+    /// explorer counts its hits, and would miss one during a step.
+    fn step_to_breakpoint(&mut self, id: ThreadId) -> Result<(), StopReason> {
+        let Thread {
+            tid, breakpoint, ..
+        } = self.threads[id];
+        if breakpoint.is_some_and(|address| address == sys::registers(tid).instruction_pointer()) {
+            return Err(StopReason::Interrupted);
+        }
+        self.step_in_loop(id)
+    }
+
+    /// Preempts a thread that has used up its [`CPU_TIME_SLICE`], and advances virtual time.
+    ///
+    /// Returns a halt once the loop appears to be endless, or the run has had too many possible
+    /// busy-waits.
+    fn preempt(&mut self, id: ThreadId) -> Option<Halt> {
+        // The thread may be waiting for a sleeping thread, so virtual time must pass.
+        let thread = &mut self.threads[id];
+        self.nodes[thread.node]
+            .clock
+            .advance(preemption_step(thread.preemptions));
+        thread.preemptions += 1;
+        self.stagnation.reset();
+
+        // A loop that something else could end may be a busy-wait, which is a limit of the
+        // simulator. Only a loop that nothing can end is blamed on the node.
+        let (may_be_waiting, resume) = match self.can_be_released(id) {
+            Ok(can_be_released) => (can_be_released, Resume::Run),
+            // A ptrace stop has cut the inspection short, so a busy-wait cannot be ruled out.
+            Err(event) => (true, Resume::Event(event)),
+        };
+        self.sync_clock_reads(id);
+        self.make_ready(id, resume);
+
+        let is_endless = self.appears_endless(id);
+        let halt = if may_be_waiting {
+            self.busy_waits += 1;
+            let gives_up = is_endless || self.busy_waits > MAX_BUSY_WAITS;
+            gives_up.then_some(Halt::BusyWait)
+        } else {
+            is_endless.then_some(Halt::InfiniteLoop)
+        };
+
+        // The run ends with a report of the loop, so its preemptions need no warning.
+        if halt.is_some() {
+            for thread in self.threads.values_mut() {
+                thread.preemptions = 0;
+            }
+        }
+        halt
+    }
+
+    /// Returns `true` if a thread has been preempted too often to expect its loop to end.
+    fn appears_endless(&self, id: ThreadId) -> bool {
+        let total: u32 = self.threads.values().map(|thread| thread.preemptions).sum();
+        self.threads[id].preemptions >= MAX_THREAD_PREEMPTIONS && total >= MAX_TOTAL_PREEMPTIONS
+    }
+
+    /// Returns `true` if anything outside a looping thread could end its loop.
+    ///
+    /// # Errors
+    /// Returns the stop reason if the thread reaches a ptrace stop while it is inspected.
+    fn can_be_released(&mut self, id: ThreadId) -> Result<bool, StopReason> {
+        let thread = &self.threads[id];
+        let handles_sigio = proc::signals(thread.tid).caught & sys::signal_bit(libc::SIGIO) != 0;
+        if handles_sigio || self.has_concurrency(thread.node) {
+            return Ok(true);
+        }
+        makes_system_calls(thread.tid, &mut || self.step_in_loop(id))
+    }
+
+    /// Suspends a thread that was blocked in the kernel. Its call restarts after
+    /// [`RETRY_INTERVAL`].
+    ///
+    /// Returns a halt if the interruption has truncated a transfer on a socket, or if the run has
+    /// waited in the kernel too often.
+    fn retry_later(&mut self, id: ThreadId, first_argument: Option<u64>) -> Option<Halt> {
+        let tid = self.threads[id].tid;
+        let interrupted = arch::interrupted_call(tid);
+        let number = interrupted.map(|call| call.number);
+        let result = interrupted.map_or(0, |call| call.result);
+        let call = number.and_then(sys::syscall_name);
+
+        // Some calls, such as `semop`, would report the tracer's interruption to the program as
+        // `EINTR`. They must be restarted instead.
+        if result == -i64::from(libc::EINTR)
+            && let Some(argument) = first_argument
+        {
+            arch::restart_interrupted_call(tid, argument);
+        }
+
+        // A wait in the kernel depends on real time. Writes are exempt: blocking on a full pipe is
+        // deterministic, and programs expect short writes.
+        let is_write = matches!(number, Some(libc::SYS_write | libc::SYS_writev));
+        if !is_write {
+            self.record_nondeterminism(Nondeterminism::BlockedInRealTime { call });
+        }
+        self.suspend(id, Resume::Run, RETRY_INTERVAL);
+
+        // The interruption truncated a transfer, which would not happen in a live run.
+        let is_transfer = matches!(
+            number,
+            Some(libc::SYS_sendto | libc::SYS_sendmsg | libc::SYS_recvfrom | libc::SYS_recvmsg)
+        );
+        let is_truncated = is_transfer && result > 0;
+        if is_truncated || self.native_waits > MAX_NATIVE_WAITS {
+            return Some(Halt::Blocked { call });
+        }
+        None
+    }
+
+    /// Parks a spinning thread until another thread has run.
+    pub(super) fn park_spinning(&mut self, id: ThreadId, spin_loop: SpinLoop) {
+        let thread = &mut self.threads[id];
+        thread.spin_loop = Some(spin_loop);
+        thread.state = ThreadState::Waiting(Wait::Memory, NEVER);
+        self.nodes[thread.node].spinning.push(id);
+    }
+
+    pub(super) fn is_spinning(&self, id: ThreadId) -> bool {
+        self.threads
+            .get(id)
+            .is_some_and(|thread| matches!(thread.state, ThreadState::Waiting(Wait::Memory, _)))
+    }
+
+    /// Wakes the parked spinning threads, since the memory that they poll may have changed.
+    pub(super) fn wake_spinning(&mut self, node: usize) {
+        for id in std::mem::take(&mut self.nodes[node].spinning) {
+            if self.is_spinning(id) {
+                self.make_ready(id, Resume::Run);
+            }
+        }
+    }
+}
+
+/// Returns the virtual nanoseconds that pass at a preemption. The step doubles with each of the
+/// thread's earlier `preemptions`, but never exceeds the real time that the thread has computed.
+fn preemption_step(preemptions: u32) -> u64 {
+    const FIRST_STEP: u64 = CPU_TIME_SLICE / 8;
+    CPU_TIME_SLICE.min(FIRST_STEP << preemptions)
+}

@@ -1,0 +1,69 @@
+//! The kernel's timerfds, which stay disarmed while virtual timers stand in for them.
+//!
+//! The tracer must not keep a timerfd open, because a closed one has to vanish from epoll sets. All
+//! timerfds have the same inode, so the tracer recognizes one by a tag in its unused period.
+
+use std::os::fd::OwnedFd;
+
+use rustix::event::{PollFd, PollFlags, poll};
+use rustix::io::Result;
+use rustix::time::{Itimerspec, TimerfdTimerFlags, Timespec, timerfd_gettime, timerfd_settime};
+
+use crate::system::kernel::sys;
+
+/// The period in seconds that stands for tag 0. It exceeds a century.
+const FIRST_TAG_SECONDS: i64 = 1 << 32;
+
+/// Returns the tag of a timerfd, or `None` if the timerfd has never been set.
+///
+/// # Errors
+/// Returns `EINVAL` if the file is no timerfd.
+pub(crate) fn tag(timer: &OwnedFd) -> Result<Option<u64>> {
+    let seconds = timerfd_gettime(timer)?.it_interval.tv_sec;
+    Ok((seconds - FIRST_TAG_SECONDS).try_into().ok())
+}
+
+/// Gives a timerfd a tag, and discards its expirations.
+pub(crate) fn reset(timer: &OwnedFd, tag: u64) {
+    set(timer, tag, 0);
+}
+
+/// Adds `count` to the expirations of a timerfd, which becomes readable.
+pub(crate) fn expire(timer: &OwnedFd, tag: u64, count: u64) {
+    const MAX_POLLS: u32 = 100;
+    const POLL_TIMEOUT: Timespec = Timespec {
+        tv_sec: 0,
+        tv_nsec: 10_000_000,
+    };
+
+    let mut unread = [0; size_of::<u64>()];
+    if sys::poll_ready([(timer, libc::POLLIN)].into_iter()) != [0] {
+        _ = rustix::io::read(timer, &mut unread);
+    }
+    if sys::set_timerfd_ticks(timer, u64::from_ne_bytes(unread) + count) {
+        return;
+    }
+
+    // A real timer of 1 ns counts once, when the kernel gets to it. A tick may end a poll.
+    set(timer, tag, 1);
+    let mut readable = [PollFd::new(timer, PollFlags::IN)];
+    for _ in 0..MAX_POLLS {
+        if poll(&mut readable, Some(&POLL_TIMEOUT)) == Ok(1) {
+            return;
+        }
+    }
+}
+
+fn set(timer: &OwnedFd, tag: u64, nanos: i64) {
+    let setting = Itimerspec {
+        it_interval: Timespec {
+            tv_sec: FIRST_TAG_SECONDS + tag.cast_signed(),
+            tv_nsec: 0,
+        },
+        it_value: Timespec {
+            tv_sec: 0,
+            tv_nsec: nanos,
+        },
+    };
+    _ = timerfd_settime(timer, TimerfdTimerFlags::empty(), &setting);
+}
