@@ -50,6 +50,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - uses: ./.github/actions/setup
+      - uses: mamba-org/setup-micromamba@v2
       - run: .ci/systems
 
   macos:

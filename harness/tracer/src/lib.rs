@@ -5,7 +5,7 @@
 //! the node's earliest timeout, so that the caller can advance the clock without sleeping.
 //!
 //! Only one thread runs at a time. The tracer intercepts the system calls that block, read a clock
-//! or return random bytes (see `linux/calls/`). All other system calls run natively. Only Linux on
+//! or return random bytes (see `linux/calls/table.rs`). Harmless calls run natively. Only Linux on
 //! x86-64 and aarch64 is supported; on other platforms, [`Tracer::new`] returns an error.
 //!
 //! The tracer also emulates the IPv4 sockets of a node. The caller carries their traffic, with

@@ -71,7 +71,9 @@ def attempt(suite, done, work, swelkie):
     Returns the recorded lines, and the outcome of a test that has started but not ended.
     """
     directory = Path(tempfile.mkdtemp(dir=work))
-    (directory / "job.json").write_text(json.dumps({**suite, "done": done}))
+    # The simulator takes a node for stuck if it computes for seconds while no virtual time passes.
+    pause = 0.1 if swelkie else 0
+    (directory / "job.json").write_text(json.dumps({**suite, "done": done, "pause": pause}))
     (directory / "scratch").mkdir()
     (directory / "results.jsonl").touch()
     if os.getuid() == 0:
@@ -106,9 +108,8 @@ def attempt(suite, done, work, swelkie):
     return [json.loads(line) for line in lines], ending
 
 
-def run_suite(suite, work, swelkie):
-    """Returns the result of each test, natively or under the program `swelkie`."""
-    results = {}
+def run_suite(suite, work, swelkie, results):
+    """Adds the tests that `results` lacks, natively or under the program `swelkie`, and returns it."""
     while True:
         lines, ending = attempt(suite, list(results), work, swelkie)
         if not lines:
@@ -118,6 +119,18 @@ def run_suite(suite, work, swelkie):
             if line["outcome"] == "finished":
                 return results
             results[line["test"]] = ending if line["outcome"] == "started" else line
+
+
+def run_both(suite, work, swelkie):
+    """Returns the native and the simulated results of a suite."""
+    simulated = run_suite(suite, work, swelkie, {})
+    native = run_suite(suite, work, None, {})
+
+    # A native test may fail only because the machine is busy, so it gets a second chance.
+    for test, result in simulated.items():
+        if result["outcome"] == "passed" and native.get(test, {}).get("outcome") in ("failed", "aborted"):
+            del native[test]
+    return run_suite(suite, work, None, native), simulated
 
 
 def read_expected():
@@ -133,7 +146,6 @@ def compare(native, simulated):
     for test in sorted(native.keys() | simulated.keys()):
         missing = {"outcome": "missing", "detail": ""}
         first, second = native.get(test, missing), simulated.get(test, missing)
-        # A native test also fails if the machine is busy, which says nothing about the simulator.
         if second["outcome"] == first["outcome"]:
             same += 1
         elif any(outcome == second["outcome"] and fnmatch.fnmatchcase(test, pattern) for outcome, pattern in expected):
@@ -167,16 +179,12 @@ def main():
             for name in names
         ]
 
-        def run_all(program):
-            results = {}
-            # Native tests mostly sleep, and simulated ones compute.
-            with ThreadPoolExecutor(os.cpu_count() * (1 if program else 2)) as pool:
-                for each in pool.map(lambda suite: run_suite(suite, work, program), suites):
-                    results.update(each)
-            return results
-
-        native = run_all(None)
-        simulated = run_all(swelkie)
+        native, simulated = {}, {}
+        # Native tests mostly sleep.
+        with ThreadPoolExecutor(2 * os.cpu_count()) as pool:
+            for first, second in pool.map(lambda suite: run_both(suite, work, swelkie), suites):
+                native.update(first)
+                simulated.update(second)
     sys.exit(0 if compare(native, simulated) else 1)
 
 

@@ -1,12 +1,14 @@
 """Runs tests of CPython or Go one after another, natively or as a simulated node.
 
-Usage: runner.py JOB_DIRECTORY. The directory has `job.json`, which names a suite and the tests to
-leave out. Each test appends two lines to `results.jsonl`: one when it starts, and its outcome.
+Usage: runner.py JOB_DIRECTORY. The directory has `job.json`, which names a suite, the tests to
+leave out, and the seconds to pause before a test. Each test appends two lines to `results.jsonl`: one
+when it starts, and its outcome.
 """
 import json
 import os
 import subprocess
 import sys
+import time
 import unittest
 from pathlib import Path
 
@@ -14,8 +16,13 @@ GO_TIMEOUT = 120
 
 
 class Results:
-    def __init__(self, path):
+    def __init__(self, path, pause):
         self.path = path
+        self.pause = pause
+
+    def start(self, test):
+        time.sleep(self.pause)
+        self.record(test, "started")
 
     def record(self, test, outcome, detail=""):
         # Some tests count or close file descriptors, so the file does not stay open.
@@ -32,7 +39,7 @@ class PythonResult(unittest.TestResult):
 
     def startTest(self, test):
         super().startTest(test)
-        self.results.record(test.id(), "started")
+        self.results.start(test.id())
         self.failures.clear()
         self.errors.clear()
         self.skipped.clear()
@@ -58,8 +65,8 @@ def flatten(suite):
 def run_python(job, results):
     from test import support
 
-    # No test may use the internet, or much time or memory.
-    support.use_resources = []
+    # This leaves out the tests that need much time or memory.
+    support.use_resources = ["network"]
     support.verbose = 0
     tests = flatten(unittest.defaultTestLoader.loadTestsFromName(job["module"]))
     done = set(job["done"])
@@ -78,7 +85,7 @@ def run_go(job, results):
         if test in job["done"]:
             continue
 
-        results.record(test, "started")
+        results.start(test)
         process = execute("-test.short", "-test.v", f"-test.timeout={GO_TIMEOUT}s", f"-test.run=^{name}$")
         if process.returncode != 0:
             results.record(test, "failed", process.stdout[:2000])
@@ -106,7 +113,8 @@ def main():
 
     job = json.loads((directory / "job.json").read_text())
     os.chdir(directory / "scratch")
-    results = Results(directory / "results.jsonl")
+    os.environ.pop("PWD", None)
+    results = Results(directory / "results.jsonl", job["pause"])
     (run_python if "module" in job else run_go)(job, results)
     results.record(None, "finished")
 

@@ -126,6 +126,15 @@ static bool main_thread_gets_signal_for_process(void) {
     return handling_thread == getpid();
 }
 
+static bool signal_interrupts_absolute_sleep(void) {
+    catch(SIGALRM);
+    struct timespec end;
+    clock_gettime(CLOCK_MONOTONIC, &end);
+    end.tv_sec += PATIENCE / 1000;
+    ualarm(20000, 20000);
+    return clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &end, NULL) == EINTR;
+}
+
 static bool waitid_needs_no_result_buffer(void) {
     pid_t child = fork();
     if (child == 0) {
@@ -169,6 +178,7 @@ int main(void) {
     CHECK(sigtimedwait_without_timeout_sees_pending_signal);
     CHECK(sigwait_takes_signal_that_is_ignored_by_default);
     CHECK(main_thread_gets_signal_for_process);
+    CHECK(signal_interrupts_absolute_sleep);
     CHECK(waitid_needs_no_result_buffer);
     CHECK(death_of_owner_releases_robust_mutex);
     CHECK(unknown_call_is_not_implemented);

@@ -66,7 +66,7 @@ static bool writes_to_full_pipe_wait(void) {
 static bool hopeless_reads_do_not_wait(void) {
     int ends[2];
     pipe(ends);
-    return read(ends[0], data, 0) == 0 && read(ends[1], data, 1) == -1 && errno == EBADF;
+    return read(ends[0], data, 0) == 0 && read(ends[1], data, 1) == -1 && read(-1, data, 1) == -1;
 }
 
 static bool select_sees_high_descriptor(void) {

@@ -329,6 +329,10 @@ impl Tracer {
 
         let events = match self.poll_events(call, files) {
             Some(results) => results.into_iter().fold(0, BitOr::bitor),
+            // A file descriptor is invalid.
+            None if matches!(files.probe, Probe::Unavailable) && !self.pidfd_getfd_denied => {
+                return Readiness::Ready;
+            }
             None if inject_poll(call, &files.interests) => return Readiness::Ready,
             None => 0,
         };
@@ -356,6 +360,11 @@ fn inject_poll(call: &Call, interests: &[Interest]) -> bool {
     const NO_WAIT: [u8; TimeFormat::SIZE] = [0; TimeFormat::SIZE];
     const NO_RETURNED_EVENTS: i16 = 0;
     const BATCH_LEN: usize = (SCRATCH_LEN as usize - NO_WAIT.len()) / size_of::<pollfd>();
+
+    // The kernel would skip these.
+    if interests.iter().any(|interest| interest.fd < 0) {
+        return true;
+    }
 
     let mut injector = Injector::new(call);
     let is_ready = interests.chunks(BATCH_LEN).any(|batch| {

@@ -8,7 +8,7 @@ use crate::system::calls::call::{Call, ThreadId};
 use crate::system::kernel::inject::Injector;
 use crate::system::kernel::proc;
 use crate::system::machine::limits::Limit;
-use crate::system::scheduler::thread::CallAction;
+use crate::system::scheduler::thread::{ALL_CPUS, CallAction};
 
 /// The arguments of `prlimit`, of which `getrlimit` and `setrlimit` have a part.
 struct LimitRequest {
@@ -122,20 +122,35 @@ fn find_thread(tracer: &Tracer, call: &Call, tid: i32) -> Result<ThreadId> {
         .ok_or(Errno::SRCH)
 }
 
-/// Reports CPU 0 and NUMA node 0.
-pub(super) fn getcpu(_: &mut Tracer, call: &Call) -> CallAction {
-    call.write(call.argument(0), &0_u32.to_le_bytes());
+/// Reports the first CPU of the thread's affinity mask, and NUMA node 0.
+pub(super) fn getcpu(tracer: &mut Tracer, call: &Call) -> CallAction {
+    let cpu = tracer.threads[call.thread].affinity.trailing_zeros();
+    call.write(call.argument(0), &cpu.to_le_bytes());
     call.write(call.argument(1), &0_u32.to_le_bytes());
     CallAction::Return(0)
 }
 
-pub(super) fn sched_getaffinity(_: &mut Tracer, call: &Call) -> CallAction {
-    let mask = ((1_u64 << crate::CPU_COUNT) - 1).to_le_bytes();
-    call.write(call.argument(2), &mask);
-    CallAction::Return(mask.len() as i64)
+pub(super) fn sched_getaffinity(tracer: &mut Tracer, call: &Call) -> CallAction {
+    let result = find_thread(tracer, call, call.int_argument(0)).and_then(|id| {
+        let mask = u64::from(tracer.threads[id].affinity).to_le_bytes();
+        if (call.argument(1) as u32 as usize) < mask.len() {
+            return Err(Errno::INVAL);
+        }
+        call.try_write(call.argument(2), &mask)?;
+        Ok(mask.len() as i64)
+    });
+    result.into()
 }
 
-/// Pretends to succeed. All tracees stay on the tracer's CPU.
-pub(super) fn sched_setaffinity(_: &mut Tracer, _: &Call) -> CallAction {
-    CallAction::Return(0)
+/// Only records the mask. All tracees stay on the tracer's CPU.
+pub(super) fn sched_setaffinity(tracer: &mut Tracer, call: &Call) -> CallAction {
+    let result = find_thread(tracer, call, call.int_argument(0)).and_then(|id| {
+        let [mask] = call.read(call.argument(2)).ok_or(Errno::FAULT)?;
+        if mask & ALL_CPUS == 0 {
+            return Err(Errno::INVAL);
+        }
+        tracer.threads[id].affinity = mask & ALL_CPUS;
+        Ok(0)
+    });
+    result.into()
 }

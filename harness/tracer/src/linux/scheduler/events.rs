@@ -275,6 +275,7 @@ impl Tracer {
             node,
             space,
             nice,
+            affinity,
             ..
         } = self.threads[parent];
         let child = sys::event_tid(tid);
@@ -307,6 +308,7 @@ impl Tracer {
         let id = self.add_thread(child, child_process, node, child_space);
         self.threads[id].clear_child_tid = arguments.clear_child_tid();
         self.threads[id].nice = nice;
+        self.threads[id].affinity = affinity;
         self.make_ready(id, Resume::Run);
         Some(child)
     }

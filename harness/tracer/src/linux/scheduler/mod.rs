@@ -21,7 +21,7 @@ use std::ops::ControlFlow;
 use swelkie_protocol::Time;
 
 use crate::system::calls::call::{Call, ThreadId};
-use crate::system::kernel::sys::{self, ERESTARTSYS, StopReason, Tid, Until, WaitStatus};
+use crate::system::kernel::sys::{self, StopReason, Tid, Until, WaitStatus};
 use crate::system::scheduler::explore::{Explorer, Stall};
 use crate::system::scheduler::spin_loop::SpinLoop;
 use crate::system::scheduler::thread::{Flow, Resume, Thread, ThreadState, Wait};
@@ -447,10 +447,10 @@ impl Tracer {
                 registers.rewind_syscall();
                 sys::set_registers(thread.tid, &registers);
             }
-            Resume::Interrupted => {
+            Resume::Interrupted(error) => {
                 let mut registers = sys::registers(thread.tid);
                 registers.set_syscall_number(thread.current_call().number());
-                registers.set_result(-ERESTARTSYS);
+                registers.set_result(-error);
                 sys::set_registers(thread.tid, &registers);
             }
         }

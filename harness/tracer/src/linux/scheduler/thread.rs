@@ -28,6 +28,9 @@ use crate::system::time::clock::{Deadline, MILLISECOND};
 /// The retry interval in nanoseconds for conditions of which the tracer is not notified.
 pub(crate) const RETRY_INTERVAL: u64 = MILLISECOND;
 
+/// The affinity mask that contains every simulated CPU.
+pub(crate) const ALL_CPUS: u8 = (1 << crate::CPU_COUNT) - 1;
+
 pub(crate) struct Thread {
     pub(crate) tid: Tid,
     pub(crate) process: Tid,
@@ -43,6 +46,8 @@ pub(crate) struct Thread {
     pub(crate) breakpoint: Option<u64>,
     /// The nice value that the program sees.
     pub(crate) nice: i32,
+    /// The CPU affinity mask that the program sees.
+    pub(crate) affinity: u8,
 
     /// The most recent system call.
     pub(crate) call: Option<Call>,
@@ -77,6 +82,7 @@ impl Thread {
             clear_child_tid: None,
             breakpoint: None,
             nice: 0,
+            affinity: ALL_CPUS,
             call: None,
             continuation: None,
             transfer: None,
@@ -289,8 +295,9 @@ pub(crate) enum Resume {
     Reenter,
     /// Executes the system call again.
     Restart,
-    /// Fails the system call with `ERESTARTSYS`, so that the kernel decides whether to restart it.
-    Interrupted,
+    /// Fails the system call with this `ERESTART*` error, so that the kernel decides whether to
+    /// restart it.
+    Interrupted(i64),
     /// Handles this deferred ptrace stop first.
     Event(StopReason),
 }

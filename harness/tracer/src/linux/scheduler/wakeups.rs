@@ -6,11 +6,11 @@ use std::mem::offset_of;
 use crate::system::calls::call::{Call, ThreadId};
 use crate::system::kernel::inject::Injector;
 use crate::system::kernel::proc;
-use crate::system::kernel::sys::{self, StopReason, Tid};
+use crate::system::kernel::sys::{self, ERESTARTNOHAND, ERESTARTSYS, StopReason, Tid};
 use crate::system::scheduler::thread::{
     BlockedThread, Continuation, ReadinessBuffers, Resume, Thread, ThreadState, Transfer, Wait,
 };
-use crate::system::time::clock::NEVER;
+use crate::system::time::clock::{Clock, NEVER};
 use crate::system::{Tracer, calls};
 
 impl Tracer {
@@ -94,27 +94,15 @@ impl Tracer {
         let recipients = self.signal_recipients(node);
         // A recipient that is not blocked yet may block before it takes its signal.
         self.nodes[node].signal_pending = !recipients.is_empty();
-        let Some((id, mut resume)) = recipients
-            .into_iter()
-            .find_map(|id| Some((id, interruption(&self.threads[id])?)))
+        let Some(&id) = recipients
+            .iter()
+            .find(|&&id| is_interruptible(&self.threads[id]))
         else {
             return false;
         };
 
         self.futexes.remove(id);
-        let thread = &mut self.threads[id];
-        if let Some(transfer) = thread.transfer.take() {
-            resume = interrupt_transfer(transfer, thread);
-        }
-
-        // The interrupted call must report the virtual time that is left, not the real time.
-        let reports_time = thread
-            .call
-            .as_ref()
-            .is_some_and(calls::reports_remaining_time);
-        if reports_time && let ThreadState::Waiting(_, deadline) = thread.state {
-            thread.continuation = Some(Continuation::RemainingTime(deadline));
-        }
+        let resume = interrupt(&mut self.threads[id], &self.nodes[node].clock);
         self.make_next(id, resume);
         true
     }
@@ -219,18 +207,43 @@ impl Tracer {
     }
 }
 
-/// Returns the way in which a thread resumes if a signal ends its wait, or `None` if no signal can.
-fn interruption(thread: &Thread) -> Option<Resume> {
-    let ThreadState::Waiting(wait, _) = &thread.state else {
-        return None;
+/// Returns `true` if a thread is in a wait that a signal ends. In any other wait, the signal stays
+/// pending.
+fn is_interruptible(thread: &Thread) -> bool {
+    match &thread.state {
+        ThreadState::Waiting(Wait::Retry(resume), _) => matches!(resume, Resume::Restart),
+        ThreadState::Waiting(wait, _) => !matches!(wait, Wait::Disk(_)),
+        _ => false,
+    }
+}
+
+/// Ends the [interruptible](is_interruptible) wait of a thread that has a pending signal. Returns the
+/// way in which the thread resumes. See signal(7).
+fn interrupt(thread: &mut Thread, clock: &Clock) -> Resume {
+    if let Some(transfer) = thread.transfer.take() {
+        return interrupt_transfer(transfer, thread);
+    }
+
+    let &ThreadState::Waiting(ref wait, deadline) = &thread.state else {
+        unreachable!("the thread is waiting");
     };
     match wait {
         // These threads are stopped at system call exit, and would restart the call.
-        Wait::Child | Wait::Retry(Resume::Restart) => Some(Resume::Interrupted),
-        // The signal stays pending until the wait ends.
-        Wait::Retry(_) | Wait::Disk(_) => None,
+        Wait::Child | Wait::Retry(_) => Resume::Interrupted(ERESTARTSYS),
+        // The kernel would compare an absolute deadline with the real clock, and report a timeout.
+        Wait::Time | Wait::Futex if deadline != NEVER => {
+            let call = thread.current_call();
+            calls::write_remaining_time(call, clock.remaining(deadline));
+            Injector::new(call).skip_call();
+            Resume::Interrupted(ERESTARTNOHAND)
+        }
+        // The call must report the virtual time that is left, not the real time.
+        Wait::Files(_) if calls::reports_remaining_time(thread.current_call()) => {
+            thread.continuation = Some(Continuation::RemainingTime(deadline));
+            Resume::Run
+        }
         // The kernel executes the call, and the pending signal interrupts it.
-        _ => Some(Resume::Run),
+        _ => Resume::Run,
     }
 }
 
@@ -239,8 +252,7 @@ fn partial_result(transfer: Transfer) -> Option<Resume> {
     (transfer.done > 0).then_some(Resume::Return(transfer.done.cast_signed()))
 }
 
-/// Ends the transfer of a `thread` because of a signal. The kernel must not execute the call. See
-/// signal(7).
+/// Ends the transfer of a `thread` because of a signal. The kernel must not execute the call.
 fn interrupt_transfer(transfer: Transfer, thread: &Thread) -> Resume {
     if let Some(result) = partial_result(transfer) {
         return result;
@@ -251,7 +263,7 @@ fn interrupt_transfer(transfer: Transfer, thread: &Thread) -> Resume {
         return Resume::fail(libc::EINTR);
     }
     Injector::new(thread.current_call()).skip_call();
-    Resume::Interrupted
+    Resume::Interrupted(ERESTARTSYS)
 }
 
 /// Clears the result buffers of a `poll` or `select` that has timed out.

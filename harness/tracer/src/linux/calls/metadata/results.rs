@@ -11,6 +11,7 @@ use crate::system::calls::call::{Call, TimeFormat, field, set_field};
 use crate::system::disk::Inode;
 use crate::system::disk::inodes::{FileRecord, Inodes};
 use crate::system::kernel::sys;
+use crate::system::time::clock::SECOND;
 
 /// A C struct with the status of a file.
 #[derive(Clone, Copy)]
@@ -87,6 +88,8 @@ pub(super) fn replace_status(inodes: &mut Inodes, call: &Call, address: u64, sta
 
 /// Stores `record` in the `bytes` of a status, but keeps the times that a program has chosen.
 fn apply_record(bytes: &mut [u8], layout: &Layout, record: FileRecord, real_start: u64) {
+    const DAY: u64 = 86_400 * SECOND;
+
     let accessed = read_time(bytes, layout.accessed);
     let mut modified = read_time(bytes, layout.modified);
     let changed = read_time(bytes, layout.changed);
@@ -96,8 +99,8 @@ fn apply_record(bytes: &mut [u8], layout: &Layout, record: FileRecord, real_star
         modified = record.modified;
         write_time(bytes, layout.modified, modified);
     }
-    // Reads are not observed, so they leave no trace.
-    if accessed >= real_start {
+    // Reads are not observed, so they leave no trace. No run lasts long enough for a later read.
+    if (real_start..changed + DAY).contains(&accessed) {
         write_time(bytes, layout.accessed, modified);
     }
     write_time(bytes, layout.changed, record.modified);

@@ -48,7 +48,11 @@ fn requested_kind(call: &Call) -> Result<Kind, Failure> {
         (libc::AF_PACKET, ..) => Err(Failure::Unmodeled("socket(AF_PACKET)")),
         (libc::AF_INET, libc::SOCK_STREAM, 0 | libc::IPPROTO_TCP) => Ok(Kind::Tcp),
         (libc::AF_INET, libc::SOCK_DGRAM, 0 | libc::IPPROTO_UDP) => Ok(Kind::Udp),
-        (libc::AF_INET, libc::SOCK_RAW, _) => Err(Failure::Unmodeled("socket(SOCK_RAW)")),
+        // This is the answer for an unprivileged process, and libraries probe for it.
+        (libc::AF_INET, libc::SOCK_RAW, _) => Err(Failure::Refused {
+            call: "socket(SOCK_RAW)",
+            error: Errno::PERM,
+        }),
         (libc::AF_INET, libc::SOCK_DGRAM, libc::IPPROTO_ICMP) => {
             Err(Failure::Unmodeled("socket(IPPROTO_ICMP)"))
         }

@@ -34,6 +34,9 @@ pub(crate) fn sendfile(context: &mut SocketCall) -> Result<u64, Failure> {
             Some(address) => call.read_u64(address).ok_or(Errno::FAULT)?,
             None => call.fd_position(input).ok_or(Errno::BADF)?,
         };
+        if position.cast_signed() < 0 {
+            return Err(Errno::INVAL.into());
+        }
         let left = (call.argument(3) - context.done).min(metadata.len().saturating_sub(position));
         if left == 0 {
             break;

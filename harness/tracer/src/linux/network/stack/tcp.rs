@@ -254,6 +254,11 @@ impl Stack {
                 let size = socket.options.send_buffer() + peer.options.receive_buffer();
                 Window::new(size.saturating_sub(peer.received.len()), size)
             }
+            // The peer's reset arrives before more than one buffer can be sent.
+            State::Orphaned => {
+                let size = socket.options.send_buffer().min(WINDOW);
+                Window::new(size, size)
+            }
             _ => Window::new(WINDOW, WINDOW),
         }
     }
