@@ -117,33 +117,42 @@ pub(crate) mod namespaces {
     use rustix::mount::{MountFlags, MountPropagationFlags};
     use rustix::thread::move_into_link_name_space;
 
-    /// A handle that keeps a mount namespace alive.
-    pub(crate) struct MountNamespace {
-        namespace: File,
+    /// A handle that keeps the mount namespace and the IPC namespace of a simulated host alive.
+    pub(crate) struct HostNamespaces {
+        mounts: File,
+        /// `None` if the kernel has no IPC namespaces.
+        ipc: Option<File>,
         /// The root directory, which in a `chroot` is not that of the namespace.
         root: File,
     }
 
-    impl MountNamespace {
-        pub(crate) fn current() -> io::Result<MountNamespace> {
-            Ok(MountNamespace {
-                namespace: File::open("/proc/self/ns/mnt")?,
+    impl HostNamespaces {
+        pub(crate) fn current() -> io::Result<HostNamespaces> {
+            Ok(HostNamespaces {
+                mounts: File::open("/proc/self/ns/mnt")?,
+                ipc: File::open("/proc/self/ns/ipc").ok(),
                 root: open_path(Path::new("/"))?,
             })
         }
 
-        /// Moves this process to a copy of its mount namespace. Requires [`unshare`].
-        pub(crate) fn enter_copy() -> io::Result<MountNamespace> {
+        /// Moves this process to a copy of its mount namespace, and to an empty IPC namespace.
+        /// Requires [`unshare`].
+        pub(crate) fn enter_copy() -> io::Result<HostNamespaces> {
             // SAFETY: the flags exclude `CLONE_FILES`, so all file descriptors remain valid.
             if unsafe { libc::unshare(libc::CLONE_NEWNS) } != 0 {
                 return Err(io::Error::last_os_error());
             }
-            MountNamespace::current()
+            unshare_ipc();
+            HostNamespaces::current()
         }
 
-        /// Moves this process, which must have a single thread, to the namespace.
+        /// Moves this process, which must have a single thread, to the namespaces.
         pub(crate) fn enter(&self) -> io::Result<()> {
-            move_into_link_name_space(self.namespace.as_fd(), None)?;
+            move_into_link_name_space(self.mounts.as_fd(), None)?;
+            if let Some(ipc) = &self.ipc {
+                // Where no IPC namespace can be created, this is the host's, which needs no entering.
+                _ = move_into_link_name_space(ipc.as_fd(), None);
+            }
             rustix::process::fchdir(&self.root)?;
             std::os::unix::fs::chroot(".")
         }
@@ -253,14 +262,14 @@ pub(crate) mod namespaces {
     use std::io::{ErrorKind::Unsupported, Result};
     use std::path::{Path, PathBuf};
 
-    pub(crate) struct MountNamespace;
+    pub(crate) struct HostNamespaces;
 
-    impl MountNamespace {
-        pub(crate) fn current() -> Result<MountNamespace> {
+    impl HostNamespaces {
+        pub(crate) fn current() -> Result<HostNamespaces> {
             Err(Unsupported.into())
         }
 
-        pub(crate) fn enter_copy() -> Result<MountNamespace> {
+        pub(crate) fn enter_copy() -> Result<HostNamespaces> {
             Err(Unsupported.into())
         }
 

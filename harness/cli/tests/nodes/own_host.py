@@ -7,6 +7,8 @@
   files DIR…     which of the directories already have a PID file, before it creates one in each
   drop-root      fails unless another user can write to $TMPDIR
   unread         fills connections that are never accepted
+  read-much      makes many small reads
+  semaphore      fails if its System V key is taken
   need NAME      fails without this variable, and puts the length of its value into each reply
 """
 import ctypes
@@ -91,6 +93,17 @@ def unread():
     for _ in range(200):
         with socket.create_connection(server.getsockname()) as connection:
             connection.sendall(bytes(100_000))
+
+
+def read_much():
+    zeros = os.open("/dev/zero", os.O_RDONLY)
+    for _ in range(200_000):
+        os.read(zeros, 1)
+
+
+def semaphore():
+    create_exclusively = 0o3600
+    assert libc.semget(0x5357, 1, create_exclusively) >= 0
 
 
 def need(name):

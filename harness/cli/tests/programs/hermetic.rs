@@ -159,6 +159,8 @@ fn volatile_files_are_private_and_survive_only_a_kill() {
         assert!(!Path::new(directory).join("own-host-test.pid").exists());
     }
 
+    project.expect(0, &format!("{run} -- semaphore"));
+
     // The host's entries may come and go, but not all of them.
     let mut entries = fs::read_dir("/run").unwrap().flatten().peekable();
     assert!(

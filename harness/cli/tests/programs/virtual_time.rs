@@ -171,7 +171,13 @@ fn assert_endless_activity_fails(activity: &str, kind: &str) -> Vec<u8> {
     let run = simulated("echo", "runaway.pl", &[activity])
         .with(|options| options.time_limit = Some(Duration::from_secs(2)));
     let report = run.report();
-    assert_eq!(report.validity, Validity::Invalid, "{activity}");
+    // A throttled node might have finished in time.
+    let expected = if kind == "simulator-limit" {
+        Validity::Unknown
+    } else {
+        Validity::Invalid
+    };
+    assert_eq!(report.validity, expected, "{activity}");
     let first = &report.anomalies[0];
     assert!(
         first.kind == kind && first.text.starts_with("n0 "),
@@ -185,18 +191,30 @@ fn assert_endless_activity_fails(activity: &str, kind: &str) -> Vec<u8> {
 #[ignore = "needs Perl"]
 fn endless_activity_fails_the_run() {
     assert_endless_activity_fails("computes", "overload");
-    assert_endless_activity_fails("reads", "unresponsive");
-    let [first, second] = [0, 1].map(|_| assert_endless_activity_fails("writes", "unresponsive"));
+    assert_endless_activity_fails("polls", "unresponsive");
+    let [first, second] =
+        [0, 1].map(|_| assert_endless_activity_fails("writes", "simulator-limit"));
     assert!(first == second, "the two runs differ");
 }
 
 #[test]
-#[ignore = "takes half a minute"]
+#[ignore = "takes minutes"]
 fn nightly_slow_endless_activity_fails_the_run() {
-    for activity in ["polls", "logs", "forks"] {
-        assert_endless_activity_fails(activity, "unresponsive");
+    for activity in ["reads", "logs"] {
+        assert_endless_activity_fails(activity, "simulator-limit");
     }
+    assert_endless_activity_fails("forks", "unresponsive");
     assert_endless_activity_fails("allocates", "overload");
+}
+
+#[test]
+#[ignore = "slow"]
+fn finite_work_is_not_throttled() {
+    let report = simulated("echo", "own_host.py", &["read-much"])
+        .with(|options| options.init_timeout = Some(Duration::from_secs(1)))
+        .report();
+    assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
+    assert_eq!(report.warnings.len(), 0, "{}", report_json(&report));
 }
 
 /// Java seeds every program's generator from the clock, as does `srand(time())`. If all nodes saw

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::Access;
 
-use crate::linux::namespaces::{self, MountNamespace};
+use crate::linux::namespaces::{self, HostNamespaces};
 
 pub(super) const SHARED_MEMORY: &str = "/dev/shm";
 const RUN: &str = "/run";
@@ -19,7 +19,7 @@ const RUN: &str = "/run";
 /// The recipe for the mount namespaces of nodes.
 pub(super) struct PrivateMounts {
     /// The namespace from which those of the nodes are copied.
-    base: MountNamespace,
+    base: HostNamespaces,
     /// The directory in [`SHARED_MEMORY`] that all nodes see.
     common: PathBuf,
     /// The directories to replace with overlays.
@@ -34,7 +34,7 @@ impl PrivateMounts {
     /// # Errors
     /// Returns an error if this process may not switch between mount namespaces.
     pub(super) fn new(common: &Path) -> io::Result<PrivateMounts> {
-        let base = MountNamespace::current()?;
+        let base = HostNamespaces::current()?;
         base.enter()?;
 
         let writable = writable_directories();
@@ -56,7 +56,7 @@ impl PrivateMounts {
     pub(super) fn enter_new_namespace(
         &self,
         node: usize,
-    ) -> io::Result<(MountNamespace, Vec<PathBuf>)> {
+    ) -> io::Result<(HostNamespaces, Vec<PathBuf>)> {
         // Nothing is mounted on the node's files in this namespace.
         self.base.enter()?;
         let storage = Path::new(SHARED_MEMORY).join(node.to_string());
@@ -65,7 +65,7 @@ impl PrivateMounts {
         }
         fs::create_dir(&storage)?;
 
-        let namespace = MountNamespace::enter_copy()?;
+        let namespace = HostNamespaces::enter_copy()?;
         let shared = self.overlay_run(&storage);
         self.replace_shared_memory(&storage)?;
         Ok((namespace, shared))

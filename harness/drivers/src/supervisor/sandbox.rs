@@ -17,7 +17,7 @@ use rustix::event::{PollFd, PollFlags};
 use super::channel::Channel;
 use super::message::{IncarnationId, ProcessEvent, SandboxSettings, Spawn, SupervisorRequest};
 use super::private_mounts::{PrivateMounts, SHARED_MEMORY, create_directory, private_directories};
-use crate::linux::namespaces::{self, MountNamespace};
+use crate::linux::namespaces::{self, HostNamespaces};
 use crate::platform;
 
 /// The path at which programs see the run directory.
@@ -38,7 +38,7 @@ pub(super) struct Sandbox {
 
 /// The mounts of one node. They outlive its processes, but not a power failure.
 struct Host {
-    namespace: MountNamespace,
+    namespace: HostNamespaces,
     /// The [`Spawn::boot`] for which the namespace was created.
     boot: u32,
 }

@@ -77,6 +77,7 @@ pub(super) fn clone(tracer: &mut Tracer, call: &Call) -> CallAction {
         threads.filter(|thread| thread.is_leader()).count() >= MAX_PROCESSES
     };
     if is_at_limit {
+        tracer.nodes[call.node].charge_fruitless_call();
         CallAction::fail(libc::EAGAIN)
     } else {
         CallAction::Native

@@ -114,8 +114,8 @@ impl Tracer {
     /// exceeds what is likely to be finite. Nodes that run the same program tend to loop at the same
     /// time, so a limit for each would take too much real time.
     fn throttle_if_endless(&mut self, node: usize) {
-        const MAX_TOTAL_WORK: i64 = 2_000_000;
-        const MIN_SHARE: i64 = MAX_TOTAL_WORK / 8;
+        const MAX_TOTAL_WORK: i64 = 1_200_000;
+        const MIN_SHARE: i64 = MAX_TOTAL_WORK / 4;
 
         if self.nodes[node].clock.work() < MIN_SHARE {
             return;
