@@ -43,7 +43,7 @@ fn depends_on_speed(anomaly: &Anomaly) -> bool {
             anomaly.kind,
             AnomalyKind::NoProgress | AnomalyKind::Assertion
         )
-        || anomaly.kind == AnomalyKind::from(ViolationKind::InitTimeout.as_str())
+        || anomaly.kind == ViolationKind::InitTimeout.as_str()
 }
 
 fn describe(run: &FinishedRun) -> Option<String> {

@@ -179,7 +179,7 @@ def namespaces():
 
 
 def raw():
-    outcome(socket.socket, socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_ICMP)
+    outcome(socket.socket, socket.AF_PACKET, socket.SOCK_RAW)
 
 
 def ipv6():

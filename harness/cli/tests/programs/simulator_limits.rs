@@ -56,8 +56,8 @@ fn output_is_charged_per_line() {
 
 #[test]
 #[ignore = "slow"]
-fn endless_line_advances_time() {
-    assert_verdict("no-newline", Validity::Invalid, &["unresponsive"]);
+fn nightly_endless_line_advances_time() {
+    assert_verdict("no-newline", Validity::Unknown, &["simulator-limit"]);
 }
 
 #[test]

@@ -266,7 +266,7 @@ fn system_v_objects_are_private_wherever_pids_are() {
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn unmodeled_sockets_are_a_limit_of_the_simulator() {
-    assert_limit(&peers(&["raw"]).report(), "`socket(SOCK_RAW)`");
+    assert_limit(&peers(&["raw"]).report(), "`socket(AF_PACKET)`");
     assert_limit(&peers(&["ipv6"]).report(), "`socket(AF_INET6)`");
     assert_limit(&peers(&["hang_after_ipv6"]).report(), "`socket(AF_INET6)`");
     assert_limit(&peers(&["list_sockets"]).report(), "NETLINK_SOCK_DIAG");

@@ -58,18 +58,19 @@ fn steady_traffic_is_not_a_storm() {
     }
 }
 
+fn simulated(script: &str) -> Run {
+    cluster(script, "0").with(|options| {
+        options.sim = Some(true);
+        options.seed = Some(Seed(1));
+        options.rate = Some(Rate::PerSecond(5.0));
+        options.time_limit = Some(Duration::from_secs(5));
+        options.storm_limit = Some(DEFAULT_LIMIT);
+    })
+}
+
 #[test]
-#[ignore = "needs Perl"]
-fn simulation_handles_endless_traffic_deterministically() {
-    let simulated = |script: &str| {
-        cluster(script, "0").with(|options| {
-            options.sim = Some(true);
-            options.seed = Some(Seed(1));
-            options.rate = Some(Rate::PerSecond(5.0));
-            options.time_limit = Some(Duration::from_secs(5));
-            options.storm_limit = Some(DEFAULT_LIMIT);
-        })
-    };
+#[ignore = "slow"]
+fn simulation_ends_a_storm_deterministically() {
     let runs = [0, 1].map(|_| {
         let run = simulated("storm.py");
         (
@@ -81,6 +82,11 @@ fn simulation_handles_endless_traffic_deterministically() {
     // Counts and times depend on the system calls of the installed Python version.
     let numbers = regex_lite::Regex::new(r"\(10 after [^)]*\)|\d[\d,.]*\b( [mµ]?s\b)?").unwrap();
     insta::assert_snapshot!("simulated_storm", numbers.replace_all(&runs[0].0, "#"));
+}
+
+#[test]
+#[ignore = "takes minutes"]
+fn nightly_endless_steady_traffic_is_throttled() {
     let report = simulated("never_idle.pl").report();
     assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
     let warning = report.warnings.last().expect("a warning");

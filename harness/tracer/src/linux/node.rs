@@ -46,6 +46,9 @@ pub(crate) struct VirtualHost {
     pub(crate) signal_pending: bool,
     /// The address of `Py_FatalError`, if the next thread to receive SIGABRT must call it.
     pub(crate) python_fatal_error: Option<u64>,
+    /// `true` if the kernel may send signals of which the tracer is not told: `SIGIO`, those of a
+    /// terminal, or the `SIGCHLD` for a process that continues.
+    pub(crate) has_unannounced_signals: bool,
     /// `true` if the node has created a signalfd.
     pub(crate) has_signalfd: bool,
     /// The number of calls that may have changed a System V semaphore or message queue.
@@ -111,6 +114,7 @@ impl VirtualHost {
             idle_count: 0,
             signal_pending: false,
             python_fatal_error: None,
+            has_unannounced_signals: false,
             has_signalfd: false,
             ipc_changes: 0,
             explorer: tracee.explore.map(Explorer::new),

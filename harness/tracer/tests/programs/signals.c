@@ -135,6 +135,41 @@ static bool signal_interrupts_absolute_sleep(void) {
     return clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &end, NULL) == EINTR;
 }
 
+static bool parent_learns_that_child_continues(void) {
+    pid_t child = fork();
+    if (child == 0) {
+        raise(SIGSTOP);
+        pause();
+    }
+    waitpid(child, NULL, WUNTRACED);
+    block(SIGCHLD);
+    kill(child, SIGCONT);
+
+    sigset_t set = set_of(SIGCHLD);
+    bool was_told = sigtimedwait(&set, NULL, &(struct timespec){PATIENCE / 1000}) == SIGCHLD;
+    kill(child, SIGKILL);
+    return was_told;
+}
+
+static bool pipe_signals_its_owner(void) {
+    block(SIGIO);
+    int ends[2];
+    pipe(ends);
+    fcntl(ends[0], F_SETOWN, getpid());
+    fcntl(ends[0], F_SETFL, O_ASYNC);
+    pid_t child = fork();
+    if (child == 0) {
+        sleep_ms(10);
+        write(ends[1], "", 1);
+        pause();
+    }
+
+    sigset_t set = set_of(SIGIO);
+    bool was_told = sigtimedwait(&set, NULL, &(struct timespec){PATIENCE / 1000}) == SIGIO;
+    kill(child, SIGKILL);
+    return was_told;
+}
+
 static bool waitid_needs_no_result_buffer(void) {
     pid_t child = fork();
     if (child == 0) {
@@ -179,6 +214,8 @@ int main(void) {
     CHECK(sigwait_takes_signal_that_is_ignored_by_default);
     CHECK(main_thread_gets_signal_for_process);
     CHECK(signal_interrupts_absolute_sleep);
+    CHECK(parent_learns_that_child_continues);
+    CHECK(pipe_signals_its_owner);
     CHECK(waitid_needs_no_result_buffer);
     CHECK(death_of_owner_releases_robust_mutex);
     CHECK(unknown_call_is_not_implemented);

@@ -151,6 +151,7 @@ pub(super) fn open(tracer: &mut Tracer, call: &Call) -> CallAction {
         node.opened_watched_file = true;
     }
     node.opened_random_device |= path.ends_with("random");
+    node.has_unannounced_signals |= path.ends_with("/ptmx");
     if path.contains(vdso::LIBSTDCXX) {
         node.libstdcxx_patch = Some(PendingPatch::new(call.process));
     }

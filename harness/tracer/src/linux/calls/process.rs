@@ -136,6 +136,11 @@ pub(super) fn wait(tracer: &mut Tracer, call: &Call) -> CallAction {
     CallAction::Rewrite(Box::new(registers), Continuation::WaitForChild)
 }
 
+/// Returns `true` if `wait4` or `waitid` also returns for a child that has stopped.
+pub(crate) fn waits_for_stop(call: &Call) -> bool {
+    call.int_argument(ChildWait::of(call).options_index) & libc::WUNTRACED != 0
+}
+
 /// Hides the real resource usage of the child that `wait4` or `waitid` has found. Returns `false` if
 /// the call has found none, and must wait.
 pub(crate) fn finish_wait(call: &Call, result: i64) -> bool {
@@ -163,7 +168,13 @@ pub(super) fn flock(_: &mut Tracer, call: &Call) -> CallAction {
 }
 
 /// Makes a blocking lock command nonblocking. If the lock is held, the thread retries later.
-pub(super) fn fcntl(_: &mut Tracer, call: &Call) -> CallAction {
+pub(super) fn fcntl(tracer: &mut Tracer, call: &Call) -> CallAction {
+    const F_SETOWN_EX: i32 = 15;
+
+    // A file sends `SIGIO` to its owner.
+    let sets_owner = matches!(call.int_argument(1), libc::F_SETOWN | F_SETOWN_EX);
+    tracer.nodes[call.node].has_unannounced_signals |= sets_owner;
+
     let nonblocking = match call.int_argument(1) {
         libc::F_SETLKW => libc::F_SETLK,
         libc::F_OFD_SETLKW => libc::F_OFD_SETLK,

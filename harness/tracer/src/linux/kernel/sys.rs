@@ -248,8 +248,8 @@ pub(crate) fn queued_signals(tid: Tid) -> impl Iterator<Item = SignalInfo> {
                         tid,
                         address as usize,
                         data as usize,
-                    )
-                };
+                    );
+                }
                 (info.signal != 0).then_some(info)
             })
         })

@@ -216,9 +216,15 @@ impl Tracer {
         continuation: Continuation,
         result: i64,
     ) -> Option<(Wait, Deadline)> {
-        let clock = &self.nodes[call.node].clock;
+        let node = call.node;
+        let clock = &self.nodes[node].clock;
         match continuation {
             Continuation::WaitForChild if !calls::finish_wait(call, result) => {
+                if calls::waits_for_stop(call) && self.has_unreported_stop(call.node, call.process)
+                {
+                    let call = "waitpid(WUNTRACED) for a process with threads";
+                    self.nodes[node].pending_halt = Some(Halt::Unmodeled { call });
+                }
                 return Some((Wait::Child, NEVER));
             }
             // A lock that is held is reported as either of these errors.

@@ -2,6 +2,7 @@
 
 use crate::system::Tracer;
 use crate::system::calls::call::ThreadId;
+use crate::system::kernel::sys::Tid;
 use crate::system::kernel::{proc, sys};
 use crate::system::scheduler::thread::{Resume, Thread};
 
@@ -21,6 +22,7 @@ impl Tracer {
     pub(super) fn stop_process(&mut self, id: ThreadId) {
         let Thread { node, process, .. } = self.threads[id];
         self.nodes[node].stopped.entry(process).or_default();
+        self.nodes[node].has_unannounced_signals = true;
         self.make_ready(id, Resume::Run);
         self.notify_parents(node);
     }
@@ -28,6 +30,7 @@ impl Tracer {
     /// Schedules the stopped processes that were sent SIGCONT.
     pub(super) fn wake_continued(&mut self, node: usize) {
         let host = &mut self.nodes[node];
+        let before = host.stopped.len();
         host.stopped.retain(|&process, deferred| {
             let continued = proc::signals(process).pending() & sys::signal_bit(libc::SIGCONT) != 0;
             if continued {
@@ -35,5 +38,18 @@ impl Tracer {
             }
             !continued
         });
+        if host.stopped.len() < before {
+            self.notify_parents(node);
+        }
+    }
+
+    /// Returns `true` if a child of `parent` is stopped, but the kernel cannot report that. It waits
+    /// for all threads of the child to stop, and the tracer holds the others back.
+    pub(super) fn has_unreported_stop(&self, node: usize, parent: Tid) -> bool {
+        self.threads.of_node(node).any(|thread| {
+            !thread.is_leader()
+                && self.nodes[node].stopped.contains_key(&thread.process)
+                && self.processes[&thread.process].parent == Some(parent)
+        })
     }
 }

@@ -141,8 +141,12 @@ impl Tracer {
 
     /// Looks for work while all threads of a node are blocked. Returns `true` if there may be any.
     fn wake_blocked(&mut self, node: usize) -> bool {
-        self.nodes[node].pipes.drain();
-        self.wake_ready_files(node) || self.nodes[node].pipes.flush_stdin()
+        let host = &mut self.nodes[node];
+        host.pipes.drain();
+        host.signal_pending |= host.has_unannounced_signals;
+        self.wake_signaled(node)
+            || self.wake_ready_files(node)
+            || self.nodes[node].pipes.flush_stdin()
     }
 
     /// Returns the time of a node's next wakeup, unless that is after `until` or the caller has to
