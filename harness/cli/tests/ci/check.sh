@@ -23,7 +23,7 @@ if ! command -v xmllint > /dev/null; then
 fi
 python=$tools/venv/bin/python
 if ! "$python" -c 'import cmarkgfm, junitparser' 2> /dev/null; then
-    python3 -m venv "$tools/venv"
+    python3 -m venv --clear "$tools/venv"
     "$tools/venv/bin/pip" install -q 'junitparser==5.*' 'cmarkgfm==2025.*'
 fi
 # This source package vendors the schemas for its own tests.

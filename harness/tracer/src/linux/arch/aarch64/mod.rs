@@ -10,8 +10,6 @@ mod exclusive;
 mod registers;
 pub(crate) mod vdso;
 
-use libc::c_long;
-
 use super::InterruptedCall;
 use crate::system::kernel::sys::{self, ERESTARTSYS, Tid};
 
