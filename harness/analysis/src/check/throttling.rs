@@ -32,8 +32,10 @@ pub(super) fn warning(run: &FinishedRun, verdict: &Verdict) -> Option<Warning> {
             AnomalyKind::SimulatorLimit | AnomalyKind::MessageStorm
         )
     });
-    let text = describe(run).filter(|_| !is_reported)?;
-    Some(Warning::new(WarningKind::Throttled, text))
+    if is_reported {
+        return None;
+    }
+    Some(Warning::new(WarningKind::Throttled, describe(run)?))
 }
 
 /// Returns `true` if a faster node might have avoided the anomaly.

@@ -148,7 +148,9 @@ impl Change<'_> {
         };
         match access {
             FileAccess::Write { .. } if call.is_write() => {
-                if let Some(file) = call.written_file().filter(|_| self.inodes.has_writers) {
+                if self.inodes.has_writers
+                    && let Some(file) = call.written_file()
+                {
                     self.inodes.modify(file, self.time);
                 }
             }

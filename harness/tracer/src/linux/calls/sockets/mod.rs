@@ -64,7 +64,7 @@ fn emulation(call: &Call) -> Option<(&'static [usize], Emulation)> {
         libc::SYS_preadv2 | libc::SYS_pwritev2 => call.argument(3) == super::files::NO_OFFSET,
         _ => true,
     };
-    call.row().socket.filter(|_| applies)
+    if applies { call.row().socket } else { None }
 }
 
 /// A simulated socket, and the file descriptor through which a call refers to it.
