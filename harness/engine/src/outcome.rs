@@ -55,7 +55,8 @@ pub struct FinishedRun {
     /// had socket traffic and may have been waiting for that peer, so they were stopped without
     /// blame.
     pub stranded: Vec<usize>,
-    /// The nodes that the simulator has made slower than they would be natively.
+    /// The nodes that the simulator has made slower than they would be natively, other than in a
+    /// first startup that has succeeded.
     pub throttled: Vec<NodeId>,
     /// Number of times that a node came up again after being killed.
     pub restarts: u64,

@@ -215,6 +215,8 @@ pub enum Command {
         /// The address that the node asked for.
         address: SocketAddrV4,
     },
+    /// A process of the node has failed in the background while another one tried in vain to connect.
+    ServerFailed,
     /// The node looked up a name outside the cluster, which failed. This only informs the user.
     UnknownHost {
         /// The name, which is not escaped.

@@ -85,7 +85,7 @@ impl Tracer {
     pub fn closed_streams(&self, _: usize) -> ClosedStreams {
         match self.0 {}
     }
-    pub fn peak_load(&self, _: usize) -> crate::Load {
+    pub fn take_peak_load(&mut self, _: usize) -> crate::Load {
         match self.0 {}
     }
     pub fn has_opened_watched_file(&self, _: usize) -> bool {

@@ -46,6 +46,7 @@ fn depends_on_speed(anomaly: &Anomaly) -> bool {
             AnomalyKind::NoProgress | AnomalyKind::Assertion
         )
         || anomaly.kind == ViolationKind::InitTimeout.as_str()
+        || anomaly.kind == ViolationKind::TopologyTimeout.as_str()
 }
 
 fn describe(run: &FinishedRun) -> Option<String> {

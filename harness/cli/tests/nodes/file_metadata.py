@@ -45,7 +45,9 @@ def create_files():
 
     with open("files/b", "a") as file:
         file.write("more")
+    assert os.stat("files/b").st_atime < os.stat("files/b").st_mtime
     os.utime("files/c")
+    assert os.stat("files/c").st_atime == os.stat("files/c").st_mtime
     os.rename("files/d", "files/g")
     os.utime("files/e", (5, 7))
     log("ages", [age(f"files/{name}") for name in "abcg"], age("files"))

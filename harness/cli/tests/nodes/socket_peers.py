@@ -5,6 +5,7 @@ import errno
 import json
 import os
 import shutil
+import select
 import socket
 import subprocess
 import sys
@@ -231,6 +232,32 @@ def force_buffer():
     sock = socket.socket(type=socket.SOCK_DGRAM)
     sock.setsockopt(socket.SOL_SOCKET, so_rcvbufforce, 8 << 20)
     assert sock.getsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF) == 16 << 20
+
+
+def connect_to_crashed_server():
+    with subprocess.Popen(["false"]):
+        time.sleep(0.1)
+        socket.create_connection(("127.0.0.1", 5432))
+
+
+def database_beside_helpers():
+    subprocess.Popen(["sleep", "100"])
+    subprocess.run(["false"])
+    socket.create_connection(("127.0.0.1", 5432))
+
+
+def close_during_receive():
+    server = socket.create_server(("127.0.0.1", 0))
+    sender = socket.create_connection(server.getsockname())
+    receiver, _ = server.accept()
+    duplicate = receiver.dup()
+    reader = threading.Thread(target=receiver.recv, args=[1])
+    reader.start()
+    time.sleep(0.1)
+    receiver.close()
+    sender.send(b"x")
+    reader.join()
+    assert select.select([duplicate], [], [], 0)[0] == []
 
 
 def crash_after_ipv6():

@@ -137,6 +137,7 @@ fn unreachable_address_excuses_only_a_failure_without_faults() {
     let unreachable = peers(&["database"]).report();
     assert_limit(&unreachable, address);
     assert_limit(&unreachable, "help: if the node starts that server itself");
+    assert_limit(&peers(&["database_beside_helpers"]).report(), address);
 
     let late = peers(&["database", "late"]).report();
     assert_valid(&late);
@@ -277,6 +278,7 @@ fn unmodeled_sockets_are_a_limit_of_the_simulator() {
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn failure_of_a_server_is_not_blamed_on_the_simulator() {
     assert_invalid(&peers(&["poll_crashing_server"]).report(), "crashed");
+    assert_invalid(&peers(&["connect_to_crashed_server"]).report(), "crashed");
     assert_invalid(&peers(&["tolerate_ipv6_and_hang"]).report(), "init-timeout");
 }
 
@@ -293,4 +295,10 @@ fn limit_of_a_server_shows_its_log_but_no_live_command() {
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn any_user_can_force_the_size_of_a_buffer() {
     assert_valid(&peers(&["force_buffer"]).report());
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn duplicate_follows_a_receive_on_a_closed_descriptor() {
+    assert_valid(&peers(&["close_during_receive"]).report());
 }

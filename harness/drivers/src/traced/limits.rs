@@ -81,7 +81,7 @@ impl Driver<'_> {
     }
 
     pub(super) fn check_load(&mut self, process: &TracedProcess) {
-        let load = self.tracer.peak_load(process.tracer_index);
+        let load = self.tracer.take_peak_load(process.tracer_index);
         if load > Load::Normal {
             self.report(Input::NeverIdle {
                 node: process.id.node,

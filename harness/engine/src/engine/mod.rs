@@ -9,7 +9,7 @@ mod routing;
 mod segments;
 mod stages;
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 
 use swelkie_checkers::node_assertions::{LineKind, NodeAssertions, Origin};
 use swelkie_faults::Participants;
@@ -47,8 +47,8 @@ pub struct Engine {
     assertions: NodeAssertions,
     socket_usage: SocketUsage,
     suspensions: Vec<Suspension>,
-    /// The nodes and client programs that the simulator has throttled.
-    throttled: BTreeSet<usize>,
+    /// The nodes and client programs that the simulator has throttled, each with the last such time.
+    throttled: BTreeMap<usize, Time>,
     outputs: VecDeque<Output>,
 }
 
@@ -82,7 +82,7 @@ impl Engine {
             assertions: NodeAssertions::default(),
             socket_usage: SocketUsage::default(),
             suspensions: Vec::new(),
-            throttled: BTreeSet::new(),
+            throttled: BTreeMap::new(),
             outputs: VecDeque::new(),
         }
     }
@@ -282,7 +282,7 @@ impl Engine {
                     is_throttled: true,
                 } = input
                 {
-                    self.throttled.insert(node);
+                    self.throttled.insert(node, now);
                 }
                 if let Some(reason) = self.end_reason_for(input) {
                     self.finish(now, reason);

@@ -469,9 +469,13 @@ impl Engine {
         let is_healed = stages.milestones.healed.is_some();
         let nemesis = cluster.nemesis.into_outcome(&cluster.network, is_healed);
 
-        let nodes = self.throttled.iter();
-        let throttled = nodes
-            .filter_map(|&node| cx.directory.nodes().get(node).cloned())
+        // A slow startup has no bearing on the operations, which wait for its end.
+        let zero = stages.milestones.zero;
+        let throttled = self
+            .throttled
+            .iter()
+            .filter(|&(_, &last)| zero.is_none_or(|zero| last > zero))
+            .filter_map(|(&node, _)| cx.directory.nodes().get(node).cloned())
             .collect();
 
         FinishedRun {

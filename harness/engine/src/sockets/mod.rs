@@ -119,6 +119,7 @@ impl Transport {
             Command::Listen { .. }
             | Command::Unlisten { .. }
             | Command::Unreachable { .. }
+            | Command::ServerFailed
             | Command::UnknownHost { .. } => {}
             Command::Connect { id, port, to } => self.connect(now, id, Address { node, port }, to),
             Command::Send { id, data } => {

@@ -52,6 +52,8 @@ pub struct SocketUsage {
     listened: BTreeSet<(usize, Protocol, u16)>,
     /// Those of `listened` that peers could reach.
     public: BTreeSet<(usize, Protocol, u16)>,
+    /// The nodes and client programs whose own server has failed.
+    failed_servers: BTreeSet<usize>,
     /// The ports that peers have tried to reach.
     contacted: BTreeSet<(Protocol, Address)>,
 }
@@ -81,6 +83,9 @@ impl SocketUsage {
                     Destination::Outside(protocol, address)
                 };
                 self.record_attempt(process, name, destination);
+            }
+            Command::ServerFailed => {
+                self.failed_servers.insert(process);
             }
             Command::UnknownHost { name: ref host } => {
                 self.record_attempt(process, name, Destination::Host(host.clone()));
@@ -114,7 +119,7 @@ impl SocketUsage {
     }
 
     /// Returns the attempts to reach the outside, or a local port on which the process never
-    /// listened. Polling a server until it has started therefore does not count.
+    /// listened. Polling a server until it has started or failed does not count.
     pub fn failed_attempts(&self) -> impl Iterator<Item = &FailedAttempt> {
         self.attempts
             .iter()
@@ -122,6 +127,7 @@ impl SocketUsage {
                 Destination::Local(protocol, address) => {
                     let port = (attempt.process, protocol, address.port());
                     !self.listened.contains(&port)
+                        && !self.failed_servers.contains(&attempt.process)
                 }
                 Destination::Outside(..) | Destination::Host(_) => true,
             })

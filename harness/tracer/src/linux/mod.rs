@@ -282,10 +282,9 @@ impl Tracer {
         self.nodes[node].pipes.closed()
     }
 
-    /// Returns the highest load that a node has reached.
-    #[must_use]
-    pub fn peak_load(&self, node: usize) -> Load {
-        self.nodes[node].clock.peak_load
+    /// Returns the highest load that a node has reached since the previous call.
+    pub fn take_peak_load(&mut self, node: usize) -> Load {
+        std::mem::replace(&mut self.nodes[node].clock.peak_load, Load::Normal)
     }
 
     /// Returns the exit status of a node's main process, or `None` if it is still running.

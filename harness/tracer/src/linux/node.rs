@@ -24,8 +24,6 @@ pub(crate) struct VirtualHost {
     /// The PID of the node's main process.
     pub(crate) main_pid: Tid,
     pub(crate) exit: Option<Exit>,
-    /// `true` if the process of the node that has exited last has failed.
-    pub(crate) has_last_exit_failed: bool,
     pub(crate) clock: Clock,
     pub(crate) timers: Timers,
     pub(crate) random: RandomSource,
@@ -101,7 +99,6 @@ impl VirtualHost {
         VirtualHost {
             main_pid,
             exit: None,
-            has_last_exit_failed: false,
             clock: Clock::new(tracee.start_date_ns),
             timers: Timers::default(),
             random: tracee.random,

@@ -151,6 +151,50 @@ static bool parent_learns_that_child_continues(void) {
     return was_told;
 }
 
+static void *read_byte(void *fd) {
+    return (void *)read(*(int *)fd, &(char){0}, 1);
+}
+
+static void *wait_for_reader(void *fd) {
+    pid_t child = fork();
+    if (child == 0) {
+        _exit(read_byte(fd) != (void *)1);
+    }
+    return (void *)(intptr_t)(status_of(child) == 0);
+}
+
+// At the stop, one thread is in a read, one waits for a child, and one may not have run yet.
+static bool parent_learns_that_child_with_threads_stops(void) {
+    int ends[2];
+    pipe(ends);
+    block(SIGCHLD);
+    pid_t child = fork();
+    if (child == 0) {
+        pthread_t threads[3];
+        pthread_create(&threads[0], NULL, read_byte, ends);
+        pthread_create(&threads[1], NULL, wait_for_reader, ends);
+        sleep_ms(10);
+        pthread_create(&threads[2], NULL, read_byte, ends);
+        raise(SIGSTOP);
+
+        int failures = 0;
+        for (int index = 0; index < 3; index++) {
+            void *result;
+            pthread_join(threads[index], &result);
+            failures += result != (void *)1;
+        }
+        _exit(failures);
+    }
+
+    sigset_t set = set_of(SIGCHLD);
+    bool was_told = sigtimedwait(&set, NULL, &(struct timespec){PATIENCE / 1000}) == SIGCHLD;
+    int status = 0;
+    waitpid(child, &status, WUNTRACED | WNOHANG);
+    write(ends[1], "abc", 3);
+    kill(child, SIGCONT);
+    return was_told && WIFSTOPPED(status) && status_of(child) == 0;
+}
+
 static bool pipe_signals_its_owner(void) {
     block(SIGIO);
     int ends[2];
@@ -215,6 +259,7 @@ int main(void) {
     CHECK(main_thread_gets_signal_for_process);
     CHECK(signal_interrupts_absolute_sleep);
     CHECK(parent_learns_that_child_continues);
+    CHECK(parent_learns_that_child_with_threads_stops);
     CHECK(pipe_signals_its_owner);
     CHECK(waitid_needs_no_result_buffer);
     CHECK(death_of_owner_releases_robust_mutex);

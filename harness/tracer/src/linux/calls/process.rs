@@ -91,6 +91,27 @@ pub(super) fn personality(_: &mut Tracer, call: &Call) -> CallAction {
     replace_argument(call, 0, persona, Continuation::RestoreArguments)
 }
 
+/// Handles a call that takes user or group IDs, and stops at its exit for [`deny_unmapped_id`].
+pub(super) fn set_ids(tracer: &mut Tracer, call: &Call) -> CallAction {
+    match super::disk::delay(tracer, call) {
+        CallAction::Native => CallAction::Then(Continuation::RestoreArguments),
+        action => action,
+    }
+}
+
+/// Returns the `result` that a call would have outside of the node's user namespace.
+///
+/// The namespace of an unprivileged user has no other users, so the kernel rejects their IDs as
+/// invalid. Programs expect to be denied.
+pub(crate) fn deny_unmapped_id(call: &Call, result: i64) -> i64 {
+    let is_invalid_id = call.row().takes_ids && result == -i64::from(libc::EINVAL);
+    if is_invalid_id && !rustix::process::geteuid().is_root() {
+        -i64::from(libc::EPERM)
+    } else {
+        result
+    }
+}
+
 /// The arguments of `wait4` or `waitid`.
 struct ChildWait {
     options_index: usize,
@@ -134,11 +155,6 @@ pub(super) fn wait(tracer: &mut Tracer, call: &Call) -> CallAction {
         registers.set_argument(2, info);
     }
     CallAction::Rewrite(Box::new(registers), Continuation::WaitForChild)
-}
-
-/// Returns `true` if `wait4` or `waitid` also returns for a child that has stopped.
-pub(crate) fn waits_for_stop(call: &Call) -> bool {
-    call.int_argument(ChildWait::of(call).options_index) & libc::WUNTRACED != 0
 }
 
 /// Hides the real resource usage of the child that `wait4` or `waitid` has found. Returns `false` if

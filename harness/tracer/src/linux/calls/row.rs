@@ -28,6 +28,8 @@ pub(crate) struct Row {
     pub(super) socket: Option<(&'static [usize], Emulation)>,
     /// The argument that may be a random device, and the handler if it is.
     pub(super) random_device: Option<(usize, Handler)>,
+    /// `true` if the arguments include user or group IDs.
+    pub(crate) takes_ids: bool,
     /// A function that returns a handler for the uses to which `support` does not apply.
     pub(super) exception: Option<Exception>,
 }
@@ -94,6 +96,7 @@ impl Row {
             file: None,
             socket: None,
             random_device: None,
+            takes_ids: false,
             exception: None,
         }
     }
@@ -115,6 +118,11 @@ impl Row {
 
     pub(super) const fn on_random_device(mut self, fd: usize, handler: Handler) -> Row {
         self.random_device = Some((fd, handler));
+        self
+    }
+
+    pub(super) const fn with_ids(mut self) -> Row {
+        self.takes_ids = true;
         self
     }
 

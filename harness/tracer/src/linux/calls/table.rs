@@ -212,7 +212,9 @@ fn file_row(call: S) -> Option<Row> {
         S::renameat | S::renameat2 => OBSERVED.on_file(Rename(At(0), At(2))),
 
         S::chmod | S::fchmod | S::fchmodat | S::fchmodat2 => ATTRIBUTES,
-        S::chown | S::lchown | S::fchown | S::fchownat => ATTRIBUTES,
+        S::chown | S::lchown | S::fchown | S::fchownat => {
+            SETS_IDS.on_file(FileAccess::SetAttributes)
+        }
         S::setxattr | S::lsetxattr | S::fsetxattr | S::setxattrat => ATTRIBUTES,
         S::removexattr | S::lremovexattr | S::fremovexattr | S::removexattrat => ATTRIBUTES,
         S::utime | S::utimes => OBSERVED.on_file(SetTimes(Plain(0))),
@@ -237,6 +239,9 @@ fn file_row(call: S) -> Option<Row> {
 
 /// The row of a call that changes the mode, the owner or the extended attributes of a file.
 const ATTRIBUTES: Row = OBSERVED.on_file(FileAccess::SetAttributes);
+
+/// The row of a call that changes the user or the group of a process or a file.
+const SETS_IDS: Row = emulated(process::set_ids).with_ids();
 
 /// Processes, threads and signals.
 fn process_row(call: S) -> Option<Row> {
@@ -281,8 +286,9 @@ fn process_row(call: S) -> Option<Row> {
         S::getpid | S::getppid | S::gettid | S::kcmp => NATIVE,
         S::getpgid | S::getpgrp | S::getsid | S::setpgid | S::setsid => NATIVE,
         S::getuid | S::geteuid | S::getresuid | S::getgid | S::getegid | S::getresgid => NATIVE,
-        S::setuid | S::setreuid | S::setresuid | S::setfsuid => NATIVE,
-        S::setgid | S::setregid | S::setresgid | S::setfsgid => NATIVE,
+        S::setuid | S::setreuid | S::setresuid => SETS_IDS,
+        S::setgid | S::setregid | S::setresgid => SETS_IDS,
+        S::setfsuid | S::setfsgid => NATIVE,
         S::getgroups | S::setgroups | S::capget | S::capset => NATIVE,
         S::prctl | S::arch_prctl | S::modify_ldt => NATIVE,
         S::get_thread_area | S::set_thread_area => NATIVE,

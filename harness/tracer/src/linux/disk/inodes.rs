@@ -28,6 +28,8 @@ pub(crate) struct FileRecord {
     file_type: u32,
     /// `None` if the file existed before the run.
     pub(crate) birth: Option<Birth>,
+    /// Reads do not advance this time, as on a file system that is mounted with `noatime`.
+    pub(crate) accessed: u64,
     pub(crate) modified: u64,
 }
 
@@ -105,11 +107,20 @@ impl Inodes {
         }
     }
 
+    /// Records that a program sets the access time of `file` at `time`.
+    pub(crate) fn set_accessed(&mut self, file: &Metadata, time: u64) {
+        self.finish_creation();
+        if let Some(record) = self.records.get_mut(&Inode::of(file)) {
+            record.accessed = time;
+        }
+    }
+
     fn set_modified(&mut self, file: &Metadata, time: u64) {
         let previous = self.get(Inode::of(file), file.mode());
         let record = FileRecord {
             file_type: file.mode() & libc::S_IFMT,
             birth: previous.and_then(|record| record.birth),
+            accessed: previous.map_or(time, |record| record.accessed),
             modified: time,
         };
         self.records.insert(Inode::of(file), record);
@@ -161,6 +172,7 @@ impl Inodes {
         let record = FileRecord {
             file_type: file.mode() & libc::S_IFMT,
             birth: Some(Birth { number, time }),
+            accessed: time,
             modified: time,
         };
         self.records.insert(Inode::of(file), record);
@@ -173,6 +185,7 @@ impl Inodes {
             let record = FileRecord {
                 file_type: libc::S_IFDIR,
                 birth: None,
+                accessed: time,
                 modified: time,
             };
             self.records.insert(Inode::of(&file), record);

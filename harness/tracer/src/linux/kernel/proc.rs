@@ -79,6 +79,11 @@ pub(crate) fn has_exited(tid: Tid) -> bool {
     matches!(state(tid), None | Some('Z' | 'X'))
 }
 
+/// Returns `true` if a process has exited, but its parent has not waited for it.
+pub(crate) fn is_zombie(process: Tid) -> bool {
+    state(process) == Some('Z')
+}
+
 /// Returns the name of a thread, which the program can set.
 pub(crate) fn thread_name(tid: Tid) -> String {
     read(tid, "comm").trim_end().to_owned()

@@ -217,6 +217,12 @@ pub(crate) fn signal_info(tid: Tid) -> Option<libc::siginfo_t> {
     ptrace::getsiginfo(Pid::from_raw(tid)).ok()
 }
 
+/// Returns `true` if a thread is stopped with [`StopReason::SyscallEntry`].
+pub(crate) fn is_at_syscall_entry(tid: Tid) -> bool {
+    const CODE: c_int = libc::SIGTRAP | (libc::PTRACE_EVENT_SECCOMP << 8);
+    signal_info(tid).is_some_and(|info| info.si_code == CODE)
+}
+
 /// Iterates over the signals that are pending for a stopped thread, or for its process.
 pub(crate) fn queued_signals(tid: Tid) -> impl Iterator<Item = SignalInfo> {
     const THREAD_QUEUE: u32 = 0;

@@ -13,6 +13,7 @@ mod host;
 pub(crate) mod interfaces;
 mod names;
 mod placeholder;
+mod servers;
 pub(crate) mod stack;
 
 use std::borrow::Cow;
@@ -31,6 +32,7 @@ use crate::system::kernel::inject::Injector;
 use crate::system::kernel::proc;
 use crate::system::kernel::sys::Tid;
 use placeholder::{Placeholder, Switchboard};
+use servers::ServerWatch;
 use stack::{Socket, SocketId, Stack};
 
 /// The number of detached placeholders that may always accumulate before the closed ones are searched.
@@ -53,6 +55,7 @@ pub(crate) struct Network {
     watched: Vec<SocketId>,
     /// The sockets whose placeholders may be [crowded](Placeholder::is_crowded).
     crowded: BTreeSet<SocketId>,
+    servers: ServerWatch,
 }
 
 impl Network {
@@ -67,6 +70,7 @@ impl Network {
             newly_detached: 0,
             watched: Vec::new(),
             crowded: BTreeSet::new(),
+            servers: ServerWatch::default(),
         }
     }
 
@@ -100,6 +104,12 @@ impl Network {
             return None;
         }
         self.inodes.get(&proc::socket_inode(tid, fd)?).copied()
+    }
+
+    /// Returns a file descriptor through which thread `tid` has socket `id` open.
+    pub(crate) fn find_fd(&self, tid: Tid, id: SocketId) -> Option<i32> {
+        let mut fds = proc::open_files(tid).map(|(fd, _)| fd);
+        fds.find(|&fd| self.socket_at(tid, fd) == Some(id))
     }
 
     /// Returns `true` if the placeholder of any of the sockets has one of the events given for it.

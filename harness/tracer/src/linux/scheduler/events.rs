@@ -220,11 +220,6 @@ impl Tracer {
         let clock = &self.nodes[node].clock;
         match continuation {
             Continuation::WaitForChild if !calls::finish_wait(call, result) => {
-                if calls::waits_for_stop(call) && self.has_unreported_stop(call.node, call.process)
-                {
-                    let call = "waitpid(WUNTRACED) for a process with threads";
-                    self.nodes[node].pending_halt = Some(Halt::Unmodeled { call });
-                }
                 return Some((Wait::Child, NEVER));
             }
             // A lock that is held is reported as either of these errors.
@@ -542,6 +537,7 @@ impl Tracer {
     }
 
     fn handle_process_exit(&mut self, process: Tid, node: usize, exit: Exit) {
+        self.observe_server_exit(node, process, exit);
         self.processes.remove(&process);
         for other in self.processes.values_mut() {
             other.parent.take_if(|parent| *parent == process);
@@ -552,7 +548,6 @@ impl Tracer {
         let host = &mut self.nodes[node];
         host.timers.observe_exit(process);
         host.stopped.remove(&process);
-        host.has_last_exit_failed = exit != Exit::Code(0);
         host.refusals.observe_exit(process, exit);
         if host.main_pid == process {
             host.exit = Some(exit);
@@ -581,7 +576,7 @@ impl Tracer {
 /// rewritten the arguments, which the program expects to be preserved.
 fn restore_arguments(call: &Call) -> i64 {
     let original = sys::registers(call.tid);
-    let result = original.result();
+    let result = calls::deny_unmapped_id(call, original.result());
     let mut registers = original;
     registers.set_arguments(call.registers.arguments());
     // The result may share its register with an argument.

@@ -2,9 +2,10 @@
 
 use crate::system::Tracer;
 use crate::system::calls::call::ThreadId;
-use crate::system::kernel::sys::Tid;
+use crate::system::kernel::inject::Injector;
+use crate::system::kernel::sys::{StopReason, Until};
 use crate::system::kernel::{proc, sys};
-use crate::system::scheduler::thread::{Resume, Thread};
+use crate::system::scheduler::thread::{Resume, Thread, ThreadState, Wait};
 
 impl Tracer {
     /// Sends SIGCONT to the stopped processes of a node, as resuming a node in a live run does.
@@ -24,7 +25,52 @@ impl Tracer {
         self.nodes[node].stopped.entry(process).or_default();
         self.nodes[node].has_unannounced_signals = true;
         self.make_ready(id, Resume::Run);
+
+        // The kernel tells the parent only once every thread has taken part in the stop.
+        let others: Vec<ThreadId> = self
+            .threads
+            .iter()
+            .filter(|&(other, thread)| other != id && thread.process == process)
+            .map(|(other, _)| other)
+            .collect();
+        for other in others {
+            self.join_group_stop(other);
+        }
         self.notify_parents(node);
+    }
+
+    /// Takes a thread through the pending group-stop of its process, which the kernel performs on the
+    /// way to user mode. The thread executes none of the program's code.
+    fn join_group_stop(&mut self, id: ThreadId) {
+        let call = self.read_call(id);
+        let is_skipped = call.number() < 0;
+        if sys::is_at_syscall_entry(call.tid) && !is_skipped {
+            let mut injector = Injector::new(&call);
+            _ = injector.syscall(libc::SYS_getpid, &[]);
+            injector.return_to_entry();
+            return;
+        }
+
+        match self.threads[id].state {
+            ThreadState::Ready(Resume::Restart)
+            | ThreadState::Waiting(Wait::Child | Wait::Retry(Resume::Restart), _) => {
+                self.threads[id].rewind_call();
+                self.make_ready(id, Resume::Run);
+            }
+            // The thread would lose the stop that is yet to be handled.
+            ThreadState::Ready(Resume::Event(_))
+            | ThreadState::Waiting(Wait::Retry(Resume::Event(_)), _) => return,
+            ThreadState::Ready(_) | ThreadState::Waiting(..) => {}
+            _ => return,
+        }
+
+        // The interrupt stops the thread even if a SIGCONT has canceled the group-stop.
+        sys::interrupt(call.tid);
+        sys::resume(call.tid, Until::Event);
+        match sys::wait_for_thread(call.tid) {
+            StopReason::GroupStop | StopReason::Interrupted => {}
+            event => self.make_ready(id, Resume::Event(event)),
+        }
     }
 
     /// Schedules the stopped processes that were sent SIGCONT.
@@ -41,15 +87,5 @@ impl Tracer {
         if host.stopped.len() < before {
             self.notify_parents(node);
         }
-    }
-
-    /// Returns `true` if a child of `parent` is stopped, but the kernel cannot report that. It waits
-    /// for all threads of the child to stop, and the tracer holds the others back.
-    pub(super) fn has_unreported_stop(&self, node: usize, parent: Tid) -> bool {
-        self.threads.of_node(node).any(|thread| {
-            !thread.is_leader()
-                && self.nodes[node].stopped.contains_key(&thread.process)
-                && self.processes[&thread.process].parent == Some(parent)
-        })
     }
 }

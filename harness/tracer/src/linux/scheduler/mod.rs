@@ -446,11 +446,7 @@ impl Tracer {
             }
             Resume::Disk(call) => return self.execute_disk_call(id, call),
             Resume::Return(result) => thread.set_result(result),
-            Resume::Restart => {
-                let mut registers = thread.current_call().registers;
-                registers.rewind_syscall();
-                sys::set_registers(thread.tid, &registers);
-            }
+            Resume::Restart => thread.rewind_call(),
             Resume::Interrupted(error) => {
                 let mut registers = sys::registers(thread.tid);
                 registers.set_syscall_number(thread.current_call().number());

@@ -130,6 +130,13 @@ impl Thread {
         sys::set_registers(self.tid, &registers);
     }
 
+    /// Makes a thread that is at the exit of its system call execute the call again.
+    pub(crate) fn rewind_call(&self) {
+        let mut registers = self.current_call().registers;
+        registers.rewind_syscall();
+        sys::set_registers(self.tid, &registers);
+    }
+
     /// Removes the explorer's breakpoint if it would keep the thread from executing its next
     /// instruction. The scheduler restores the breakpoint when it resumes the thread.
     pub(crate) fn lift_repeating_breakpoint(&mut self) {

@@ -13,7 +13,7 @@ use std::path::Path;
 
 use libc::timespec;
 
-use super::row::{FileAccess, Report};
+use super::row::{FileAccess, PathArgument, Report};
 use crate::Nondeterminism;
 use crate::system::Tracer;
 use crate::system::calls::call::Call;
@@ -158,11 +158,7 @@ impl Change<'_> {
             FileAccess::Resize | FileAccess::Allocate => self.write(call.int_argument(0)),
             FileAccess::Truncate(path) => self.modify(&path.resolve(call)),
 
-            FileAccess::SetTimes(_) if omits_modification_time(call) => {}
-            FileAccess::SetTimes(path) if path.address(call) == 0 => {
-                self.modify_fd(call.int_argument(0));
-            }
-            FileAccess::SetTimes(path) => self.modify(&path.resolve(call)),
+            FileAccess::SetTimes(path) => self.set_times(path),
 
             FileAccess::Open { path, flags } => {
                 let flags = flags.read(call);
@@ -186,14 +182,29 @@ impl Change<'_> {
     }
 
     fn write(&mut self, fd: i32) {
-        if self.inodes.has_writers {
-            self.modify_fd(fd);
+        if self.inodes.has_writers
+            && let Some(file) = self.call.fd_metadata(fd)
+        {
+            self.inodes.modify(&file, self.time);
         }
     }
 
-    fn modify_fd(&mut self, fd: i32) {
-        if let Some(file) = self.call.fd_metadata(fd) {
+    fn set_times(&mut self, path: PathArgument) {
+        let call = self.call;
+        let file = match path.address(call) {
+            0 => call.fd_metadata(call.int_argument(0)),
+            _ => path.resolve(call).metadata().ok(),
+        };
+        let Some(file) = file else {
+            return;
+        };
+
+        let [omits_access, omits_modification] = omitted_times(call);
+        if !omits_modification {
             self.inodes.modify(&file, self.time);
+        }
+        if !omits_access {
+            self.inodes.set_accessed(&file, self.time);
         }
     }
 
@@ -236,14 +247,15 @@ impl Change<'_> {
     }
 }
 
-/// Returns `true` if a call leaves the modification time alone, as `touch -a` does.
-fn omits_modification_time(call: &Call) -> bool {
-    // The argument is null, or an array of the access time and the modification time.
-    const OFFSET: usize = size_of::<timespec>() + offset_of!(timespec, tv_nsec);
-
-    let address = call.argument(2).wrapping_add(OFFSET as u64);
-    call.number() == libc::SYS_utimensat
-        && call.read(address) == Some(libc::UTIME_OMIT.to_ne_bytes())
+/// Returns whether a call leaves the access time and the modification time alone.
+fn omitted_times(call: &Call) -> [bool; 2] {
+    // The argument is null, or an array of both times.
+    std::array::from_fn(|index| {
+        let offset = index * size_of::<timespec>() + offset_of!(timespec, tv_nsec);
+        let address = call.argument(2).wrapping_add(offset as u64);
+        call.number() == libc::SYS_utimensat
+            && call.read(address) == Some(libc::UTIME_OMIT.to_ne_bytes())
+    })
 }
 
 /// Returns `true` if an `open` with these flags can change a file, or lets the program do so.

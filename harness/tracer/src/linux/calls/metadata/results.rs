@@ -91,17 +91,16 @@ fn apply_record(bytes: &mut [u8], layout: &Layout, record: FileRecord, real_star
     const DAY: u64 = 86_400 * SECOND;
 
     let accessed = read_time(bytes, layout.accessed);
-    let mut modified = read_time(bytes, layout.modified);
+    let modified = read_time(bytes, layout.modified);
     let changed = read_time(bytes, layout.changed);
 
     // Whenever the kernel sets the modification time, it sets the change time too.
     if (real_start..=changed).contains(&modified) {
-        modified = record.modified;
-        write_time(bytes, layout.modified, modified);
+        write_time(bytes, layout.modified, record.modified);
     }
     // Reads are not observed, so they leave no trace. No run lasts long enough for a later read.
     if (real_start..changed + DAY).contains(&accessed) {
-        write_time(bytes, layout.accessed, modified);
+        write_time(bytes, layout.accessed, record.accessed);
     }
     write_time(bytes, layout.changed, record.modified);
 

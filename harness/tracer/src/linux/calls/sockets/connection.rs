@@ -175,9 +175,6 @@ pub(crate) fn connect(context: &mut SocketCall) -> Result<u64, Failure> {
 }
 
 fn connect_stream(context: &mut SocketCall, to: std::net::SocketAddrV4) -> Result<(), Failure> {
-    if context.may_await_server {
-        context.network.stack.awaited_ports.insert(to.port());
-    }
     let mut result = context.network.stack.connect_stream(context.id, to);
     let is_blocking = !context.socket().is_nonblocking;
     if result == Err(Errno::INPROGRESS) {

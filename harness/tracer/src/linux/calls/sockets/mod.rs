@@ -11,13 +11,13 @@ pub(super) mod transfer;
 
 use rustix::event::PollFlags;
 use rustix::io::Errno;
+use swelkie_protocol::socket::{Command, Protocol};
 
 use super::Handler;
 use crate::Halt;
 use crate::system::Tracer;
 use crate::system::calls::call::Call;
 use crate::system::kernel::inject::Injector;
-use crate::system::kernel::sys::Tid;
 use crate::system::network::Network;
 use crate::system::network::stack::{OptionName, Socket, SocketId};
 use crate::system::scheduler::thread::{CallAction, Interest, Resume, SocketWait, Wait};
@@ -140,8 +140,6 @@ pub(crate) struct SocketCall<'call, 'network> {
     fd: i32,
     /// `true` if the call has been blocked before.
     is_resumed: bool,
-    /// `true` if the call is a `connect` that [may be for the node's own server](Tracer::may_have_server).
-    may_await_server: bool,
     /// The bytes or messages that the call has transferred, including before it was blocked.
     done: u64,
 }
@@ -200,8 +198,8 @@ fn emulate(tracer: &mut Tracer, call: &Call) -> CallAction {
         tracer.collect_detached_sockets(call.node);
     }
 
-    let may_await_server = call.number() == libc::SYS_connect && tracer.may_have_server(call);
     let host = &mut tracer.nodes[call.node];
+    let earlier_commands = host.socket_commands().len();
     let mut socket_call = SocketCall {
         call,
         injector: Injector::new(call),
@@ -209,7 +207,6 @@ fn emulate(tracer: &mut Tracer, call: &Call) -> CallAction {
         id: socket.id,
         fd: socket.fd,
         is_resumed: previous.is_some(),
-        may_await_server,
         done: previous.map_or(0, |transfer| transfer.done),
     };
     let result = emulation(&mut socket_call);
@@ -223,7 +220,18 @@ fn emulate(tracer: &mut Tracer, call: &Call) -> CallAction {
     network.raise_events();
     if named.is_some_and(|named| named.id == socket.id) {
         network.lower_events(socket.id, &mut injector, socket.fd);
+    } else if let Some(duplicate) = network.find_fd(call.tid, socket.id) {
+        // Another thread has closed the call's file descriptor during the wait.
+        network.lower_events(socket.id, &mut injector, duplicate);
     }
+
+    let was_refused = matches!(
+        network.stack.commands().get(earlier_commands),
+        Some(Command::Unreachable {
+            protocol: Protocol::Tcp,
+            ..
+        })
+    );
 
     // A node can fill its own sockets without ever returning to the tracer's caller.
     let is_overfull = network.stack.unread_bytes() > network.stack.settings.unread_limit;
@@ -246,20 +254,13 @@ fn emulate(tracer: &mut Tracer, call: &Call) -> CallAction {
         Err(Failure::Error(_)) if done > 0 => CallAction::Return(done.cast_signed()),
         Err(failure) => tracer.fail_socket_call(call, failure),
     };
+    if was_refused {
+        tracer.observe_failed_connect(call);
+    }
     injector.finish(action)
 }
 
 impl Tracer {
-    /// Returns `true` if the node may have started a server in another process than the calling one:
-    /// a process other than the caller's wrappers is running, or has just failed.
-    fn may_have_server(&self, call: &Call) -> bool {
-        let parent = |process: &Tid| self.processes.get(process)?.parent;
-        let lineage: Vec<Tid> = std::iter::successors(Some(call.process), parent).collect();
-        let mut threads = self.threads.of_node(call.node);
-        self.nodes[call.node].has_last_exit_failed
-            || threads.any(|thread| !lineage.contains(&thread.process))
-    }
-
     /// Blocks a call that has transferred `done` units, and waits for `events`.
     fn block_on_socket(
         &mut self,

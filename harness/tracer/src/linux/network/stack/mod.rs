@@ -12,7 +12,7 @@ mod tcp;
 mod tests;
 mod udp;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::ops::{Index, IndexMut};
 
@@ -34,9 +34,6 @@ pub(crate) struct Stack {
     pub(crate) settings: NetworkSettings,
     sockets: BTreeMap<SocketId, Socket>,
     ports: Ports,
-    /// The local TCP ports on which another process of the node may have been about to listen. A
-    /// refused connection to one is no sign that the node needs something outside the simulation.
-    pub(crate) awaited_ports: BTreeSet<u16>,
     /// The sockets of the connections to other nodes.
     connections: BTreeMap<ConnectionId, SocketId>,
     next_id: u64,
@@ -60,7 +57,6 @@ impl Stack {
         Stack {
             ports: Ports::new(settings.port_seed),
             settings,
-            awaited_ports: BTreeSet::new(),
             sockets: BTreeMap::new(),
             connections: BTreeMap::new(),
             next_id: 0,
@@ -218,6 +214,10 @@ impl Stack {
         } else {
             Ok(self.ip())
         }
+    }
+
+    pub(super) fn report_failed_server(&mut self) {
+        self.commands.push(Command::ServerFailed);
     }
 
     /// Tells the engine, for its warnings, that a socket could not reach `address`.

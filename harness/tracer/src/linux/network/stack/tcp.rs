@@ -120,9 +120,7 @@ impl Stack {
         match self.enqueue_connection(self[id].local, to, State::Local(id)) {
             Some(accepted) => self.notify(id).state = State::Local(accepted),
             None => {
-                if !self.awaited_ports.contains(&to.port()) {
-                    self.report_unreachable(id, to);
-                }
+                self.report_unreachable(id, to);
                 self.fail(id, Errno::CONNREFUSED);
             }
         }
