@@ -8,11 +8,13 @@
 //!
 //! Directory operations, truncations and changes of attributes are atomic, and reach the disk in
 //! order through the journal. Any sync commits the journal. Writes are buffered per file, and a
-//! sync persists only those of the synced file. The guide lists the resulting persistence
+//! sync persists only those of the synced file. Overwrites may instead survive
+//! [page by page](writeback). The guide lists the resulting persistence
 //! properties in the terms of Pillai et al., "All File Systems Are Not Created Equal" (OSDI 2014).
 
 mod describe;
 pub(super) mod failed;
+mod writeback;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
@@ -24,6 +26,7 @@ use swelkie_protocol::Rng;
 use super::contents::Contents;
 use describe::describe_lost_writes;
 use failed::{FailedWrite, FailedWrites};
+use writeback::DirtyPages;
 
 pub(crate) use describe::{describe_lost_bytes, display};
 
@@ -443,7 +446,7 @@ impl Model {
 }
 
 impl File {
-    /// Persists a prefix of the changes before the sequence number `horizon`, all of which are
+    /// Persists some of the changes before the sequence number `horizon`, all of which are
     /// writes. Describes the writes that are torn or lost.
     fn lose_power(
         &mut self,
@@ -455,6 +458,16 @@ impl File {
         let eligible = self
             .buffered
             .partition_point(|change| change.sequence < horizon);
+
+        let (candidates, later) = self.buffered.split_at(eligible);
+        let pages = DirtyPages::new(candidates, self.durable.len());
+        let is_partial = matches!(survival, Survival::Prefix | Survival::TornPrefix);
+        if is_partial && pages.len() > 1 && rng.random() {
+            let mut undone = vec![pages.persist_some(&mut self.durable, name, rng)];
+            undone.extend(describe_lost_writes(later, name));
+            return undone;
+        }
+
         // A torn write follows the complete writes, so one eligible write is reserved for it.
         let tears = survival == Survival::TornPrefix && eligible > 0;
         let max_complete = if tears { eligible - 1 } else { eligible };

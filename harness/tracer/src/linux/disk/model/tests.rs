@@ -152,6 +152,19 @@ fn is_torn(bytes: &[u8], old: &[u8], new: &[u8]) -> bool {
         || (bytes.len() == old.len() && boundaries.any(is_torn_at))
 }
 
+/// Returns `true` if each page of `bytes` is that page of one of the `versions`.
+fn is_mix_of_pages(bytes: &[u8], versions: &[Vec<u8>]) -> bool {
+    const PAGE: usize = writeback::PAGE as usize;
+
+    let is_long_enough = versions.iter().any(|version| version.len() <= bytes.len());
+    is_long_enough
+        && bytes.chunks(PAGE).enumerate().all(|(index, page)| {
+            versions
+                .iter()
+                .any(|version| version.chunks(PAGE).nth(index) == Some(page))
+        })
+}
+
 /// Returns the distinct descriptions of what power failures undo after `operations`.
 fn outcomes(operations: &[Operation]) -> BTreeSet<String> {
     let undone = |seed| Machine::run(operations).lose_power(seed).undone.join("; ");
@@ -172,7 +185,7 @@ proptest! {
             let versions = &machine.versions[id];
             prop_assert!(!bytes.contains(&0));
             let is_torn = versions.windows(2).any(|pair| is_torn(&bytes, &pair[0], &pair[1]));
-            prop_assert!(versions.contains(&bytes) || is_torn);
+            prop_assert!(is_mix_of_pages(&bytes, versions) || is_torn);
         }
     }
 
@@ -235,6 +248,29 @@ fn overwrites_tear_between_sectors() {
     ];
     let outcomes = outcomes(&[Append(0, 1000), Sync(0), Overwrite(0, 100, 600)]);
     assert_eq!(Vec::from_iter(outcomes), expected);
+}
+
+#[test]
+fn only_overwrites_of_different_pages_are_reordered() {
+    for (first, second, is_reordered) in [
+        (5_000, 0, true),
+        (0, 10_000, true),
+        (10_000, 0, true),
+        (1_000, 0, false),
+        (10_000, 10_001, false),
+    ] {
+        let operations = [
+            Append(0, 10_000),
+            Sync(0),
+            Overwrite(0, first, 1),
+            Overwrite(0, second, 1),
+        ];
+        let keeps_only_second = (0..100).any(|seed| {
+            let bytes = read(&Machine::run(&operations).lose_power(seed), "a").unwrap();
+            bytes.contains(&3) && !bytes.contains(&2)
+        });
+        assert_eq!(keeps_only_second, is_reordered, "{first}, {second}");
+    }
 }
 
 #[test]
