@@ -7,6 +7,8 @@ use bytes::Bytes;
 use swelkie_checkers::Crash;
 use swelkie_protocol::{Body, CallPhase, CrashPoint, DiskError, FailedCall, NodeId, socket};
 
+use crate::violations::LoggedPanic;
+
 /// An event that a driver reports to the engine.
 ///
 /// `incarnation` starts at 0 and increases with each [`Output::Start`] for the node. The engine
@@ -94,6 +96,16 @@ pub enum Input {
         incarnation: u32,
         /// The cause, as a verb phrase whose subject is the node.
         reason: String,
+    },
+    /// The node's runtime has reported the first death of a thread or a task in this incarnation.
+    /// The driver repeats the input as more of the report arrives.
+    ThreadDied {
+        /// The node's index.
+        node: usize,
+        /// The node's incarnation.
+        incarnation: u32,
+        /// The report so far.
+        report: Box<LoggedPanic>,
     },
     /// The node closed its stdout but is still running.
     StdoutClosed {
@@ -285,6 +297,7 @@ impl Input {
             | Input::Log { node, .. }
             | Input::AntithesisRecord { node, .. }
             | Input::AssertionsLost { node, .. }
+            | Input::ThreadDied { node, .. }
             | Input::Message { node, .. }
             | Input::Runaway { node, .. }
             | Input::SimulatorLimit { node, .. } => Some(*node),

@@ -32,6 +32,8 @@ pub enum ViolationKind {
     TopologyTimeout,
     /// The node replied to `topology` with something other than `topology_ok`.
     TopologyRejected,
+    /// A thread or a task died with an uncaught error, but the process kept running.
+    DeadThread,
     /// The node closed its stdout but kept running.
     StdoutClosed,
     /// The node closed its stdin but kept running.
@@ -120,6 +122,7 @@ impl ViolationKind {
             ViolationKind::InitRejected => "init-rejected",
             ViolationKind::TopologyTimeout => "topology-timeout",
             ViolationKind::TopologyRejected => "topology-rejected",
+            ViolationKind::DeadThread => "dead-thread",
             ViolationKind::StdoutClosed => "stdout-closed",
             ViolationKind::StdinClosed => "stdin-closed",
             ViolationKind::NotJson => "not-json",
@@ -154,10 +157,10 @@ pub struct Violation {
     pub count: u64,
     /// A description of the first occurrence: what happened, what was expected, and how to fix it.
     pub description: String,
-    /// The end of the node's stderr if the violation is fatal, and empty otherwise.
+    /// The end of the node's stderr if the violation is fatal, or the trace of a dead thread.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub stderr_tail: String,
-    /// The identity of a crash.
+    /// The identity of a crash or of a dead thread.
     #[serde(skip)]
     pub crash: Option<Box<Crash>>,
     /// `true` if the description of the node's startup timeout quotes this violation.
@@ -231,6 +234,14 @@ impl ViolationLog {
     pub(crate) fn identify_crash(&mut self, node: usize, crash: Option<Box<Crash>>) {
         if let Some(violation) = self.entries.get_mut(&(ViolationKind::Crashed, node)) {
             violation.crash = crash;
+        }
+    }
+
+    /// Attaches the runtime's report to the dead thread of `node`.
+    pub(crate) fn attach_thread_report(&mut self, node: usize, report: &LoggedPanic) {
+        if let Some(violation) = self.entries.get_mut(&(ViolationKind::DeadThread, node)) {
+            violation.stderr_tail.clone_from(&report.excerpt);
+            violation.crash = report.crash.clone().map(Box::new);
         }
     }
 

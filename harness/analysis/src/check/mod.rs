@@ -42,6 +42,7 @@ use crate::propagation::Propagation;
 
 pub use headline::headline;
 pub use storm_stats::StormStats;
+pub use violations::Strictness;
 
 /// The requirements on a run in addition to those of its workload.
 #[derive(Clone, Debug, Default)]
@@ -50,8 +51,8 @@ pub struct Requirements {
     pub availability: Option<Availability>,
     /// Conditions on metrics.
     pub assertions: Vec<Assertion>,
-    /// If `true`, any protocol violation makes the run invalid.
-    pub strict: bool,
+    /// The protocol violations that make the run invalid.
+    pub strictness: Strictness,
     /// The configured mean latency of a live run, in nanoseconds. A warning is issued if the
     /// harness delivers messages late enough to distort it.
     pub live_latency: Option<u64>,

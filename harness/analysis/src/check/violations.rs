@@ -3,16 +3,38 @@
 use std::fmt::Write as _;
 
 use swelkie_checkers::{Anomaly, Validity, Verdict};
-use swelkie_engine::{FinishedRun, Violation};
+use swelkie_engine::{FinishedRun, Violation, ViolationKind};
 use swelkie_store::report::ViolationReport;
 
 use super::{Requirements, sockets, stderr};
 
-/// Returns the verdict on protocol violations: fatal ones, or all of them in a strict run.
+/// The protocol violations that make a run invalid.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Strictness {
+    /// Those that end their node.
+    #[default]
+    Fatal,
+    /// Dead threads too.
+    DeadThreads,
+    /// All for which the node is to blame.
+    All,
+}
+
+impl Strictness {
+    fn rejects(self, kind: ViolationKind) -> bool {
+        match self {
+            Strictness::Fatal => kind.is_fatal(),
+            Strictness::DeadThreads => kind.is_fatal() || kind == ViolationKind::DeadThread,
+            Strictness::All => kind.blames_node(),
+        }
+    }
+}
+
+/// Returns the verdict on protocol violations.
 pub(super) fn check(run: &FinishedRun, requirements: &Requirements) -> Verdict {
     let mut verdict = Verdict::valid();
     for violation in run.violations.iter() {
-        if violation.kind.is_fatal() || (requirements.strict && violation.kind.blames_node()) {
+        if requirements.strictness.rejects(violation.kind) {
             let mut anomaly = Anomaly::new(violation.kind.as_str(), describe(violation));
             if requirements.has_real_sockets
                 && let Some(advice) = sockets::suggest_simulation(&violation.stderr_tail)
@@ -35,7 +57,11 @@ fn describe(violation: &Violation) -> String {
     if violation.count > 1 {
         let _ = write!(text, " ({} times)", violation.count);
     }
-    stderr::append_tail(&mut text, &violation.stderr_tail);
+    if violation.kind == ViolationKind::DeadThread {
+        stderr::append(&mut text, ":", &stderr::expand_tabs(&violation.stderr_tail));
+    } else {
+        stderr::append_tail(&mut text, &violation.stderr_tail);
+    }
     text
 }
 

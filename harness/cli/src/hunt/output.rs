@@ -29,6 +29,10 @@ no fault tolerance; check that the kinds in --nemesis apply to the node";
 const NEEDS_REORDERING: &str = "this run does not fail unless messages are reordered; if the node \
 may assume that links keep their order, as with TCP, pass --fifo";
 
+/// The note on a finding that may be harmless.
+const DEAD_THREAD: &str = "the process survived this error, so it fails a single run only with \
+--strict";
+
 /// The note on a finding that only shows that a node stores nothing.
 const OMIT_CRASHES: &str = "if the node need not survive crashes, name the faults that it must \
 survive, as in --nemesis partition,one-way,hold,slow,loss,pause";
@@ -172,6 +176,9 @@ fn notes(finding: &Finding, spec: &RunSpec) -> Vec<String> {
         }
     }
 
+    if finding.is_dead_thread() {
+        notes.push(DEAD_THREAD.to_owned());
+    }
     if finding.needs_reordering {
         notes.push(NEEDS_REORDERING.to_owned());
     }

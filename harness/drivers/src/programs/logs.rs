@@ -4,9 +4,10 @@ use std::sync::LazyLock;
 
 use bytes::Bytes;
 use memchr::memmem::Finder;
-use swelkie_engine::{ASSERTION_MARKERS, Input};
+use swelkie_engine::{ASSERTION_MARKERS, Input, LoggedPanic};
 
 use super::lines::{Fragment, LineReader, Lines};
+use super::panics::DeathFinder;
 use crate::supervisor::IncarnationId;
 
 /// The maximum length of a line in bytes. Only the start of a longer line is kept.
@@ -25,44 +26,64 @@ pub(super) enum Stream {
 pub(super) struct LogLines {
     stream: Stream,
     reader: LineReader,
+    deaths: DeathFinder,
 }
 
 /// The lines that one chunk of a stream completed.
 pub(crate) struct LogBatch {
     stream: Stream,
     lines: Lines,
+    /// The report of a thread's death, if the lines have started or extended it.
+    death: Option<LoggedPanic>,
 }
 
 impl LogLines {
     pub(super) fn new(stream: Stream) -> LogLines {
         let reader = LineReader::new(MAX_LINE_LEN);
-        LogLines { stream, reader }
+        LogLines {
+            stream,
+            reader,
+            deaths: DeathFinder::default(),
+        }
     }
 
     /// Consumes the next chunk of the stream.
     pub(super) fn feed(&mut self, chunk: &[u8]) -> LogBatch {
+        let lines = self.reader.feed(chunk);
         LogBatch {
             stream: self.stream,
-            lines: self.reader.feed(chunk),
+            death: self.deaths.feed(lines.text()),
+            lines,
         }
     }
 
     /// Completes the last line of an incarnation, if that line lacks a newline.
     pub(super) fn finish(&mut self) -> LogBatch {
         let is_mid_line = self.reader.is_mid_line();
-        self.feed(if is_mid_line { b"\n" } else { b"" })
+        let batch = self.feed(if is_mid_line { b"\n" } else { b"" });
+        self.deaths = DeathFinder::default();
+        batch
     }
 }
 
 impl LogBatch {
-    /// Returns the inputs for the lines that may be assertions, or for every line if `all` is set.
+    /// Returns the inputs for a dead thread and for the lines that may be assertions, or for every
+    /// line if `all` is set.
     pub(crate) fn inputs(self, id: IncarnationId, all: bool) -> Vec<Input> {
-        // Most batches hold no assertion, and need not be split into lines.
-        if !all && !has_marker(self.lines.text()) && !self.lines.starts_with_overlong() {
-            return Vec::new();
+        let mut inputs = Vec::new();
+        if let Some(report) = self.death {
+            inputs.push(Input::ThreadDied {
+                node: id.node,
+                incarnation: id.incarnation,
+                report: Box::new(report),
+            });
         }
 
-        let mut inputs = Vec::new();
+        // Most batches hold no assertion, and need not be split into lines.
+        if !all && !has_marker(self.lines.text()) && !self.lines.starts_with_overlong() {
+            return inputs;
+        }
+
         for line in self.lines {
             match line {
                 // The `assert` key may be in the part of the line that was discarded. Colors or a

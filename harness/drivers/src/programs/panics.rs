@@ -1,14 +1,21 @@
-//! Finds the first panic or stack trace in a node's stderr.
+//! Finds the first panic or stack trace in a node's stderr, and the first death of a thread.
 
+use std::sync::LazyLock;
+
+use memchr::memmem::Finder;
 use memchr::{memrchr, memrchr_iter};
 use swelkie_engine::{LoggedPanic, is_passing_assertion};
 use swelkie_protocol::text::strip_colors;
 
 use super::excerpt::excerpt;
-use super::{crash, traces};
+use super::traces::layout::is_indented;
+use super::{crash, regex, traces};
 
 /// Number of bytes kept from the start of a panic.
 const MAX_TRACE: usize = 64 << 10;
+/// Number of bytes kept of a thread's death. Runtimes write it in pieces, and each piece is parsed with
+/// all earlier ones.
+const MAX_REPORT: usize = 16 << 10;
 /// Number of bytes kept between chunks while searching.
 const MAX_CONTEXT: usize = 4 << 10;
 
@@ -44,6 +51,81 @@ impl PanicFinder {
     pub(super) fn panic(&self) -> Option<LoggedPanic> {
         first_panic(&self.buffer).map(|(_, panic)| panic)
     }
+}
+
+/// A streaming search for the first report of a runtime that a thread or a task has died.
+#[derive(Default)]
+pub(super) struct DeathFinder {
+    /// The lines from the start of the report.
+    report: Vec<u8>,
+    /// The number of consecutive unindented lines at the end of `report`.
+    unindented: usize,
+}
+
+impl DeathFinder {
+    /// Consumes complete `lines` of stderr. Returns the report so far if they have extended it.
+    pub(super) fn feed(&mut self, lines: &[u8]) -> Option<LoggedPanic> {
+        /// The number of unindented lines that shows that a trace is over.
+        const MAX_UNINDENTED: usize = 6;
+
+        let previous_len = self.report.len();
+        if previous_len == 0 && !has_death_marker(lines) {
+            return None;
+        }
+
+        for line in lines.split_inclusive(|&byte| byte == b'\n') {
+            if self.unindented == MAX_UNINDENTED || self.report.len() >= MAX_REPORT {
+                break;
+            }
+            if self.report.is_empty() && !reports_death(line) {
+                continue;
+            }
+            self.report
+                .extend_from_slice(&line[..line.len().min(MAX_REPORT)]);
+            self.unindented = if is_indented(line) {
+                0
+            } else {
+                self.unindented + 1
+            };
+        }
+
+        if self.report.len() == previous_len {
+            return None;
+        }
+        first_panic(&self.report).map(|(_, panic)| panic)
+    }
+}
+
+/// Returns `false` if no line of `output` [reports a death](reports_death). This is far faster.
+fn has_death_marker(output: &[u8]) -> bool {
+    static FINDERS: LazyLock<[Finder; 2]> =
+        LazyLock::new(|| ["xception", "panicked at "].map(Finder::new));
+    FINDERS.iter().any(|finder| finder.find(output).is_some())
+}
+
+/// Returns `true` if `line` starts the report that a runtime prints for an error which nothing has
+/// handled. In Go, C++, .NET and Node.js, such an error ends the process.
+fn reports_death(line: &[u8]) -> bool {
+    if !has_death_marker(line) {
+        return false;
+    }
+
+    let headings = [
+        // Python
+        regex!(r"^Exception in thread .*:$|^Exception ignored in thread started by"),
+        // Python's asyncio, which reports through the program's logger
+        regex!(r"Task exception was never retrieved$"),
+        // Java
+        regex!(r#"^Exception in thread ""#),
+        // Rust
+        regex!(r"^thread '.*' (\(\d+\) )?panicked at "),
+        // Ruby
+        regex!(r"^#<Thread:.*> terminated with exception"),
+    ];
+    let text = strip_colors(&String::from_utf8_lossy(line));
+    headings
+        .iter()
+        .any(|heading| heading.is_match(text.trim_end()))
 }
 
 /// Returns the first panic in `output`, and the offset of its first line.
@@ -114,6 +196,57 @@ mod tests {
             for chunk_size in [1, 7, stderr.len()] {
                 assert_eq!(excerpt(&stderr, chunk_size).as_deref(), Some(panic));
             }
+        }
+    }
+
+    fn death(stderr: &str) -> Option<LoggedPanic> {
+        let mut finder = DeathFinder::default();
+        let mut latest = None;
+        for line in stderr.split_inclusive('\n') {
+            latest = finder.feed(line.as_bytes()).or(latest);
+        }
+        latest
+    }
+
+    #[test]
+    fn only_reports_of_runtimes_are_deaths() {
+        let traceback =
+            "Traceback (most recent call last):\n  File \"a.py\", line 2, in f\nKeyError: 1";
+        let handled = format!(
+            "{LOG}request failed\n{traceback}\n\
+             WARN Exception in thread pool\njava.lang.Error: a\n\tat B.f(B.java:9)\n\
+             http: panic serving n1: a\ngoroutine 6 [running]:\nmain.f()\n\t/a.go:4 +0x5e\n\
+             =CRASH REPORT====\n  crasher:\n    exception error: badarg\n\
+             n1 said: thread 'a' panicked at src/b.rs:1:1:\n"
+        );
+        assert_eq!(death(&handled), None);
+
+        for (report, expected) in [
+            (
+                &*format!("Exception in thread Thread-1 (f):\n{traceback}"),
+                "KeyError@a.py:2",
+            ),
+            (
+                &format!(
+                    "ERROR:asyncio:Task exception was never retrieved\nfuture: <Task>\n{traceback}"
+                ),
+                "KeyError@a.py:2",
+            ),
+            (
+                "thread 'main' (7) panicked at src/a.rs:4:9:\nno leader",
+                "panic@a.rs:4",
+            ),
+            (
+                "Exception in thread \"a\" java.lang.Error: a\n\tat A.f(A.java:1)",
+                "Error@A.java:1",
+            ),
+            (
+                "#<Thread:0x1 run> terminated with exception:\na.rb:1:in `f': a (IOError)",
+                "IOError@a.rb:1",
+            ),
+        ] {
+            let found = death(&format!("{handled}{report}\nsent\n")).expect(report);
+            assert_eq!(found.crash.expect(report).to_string(), expected);
         }
     }
 

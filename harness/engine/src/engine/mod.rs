@@ -164,6 +164,15 @@ impl Engine {
                 let origin = self.origin(now, node, incarnation);
                 self.assertions.record_loss(&origin, reason);
             }
+            Input::ThreadDied {
+                node,
+                incarnation,
+                ref report,
+            } if node < self.cluster.fleet.len() && !self.is_finished() => {
+                self.cluster
+                    .fleet
+                    .on_thread_death(now, node, incarnation, report);
+            }
             // Client programs are numbered after the nodes, and their data does not matter.
             Input::DataStored { node } if node < self.cluster.fleet.len() => {
                 self.cluster.fleet.note_stored_data(node);
@@ -214,6 +223,7 @@ impl Engine {
             }
             Input::AntithesisRecord { .. }
             | Input::AssertionsLost { .. }
+            | Input::ThreadDied { .. }
             | Input::DataStored { .. } => true,
             _ => false,
         }
@@ -291,6 +301,7 @@ impl Engine {
             Input::Deadline
             | Input::AntithesisRecord { .. }
             | Input::AssertionsLost { .. }
+            | Input::ThreadDied { .. }
             | Input::DataStored { .. } => {}
         }
     }

@@ -419,6 +419,7 @@ impl Engine {
             return;
         }
         self.cluster.fleet.report_partial_lines(now, &mut self.cx);
+        self.cluster.fleet.report_dead_threads(&mut self.cx);
         let timeout = self.stages.recovery_config.timeout;
         self.operations.fix_liveness(now, timeout);
 

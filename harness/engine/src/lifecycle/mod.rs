@@ -8,6 +8,7 @@
 //! - [`disk_errors`] tells an exit on a disk error from a crash.
 
 mod control;
+mod dead_threads;
 mod disk_errors;
 mod faults;
 mod startup;

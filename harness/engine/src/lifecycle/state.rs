@@ -14,6 +14,7 @@ use std::collections::VecDeque;
 
 use swelkie_protocol::Time;
 
+use super::dead_threads::DeadThread;
 use super::disk_errors::LatestDiskError;
 use crate::messaging::Packet;
 
@@ -106,6 +107,7 @@ pub(super) struct NodeState {
     /// `true` if the driver has reported that the node stores data.
     pub has_stored_data: bool,
     pub disk_error: Option<LatestDiskError>,
+    pub dead_thread: Option<DeadThread>,
 
     /// `true` if the node has ever had a socket that a peer could reach, or that reached for one.
     pub has_peer_sockets: bool,

@@ -241,7 +241,11 @@ fn write_violation_kinds(out: &mut SummaryWriter, violations: &[&ViolationReport
             .filter(|violation| violation.kind == *kind)
             .collect();
         let label = out.paint(kind.as_str(), HINT);
-        let text = safe(&same_kind[0].description) + &format_occurrences(&same_kind);
+        let mut text = safe(&same_kind[0].description) + &format_occurrences(&same_kind);
+        for line in same_kind[0].stderr_tail.lines() {
+            text.push_str("\n  ");
+            text.push_str(&line.replace('\t', "    "));
+        }
         write_item(out, &label, &text);
     }
     if !rest.is_empty() {

@@ -12,7 +12,7 @@ mod validate;
 
 use std::time::Duration;
 
-use swelkie_analysis::check::Requirements;
+use swelkie_analysis::check::{Requirements, Strictness};
 use swelkie_checkers::coverage::Source;
 use swelkie_drivers::checker::Checker;
 use swelkie_drivers::programs::NodeCommand;
@@ -119,7 +119,11 @@ impl Plan {
             requirements: Requirements {
                 availability: spec.availability,
                 assertions,
-                strict: spec.strict(),
+                strictness: if spec.strict() {
+                    Strictness::All
+                } else {
+                    Strictness::Fatal
+                },
                 live_latency: live_latency.map(|mean| mean.as_nanos() as u64),
                 has_real_sockets: spec.builtin.is_none() && (!spec.sim() || spec.host_network()),
                 operation_source,

@@ -4,6 +4,7 @@ use std::io;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use swelkie_analysis::check::Strictness;
 use swelkie_spec::{Keep, RunSpec};
 use swelkie_store::report::{Report, WarningKind};
 
@@ -44,7 +45,17 @@ impl SearchOptions {
 
 /// Executes a run and keeps only its report.
 pub(super) fn run_trial(
+    spec: RunSpec,
+    harness: &Harness,
+    watcher: &mut dyn Watcher,
+) -> Result<Report, RunError> {
+    run_strict_trial(spec, Strictness::Fatal, harness, watcher)
+}
+
+/// Like [`run_trial`], but judges the run with at least this `strictness`.
+pub(super) fn run_strict_trial(
     mut spec: RunSpec,
+    strictness: Strictness,
     harness: &Harness,
     watcher: &mut dyn Watcher,
 ) -> Result<Report, RunError> {
@@ -56,19 +67,19 @@ pub(super) fn run_trial(
     spec.store = Some(store.path().to_owned());
     spec.keep = Some(Keep::None);
     spec.no_report = Some(true);
-    run_unimpeded(&spec, harness, watcher)
+
+    let mut plan = Plan::with_harness(&spec, harness)?;
+    let requirements = &mut plan.resolved.requirements;
+    requirements.strictness = requirements.strictness.max(strictness);
+    run_unimpeded(plan, watcher)
 }
 
 /// Executes a run, and returns an error if one of its files could not be written.
 ///
 /// A single run only warns about that. But a full disk truncates the records and can crash the
 /// nodes, so a search must draw no conclusion from the run.
-pub(super) fn run_unimpeded(
-    spec: &RunSpec,
-    harness: &Harness,
-    watcher: &mut dyn Watcher,
-) -> Result<Report, RunError> {
-    let report = Plan::with_harness(spec, harness)?.run(watcher)?;
+pub(super) fn run_unimpeded(plan: Plan, watcher: &mut dyn Watcher) -> Result<Report, RunError> {
+    let report = plan.run(watcher)?;
 
     let mut warnings = report.warnings.iter();
     match warnings.find(|warning| warning.kind == WarningKind::Storage) {

@@ -7,6 +7,7 @@
 use serde::{Deserialize, Serialize};
 use swelkie_checkers::counterexample::Counterexample;
 use swelkie_checkers::{AnomalyKind, Crash};
+use swelkie_engine::ViolationKind;
 use swelkie_store::ExitStatus;
 use swelkie_store::report::{Cause, Report};
 
@@ -52,15 +53,19 @@ pub(super) struct Failure {
 }
 
 impl Failure {
-    /// Returns the safety violations of a run or, if it has none, one violation of liveness.
+    /// Returns the safety violations of a run or, if it has none, one violation of liveness. A dead
+    /// thread may be harmless, so it hides neither.
     pub(super) fn reportable(report: &Report) -> Vec<Failure> {
-        let (liveness, safety): (Vec<_>, Vec<_>) =
+        let (liveness, mut failures): (Vec<_>, Vec<_>) =
             Failure::all(report).partition(Failure::is_liveness);
-        if !safety.is_empty() {
-            return safety;
+        if failures.iter().all(Failure::is_dead_thread) {
+            failures.extend(liveness.into_iter().min_by_key(Failure::liveness_rank));
         }
-        let most_specific = liveness.into_iter().min_by_key(Failure::liveness_rank);
-        most_specific.into_iter().collect()
+        failures
+    }
+
+    pub(super) fn is_dead_thread(&self) -> bool {
+        self.family == Family::Kind(ViolationKind::DeadThread.as_str().into())
     }
 
     fn all(report: &Report) -> impl Iterator<Item = Failure> {

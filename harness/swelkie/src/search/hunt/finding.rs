@@ -67,6 +67,12 @@ impl Finding {
         &self.failure.key
     }
 
+    /// Returns `true` if the cause is a dead thread, which fails a single run only with `--strict`.
+    #[must_use]
+    pub fn is_dead_thread(&self) -> bool {
+        self.failure.is_dead_thread()
+    }
+
     /// Returns the number of runs with this cause.
     #[must_use]
     pub fn run_count(&self) -> u64 {
@@ -194,7 +200,11 @@ impl Investigator<'_> {
         file: PathBuf,
     ) -> Result<(Shrunk, Option<RunError>), RunError> {
         let run = lead.first_run;
-        let spec = self.swarm.draw(self.stages[run.stage], run.seed).spec;
+        let mut spec = self.swarm.draw(self.stages[run.stage], run.seed).spec;
+        if lead.failure.is_dead_thread() {
+            spec.strict = Some(true);
+        }
+
         let original = FailingRun {
             setup: Setup::from_plan(&Plan::with_harness(&spec, self.harness)?),
             report: lead.report.clone(),

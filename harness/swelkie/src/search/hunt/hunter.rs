@@ -8,7 +8,9 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use swelkie_analysis::check::Strictness;
 use swelkie_faults::FaultKind;
+use swelkie_spec::RunSpec;
 use swelkie_store::ExitStatus;
 use swelkie_store::report::{Report, WarningKind};
 
@@ -24,7 +26,7 @@ use crate::search::coverage::Coverage;
 use crate::search::observer::{Event, Observer};
 use crate::search::shrink::{FailingRun, Setup};
 use crate::search::swarm::{Stage, Swarm};
-use crate::search::trial::run_trial;
+use crate::search::trial::run_strict_trial;
 use crate::suite::{Executor, RunResult, TestCase, lock};
 
 /// The results of the runs so far.
@@ -179,6 +181,10 @@ impl<'a> Hunter<'a> {
         stage == Stage::Single(FaultKind::Partition) && uses_only_services && !user_chose_faults
     }
 
+    fn run_trial(&self, spec: RunSpec, watcher: &mut dyn Watcher) -> Result<Report, RunError> {
+        run_strict_trial(spec, Strictness::DeadThreads, self.harness, watcher)
+    }
+
     /// Executes a run. Returns its report and its failures.
     fn run(
         &self,
@@ -187,7 +193,7 @@ impl<'a> Hunter<'a> {
     ) -> Result<(Report, Vec<Failure>), RunError> {
         let stage = self.stages[run.stage];
         let spec = self.swarm.draw(stage, run.seed).spec;
-        let mut report = run_trial(spec.clone(), self.harness, watcher)?;
+        let mut report = self.run_trial(spec.clone(), watcher)?;
         if self.is_needless_partition(stage) {
             let warnings = &mut report.warnings;
             warnings.retain(|warning| warning.kind != WarningKind::IneffectiveFaults);
@@ -223,7 +229,7 @@ impl<'a> Hunter<'a> {
                 continue;
             };
 
-            let control = run_trial(harmless.trial_spec(), self.harness, watcher)?;
+            let control = self.run_trial(harmless.trial_spec(), watcher)?;
             match control.exit_status {
                 ExitStatus::Success | ExitStatus::Failure | ExitStatus::Inconclusive => {
                     attribute_to_hazard(&mut failures, hazard, &control);

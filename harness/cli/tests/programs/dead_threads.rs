@@ -1,0 +1,86 @@
+//! Tests of threads that die while their process lives on.
+
+use std::time::Duration;
+
+use swelkie_engine::Rate;
+use swelkie_protocol::Seed;
+
+use super::unmodeled::{assert_invalid, assert_valid};
+use crate::common::{Run, nodes_directory, swelkie, text};
+
+fn strict(mode: &str) -> Run {
+    Run::script("echo", "dying_thread.py", &[mode])
+        .nodes(1)
+        .with(|options| {
+            options.sim = Some(true);
+            options.strict = Some(true);
+            options.seed = Some(Seed(1));
+            options.rate = Some(Rate::PerSecond(10.0));
+            options.time_limit = Some(Duration::from_secs(1));
+        })
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn dead_thread_is_shown_and_fails_only_strict_runs() {
+    for mode in ["thread", "task"] {
+        let report = strict(mode).report();
+        assert_invalid(&report, "dead-thread");
+        assert_eq!(
+            report.causes[0].key,
+            "dead-thread/KeyError@dying_thread.py:13"
+        );
+    }
+
+    let report = strict("thread")
+        .with(|options| options.strict = None)
+        .report();
+    assert_valid(&report);
+    let summary = swelkie::summary::summary(&report, false);
+    assert!(summary.contains("KeyError: 'no such peer'"), "{summary}");
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn expected_deaths_do_not_count() {
+    for (mode, kind) in [
+        ("logged", "'stop'"),
+        ("disk", "'disk-error'\nerror = 'eio'"),
+    ] {
+        let schedule =
+            format!("[[fault]]\nkind = {kind}\ntargets = 'all'\nat = '300ms'\nfor = '400ms'\n");
+        let run = strict(mode).schedule(&schedule);
+        assert_valid(&run.report());
+
+        // One thread dies during the fault, and one at the end of the run.
+        let log = text(&run.bytes("nodes/n0.stderr.log"));
+        assert!(log.matches("Exception in thread").count() >= 2, "{log}");
+    }
+
+    let report = strict("crash").report();
+    assert_invalid(&report, "crashed");
+    assert!(report.violations.is_empty());
+}
+
+#[test]
+#[ignore = "slow"]
+fn hunt_reports_a_dead_thread() {
+    let directory = tempfile::tempdir().unwrap();
+    let node = nodes_directory().join("dying_thread.py");
+    let flags = "hunt -w echo --node-count 1 --time-limit 1 --rate 5 --seed 1 --stress-count 1 --nemesis pause --json --bin";
+    let arguments: Vec<&str> = flags
+        .split(' ')
+        .chain([node.to_str().unwrap(), "thread"])
+        .collect();
+    let output = swelkie(directory.path(), &arguments);
+    assert_eq!(output.status.code(), Some(1), "{output:?}");
+
+    let results: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+    let finding = &results["findings"][0];
+    assert_eq!(finding["cause"], "dead-thread/KeyError@dying_thread.py:13");
+    let suite = finding["regression_test"].as_str().unwrap();
+    assert_eq!(
+        swelkie(directory.path(), &["suite", suite]).status.code(),
+        Some(1)
+    );
+}
