@@ -1,5 +1,6 @@
 #!/usr/bin/env perl
-# An echo node that enters an infinite loop on its third message. The argument selects the loop.
+# An echo node that enters a loop on its third message. The argument selects the loop. Only `scans`
+# and `rereads` end.
 use strict;
 use warnings;
 use JSON::PP;
@@ -8,6 +9,8 @@ $| = 1;
 my %loops = (
     computes  => sub { 1 while 1 },
     reads     => sub { open my $zeros, '<:raw', '/dev/zero'; 1 while sysread $zeros, my $chunk, 4096 },
+    scans     => sub { open my $file, '+>:raw', 'zeros'; truncate $file, 110_000; 1 while sysread $file, my $byte, 1 },
+    rereads   => sub { open my $zeros, '<:raw', '/dev/zero'; $SIG{ALRM} = sub { close $zeros }; alarm 1; 1 while sysread $zeros, my $byte, 1 },
     polls     => sub { select undef, undef, undef, 0 while 1 },
     writes    => sub { print "word\n" while 1 },
     logs      => sub { print STDERR "word\n" while 1 },

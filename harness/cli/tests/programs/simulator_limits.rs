@@ -56,7 +56,7 @@ fn output_is_charged_per_line() {
 
 #[test]
 #[ignore = "slow"]
-fn nightly_endless_line_advances_time() {
+fn endless_line_advances_time() {
     assert_verdict("no-newline", Validity::Unknown, &["simulator-limit"]);
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use swelkie_checkers::Validity;
 use swelkie_store::archive::Archive;
-use swelkie_store::report::Determinism;
+use swelkie_store::report::{Determinism, WarningKind};
 
 use crate::common::runtimes::{TICKING, prepare};
 use crate::common::{Run, eventually, nodes_directory, program, report_json, swelkie, text};
@@ -192,6 +192,7 @@ fn assert_endless_activity_fails(activity: &str, kind: &str) -> Vec<u8> {
 fn endless_activity_fails_the_run() {
     assert_endless_activity_fails("computes", "overload");
     assert_endless_activity_fails("polls", "unresponsive");
+    assert_endless_activity_fails("reads", "simulator-limit");
     let [first, second] =
         [0, 1].map(|_| assert_endless_activity_fails("writes", "simulator-limit"));
     assert!(first == second, "the two runs differ");
@@ -200,9 +201,7 @@ fn endless_activity_fails_the_run() {
 #[test]
 #[ignore = "takes minutes"]
 fn nightly_slow_endless_activity_fails_the_run() {
-    for activity in ["reads", "logs"] {
-        assert_endless_activity_fails(activity, "simulator-limit");
-    }
+    assert_endless_activity_fails("logs", "simulator-limit");
     assert_endless_activity_fails("forks", "unresponsive");
     assert_endless_activity_fails("allocates", "overload");
 }
@@ -215,6 +214,23 @@ fn finite_work_is_not_throttled() {
         .report();
     assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
     assert_eq!(report.warnings.len(), 0, "{}", report_json(&report));
+}
+
+/// Both loops end long before the amount of work alone would throttle them.
+#[test]
+#[ignore = "needs Perl"]
+fn only_a_loop_that_changes_nothing_is_throttled_early() {
+    for (activity, is_throttled) in [("rereads", true), ("scans", false)] {
+        let report = simulated("echo", "runaway.pl", &[activity]).report();
+        assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
+
+        let mut kinds = report.warnings.iter().map(|warning| warning.kind);
+        assert_eq!(
+            kinds.any(|kind| kind == WarningKind::Throttled),
+            is_throttled,
+            "{activity}"
+        );
+    }
 }
 
 /// Java seeds every program's generator from the clock, as does `srand(time())`. If all nodes saw

@@ -13,6 +13,7 @@ use crate::system::machine;
 use crate::system::network::Network;
 use crate::system::program::space;
 use crate::system::scheduler::explore::Explorer;
+use crate::system::scheduler::throttling::Streak;
 use crate::system::stdio::output::OutputMeter;
 use crate::system::stdio::pipes::Pipes;
 use crate::system::time::clock::{Clock, MICROSECOND, MILLISECOND};
@@ -40,6 +41,7 @@ pub(crate) struct VirtualHost {
     pub(crate) stopped: BTreeMap<Tid, Vec<ThreadId>>,
     /// The number of consecutive system calls that have achieved nothing.
     pub(crate) idle_count: u64,
+    pub(crate) streak: Option<Streak>,
     /// `true` if a blocked thread may have a pending signal.
     pub(crate) signal_pending: bool,
     /// The address of `Py_FatalError`, if the next thread to receive SIGABRT must call it.
@@ -109,6 +111,7 @@ impl VirtualHost {
             checked_loops: BTreeSet::new(),
             stopped: BTreeMap::new(),
             idle_count: 0,
+            streak: None,
             signal_pending: false,
             python_fatal_error: None,
             has_unannounced_signals: false,

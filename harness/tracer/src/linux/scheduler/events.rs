@@ -74,6 +74,8 @@ impl Tracer {
             return Flow::Descheduled;
         }
 
+        self.throttle_if_cyclic(&call);
+
         // Output is charged by the line.
         let is_output = self.output_stream(&call).is_some();
         let node = &mut self.nodes[call.node];

@@ -12,6 +12,7 @@ pub(crate) mod futexes;
 mod job_control;
 pub(crate) mod spin_loop;
 pub(crate) mod thread;
+pub(crate) mod throttling;
 pub(crate) mod wakeups;
 pub(crate) mod watchdog;
 
@@ -82,6 +83,9 @@ impl Tracer {
         let was_blocked = host.ready.is_empty();
         host.clock.catch_up(now, was_blocked);
         host.pipes.set_time(now);
+        if was_blocked {
+            host.streak = None;
+        }
         self.throttle_if_endless(node);
 
         self.deliver_input_and_timeouts(node);
@@ -107,27 +111,6 @@ impl Tracer {
 
             // The node's clock may have advanced, so more input and timeouts may be due.
             self.deliver_input_and_timeouts(node);
-        }
-    }
-
-    /// Starts to throttle a node that is never idle, once the work of all nodes since they were idle
-    /// exceeds what is likely to be finite. Nodes that run the same program tend to loop at the same
-    /// time, so a limit for each would take too much real time.
-    fn throttle_if_endless(&mut self, node: usize) {
-        const MAX_TOTAL_WORK: i64 = 1_200_000;
-        const MIN_SHARE: i64 = MAX_TOTAL_WORK / 4;
-
-        if self.nodes[node].clock.work() < MIN_SHARE {
-            return;
-        }
-        let total: i64 = self
-            .nodes
-            .iter()
-            .filter(|host| host.exit.is_none())
-            .map(|host| host.clock.work())
-            .sum();
-        if total >= MAX_TOTAL_WORK {
-            self.nodes[node].clock.throttle();
         }
     }
 

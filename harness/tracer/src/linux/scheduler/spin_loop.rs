@@ -18,6 +18,7 @@ use rustc_hash::{FxBuildHasher, FxHasher};
 use crate::system::arch::{self, FpRegisters, Registers, Step};
 use crate::system::kernel::proc;
 use crate::system::kernel::sys::{self, StopReason, Tid};
+use crate::system::time::vdso;
 
 /// The maximum number of instructions in one iteration of a spin loop.
 const MAX_LOOP_LEN: u32 = 8_192;
@@ -126,11 +127,12 @@ impl SpinLoop {
     }
 }
 
-/// Returns a hash of the writable memory of a thread, or `None` if it cannot be inspected.
+/// Returns a hash of the writable memory of a thread other than its clock page, or `None` if the
+/// memory cannot be inspected.
 ///
 /// Runtimes reserve far more memory than they use, so the pages that were never touched are skipped.
 /// See proc_pid_pagemap(5).
-fn memory_digest(tid: Tid) -> Option<u64> {
+pub(super) fn memory_digest(tid: Tid) -> Option<u64> {
     const ENTRY_LEN: u64 = 8;
     const PAGES_PER_READ: u64 = 8_192;
     const PRESENT_OR_SWAPPED: u64 = 0b11 << 62;
@@ -142,7 +144,7 @@ fn memory_digest(tid: Tid) -> Option<u64> {
 
     for mapping in proc::mappings(tid)
         .iter()
-        .filter(|mapping| mapping.is_writable)
+        .filter(|mapping| mapping.is_writable && !mapping.range.contains(&vdso::DATA_ADDRESS))
     {
         let pages = mapping.range.start / page_size..mapping.range.end / page_size;
         for first in pages.clone().step_by(PAGES_PER_READ as usize) {

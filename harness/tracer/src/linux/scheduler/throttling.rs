@@ -1,0 +1,101 @@
+//! Decides when the successful system calls of a node are probably endless, so that their
+//! [cost](crate::system::time::clock) must grow.
+
+use crate::system::Tracer;
+use crate::system::arch::Registers;
+use crate::system::calls::call::{Call, ThreadId};
+use crate::system::kernel::proc;
+use crate::system::scheduler::spin_loop::memory_digest;
+
+/// The number of calls between two searches for a cycle. It exceeds the capacity of a pipe, whose
+/// contents are not part of a [`ProcessState`].
+const SEARCH_INTERVAL: u64 = 100_000;
+/// The maximum number of calls in a cycle. A search may read all memory at each of them.
+const MAX_CYCLE_LEN: u64 = 8;
+
+/// The consecutive calls of one thread, between which its node has neither waited nor run another.
+pub(crate) struct Streak {
+    thread: ThreadId,
+    len: u64,
+    /// The state at the start of the latest search.
+    sample: Option<ProcessState>,
+}
+
+/// The state in which finite work would show its progress.
+#[derive(PartialEq)]
+struct ProcessState {
+    registers: Registers,
+    memory_digest: u64,
+    file_offsets: Vec<Option<u64>>,
+}
+
+impl ProcessState {
+    fn at(call: &Call) -> Option<ProcessState> {
+        Some(ProcessState {
+            registers: call.registers,
+            memory_digest: memory_digest(call.tid)?,
+            file_offsets: proc::open_files(call.tid)
+                .map(|(fd, _)| call.fd_position(fd))
+                .collect(),
+        })
+    }
+}
+
+impl Streak {
+    /// Counts a call. Returns `true` if the process is in the same state as at an earlier one.
+    fn closes_cycle(&mut self, call: &Call) -> bool {
+        self.len += 1;
+        match self.len % SEARCH_INTERVAL {
+            0 => {
+                self.sample = ProcessState::at(call);
+                false
+            }
+            1..=MAX_CYCLE_LEN => self.sample.as_ref().is_some_and(|sample| {
+                sample.registers == call.registers
+                    && ProcessState::at(call).as_ref() == Some(sample)
+            }),
+            _ => false,
+        }
+    }
+}
+
+impl Tracer {
+    /// Starts to throttle a node that is never idle, once the work of all nodes since they were idle
+    /// exceeds what is likely to be finite. Nodes that run the same program tend to loop at the same
+    /// time, so a limit for each would take too much real time.
+    pub(super) fn throttle_if_endless(&mut self, node: usize) {
+        const MAX_TOTAL_WORK: i64 = 1_200_000;
+        const MIN_SHARE: i64 = MAX_TOTAL_WORK / 4;
+
+        if self.nodes[node].clock.work() < MIN_SHARE {
+            return;
+        }
+        let total: i64 = self
+            .nodes
+            .iter()
+            .filter(|host| host.exit.is_none())
+            .map(|host| host.clock.work())
+            .sum();
+        if total >= MAX_TOTAL_WORK {
+            self.nodes[node].clock.throttle();
+        }
+    }
+
+    /// Starts to throttle a node whose `call` is part of a loop that changes nothing in its process.
+    pub(super) fn throttle_if_cyclic(&mut self, call: &Call) {
+        let host = &mut self.nodes[call.node];
+        // A series of fruitless calls has its own cost.
+        let is_polling = host.idle_count > MAX_CYCLE_LEN;
+        host.streak
+            .take_if(|streak| is_polling || streak.thread != call.thread);
+
+        let streak = host.streak.get_or_insert(Streak {
+            thread: call.thread,
+            len: 0,
+            sample: None,
+        });
+        if streak.closes_cycle(call) {
+            host.clock.throttle();
+        }
+    }
+}
