@@ -49,6 +49,8 @@ def create_files():
     os.utime("files/c")
     assert os.stat("files/c").st_atime == os.stat("files/c").st_mtime
     os.rename("files/d", "files/g")
+    os.symlink("files/g", "link")
+    os.utime("link", follow_symlinks=False)
     os.utime("files/e", (5, 7))
     log("ages", [age(f"files/{name}") for name in "abcg"], age("files"))
     log("chosen", os.stat("files/e").st_atime, os.stat("files/e").st_mtime)

@@ -243,7 +243,7 @@ def connect_to_crashed_server():
 def database_beside_helpers():
     subprocess.Popen(["sleep", "100"])
     subprocess.run(["false"])
-    socket.create_connection(("127.0.0.1", 5432))
+    subprocess.run(["bash", "-c", "(sleep 0.01; cat < /dev/tcp/127.0.0.1/5432) | grep ready"], check=True)
 
 
 def close_during_receive():

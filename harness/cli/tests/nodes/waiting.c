@@ -36,6 +36,13 @@ static void *release_on_input(void *unused) {
     return unused;
 }
 
+static void *spawn_forever(void *unused) {
+    for (;;) {
+        if (vfork() == 0) _exit(usleep(3000));
+        wait(NULL);
+    }
+}
+
 // Sets `released` after a delay, from a thread that is blocked on a descriptor.
 static void release_later(void) {
     pthread_t thread;
@@ -113,6 +120,20 @@ static void wait_unusually(void) {
         if (!WIFSTOPPED(status)) _exit(1);
         kill(child, SIGCONT);
         waitpid(child, &status, 0);
+    }
+    if MODE("stop-spawner") {
+        pid_t child = fork();
+        if (child == 0) {
+            pthread_create(&(pthread_t){0}, 0, spawn_forever, 0);
+            for (;;) usleep(7000);
+        }
+        for (int round = 0; round < 5; round++) {
+            usleep(10000);
+            kill(child, SIGSTOP);
+            waitpid(child, NULL, WUNTRACED);
+            kill(child, SIGCONT);
+        }
+        kill(child, SIGKILL);
     }
     if MODE("no-newline") for (;;) write(STDOUT_FILENO, ".", 1);
     if MODE("second-cpu") {

@@ -148,6 +148,8 @@ fn sigstop_lasts_until_sigcont() {
     assert_verdict("stop", Validity::Invalid, &["unresponsive"]);
     assert_verdict("--faults pause.toml stop", Validity::Valid, &[]);
     assert_verdict("stop-child", Validity::Valid, &[]);
+    assert_verdict("stop-spawner", Validity::Valid, &[]);
+    assert_verdict("--explore stop-spawner", Validity::Valid, &[]);
 }
 
 #[test]

@@ -115,8 +115,10 @@ fn reports_death(line: &[u8]) -> bool {
         regex!(r"^Exception in thread .*:$|^Exception ignored in thread started by"),
         // Python's asyncio, which reports through the program's logger
         regex!(r"Task exception was never retrieved$"),
+        // Python, after a line that another thread has not finished
+        regex!(r"Exception in thread Thread-\d+.*:$"),
         // Java
-        regex!(r#"^Exception in thread ""#),
+        regex!(r#"Exception in thread ""#),
         // Rust
         regex!(r"^thread '.*' (\(\d+\) )?panicked at "),
         // Ruby
@@ -152,12 +154,25 @@ fn first_panic(output: &[u8]) -> Option<(usize, LoggedPanic)> {
         .iter()
         .map(|text| text.trim_end_matches('\r'))
         .collect();
-    let trace = traces::parse(&lines).next()?;
+    let mut traces = traces::parse(&lines);
+    let mut trace = traces.next()?;
+    let start = trace.span.start;
+
+    // Python prints the exceptions of a chain in order, so the last one is the uncaught one.
+    let link = regex!(r"^During handling of the above exception|^The above exception was the");
+    while lines
+        .get(trace.span.end)
+        .is_some_and(|line| link.is_match(line))
+        && let Some(next) = traces.next()
+    {
+        trace = next;
+    }
+
     let panic = LoggedPanic {
         excerpt: excerpt(&lines[trace.span.clone()].join("\n")),
         crash: crash::of_trace(&trace),
     };
-    Some((offsets[trace.span.start], panic))
+    Some((offsets[start], panic))
 }
 
 #[cfg(test)]
@@ -221,7 +236,13 @@ mod tests {
         );
         assert_eq!(death(&handled), None);
 
+        let chain = format!(
+            "working...Exception in thread Thread-2:\n{traceback}\n\n\
+             During handling of the above exception, another exception occurred:\n\n{}",
+            traceback.replace("KeyError", "OSError")
+        );
         for (report, expected) in [
+            (&*chain, "OSError@a.py:2"),
             (
                 &*format!("Exception in thread Thread-1 (f):\n{traceback}"),
                 "KeyError@a.py:2",

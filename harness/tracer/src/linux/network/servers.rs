@@ -5,6 +5,7 @@
 //! failure of a command that a script has run to completion, such as `grep`, means nothing.
 
 use std::collections::BTreeSet;
+use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 
 use crate::Exit;
 use crate::system::Tracer;
@@ -15,7 +16,7 @@ use crate::system::kernel::sys::Tid;
 /// The roles of a node's processes.
 #[derive(Default)]
 pub(super) struct ServerWatch {
-    /// The processes that have tried to connect, and their ancestors.
+    /// The processes that have tried to connect, their ancestors, and the filters in pipelines.
     clients: BTreeSet<Tid>,
     /// The processes that were running during an attempt to connect.
     bystanders: BTreeSet<Tid>,
@@ -33,10 +34,24 @@ impl Tracer {
             self.processes.get(process)?.parent
         });
         watch.clients.extend(lineage);
-        let threads = self.threads.of_node(call.node);
-        watch
-            .bystanders
-            .extend(threads.map(|thread| thread.process));
+
+        // A filter, as in `client | grep`, fails because the client does.
+        let processes: BTreeSet<Tid> = self
+            .threads
+            .of_node(call.node)
+            .map(|thread| thread.process)
+            .collect();
+        let outputs: BTreeSet<u64> = processes
+            .iter()
+            .filter_map(|&process| pipe_at(process, libc::STDOUT_FILENO))
+            .collect();
+        for process in processes {
+            if pipe_at(process, libc::STDIN_FILENO).is_some_and(|input| outputs.contains(&input)) {
+                watch.clients.insert(process);
+            } else {
+                watch.bystanders.insert(process);
+            }
+        }
 
         // An orphan is reaped at a moment that depends on real time.
         let has_zombie = watch.failed.drain(..).any(|(process, parent)| {
@@ -65,10 +80,17 @@ impl Tracer {
             return;
         }
 
-        if is_bystander {
+        // No helper reports its result with a signal.
+        if is_bystander || matches!(exit, Exit::Signal(_)) {
             network.stack.report_failed_server();
         } else if let Some(parent) = self.processes.get(&process).and_then(|state| state.parent) {
             watch.failed.push((process, parent));
         }
     }
+}
+
+/// Returns the inode of the pipe that a process has open as `fd`, if the file is a pipe.
+fn pipe_at(process: Tid, fd: i32) -> Option<u64> {
+    let file = proc::fd_metadata(process, fd)?;
+    file.file_type().is_fifo().then(|| file.ino())
 }

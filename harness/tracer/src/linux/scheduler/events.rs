@@ -345,8 +345,15 @@ impl Tracer {
             |thread| matches!(thread.state, ThreadState::VforkParent(awaited) if awaited == child),
         );
         if let Some(id) = parent {
-            let event = sys::wait_for_thread(self.threads[id].tid);
-            self.make_ready(id, Resume::Event(event));
+            let Thread {
+                tid, process, node, ..
+            } = self.threads[id];
+            self.make_ready(id, Resume::Event(sys::wait_for_thread(tid)));
+
+            if self.nodes[node].stopped.contains_key(&process) {
+                self.join_group_stop(id);
+                self.notify_parents(node);
+            }
         }
     }
 

@@ -41,7 +41,7 @@ impl Tracer {
 
     /// Takes a thread through the pending group-stop of its process, which the kernel performs on the
     /// way to user mode. The thread executes none of the program's code.
-    fn join_group_stop(&mut self, id: ThreadId) {
+    pub(super) fn join_group_stop(&mut self, id: ThreadId) {
         let call = self.read_call(id);
         let is_skipped = call.number() < 0;
         if sys::is_at_syscall_entry(call.tid) && !is_skipped {
@@ -57,6 +57,7 @@ impl Tracer {
                 self.threads[id].rewind_call();
                 self.make_ready(id, Resume::Run);
             }
+            ThreadState::Ready(Resume::Event(StopReason::VforkDone)) => {}
             // The thread would lose the stop that is yet to be handled.
             ThreadState::Ready(Resume::Event(_))
             | ThreadState::Waiting(Wait::Retry(Resume::Event(_)), _) => return,

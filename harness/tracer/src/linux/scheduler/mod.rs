@@ -471,8 +471,7 @@ impl Tracer {
             && matches!(thread.state, ThreadState::Running)
             && let Some(stall) = explorer.poll_stall(node.clock.now())
         {
-            self.stall(id, stall);
-            return Flow::Descheduled;
+            return self.stall(id, stall);
         }
 
         // If the thread has died, `waitpid` will report its exit.
@@ -509,7 +508,7 @@ impl Tracer {
     }
 
     /// Single-steps a thread for the explorer if it can race, and then suspends it.
-    fn stall(&mut self, id: ThreadId, stall: Stall) {
+    fn stall(&mut self, id: ThreadId, stall: Stall) -> Flow {
         // Stepping is slow, and without concurrency, nothing in the node can tell where it stalls.
         let other_stop = if self.has_concurrency(self.threads[id].node) {
             self.record_steps(id, stall.instructions).err()
@@ -517,16 +516,17 @@ impl Tracer {
             None
         };
 
-        if let Some(StopReason::Exited(exit)) = other_stop {
-            self.handle_thread_exit(id, exit);
-            return;
-        }
         self.sync_clock_reads(id);
-        self.suspend(
-            id,
-            other_stop.map_or(Resume::Run, Resume::Event),
-            stall.delay,
-        );
+
+        let resume = match other_stop {
+            None => Resume::Run,
+            Some(event @ StopReason::SyscallEntry) => Resume::Event(event),
+            // The kernel has already acted, for example by creating a child or by taking a signal.
+            // The tracer must know that before another thread runs.
+            Some(event) => return self.handle_stop(id, event),
+        };
+        self.suspend(id, resume, stall.delay);
+        Flow::Descheduled
     }
 
     /// Single-steps a thread, and shows the explorer each address.

@@ -4,11 +4,10 @@
 use crate::system::Tracer;
 use crate::system::arch::Registers;
 use crate::system::calls::call::{Call, ThreadId};
-use crate::system::kernel::proc;
+use crate::system::kernel::{proc, sys};
 use crate::system::scheduler::spin_loop::memory_digest;
 
-/// The number of calls between two searches for a cycle. It exceeds the capacity of a pipe, whose
-/// contents are not part of a [`ProcessState`].
+/// The number of calls between two searches for a cycle.
 const SEARCH_INTERVAL: u64 = 100_000;
 /// The maximum number of calls in a cycle. A search may read all memory at each of them.
 const MAX_CYCLE_LEN: u64 = 8;
@@ -26,7 +25,8 @@ pub(crate) struct Streak {
 struct ProcessState {
     registers: Registers,
     memory_digest: u64,
-    file_offsets: Vec<Option<u64>>,
+    /// The offset of each open file, or the unread bytes of a pipe or a real socket.
+    file_positions: Vec<Option<u64>>,
 }
 
 impl ProcessState {
@@ -34,11 +34,20 @@ impl ProcessState {
         Some(ProcessState {
             registers: call.registers,
             memory_digest: memory_digest(call.tid)?,
-            file_offsets: proc::open_files(call.tid)
-                .map(|(fd, _)| call.fd_position(fd))
+            file_positions: proc::open_files(call.tid)
+                .map(|(fd, _)| file_position(call, fd))
                 .collect(),
         })
     }
+}
+
+fn file_position(call: &Call, fd: i32) -> Option<u64> {
+    let offset = call.fd_position(fd);
+    // The tracer drains the node's output at moments that depend on real time.
+    if offset.is_some() || call.fd_has_flag(fd, libc::O_WRONLY) {
+        return offset;
+    }
+    rustix::io::ioctl_fionread(sys::duplicate_fd(&call.pidfd, fd)?).ok()
 }
 
 impl Streak {

@@ -191,8 +191,11 @@ impl Change<'_> {
 
     fn set_times(&mut self, path: PathArgument) {
         let call = self.call;
+        let is_for_link = call.number() == libc::SYS_utimensat
+            && call.int_argument(3) & libc::AT_SYMLINK_NOFOLLOW != 0;
         let file = match path.address(call) {
             0 => call.fd_metadata(call.int_argument(0)),
+            _ if is_for_link => path.resolve(call).symlink_metadata().ok(),
             _ => path.resolve(call).metadata().ok(),
         };
         let Some(file) = file else {
