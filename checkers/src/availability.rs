@@ -14,27 +14,45 @@ use crate::kinds::{AnomalyKind, CauseKind};
 use crate::metrics::Metric;
 use crate::verdict::{Anomaly, Findings, MAX_EXAMPLES, Validity, Verdict};
 
-/// The fraction of operations that must succeed.
+/// The operations that must succeed.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Availability {
     /// Every operation must succeed.
     Total,
     /// At least this fraction, from 0 to 1, must succeed.
     AtLeast(f64),
+    /// Each basic operation must succeed while only a majority of the nodes works. That takes a
+    /// phase of the run, so [`check`] ignores it.
+    Majority,
+}
+
+impl Availability {
+    /// Returns the fraction of operations that must succeed, if there is one.
+    #[must_use]
+    pub fn fraction(self) -> Option<f64> {
+        match self {
+            Availability::Total => Some(1.0),
+            Availability::AtLeast(fraction) => Some(fraction),
+            Availability::Majority => None,
+        }
+    }
 }
 
 impl FromStr for Availability {
     type Err = UnitError;
 
-    /// Parses `total`, a fraction such as `0.999`, or a percentage such as `99.9%`.
+    /// Parses `total`, `majority`, a fraction such as `0.999`, or a percentage such as `99.9%`.
     fn from_str(text: &str) -> Result<Self, UnitError> {
-        if text == "total" {
-            return Ok(Availability::Total);
+        match text {
+            "total" => return Ok(Availability::Total),
+            "majority" => return Ok(Availability::Majority),
+            _ => {}
         }
 
         let fraction = parse_fraction(text, true).map_err(|mut error| {
             error.expected =
-                "`total`, a fraction such as `0.999` or a percentage such as `99.9%`".to_owned();
+                "`total`, `majority`, a fraction such as `0.999` or a percentage such as `99.9%`"
+                    .to_owned();
             error
         });
         fraction.map(Availability::AtLeast)
@@ -45,6 +63,7 @@ impl fmt::Display for Availability {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         match self {
             Availability::Total => f.write_str("total"),
+            Availability::Majority => f.write_str("majority"),
             Availability::AtLeast(fraction) => write!(f, "{fraction}"),
         }
     }
@@ -56,6 +75,7 @@ impl fmt::Display for Availability {
 /// if there is a requirement but no operation completed.
 #[must_use]
 pub fn check(history: &History, required: Option<Availability>) -> Verdict {
+    let required = required.and_then(Availability::fraction);
     let tally = Tally::new(history);
     let mut verdict = Verdict::valid();
     if tally.completed() == 0 {
@@ -71,7 +91,7 @@ pub fn check(history: &History, required: Option<Availability>) -> Verdict {
         .metrics
         .set("availability", Metric::Number(tally.fraction()));
     if let Some(required) = required
-        && !tally.satisfies(required)
+        && tally.fraction() < required
     {
         verdict.add_anomaly(Validity::Invalid, unavailable(history, tally, required));
     }
@@ -109,20 +129,14 @@ impl Tally {
     fn fraction(&self) -> f64 {
         self.ok as f64 / self.completed() as f64
     }
-
-    fn satisfies(&self, required: Availability) -> bool {
-        match required {
-            Availability::Total => self.failed.count == 0,
-            Availability::AtLeast(minimum) => self.fraction() >= minimum,
-        }
-    }
 }
 
 /// Returns the anomaly for a `tally` that falls short of the `required` availability.
-fn unavailable(history: &History, tally: Tally, required: Availability) -> Anomaly {
-    let expected = match required {
-        Availability::Total => "every operation".to_owned(),
-        Availability::AtLeast(minimum) => format!("at least {}%", percent(minimum)),
+fn unavailable(history: &History, tally: Tally, required: f64) -> Anomaly {
+    let expected = if required < 1.0 {
+        format!("at least {}%", percent(required))
+    } else {
+        "every operation".to_owned()
     };
 
     // A requirement is at most 100%, so a tally that falls short has at least one failure.

@@ -8,8 +8,13 @@
 //! limit, only the lowest and highest sums are kept, and a final read between them makes the
 //! verdict unknown.
 //!
+//! Any other read may be stale, but must lie between the sums of the negative and of the positive
+//! adds that were invoked before it completed, and that did not fail.
+//!
 //! Counters are eventually consistent, so a read may be lower than an earlier one. The metric
 //! `<prefix>.backward-reads` counts such reads within one incarnation of a node.
+
+use std::collections::BTreeSet;
 
 use itertools::Itertools as _;
 
@@ -29,13 +34,13 @@ const MAX_LISTED_INTERVALS: usize = 4;
 /// Checks a history of `add` operations with [`Value::Int`] inputs and `read` operations with
 /// [`Value::Int`] outputs. Metric names start with `prefix`.
 ///
-/// Reports `wrong-sum` (invalid), `too-many-sums` and `unreadable` (unknown), and the anomalies of
-/// [`liveness`].
+/// Reports `wrong-sum` and `impossible-read` (invalid), `too-many-sums` and `unreadable` (unknown),
+/// and the anomalies of [`liveness`].
 #[must_use]
 pub fn check(history: &History, prefix: &str) -> Verdict {
     let mut unreadable = Findings::default();
     let sums = PossibleSums::new(history, &mut unreadable);
-    let wrong_sums = find_wrong_sums(history, &sums, &mut unreadable);
+    let (wrong_sums, wrong_values) = find_wrong_sums(history, &sums, &mut unreadable);
 
     let mut verdict = Verdict::valid();
     // Inexact sums still refute a read outside their bounds, but cannot confirm one within them.
@@ -58,6 +63,7 @@ pub fn check(history: &History, prefix: &str) -> Verdict {
         &metric,
         |(index, value)| wrong_sum(history, &sums, index, value),
     );
+    check_bounds(history, prefix, &wrong_values, &mut verdict);
     liveness::check_with_final_reads(history, &mut verdict);
 
     if let Some(&index) = unreadable.examples.first() {
@@ -70,6 +76,14 @@ pub fn check(history: &History, prefix: &str) -> Verdict {
     }
 
     write_metrics(history, &sums, prefix, &mut verdict.metrics);
+    verdict
+}
+
+/// Checks a history without final reads, in which only an `impossible-read` can be found.
+#[must_use]
+pub fn check_unfinished(history: &History, prefix: &str) -> Verdict {
+    let mut verdict = Verdict::valid();
+    check_bounds(history, prefix, &BTreeSet::new(), &mut verdict);
     verdict
 }
 
@@ -104,6 +118,7 @@ fn write_metrics(history: &History, sums: &PossibleSums, prefix: &str, metrics: 
 pub fn register_metrics(catalog: &mut MetricCatalog, prefix: &str) {
     let counts = [
         "anomalies.wrong-sum",
+        "anomalies.impossible-read",
         "acknowledged-count",
         "indeterminate-count",
         "backward-reads",
@@ -124,11 +139,13 @@ fn reads(history: &History) -> impl Iterator<Item = (usize, &Operation)> {
 }
 
 /// Returns the index and result of each final read of a checked node that is not a possible sum.
+/// Also returns all of those results.
 fn find_wrong_sums(
     history: &History,
     sums: &PossibleSums,
     unreadable: &mut Findings<usize>,
-) -> Findings<(usize, i64)> {
+) -> (Findings<(usize, i64)>, BTreeSet<i64>) {
+    let mut wrong_values = BTreeSet::new();
     let mut wrong_sums = Findings::default();
     for (index, read) in reads(history) {
         let Value::Int(value) = read.output else {
@@ -139,9 +156,10 @@ fn find_wrong_sums(
         let is_checked = read.phase == Phase::Final && history.nodes[read.node].checked;
         if is_checked && !sums.contains(value) {
             wrong_sums.push((index, value));
+            wrong_values.insert(value);
         }
     }
-    wrong_sums
+    (wrong_sums, wrong_values)
 }
 
 fn wrong_sum(history: &History, sums: &PossibleSums, index: usize, value: i64) -> Anomaly {
@@ -161,6 +179,64 @@ fn wrong_sum(history: &History, sums: &PossibleSums, index: usize, value: i64) -
         .with_time(read.end_time())
         .with_operations([index])
         .provisional()
+}
+
+/// Reports the reads that are out of bounds, unless they only repeat one of the `wrong_sums` of the
+/// final reads.
+fn check_bounds(
+    history: &History,
+    prefix: &str,
+    wrong_sums: &BTreeSet<i64>,
+    verdict: &mut Verdict,
+) {
+    let mut adds = history
+        .operations
+        .iter()
+        .filter(|operation| operation.f == "add" && operation.outcome != Outcome::Fail)
+        .peekable();
+
+    let mut bounds = Interval { low: 0, high: 0 };
+    let mut impossible = Findings::default();
+    'reads: for (rank, (index, read)) in history.completed().enumerate() {
+        while let Some(add) = adds.next_if(|add| add.prior_completions <= rank) {
+            // After an unreadable add, the counter can have any value.
+            let Value::Int(delta) = add.input else {
+                break 'reads;
+            };
+            bounds.low += i128::from(delta.min(0));
+            bounds.high += i128::from(delta.max(0));
+        }
+
+        if let ("read", Outcome::Ok, &Value::Int(value)) = (read.f, read.outcome, &read.output)
+            && !(bounds.low..=bounds.high).contains(&value.into())
+            && !wrong_sums.contains(&value)
+        {
+            impossible.push((index, value, bounds));
+        }
+    }
+
+    verdict.add_violations(
+        history,
+        AnomalyKind::ImpossibleRead,
+        impossible,
+        &format!("{prefix}.anomalies.impossible-read"),
+        |(index, value, bounds)| {
+            let read = &history.operations[index];
+            let mut text = format!(
+                "a read of {}{} returned {value}, but the adds that had been invoked by then, and \
+                 did not fail, allow only {bounds}",
+                history.nodes[read.node].name,
+                history.when("at", read.end_time()),
+            );
+            if wrong_sums.is_empty() && read.phase != Phase::Final {
+                text += ". Maelstrom would accept the history: it checks only final reads";
+            }
+            Anomaly::new(AnomalyKind::ImpossibleRead, text)
+                .with_node(history, read.node)
+                .with_time(read.end_time())
+                .with_operations([index])
+        },
+    );
 }
 
 /// Counts the reads that are lower than the previous read of the same incarnation of a node.
@@ -412,7 +488,7 @@ mod tests {
     fn backward_reads_are_counted_but_valid() {
         let mut builder = HistoryBuilder::new(1);
         add(&mut builder, 2, ok(1, 2));
-        builder.read_counter(0, Phase::Main, ok(3, 4), 5);
+        builder.read_counter(0, Phase::Main, ok(3, 4), 2);
         builder.read_counter(0, Phase::Main, ok(5, 6), 1);
         builder.incarnations[0] = 1;
         builder.read_counter(0, Phase::Main, ok(7, 8), 0);
@@ -474,6 +550,32 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn early_read_must_lie_between_two_subset_sums(
+            adds in proptest::collection::vec((-5..5_i64, 0..10_u64, 0..3_usize), 0..7),
+            completed in 0..10_u64,
+            value in -8..8_i64,
+        ) {
+            let mut builder = HistoryBuilder::new(1);
+            let mut visible = Vec::new();
+            for (delta, invoked, outcome) in adds {
+                let span = [ok, info, fail][outcome](2 * invoked, 2 * invoked + 4);
+                add(&mut builder, delta, span);
+                if invoked <= completed && span.outcome != Outcome::Fail {
+                    visible.push(delta);
+                }
+            }
+            builder.read_counter(0, Phase::Main, ok(0, 2 * completed + 1), value);
+
+            let subsets = visible.into_iter().powerset();
+            let sums: Vec<i64> = subsets.map(|subset| subset.iter().sum()).collect();
+            let is_legal = sums.iter().any(|&sum| sum <= value) && sums.iter().any(|&sum| sum >= value);
+            let history = builder.build();
+            for verdict in [check(&history, ""), check_unfinished(&history, "")] {
+                prop_assert_eq!(verdict.validity != Validity::Invalid, is_legal, "{:?}", verdict);
+            }
+        }
+
         #[test]
         fn matches_brute_force_subset_sum(
             adds in proptest::collection::vec((prop_oneof![-6..7_i64, Just(100), Just(-37)], span()), 0..9),

@@ -140,6 +140,8 @@ pub enum Action {
         /// The new value.
         to: String,
     },
+    /// A compare-and-set that reported that the key does not exist.
+    CasNotFound,
     /// A compare-and-set that was rejected because the register did not hold the expected value.
     RejectedCas {
         /// The expected value.

@@ -162,6 +162,8 @@ named_kinds! {
         DuplicateId = "duplicate-id",
         /// the final read of a counter is not a possible sum.
         WrongSum = "wrong-sum",
+        /// a read of a counter is beyond what the adds so far can sum to.
+        ImpossibleRead = "impossible-read",
         /// a counter has too many possible sums to check.
         TooManySums = "too-many-sums",
 

@@ -92,7 +92,8 @@ pub mod visibility;
 pub use canonical::{canonical, canonicalize};
 pub use crash::Crash;
 pub use history::{
-    Cause, History, Nanos, NodeRecord, Operation, Outcome, Phase, ReadDiff, ReadTracker, Value,
+    Cause, History, Nanos, NodeRecord, Operation, Outcome, Phase, ReadDiff, ReadTracker, Silence,
+    Value,
 };
 pub use kinds::{AnomalyKind, CauseKind, CycleKind, CycleOrder, OtherKind, Phenomenon};
 pub use metrics::{Metric, Metrics};

@@ -6,8 +6,8 @@
 //! harness may have [affected](crate::Cause::affected) are ignored. With fewer unanswered requests,
 //! the verdict is unknown.
 //!
-//! A node that [still responds to its peers](History::responsive_to_peers) has not hung. It is
-//! `unavailable` (unknown), because a correct consensus protocol may fail to elect a leader.
+//! A node whose [`Silence`] has another explanation is `unavailable` (unknown). For example, a
+//! correct consensus protocol may fail to elect a leader.
 //!
 //! ```text
 //!   n0  |--read--|ok   |--add ····· timeout|--read ····· timeout|--read ····· timeout| end of run
@@ -16,7 +16,7 @@
 
 use swelkie_protocol::text::{excerpt, short};
 
-use crate::history::{History, Nanos, Operation, Outcome, Phase};
+use crate::history::{History, Nanos, Operation, Outcome, Phase, Silence};
 use crate::kinds::{AnomalyKind, CauseKind};
 use crate::verdict::{Anomaly, MAX_EXAMPLES, Validity, Verdict};
 
@@ -79,7 +79,7 @@ pub fn unresponsive_nodes(history: &History) -> Vec<usize> {
         .checked_nodes()
         .filter(|&node| !nodes[node].has_final_read)
         .filter(|&node| is_unresponsive(history, &nodes[node].unanswered))
-        .filter(|node| !history.responsive_to_peers.contains(node))
+        .filter(|node| !history.silences.contains_key(node))
         .collect()
 }
 
@@ -141,8 +141,9 @@ fn check_nodes(
         }
 
         let has_stopped = is_unresponsive(history, &last.unanswered);
-        let (validity, anomaly) = if has_stopped && history.responsive_to_peers.contains(&node) {
-            (Validity::Unknown, unavailable(history, node, last))
+        let (validity, anomaly) = if has_stopped && let Some(&silence) = history.silences.get(&node)
+        {
+            (Validity::Unknown, unavailable(history, node, last, silence))
         } else if has_stopped {
             (Validity::Invalid, unresponsive(history, node, last))
         } else if let Some(doubt) = describe_doubt(node, last) {
@@ -259,12 +260,25 @@ fn unresponsive(history: &History, node: usize, last: &LastRequests) -> Anomaly 
         .with_operations(evidence)
 }
 
-fn unavailable(history: &History, node: usize, last: &LastRequests) -> Anomaly {
+fn unavailable(history: &History, node: usize, last: &LastRequests, silence: Silence) -> Anomaly {
+    let explanation = match silence {
+        Silence::RespondsToPeers => "still responded to its peers. It may be waiting for a leader \
+                                     or a quorum; try a longer --recovery or a lower --latency"
+            .to_owned(),
+        Silence::PeerDown(peer) => format!(
+            "it may need {}, which stayed down",
+            history.nodes[peer].name
+        ),
+        Silence::LineDiscarded(writer) => format!(
+            "a line that {} wrote was discarded; raise --line-limit",
+            history.nodes[writer].name
+        ),
+    };
+
     let since = history.operations[last.unanswered[0]].invoked;
     let text = format!(
-        "{} is unavailable: it left {} requests unanswered{} to the end of recovery, but still \
-         responded to its peers. It may be waiting for a leader or a quorum; \
-         try a longer --recovery or a lower --latency",
+        "{} is unavailable: it left {} requests unanswered{} to the end of recovery, but \
+         {explanation}",
         history.nodes[node].name,
         last.unanswered.len(),
         history.when("from", since)

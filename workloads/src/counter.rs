@@ -193,10 +193,10 @@ impl Workload for Counter {
         let history = &mut *imported.history;
         let mut reads = history.operations[after_writes..].iter_mut();
         let Some(last) = reads.rfind(|read| read.outcome == Outcome::Ok) else {
-            return Verdict::unknown(
+            return counter::check_unfinished(history, self.name).merge(Verdict::unknown(
                 AnomalyKind::NoFinalRead,
                 "no successful read follows the last add",
-            );
+            ));
         };
         last.phase = Phase::Final;
         history.nodes[last.node].checked = true;

@@ -315,6 +315,12 @@ impl Workload for LinKv {
         key_of(operation).into_iter().collect()
     }
 
+    fn reads_missing_key(&self, operation: &Operation) -> bool {
+        operation.f == READ
+            && progress::is_success(operation, self)
+            && observed_value(operation).is_none()
+    }
+
     fn request(&self, invocation: &Invocation, _values: &ValueTable) -> Option<Body> {
         let (key, value) = split_input(invocation);
         let body = match invocation.f {
@@ -343,7 +349,7 @@ impl Workload for LinKv {
     /// Records the observed value of the key, for the next cas.
     fn completed(&mut self, operation: &Operation) {
         if operation.phase == Phase::Progress {
-            if self.probed_key.is_none() && progress::is_success(operation) {
+            if self.probed_key.is_none() && progress::is_success(operation, self) {
                 self.probed_key = key_of(operation);
             }
             return;

@@ -2,8 +2,10 @@
 //!
 //! The engine retries each [`Probe`] of a workload until it succeeds through some node.
 
+use std::collections::BTreeSet;
+
 use swelkie_checkers::coverage::Role;
-use swelkie_checkers::{Anomaly, CauseKind, History, Operation, Outcome, Phase, Validity, Verdict};
+use swelkie_checkers::{Anomaly, History, Operation, Outcome, Phase, Validity, Verdict};
 
 use crate::workload::Workload;
 
@@ -83,6 +85,22 @@ impl Probe {
 pub fn required_probes(workload: &dyn Workload, history: &History) -> Vec<Probe> {
     let mut probes = workload.probes(history);
 
+    // A node may report a missing key with an error that does not count as a success. A key is then
+    // required only if it is known to exist.
+    let operations = history.operations.iter();
+    let has_keys = probes.iter().any(|probe| probe.key().is_some());
+    if has_keys
+        && !operations
+            .clone()
+            .any(|read| workload.reads_missing_key(read))
+    {
+        let existing: BTreeSet<u64> = operations
+            .filter(|operation| operation.outcome == Outcome::Ok)
+            .flat_map(|operation| workload.keys(operation))
+            .collect();
+        probes.retain(|probe| probe.key().is_none_or(|key| existing.contains(&key)));
+    }
+
     // There may be thousands of keys, and their reads all have the same answer.
     let mut reads_worked = None;
     probes.retain(|probe| match probe.kind {
@@ -94,27 +112,19 @@ pub fn required_probes(workload: &dyn Workload, history: &History) -> Vec<Probe>
     probes
 }
 
-fn has_worked(probe: &Probe, workload: &dyn Workload, history: &History) -> bool {
-    history.operations.iter().any(|operation| {
-        let is_meaningful =
-            operation.outcome == Outcome::Ok || workload.role(operation) == Role::NegativeRead;
-        is_meaningful && probe.is_like(operation, workload)
-    })
+/// Returns `true` if an operation of the same kind as `probe` has succeeded.
+#[must_use]
+pub fn has_worked(probe: &Probe, workload: &dyn Workload, history: &History) -> bool {
+    let mut operations = history.operations.iter();
+    operations
+        .any(|operation| is_success(operation, workload) && probe.is_like(operation, workload))
 }
 
-/// Returns `true` if an operation shows that the cluster works: it is `ok`, or it failed with error
-/// 20 or 22, which describe the state.
+/// Returns `true` if an operation shows that the cluster works: it is `ok`, or its error describes
+/// the state in this workload.
 #[must_use]
-pub fn is_success(operation: &Operation) -> bool {
-    if operation.outcome == Outcome::Ok {
-        return true;
-    }
-    operation.cause.as_ref().is_some_and(|cause| {
-        matches!(
-            cause.kind,
-            CauseKind::KeyDoesNotExist | CauseKind::PreconditionFailed
-        )
-    })
+pub fn is_success(operation: &Operation, workload: &dyn Workload) -> bool {
+    operation.outcome == Outcome::Ok || workload.role(operation) == Role::NegativeRead
 }
 
 /// Removes the operations of the progress phase from the history of a workload that

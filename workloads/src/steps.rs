@@ -56,7 +56,7 @@ pub enum ReplyError {
 pub(crate) struct Step<'a> {
     name: &'a str,
     pub key: &'a str,
-    value: &'a str,
+    pub value: &'a str,
 }
 
 impl<'a> Step<'a> {

@@ -257,7 +257,8 @@ impl Workload for Transactions {
         let already_read: BTreeSet<u64> = history
             .operations
             .iter()
-            .filter(|operation| operation.phase != Phase::Main && operation.outcome == Outcome::Ok)
+            .filter(|operation| matches!(operation.phase, Phase::Recovery | Phase::Final))
+            .filter(|operation| operation.outcome == Outcome::Ok)
             .flat_map(|operation| self.keys(operation))
             .collect();
 
@@ -290,6 +291,10 @@ impl Workload for Transactions {
         steps::parse(steps_of(&operation.input))
             .filter_map(|step| step.key.parse().ok())
             .collect()
+    }
+
+    fn reads_missing_key(&self, operation: &Operation) -> bool {
+        steps::parse(steps_of(&operation.output)).any(|step| matches!(step.value, "null" | "[]"))
     }
 
     fn request(&self, invocation: &Invocation, values: &ValueTable) -> Option<Body> {

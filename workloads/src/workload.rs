@@ -130,6 +130,13 @@ pub trait Workload: Send {
         Vec::new()
     }
 
+    /// Returns `true` if an operation is a successful read of a [key](Workload::keys) that had no
+    /// value.
+    fn reads_missing_key(&self, operation: &Operation) -> bool {
+        let _ = operation;
+        false
+    }
+
     /// Returns the request body, with `type` but without `msg_id`.
     ///
     /// Returns `None` for an operation that is local to the client, which completes `ok` at once.

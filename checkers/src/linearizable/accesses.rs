@@ -201,13 +201,11 @@ impl Accesses {
             return Ok(Some(Access::Cas(expected, self.intern_value(to)?)));
         }
 
-        let reveals_mismatch = match cas.cause_kind() {
-            Some(CauseKind::PreconditionFailed) => true,
-            // A missing key reads as null, so it differs only from the other values.
-            Some(CauseKind::KeyDoesNotExist) => self.values.text(expected) != NULL,
-            _ => false,
-        };
-        Ok(reveals_mismatch.then_some(Access::FailedCas(expected)))
+        Ok(match cas.cause_kind() {
+            Some(CauseKind::PreconditionFailed) => Some(Access::FailedCas(expected)),
+            Some(CauseKind::KeyDoesNotExist) => Some(Access::Read(self.intern_value(NULL)?)),
+            _ => None,
+        })
     }
 
     fn intern_value(&mut self, json: &str) -> Result<ValueId, Malformed> {

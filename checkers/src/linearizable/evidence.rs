@@ -176,19 +176,15 @@ impl<'a> Explainer<'a> {
             Some(key) => format!("key {}", short(key)),
             None => "the register".to_owned(),
         };
-        let is_missing_key =
-            self.operation(entry).cause_kind() == Some(&CauseKind::KeyDoesNotExist);
+        let is_cas = self.operation(entry).f == "cas";
 
         match entry.call.operation {
+            Access::Read(_) if is_cas => format!("rejected a cas because {key} does not exist"),
             Access::Read(_) if entry.rejected => format!("reported that {key} does not exist"),
             Access::Read(value) => format!("returned {} for a read of {key}", self.value(value)),
             Access::Write(value) => format!("wrote {} to {key}", self.value(value)),
             Access::Cas(from, to) => {
                 format!("set {key} from {} to {}", self.value(from), self.value(to))
-            }
-            Access::FailedCas(from) if is_missing_key => {
-                let from = self.value(from);
-                format!("rejected a cas from {from} because {key} does not exist")
             }
             Access::FailedCas(from) => {
                 let from = self.value(from);
@@ -361,10 +357,14 @@ impl<'a> Explainer<'a> {
     }
 
     fn row(&self, operation: usize, call: Call) -> Row {
-        let client = self.history.operations[operation].client;
+        let Operation { client, f, .. } = self.history.operations[operation];
+        let label = match call.operation {
+            Access::Read(_) if f == "cas" => "cas: not found".to_owned(),
+            access => self.label(access),
+        };
         Row {
             operation,
-            label: format!("c{client} {}", self.label(call.operation)),
+            label: format!("c{client} {label}"),
             call,
         }
     }

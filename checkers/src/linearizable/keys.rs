@@ -4,8 +4,8 @@
 //! until it is written. The value of a `read` or `write` is `[key, value]`, and that of a `cas` is
 //! `[key, [from, to]]`.
 //!
-//! Rejected operations are checked too. A read that fails with error 20 implies that the value was
-//! null, and a cas that fails with error 20 or 22 implies that the value was not `from`. If the
+//! Rejected operations are checked too. A read or cas that fails with error 20 implies that the value
+//! was null, and a cas that fails with error 22 implies that the value was not `from`. If the
 //! history is linearizable without them, the anomaly is `wrongly-rejected` instead of
 //! `not-linearizable`.
 //!

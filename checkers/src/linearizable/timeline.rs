@@ -210,6 +210,7 @@ impl Builder<'_> {
     /// Converts `call`, whose index in [`History::operations`] is `id`.
     fn operation(&self, id: usize, call: &Call) -> RegisterOperation {
         let action = match call.operation {
+            Access::Read(_) if self.history.operations[id].f == "cas" => Action::CasNotFound,
             Access::Read(value) => Action::Read {
                 value: self.text(value),
             },

@@ -66,6 +66,8 @@ pub struct EngineOptions {
     pub storm_limit: u64,
     /// The maximum number of nodes that have been spawned but have not yet replied to `init`.
     pub spawn_limit: usize,
+    /// `true` to require progress of a majority of the nodes before the final heal.
+    pub majority_phase: bool,
 }
 
 impl Default for EngineOptions {
@@ -75,6 +77,7 @@ impl Default for EngineOptions {
             wipe: false,
             storm_limit: crate::storm::DEFAULT_LIMIT,
             spawn_limit: 32,
+            majority_phase: false,
         }
     }
 }

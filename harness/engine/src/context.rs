@@ -123,6 +123,14 @@ impl Context {
         self.journal.record_drop(now, id, reason);
     }
 
+    /// Returns `true` if `node` has sent a message to another node, or was sent one.
+    pub(crate) fn talks_to_peers(&self, node: usize) -> bool {
+        self.traffic.links().any(|(src, dest, _)| {
+            let is_between_nodes = self.directory.is_node(src) && self.directory.is_node(dest);
+            is_between_nodes && (src.index() == node) != (dest.index() == node)
+        })
+    }
+
     /// Returns `true` if any incarnation of `node` has sent a request to a service.
     pub(crate) fn uses_service(&self, node: usize) -> bool {
         let mut links = self.traffic.links();

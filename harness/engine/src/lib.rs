@@ -107,7 +107,7 @@ pub use io::{Exit, Input, Output};
 pub use journal::{Journal, Omitted};
 pub use messaging::{Directory, DropReason, Traffic, Volume};
 pub use nemesis::{FaultNote, FaultRecord, MessageTypes, NoEffectReason, UnfiredFault};
-pub use outcome::{FinishedRun, Progress, Suspension};
+pub use outcome::{Downtime, FinishedRun, Progress, Suspension};
 pub use sockets::{ClosedPort, Destination, FailedAttempt, SocketUsage};
 pub use stage::{EndReason, Milestones, Stage};
 pub use swelkie_checkers::Crash;

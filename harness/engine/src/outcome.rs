@@ -23,6 +23,17 @@ pub struct Suspension {
     pub duration: Duration,
 }
 
+/// A period from the end of a node's process until the node was initialized again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Downtime {
+    /// The node's index.
+    pub node: usize,
+    /// The time at which the node went down.
+    pub start: Time,
+    /// The time at which the node was up again, or [`Time::MAX`].
+    pub end: Time,
+}
+
 /// Everything that the engine recorded about a run.
 pub struct FinishedRun {
     /// The workload, which can check the history.
@@ -33,6 +44,8 @@ pub struct FinishedRun {
     pub client_programs: bool,
     /// The client operations that the workload checks.
     pub history: History,
+    /// The record of the majority phase, if the run had one.
+    pub majority: Option<ProgressRecord>,
     /// The record of the progress phase, if the run had one.
     pub progress: Option<ProgressRecord>,
     /// The reason why Maelstrom might not have seen the nodes converge, if there is one.
@@ -60,12 +73,16 @@ pub struct FinishedRun {
     pub throttled: Vec<NodeId>,
     /// Number of times that a node came up again after being killed.
     pub restarts: u64,
+    /// The periods during which nodes were down.
+    pub downtimes: Vec<Downtime>,
     /// The reason that the run ended.
     pub end_reason: EndReason,
     /// The times of the run's stages.
     pub milestones: Milestones,
     /// The periods during which the harness was suspended. Always empty in a simulation.
     pub suspensions: Vec<Suspension>,
+    /// The time that the nodes were given to recover.
+    pub recovery_timeout: Duration,
     /// Number of rounds of final reads.
     pub rounds: u32,
     /// `true` if the run completed and either used up the recovery timeout or has no final reads.

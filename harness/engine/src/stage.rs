@@ -15,6 +15,8 @@ pub enum Stage {
     Starting,
     /// The main phase: clients invoke operations and faults are injected.
     Operating,
+    /// The majority phase: only a majority has healed, and must serve the basic operations.
+    Degraded,
     /// The time limit has passed and faults are healed. Operations in flight are completing.
     Draining,
     /// Clients are performing rounds of final reads.
@@ -31,6 +33,7 @@ impl fmt::Display for Stage {
         f.write_str(match self {
             Stage::Starting => "starting",
             Stage::Operating => "running",
+            Stage::Degraded => "degraded",
             Stage::Draining => "draining",
             Stage::Recovering => "recovering",
             Stage::Probing => "probing",

@@ -73,6 +73,7 @@ mod entries;
 pub mod format;
 mod keyword;
 mod kinds;
+mod minority;
 mod nemesis;
 mod pattern;
 mod plan;

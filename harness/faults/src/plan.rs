@@ -182,6 +182,8 @@ pub enum Origin {
     Unnamed,
     /// `[random]` or `--nemesis`. The generated name is like `random-kill-1` or `nemesis-kill-1`.
     Random,
+    /// `--availability majority`. The engine adds this fault, and a saved schedule lacks it.
+    MajorityPhase,
 }
 
 /// A fault whose random choices have been made.

@@ -4,6 +4,7 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::time::Duration;
 
+use swelkie_checkers::availability::Availability;
 use swelkie_engine::{EngineOptions, Rate, Recovery};
 use swelkie_faults::{DEFAULT_INTERVAL, FaultKind};
 use swelkie_network::{Latency, LatencyShape, node_names};
@@ -313,9 +314,11 @@ impl RunSpec {
     /// Returns the settings of the recovery phase. Planning raises the timeout on a slow network.
     #[must_use]
     pub fn recovery(&self) -> Recovery {
+        // Without clients, nothing shows when the nodes have converged, and virtual time is cheap.
+        let must_wait = self.sim() && !self.has_workload() && self.client.is_none();
         Recovery {
             timeout: self.recovery.unwrap_or(Duration::from_secs(10)),
-            fixed: self.recovery_fixed == Some(true),
+            fixed: self.recovery_fixed == Some(true) || must_wait,
         }
     }
 
@@ -336,6 +339,7 @@ impl RunSpec {
     pub fn engine_options(&self) -> EngineOptions {
         let default = EngineOptions::default();
         EngineOptions {
+            majority_phase: self.availability == Some(Availability::Majority),
             wipe: self.wipe == Some(true),
             storm_limit: self.storm_limit.unwrap_or(default.storm_limit),
             spawn_limit: self.spawn_limit.unwrap_or(default.spawn_limit),

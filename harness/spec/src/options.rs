@@ -325,7 +325,7 @@ options! {
     #[default = "random, and printed"]
     Seed("seed") => seed: Seed = SEED;
 
-    /// Require this fraction of operations to succeed: total, 0.999 or 99.9%
+    /// Require a success rate (total, 0.999 or 99.9%), or progress without a minority (majority)
     Availability("availability") => availability: Availability = AVAILABILITY;
 
     /// Require a condition on a metric: 'net.until-recovery.msgs-per-op < 20'

@@ -334,7 +334,7 @@ fn utf8(text: &OsStr) -> Result<&str, ValueError> {
 
 fn check_availability(availability: &Availability) -> Result<(), ValueError> {
     match *availability {
-        Availability::Total => Ok(()),
+        Availability::Total | Availability::Majority => Ok(()),
         Availability::AtLeast(fraction) => parse::check_fraction(fraction),
     }
 }

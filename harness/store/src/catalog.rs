@@ -38,7 +38,7 @@ fn add_run_metrics(catalog: &mut MetricCatalog) {
 
     let quantiles = ["p50", "p99", "max"];
     catalog.add_all(MetricKind::Duration, "harness.lateness", &quantiles);
-    let phases = ["startup", "recovery", "first-success"];
+    let phases = ["startup", "recovery", "first-success", "longest-outage"];
     catalog.add_all(MetricKind::Duration, "time", &phases);
 
     catalog.add(MetricKind::Count, "recovery.rounds");

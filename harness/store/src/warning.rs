@@ -44,6 +44,8 @@ pub enum WarningKind {
     PendingOperations,
     /// The nodes converged too late for Maelstrom's single final read.
     LateConvergence,
+    /// No operation succeeded for a long time, although a majority was up and connected.
+    Outage,
     /// The workload's checker has a caveat.
     Checker,
     /// The propagation of values could not be analyzed in full.

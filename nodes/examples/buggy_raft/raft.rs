@@ -20,6 +20,9 @@ const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(50);
 const ELECTION_TIMEOUT: Duration = Duration::from_millis(150);
 /// Shorter than the election timeout, to allow for clock drift.
 const LEASE: Duration = Duration::from_millis(120);
+/// The time after which a leader without a majority steps down. It is long, so that it does not hide
+/// the bugs of isolated leaders.
+const QUORUM_TIMEOUT: Duration = Duration::from_secs(5);
 /// The maximum number of entries in a request to a follower whose log may not match.
 const PROBE_ENTRIES: usize = 4;
 
@@ -39,6 +42,8 @@ struct Progress {
     pipelining: bool,
     /// The latest round that the follower has confirmed.
     round: Round,
+    /// The time of the last reply or else of the election, since the start of this node.
+    last_reply: Duration,
 }
 
 /// A read that is served outside the log.
@@ -136,6 +141,7 @@ impl Raft {
         self.now = now;
         if now >= self.next_timeout() {
             match self.role {
+                Role::Leader if self.has_lost_quorum() => self.become_follower(None),
                 Role::Leader => self.start_round(),
                 _ if now >= self.election_deadline => self.start_election(),
                 _ => self.request_votes(),
@@ -248,6 +254,14 @@ impl Raft {
         self.reads.clear();
     }
 
+    /// Returns `true` if no majority has replied for long. The heartbeats of a leader that can only
+    /// send would prevent elections forever (section 6.2 of Ongaro's dissertation).
+    fn has_lost_quorum(&self) -> bool {
+        let uptime = self.now - self.started;
+        let last_reply = self.reached_by(self.majority(), uptime, |peer| peer.last_reply);
+        uptime > last_reply + self.scaled(QUORUM_TIMEOUT)
+    }
+
     fn reset_election_timer(&mut self) {
         // Every `RandomState` has different keys, so the hash is a new random number.
         let jitter = RandomState::new().hash_one(()) as f64 / u64::MAX as f64;
@@ -326,6 +340,7 @@ impl Raft {
         for peer in &self.peers {
             let progress = Progress {
                 sent: self.storage.log().len(),
+                last_reply: self.now - self.started,
                 ..Progress::default()
             };
             self.progress.insert(peer.clone(), progress);
@@ -486,6 +501,7 @@ impl Raft {
     fn advance_commit(&mut self) {
         let replicas = match self.variant {
             Variant::MinorityCommit => (self.majority() - 1).max(1),
+            Variant::UnanimousCommit => self.peers.len() + 1,
             _ => self.majority(),
         };
         let index = self.reached_by(replicas, self.storage.log().len(), |peer| peer.matched);
@@ -649,9 +665,11 @@ impl Raft {
         if self.variant == Variant::LeaseFromReply {
             round.time = self.lease_clock();
         }
-        if let Some(progress) = self.progress.get_mut(peer)
-            && round.number > progress.round.number
-        {
+        let Some(progress) = self.progress.get_mut(peer) else {
+            return;
+        };
+        progress.last_reply = self.now - self.started;
+        if round.number > progress.round.number {
             progress.round = round;
         }
     }

@@ -62,6 +62,9 @@ pub(crate) enum Variant {
     /// Limits a follower's commit index by its log length instead of the last matched entry. A
     /// deposed leader misses two elections, and then applies its uncommitted entries.
     CommitUnmatched,
+    /// Commits only entries that every follower has stored. That is safe, but nothing commits while
+    /// one node is cut off, which only `--availability majority` rejects.
+    UnanimousCommit,
 
     // Stale and duplicated messages.
     /// Counts votes from earlier terms. A delayed vote elects a node that lacks committed entries.

@@ -12,7 +12,7 @@ const READ_YOUR_WRITES: &str = "violates read-your-writes";
 /// Returns the first anomaly of operations that run one after the other, separated by `;`.
 ///
 /// An operation is `<process> <f> <value>`, optionally followed by `fail`, `info`, or `rejected`
-/// for a read that reports a missing key.
+/// for a read or cas that reports a missing key.
 fn anomaly(operations: &str) -> Anomaly {
     let mut builder = HistoryBuilder::new(1);
     for (index, operation) in (0..).zip(operations.split(';')) {
@@ -122,5 +122,18 @@ fn unrelated_failed_write_is_not_blamed() {
     ] {
         let text = anomaly(operations).text;
         assert!(!text.contains("failed"), "{text}");
+    }
+}
+
+#[test]
+fn cas_that_misses_its_key_is_shown_as_a_cas() {
+    let anomaly = anomaly("0 write 5; 1 cas [6,7] rejected");
+    assert_eq!(anomaly.kind, "wrongly-rejected");
+    for claim in [
+        "rejected a cas because key 0 does not exist",
+        "c1 cas: not found",
+        "Maelstrom would accept",
+    ] {
+        assert!(anomaly.text.contains(claim), "{}", anomaly.text);
     }
 }

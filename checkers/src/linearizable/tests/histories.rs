@@ -57,6 +57,24 @@ proptest! {
     }
 
     #[test]
+    fn cas_with_error_20_is_a_read_of_null(calls in Workload::small(Some(3)).corrupted(), from in 1..4_u32) {
+        let mut history = history(&calls, |_| 0);
+        for (operation, call) in history.operations.iter_mut().zip(&calls) {
+            if call.operation == Access::Read(0) && call.end.is_some() {
+                operation.f = "cas";
+                operation.input = Value::Json(format!("[0,[{from},70]]").into());
+                operation.outcome = Outcome::Fail;
+                operation.cause = Some(Box::new(Cause {
+                    kind: "key-does-not-exist".into(),
+                    text: String::new(),
+                    affected: false,
+                }));
+            }
+        }
+        prop_assert_eq!(keys::check(&history).validity != Validity::Invalid, brute_force(&calls));
+    }
+
+    #[test]
     fn evidence_is_a_counterexample(
         calls in prop_oneof![
             Workload::small(Some(3)).corrupted(),

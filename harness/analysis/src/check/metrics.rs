@@ -4,7 +4,7 @@ use rustc_hash::FxHashSet;
 use swelkie_checkers::{Metric, Metrics, Phase};
 use swelkie_engine::FinishedRun;
 
-use super::progress;
+use super::{majorities, progress};
 
 /// Sets the metrics of the network, of the phases of the run, and of the nodes.
 pub(super) fn set(run: &FinishedRun, metrics: &mut Metrics) {
@@ -96,6 +96,9 @@ fn set_times(run: &FinishedRun, metrics: &mut Metrics) {
     if let (Some(healed), Some(recovered)) = (milestones.healed, milestones.recovered) {
         let span = recovered.nanos() - healed.nanos();
         metrics.set("time.recovery", Metric::Duration(span));
+    }
+    if let Some(time) = majorities::longest_outage(run) {
+        metrics.set("time.longest-outage", Metric::Duration(time));
     }
     if let Some(time) = progress::time_to_first_success(run) {
         metrics.set("time.first-success", Metric::Duration(time));

@@ -6,6 +6,7 @@
 
 mod external;
 pub(crate) mod headline;
+mod majorities;
 mod metrics;
 mod outages;
 mod progress;
@@ -47,7 +48,7 @@ pub use violations::Strictness;
 /// The requirements on a run in addition to those of its workload.
 #[derive(Clone, Debug, Default)]
 pub struct Requirements {
-    /// The fraction of operations that must succeed.
+    /// The operations that must succeed.
     pub availability: Option<Availability>,
     /// Conditions on metrics.
     pub assertions: Vec<Assertion>,

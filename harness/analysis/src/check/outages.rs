@@ -40,7 +40,7 @@ pub(super) fn long_earlier_outage(
 
     let longest = [all, writes]
         .iter()
-        .flat_map(|requests| ended_outages(requests, &run.faults))
+        .flat_map(|requests| ended_outages(requests, &run.faults, workload))
         .max_by_key(|outage| outage.fault_free)?;
     (longest.fault_free >= record.base_timeout / LONG_OUTAGE_DIVISOR).then_some(longest)
 }
@@ -108,7 +108,7 @@ fn without_final_stall<'a>(
     let mut stuck = Stuck::at_end(unfinished, workload);
     let mut kept = Vec::new();
     for &operation in requests.iter().rev() {
-        if is_success(operation) {
+        if is_success(operation, workload) {
             stuck.remove(operation);
             kept.push(operation);
         } else if !stuck.blocks(operation) {
@@ -123,13 +123,17 @@ fn without_final_stall<'a>(
 ///
 /// An outage is a series of failed requests, followed by a successful one. Only the failures on the
 /// node that served the successful request count, because followers may reject requests at any time.
-fn ended_outages(requests: &[&Operation], faults: &[FaultRecord]) -> Vec<Outage> {
+fn ended_outages(
+    requests: &[&Operation],
+    faults: &[FaultRecord],
+    workload: &dyn Workload,
+) -> Vec<Outage> {
     let mut outages = Vec::new();
     let mut failures: Vec<&Operation> = Vec::new();
     let mut last_success = 0;
 
     for &operation in requests {
-        if !is_success(operation) {
+        if !is_success(operation, workload) {
             failures.push(operation);
             continue;
         }

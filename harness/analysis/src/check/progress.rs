@@ -1,4 +1,4 @@
-//! Checks that the cluster worked again after its faults.
+//! Checks that the cluster worked again after its faults, and in the majority phase.
 //!
 //! A failed progress phase makes a run invalid only if nothing else can explain the failure. A
 //! finite run cannot prove that a cluster is stuck forever, so the cluster's own past is consulted
@@ -9,40 +9,37 @@ use std::collections::{BTreeMap, BTreeSet};
 use swelkie_checkers::coverage::Role;
 use swelkie_checkers::{Anomaly, AnomalyKind, CauseKind, MAX_EXAMPLES, Nanos, Operation, Validity};
 use swelkie_engine::{Excuse, FaultRecord, FinishedRun, ProgressRecord};
+use swelkie_faults::Origin;
+use swelkie_protocol::Time;
 use swelkie_protocol::text::{counted, excerpt, list, short};
 use swelkie_protocol::units::{short_duration, timestamp};
 use swelkie_workloads::progress::{Probe, ProbeKind, is_success};
 
 use super::outages;
+use crate::faults::escape;
 
 /// The maximum number of faults, nodes or errors that the evidence lists.
 const MAX_LISTED: usize = 5;
 
 /// Returns the `no-progress` anomaly and its validity, if the progress phase of `run` failed.
 pub(super) fn check(run: &FinishedRun) -> Option<(Validity, Anomaly)> {
-    let record = run.progress.as_ref()?;
-    if record.stalled.is_empty() {
-        return None;
-    }
+    let stall = Stall::new(run, run.progress.as_ref()?)?;
+    let healed = run.milestones.healed.unwrap_or(stall.record.start);
+    Some(stall.judge(AnomalyKind::NoProgress, "no fault was injected", healed))
+}
 
-    let stall = Stall::new(run, record);
-    let mut lines = vec![stall.describe_failure()];
-    lines.extend(stall.describe_last_success());
-    lines.push(stall.describe_errors());
+/// Returns the `unavailable` anomaly and its validity, if the majority phase of `run` failed.
+pub(super) fn check_majority(run: &FinishedRun) -> Option<(Validity, Anomaly)> {
+    let stall = Stall::new(run, run.majority.as_ref()?)?;
+    let majority = stall.list_nodes(&stall.record.nodes.iter().copied().collect());
+    let mut faults = run.faults.iter();
+    let fault = faults.find(|fault| fault.origin == Origin::MajorityPhase)?;
 
-    let validity = match stall.doubt() {
-        Some(Doubt { reason, help }) => {
-            lines.push(format!("this does not prove a bug, because {reason}"));
-            lines.push(format!("help: {help}"));
-            Validity::Unknown
-        }
-        None => Validity::Invalid,
-    };
-
-    let mut anomaly = Anomaly::new(AnomalyKind::NoProgress, lines.join("\n"));
-    anomaly.time = Some(record.start.nanos());
-    anomaly.operations = stall.evidence();
-    Some((validity, anomaly))
+    let condition = format!(
+        "the only new fault ({}) spared the majority {majority}",
+        escape(&fault.summary)
+    );
+    Some(stall.judge(AnomalyKind::Unavailable, &condition, fault.start?))
 }
 
 /// Returns `true` if no node replied to any request of the progress phase.
@@ -65,7 +62,7 @@ pub(super) fn time_to_first_success(run: &FinishedRun) -> Option<Nanos> {
         .collect();
     let first_success = since_heal
         .iter()
-        .filter(|operation| is_success(operation))
+        .filter(|operation| is_success(operation, &*run.workload))
         .filter_map(|operation| operation.completed)
         .min()?;
 
@@ -99,21 +96,56 @@ struct Doubt {
 struct Stall<'a> {
     run: &'a FinishedRun,
     record: &'a ProgressRecord,
-    /// The completed requests of the run with their indices, in completion order.
+    /// The completed requests up to the end of the phase with their indices, in completion order.
     requests: Vec<(usize, &'a Operation)>,
 }
 
 impl<'a> Stall<'a> {
-    fn new(run: &'a FinishedRun, record: &'a ProgressRecord) -> Stall<'a> {
+    /// Returns `None` if the phase did not fail.
+    fn new(run: &'a FinishedRun, record: &'a ProgressRecord) -> Option<Stall<'a>> {
+        if record.stalled.is_empty() {
+            return None;
+        }
+
+        let end = record.first_operation + record.operations.len();
         let mut requests: Vec<_> = requests(run)
-            .filter(|(_, operation)| operation.completed.is_some())
+            .filter(|&(index, operation)| index < end && operation.completed.is_some())
             .collect();
         requests.sort_by_key(|(_, operation)| operation.completed);
-        Stall {
+        Some(Stall {
             run,
             record,
             requests,
-        }
+        })
+    }
+
+    /// Returns the anomaly and its validity. `condition` says why the cluster should have worked
+    /// from the time `since`.
+    fn judge(&self, kind: AnomalyKind, condition: &str, since: Time) -> (Validity, Anomaly) {
+        let end = self.record.end;
+        let failure = self.describe_failure();
+        let mut lines = vec![format!(
+            "{failure}, although {condition} from {since} to {end}"
+        )];
+        lines.extend(self.describe_last_success());
+        lines.push(self.describe_errors());
+
+        let wait = short_duration(end - since);
+        let validity = if let Some(Doubt { reason, help }) = self.doubt() {
+            lines.push(format!("this does not prove a bug, because {reason}"));
+            lines.push(format!("help: {help}"));
+            Validity::Unknown
+        } else {
+            lines.push(format!(
+                "help: the run waited for {wait}; raise --recovery to wait longer"
+            ));
+            Validity::Invalid
+        };
+
+        let mut anomaly = Anomaly::new(kind, lines.join("\n"));
+        anomaly.time = Some(self.record.start.nanos());
+        anomaly.operations = self.evidence();
+        (validity, anomaly)
     }
 
     /// Returns `true` if `operation` needs what `probe` needs: the same key, or else the same kind
@@ -137,7 +169,7 @@ impl<'a> Stall<'a> {
     fn attempts(&self) -> impl DoubleEndedIterator<Item = (usize, &'a Operation)> {
         self.requests.iter().copied().filter(|&(index, operation)| {
             index >= self.record.first_operation
-                && !is_success(operation)
+                && !is_success(operation, &*self.run.workload)
                 && self.is_stalled(operation)
         })
     }
@@ -146,7 +178,7 @@ impl<'a> Stall<'a> {
     fn last_success(&self) -> Option<(usize, &'a Operation)> {
         self.requests.iter().copied().rfind(|&(index, operation)| {
             index < self.record.first_operation
-                && is_success(operation)
+                && is_success(operation, &*self.run.workload)
                 && self.is_stalled(operation)
         })
     }
@@ -166,12 +198,10 @@ impl<'a> Stall<'a> {
     fn describe_failure(&self) -> String {
         let nodes = self.attempts().map(|(_, operation)| operation.node);
         format!(
-            "{} never succeeded in {} on {}, although no fault was injected from {} to {}",
+            "{} never succeeded in {} on {}",
             self.list_stalled_probes(),
             counted(self.attempts().count() as u64, "attempt", "attempts"),
             self.list_nodes(&nodes.collect()),
-            self.run.milestones.healed.unwrap_or(self.record.start),
-            self.run.milestones.end,
         )
     }
 
@@ -310,6 +340,10 @@ impl<'a> Stall<'a> {
                 ),
                 help: "store the node's state in its data directory, which is its working \
                        directory unless you pass --cwd, or test it without kills",
+            },
+            Excuse::LineDiscarded(node) => Doubt {
+                reason: format!("a line that {} wrote was discarded", nodes[node]),
+                help: "raise --line-limit",
             },
             Excuse::MessageLoss => Doubt {
                 reason: "the network loses messages even without faults".to_owned(),

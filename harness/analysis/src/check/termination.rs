@@ -73,6 +73,8 @@ pub(super) fn check(run: &FinishedRun) -> Verdict {
 pub(super) fn interruption(run: &FinishedRun, ignored: &[Anomaly], assertions: usize) -> Anomaly {
     let stage = if run.milestones.zero.is_none() {
         "while nodes were starting"
+    } else if run.milestones.healed.is_none() && run.milestones.end > run.milestones.limit {
+        "before the final heal"
     } else if run.milestones.healed.is_none() {
         "before the time limit"
     } else if run.progress.is_some() {

@@ -14,7 +14,7 @@ use swelkie_protocol::units::short_duration;
 use swelkie_store::report::{Warning, WarningKind};
 use swelkie_workloads::{FinalState, Independence};
 
-use super::Requirements;
+use super::{Requirements, majorities};
 
 /// The maximum number of stalls of the harness that are listed.
 const MAX_STALLS: usize = 3;
@@ -32,7 +32,7 @@ pub(super) fn of_run(
     let faults: Vec<&FaultRecord> = run
         .faults
         .iter()
-        .filter(|fault| !unfired.contains(&fault.index))
+        .filter(|fault| !unfired.contains(&fault.index) && fault.origin != Origin::MajorityPhase)
         .collect();
 
     let mut warnings: Vec<Warning> = [
@@ -62,6 +62,9 @@ pub(super) fn of_run(
         && let Some(warning) = late_convergence(run)
     {
         warnings.push(warning);
+    }
+    if verdict.validity == Validity::Valid {
+        warnings.extend(majorities::warning(run));
     }
     warnings.extend(verdict.warnings.iter().map(Warning::from));
     warnings

@@ -39,6 +39,7 @@ pub(super) fn check(run: &FinishedRun, requirements: &Requirements) -> WorkloadC
     }
 
     verdict = with_progress(run, verdict);
+    verdict = with_majority(run, verdict);
     verdict.metrics.0.extend(stats::metrics(&run.history).0);
     WorkloadCheck {
         verdict,
@@ -95,6 +96,26 @@ fn with_progress(run: &FinishedRun, workload_verdict: Verdict) -> Verdict {
         return workload_verdict;
     }
     workload_verdict.merge(stall)
+}
+
+/// Adds a failure of the majority phase to `verdict`, unless it would only repeat or dilute a
+/// violation.
+fn with_majority(run: &FinishedRun, verdict: Verdict) -> Verdict {
+    let Some((validity, anomaly)) = progress::check_majority(run) else {
+        return verdict;
+    };
+    let mut stall = Verdict::valid();
+    stall.add_anomaly(validity, anomaly);
+
+    let is_stuck_with_all_nodes = run
+        .progress
+        .as_ref()
+        .is_some_and(|record| !record.stalled.is_empty());
+    match verdict.validity {
+        Validity::Invalid if validity == Validity::Unknown || is_stuck_with_all_nodes => verdict,
+        Validity::Invalid => verdict.merge(stall),
+        Validity::Unknown | Validity::Valid => stall.merge(verdict),
+    }
 }
 
 /// Points to `--no-cas` if the node does not implement `cas`.

@@ -52,9 +52,12 @@ pub fn added_history(archive: &Archive, operations: &Operations) -> History {
         });
     }
 
+    let mut has_final_reads_begun = false;
     for add in &operations.all {
-        // The values of the progress phase need not spread.
-        if add.progress || !matches!(&*add.f, "broadcast" | "add") {
+        // The values of the progress phase need not spread, unlike those of the majority phase.
+        let is_late = add.progress && has_final_reads_begun;
+        has_final_reads_begun |= add.recovery;
+        if is_late || !matches!(&*add.f, "broadcast" | "add") {
             continue;
         }
         // An input that is not a valid value cannot be traced.

@@ -105,6 +105,17 @@ impl Prober {
     /// Records that the current attempt has succeeded.
     pub(super) fn on_success(&mut self, now: Time) -> Step {
         self.pending.pop_front();
+        self.start_over(now)
+    }
+
+    /// Records that all probes except for those in `pending` have succeeded in another way.
+    pub(super) fn continue_with(&mut self, now: Time, pending: &[Probe]) -> Step {
+        self.pending = pending.iter().copied().collect();
+        self.start_over(now)
+    }
+
+    /// Restarts the timeout after a success.
+    fn start_over(&mut self, now: Time) -> Step {
         self.last_success = now;
         self.sweep_start = now;
         self.failed_attempts = 0;

@@ -3,18 +3,23 @@
 //! An error reply shows that a node is alive, but "no leader" is also what a stuck cluster replies.
 //! As in TigerBeetle's VOPR, a run therefore ends with a fault-free phase in which each basic
 //! operation must succeed through at least one node. The [`Prober`] decides what to try and when.
+//! Before a simulation gives up, it applies a steady [`Load`].
 //!
 //! The phase must not change what the run measured, so the network statistics are taken at its
 //! start.
+//!
+//! The optional *majority phase* is a progress phase before the final heal, in which a minority of
+//! the nodes is impaired. Its operations stay in the history, because the final reads follow them.
 
 use std::time::Duration;
 
-use swelkie_checkers::{Anomaly, History, Operation, Phase, liveness};
+use swelkie_checkers::{Anomaly, History, Operation, Phase, Silence, liveness};
 use swelkie_network::LinkFault;
 use swelkie_protocol::Time;
 use swelkie_workloads::Workload;
-use swelkie_workloads::progress::{self, Probe};
+use swelkie_workloads::progress::{self, Probe, ProbeKind};
 
+use super::load::{Load, LoadConfig};
 use super::operations::Operations;
 use super::prober::{Persistence, Prober, Step};
 use crate::cluster::Cluster;
@@ -27,17 +32,21 @@ const RECOVERY_TIMEOUTS: u32 = 10;
 /// for its timers, a consensus protocol elects a leader only by luck, but does so eventually.
 const LINK_LATENCIES: u32 = 1000;
 
-/// The record of a run's progress phase.
+/// The record of a run's progress phase or majority phase.
 #[derive(Clone, Debug)]
 pub struct ProgressRecord {
     /// The start of the phase.
     pub start: Time,
+    /// The time at which the phase gave up, or else its start.
+    pub end: Time,
+    /// The indices of the nodes through which the probes were tried.
+    pub nodes: Vec<usize>,
     /// The time without any success after which the phase fails, unless a slow network or a clock
     /// step extends it.
     pub base_timeout: Duration,
     /// The index in the history of the first of `operations`.
     pub first_operation: usize,
-    /// The operations of the phase, in order.
+    /// The operations of the phase, in order. A majority phase has them only if it gave up.
     pub operations: Vec<Operation>,
     /// Some probes that failed to the end. Empty if the phase succeeded or was cut short.
     pub stalled: Vec<Probe>,
@@ -59,6 +68,8 @@ pub enum Excuse {
     Wiped(usize),
     /// The node with this index was killed, and had stored nothing on disk or in a service.
     StoresNothing(usize),
+    /// The harness discarded a long line of the node with this index.
+    LineDiscarded(usize),
     /// The network loses messages even without faults.
     MessageLoss,
     /// The run is live, where a conclusive wait would take too long.
@@ -75,6 +86,7 @@ pub(crate) struct ProgressConfig {
     latency: Duration,
     /// `true` if the network loses messages even without faults.
     is_lossy: bool,
+    load: LoadConfig,
 }
 
 impl ProgressConfig {
@@ -94,6 +106,7 @@ impl ProgressConfig {
             base_timeout,
             latency: config.network.mean_latency(),
             is_lossy: permanent_faults.any(|(_, fault)| loses_messages(fault)),
+            load: LoadConfig::new(config),
         }
     }
 
@@ -110,28 +123,35 @@ impl ProgressConfig {
     }
 }
 
-/// The state of the progress phase.
+/// The state of the progress phase or the majority phase.
 pub(crate) struct ProgressPhase {
     config: ProgressConfig,
+    is_majority_phase: bool,
     record: ProgressRecord,
+    /// All probes of the phase. There is at least one.
+    probes: Vec<Probe>,
     prober: Prober,
     /// The client slot of each node.
     slots: Vec<usize>,
     status: Status,
 }
 
-#[derive(Clone, Copy)]
 enum Status {
     /// The next attempt is due at this time.
     Waiting(Time),
     /// The operation with this index is in flight.
     Probing(usize),
-    /// All probes have succeeded, and the silent nodes are being asked once more.
-    Rechecking,
+    /// The prober has given up on the `stalled` probes.
+    UnderLoad {
+        load: Box<Load>,
+        stalled: Vec<Probe>,
+    },
+    /// All probes have succeeded, and these silent nodes have yet to be asked once more.
+    Rechecking(Vec<usize>),
 }
 
 impl ProgressPhase {
-    /// Starts the phase, or returns `None` if it could not change the verdict.
+    /// Starts the progress phase, or returns `None` if it could not change the verdict.
     pub(crate) fn start(
         now: Time,
         config: ProgressConfig,
@@ -139,13 +159,7 @@ impl ProgressPhase {
         cluster: &Cluster,
         cx: &mut Context,
     ) -> Option<ProgressPhase> {
-        let probes = progress::required_probes(operations.workload(), operations.history());
         let mut nodes: Vec<usize> = cluster.fleet.up_nodes().collect();
-
-        // A crash already makes the run invalid.
-        if probes.is_empty() || nodes.is_empty() || cluster.fleet.any_crashed() {
-            return None;
-        }
 
         // A node is silent if it left its last request unanswered. If all are, that is already
         // reported, and more timeouts would only keep the user of a live run waiting.
@@ -157,17 +171,64 @@ impl ProgressPhase {
         // Silent nodes are tried last, because they may time out again.
         nodes.sort_by_key(|&node| is_silent[node]);
 
+        let probes = progress::required_probes(operations.workload(), operations.history());
+        ProgressPhase::new(now, config, probes, nodes, operations, cluster, cx)
+    }
+
+    /// Starts the majority phase, or returns `None` if it could not change the verdict.
+    ///
+    /// Restarts are not waited for, because a node may need the minority to finish its `init`.
+    pub(crate) fn start_on_majority(
+        now: Time,
+        config: ProgressConfig,
+        majority: Vec<usize>,
+        operations: &mut Operations,
+        cluster: &Cluster,
+        cx: &mut Context,
+    ) -> Option<ProgressPhase> {
+        // An operation that has not worked yet may do so after the final heal, and then counts.
+        let workload = operations.workload();
+        let mut probes = progress::required_probes(workload, operations.history());
+        for probe in workload.probes(operations.history()) {
+            if probe.key().is_none() && !probes.contains(&probe) {
+                probes.push(probe);
+            }
+        }
+
+        let mut phase = ProgressPhase::new(now, config, probes, majority, operations, cluster, cx)?;
+        phase.is_majority_phase = true;
+        Some(phase)
+    }
+
+    fn new(
+        now: Time,
+        config: ProgressConfig,
+        probes: Vec<Probe>,
+        nodes: Vec<usize>,
+        operations: &mut Operations,
+        cluster: &Cluster,
+        cx: &mut Context,
+    ) -> Option<ProgressPhase> {
+        // A crash already makes the run invalid.
+        if probes.is_empty() || nodes.is_empty() || cluster.fleet.any_crashed() {
+            return None;
+        }
+
         let persistence = if config.is_simulated {
             Persistence::Thorough
         } else {
             Persistence::UntilTimeout
         };
-        let prober = Prober::new(now, probes, nodes, config.timeout(cluster), persistence);
+        let timeout = config.timeout(cluster);
+        let prober = Prober::new(now, probes.clone(), nodes.clone(), timeout, persistence);
 
         Some(ProgressPhase {
             config,
+            is_majority_phase: false,
             record: ProgressRecord {
                 start: now,
+                end: now,
+                nodes,
                 base_timeout: config.base_timeout,
                 first_operation: operations.history().operations.len(),
                 operations: Vec::new(),
@@ -176,17 +237,19 @@ impl ProgressPhase {
                 excuse: None,
                 revealed: Vec::new(),
             },
+            probes,
             prober,
             slots: operations.add_clients(cx),
             status: Status::Waiting(now),
         })
     }
 
-    /// Returns the time of the next attempt, or [`Time::MAX`] while one is in flight.
+    /// Returns the time of the next attempt, or [`Time::MAX`] while the phase waits for a reply.
     pub(crate) fn next_deadline(&self) -> Time {
-        match self.status {
-            Status::Waiting(time) => time,
-            Status::Probing(_) | Status::Rechecking => Time::MAX,
+        match &self.status {
+            Status::Waiting(time) => *time,
+            Status::UnderLoad { load, .. } => load.next_deadline(),
+            Status::Probing(_) | Status::Rechecking(_) => Time::MAX,
         }
     }
 
@@ -198,13 +261,18 @@ impl ProgressPhase {
         cluster: &Cluster,
         cx: &mut Context,
     ) {
+        if let Status::UnderLoad { load, .. } = &mut self.status {
+            load.on_deadline(now, operations, cluster, cx);
+            return;
+        }
+
         let slot = self.slots[self.prober.node()];
         let invocation = operations.generate_probe(slot, self.prober.probe().kind);
         let op = operations.invoke(now, slot, invocation, Phase::Progress, cluster, cx);
         self.status = Status::Probing(op);
     }
 
-    /// Evaluates the current attempt once it has completed. Returns `true` if the phase is over.
+    /// Evaluates the attempts that have completed. Returns `true` if the phase is over.
     pub(crate) fn advance(
         &mut self,
         now: Time,
@@ -212,66 +280,107 @@ impl ProgressPhase {
         cluster: &Cluster,
         cx: &mut Context,
     ) -> bool {
-        let attempt = match self.status {
-            Status::Waiting(_) => return false,
-            Status::Rechecking => return operations.slots().is_idle(),
-            Status::Probing(op) => &operations.history().operations[op],
-        };
-        if attempt.completed.is_none() {
-            return false;
+        match self.next_step(now, operations) {
+            None => {}
+            // A crash already makes the run invalid, and may explain any lack of progress.
+            Some(_) if cluster.fleet.any_crashed() => return true,
+            Some(Step::AttemptAt(time)) => self.status = Status::Waiting(time),
+            Some(Step::Done) => self.status = Status::Rechecking(self.nodes_to_recheck(operations)),
+            Some(Step::GiveUp(stalled)) => {
+                if !self.config.is_simulated || matches!(self.status, Status::UnderLoad { .. }) {
+                    self.give_up(now, stalled, operations.history(), cluster);
+                    return true;
+                }
+                let load = Box::new(self.start_load(now, operations, cx));
+                self.status = Status::UnderLoad { load, stalled };
+            }
         }
 
-        let probe = self.prober.probe();
-        let step = if progress::is_success(attempt) {
-            self.prober.on_success(now)
-        } else if cluster.fleet.any_crashed() {
-            // The crash already makes the run invalid, and may explain any lack of progress.
-            return true;
-        } else {
-            self.prober.on_failure(now)
+        let Status::Rechecking(nodes) = &mut self.status else {
+            return false;
         };
+        while operations.slots().is_idle() {
+            let Some(node) = nodes.pop() else {
+                return true;
+            };
+            let slot = self.slots[node];
+            let probe = self.probes[self.probes.len() - 1];
+            let invocation = operations.generate_probe(slot, probe.kind);
+            operations.invoke(now, slot, invocation, Phase::Progress, cluster, cx);
+        }
+        false
+    }
 
-        match step {
-            Step::AttemptAt(time) => {
-                self.status = Status::Waiting(time);
-                false
+    /// Returns the next step once the current attempt or the load is over.
+    fn next_step(&mut self, now: Time, operations: &Operations) -> Option<Step> {
+        match &mut self.status {
+            Status::Waiting(_) | Status::Rechecking(_) => None,
+            Status::Probing(op) => {
+                let attempt = &operations.history().operations[*op];
+                if attempt.completed.is_none() {
+                    None
+                } else if progress::is_success(attempt, operations.workload()) {
+                    Some(self.prober.on_success(now))
+                } else {
+                    Some(self.prober.on_failure(now))
+                }
             }
-            // The phase is over at once unless a silent node was sent another request.
-            Step::Done => {
-                self.recheck_silent_nodes(now, probe, operations, cluster, cx);
-                operations.slots().is_idle()
-            }
-            Step::GiveUp(stalled) => {
-                self.record.stalled = stalled;
-                true
+            Status::UnderLoad { load, stalled } => {
+                if !load.advance(now, operations) {
+                    None
+                } else if load.pending() == self.prober.pending() {
+                    Some(Step::GiveUp(std::mem::take(stalled)))
+                } else {
+                    // Any remaining probes may have failed only because of contention.
+                    Some(self.prober.continue_with(now, load.pending()))
+                }
             }
         }
     }
 
-    /// Gives each node that left its last request unanswered one more chance, if the cluster has
-    /// only just recovered. The node may have dropped requests because there was no leader.
-    fn recheck_silent_nodes(
-        &mut self,
-        now: Time,
-        probe: Probe,
-        operations: &mut Operations,
-        cluster: &Cluster,
-        cx: &mut Context,
-    ) {
-        self.status = Status::Rechecking;
+    fn start_load(&self, now: Time, operations: &mut Operations, cx: &mut Context) -> Load {
+        let mut probes = self.probes.iter().copied();
+        let write = probes.find(|probe| probe.kind == ProbeKind::Write);
+        let pending = self.prober.pending();
+        let nodes = &self.record.nodes;
+        Load::start(now, self.config.load, pending, write, nodes, operations, cx)
+    }
 
-        let attempts = &operations.history().operations[self.record.first_operation..];
-        let worked_at_once = attempts.iter().all(progress::is_success);
-        if worked_at_once || operations.workload().properties().final_state.is_some() {
-            return;
+    /// Returns the nodes that left their last request unanswered, if the cluster has only just
+    /// recovered. They may have dropped requests because there was no leader.
+    fn nodes_to_recheck(&self, operations: &Operations) -> Vec<usize> {
+        let workload = operations.workload();
+        let mut attempts = operations.history().operations[self.record.first_operation..].iter();
+        let worked_at_once = attempts.all(|attempt| progress::is_success(attempt, workload));
+        if worked_at_once || self.is_majority_phase || workload.properties().final_state.is_some() {
+            return Vec::new();
         }
 
         let suspects = liveness::suspects(operations.history());
-        for node in cluster.fleet.up_nodes().filter(|&node| suspects[node]) {
-            let slot = self.slots[node];
-            let invocation = operations.generate_probe(slot, probe.kind);
-            operations.invoke(now, slot, invocation, Phase::Progress, cluster, cx);
+        let nodes = self.record.nodes.iter().copied();
+        nodes.filter(|&node| suspects[node]).collect()
+    }
+
+    /// Records the failure of the phase, with the excuses that depend on the present state.
+    fn give_up(&mut self, now: Time, stalled: Vec<Probe>, history: &History, cluster: &Cluster) {
+        self.record.end = now;
+        self.record.stalled = stalled;
+        self.record.operations = history.operations[self.record.first_operation..].to_vec();
+
+        let fleet = &cluster.fleet;
+        for node in 0..fleet.len() {
+            // The state of the minority cannot keep a majority from working.
+            if self.is_majority_phase && !self.record.nodes.contains(&node) {
+                continue;
+            }
+            if !fleet.is_up(node) {
+                self.record.excuse = Some(Excuse::NodeDown(node));
+                return;
+            }
         }
+        self.record.excuse = cluster
+            .long_line_since(self.record.start)
+            .map(Excuse::LineDiscarded);
     }
 
     /// Completes the record of the phase. Removes the phase's operations from `history` if the
@@ -283,27 +392,35 @@ impl ProgressPhase {
         cluster: &Cluster,
         cx: &Context,
     ) -> ProgressRecord {
-        ProgressRecord {
-            excuse: self.excuse(cluster, cx),
+        let mut record = ProgressRecord {
+            excuse: self.record.excuse.or(self.excuse(history, cluster, cx)),
             unfinished: self.prober.pending(),
-            operations: history.operations[self.record.first_operation..].to_vec(),
-            revealed: progress::split_off_probes(workload, history),
             ..self.record
+        };
+
+        if self.is_majority_phase {
+            record
+                .stalled
+                .retain(|probe| progress::has_worked(probe, workload, history));
+        } else {
+            record.operations = history.operations[record.first_operation..].to_vec();
+            record.revealed = progress::split_off_probes(workload, history);
         }
+        record
     }
 
-    /// Returns a reason why a correct cluster might not make progress in this run.
-    fn excuse(&self, cluster: &Cluster, cx: &Context) -> Option<Excuse> {
+    /// Returns a reason why a correct cluster might not make progress in this run. Only simulation
+    /// drivers report stored data, and only after the run.
+    fn excuse(&self, history: &History, cluster: &Cluster, cx: &Context) -> Option<Excuse> {
         let fleet = &cluster.fleet;
         for node in 0..fleet.len() {
-            if !fleet.is_up(node) {
-                return Some(Excuse::NodeDown(node));
-            }
             if fleet.was_wiped(node) {
                 return Some(Excuse::Wiped(node));
             }
+            if let Some(&Silence::LineDiscarded(writer)) = history.silences.get(&node) {
+                return Some(Excuse::LineDiscarded(writer));
+            }
 
-            // Only simulation drivers report stored data.
             let was_killed = fleet.incarnation(node) > 0 && self.config.is_simulated;
             if was_killed && !fleet.has_stored_data(node) && !cx.uses_service(node) {
                 return Some(Excuse::StoresNothing(node));

@@ -17,10 +17,14 @@
 //!
 //! In a workload without final reads, nodes that left a request unanswered are probed until they
 //! reply or recovery ends.
+//!
+//! Simultaneous requests can defeat each other forever, as two Paxos proposers do. A node that has
+//! let a request of this phase time out therefore takes turns with the others: see [`Pace`].
 
+use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
-use swelkie_checkers::{Outcome, Phase, liveness};
+use swelkie_checkers::{CauseKind, Outcome, Phase, liveness};
 use swelkie_protocol::Time;
 use swelkie_workloads::{Invocation, Workload};
 
@@ -42,6 +46,7 @@ const MIN_RETRIES: u32 = 10;
 /// The state of the recovery phase.
 pub(crate) struct RecoveryPhase {
     config: Recovery,
+    is_simulated: bool,
     /// The time for which the final reads must stay correct.
     agreement: Duration,
     /// The latest time at which a new round can start.
@@ -55,9 +60,21 @@ pub(crate) struct RecoveryPhase {
     /// Number of rounds started.
     rounds: u32,
     round: Round,
+    /// The nodes that have let a request of an earlier round time out.
+    silent: BTreeSet<usize>,
+    pace: Pace,
     /// The time from which the final reads have continuously satisfied the workload.
     recovered: Option<Time>,
     convergence: ConvergenceMonitor,
+}
+
+/// The time at which a silent node gets its request.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Pace {
+    /// When no other request is in flight, but soon enough that all start within one timeout.
+    Staggered,
+    /// When no other request is in flight. A simulation tries this before it gives up.
+    Alone,
 }
 
 /// One round of final reads on all nodes.
@@ -68,6 +85,10 @@ struct Round {
     operations: Vec<usize>,
     /// The next step of the workload's final phase.
     step: usize,
+    /// The requests of the current step that wait for their turn, with their client slots.
+    queued: VecDeque<(usize, Invocation)>,
+    /// The time at which the first of `queued` stops waiting for the requests in flight.
+    next_turn: Option<Time>,
     /// The reads of the current step that returned an error.
     rejected: Vec<usize>,
     /// Number of retries since the last step without errors.
@@ -83,6 +104,7 @@ impl RecoveryPhase {
         now: Time,
         config: Recovery,
         agreement: Duration,
+        is_simulated: bool,
         operations: &mut Operations,
         cluster: &Cluster,
         cx: &mut Context,
@@ -96,6 +118,7 @@ impl RecoveryPhase {
         let deadline = deadline(now, config.timeout, operations, cluster);
         Some(RecoveryPhase {
             config,
+            is_simulated,
             agreement,
             deadline,
             readers: operations.add_clients(cx),
@@ -103,14 +126,18 @@ impl RecoveryPhase {
             backoff: INITIAL_BACKOFF,
             rounds: 0,
             round: Round::default(),
+            silent: BTreeSet::new(),
+            pace: Pace::Staggered,
             recovered: None,
             convergence: ConvergenceMonitor::new(cluster.messages_in_flight()),
         })
     }
 
-    /// Returns the time of the next round or retry, or [`Time::MAX`] if none is scheduled.
+    /// Returns the time of the next round, turn or retry, or [`Time::MAX`] if none is scheduled.
     pub(crate) fn next_deadline(&self) -> Time {
-        self.next_reads.unwrap_or(Time::MAX)
+        self.next_reads
+            .or(self.round.next_turn)
+            .unwrap_or(Time::MAX)
     }
 
     /// Returns the number of rounds started.
@@ -133,7 +160,7 @@ impl RecoveryPhase {
         &mut self.convergence
     }
 
-    /// Retries the rejected reads of the current round, or else starts a new round.
+    /// Invokes a queued request, or retries the rejected reads, or else starts a new round.
     pub(crate) fn on_deadline(
         &mut self,
         now: Time,
@@ -141,6 +168,11 @@ impl RecoveryPhase {
         cluster: &Cluster,
         cx: &mut Context,
     ) {
+        if !self.round.queued.is_empty() {
+            self.invoke_queued(now, operations, cluster, cx);
+            return;
+        }
+
         self.next_reads = None;
         if !self.round.rejected.is_empty() {
             self.retry_rejected(now, operations, cluster, cx);
@@ -209,12 +241,47 @@ impl RecoveryPhase {
             } else {
                 operations.workload().final_invocation(node, step)
             };
-            if let Some(invocation) = invocation {
+            let Some(invocation) = invocation else {
+                continue;
+            };
+
+            if self.silent.contains(&node) {
+                self.round.queued.push_back((slot, invocation));
+            } else {
                 let op = operations.invoke(now, slot, invocation, Phase::Final, cluster, cx);
                 self.round.operations.push(op);
             }
         }
-        self.round.operations.len() > count_before
+
+        self.schedule_turn(now, operations);
+        self.round.operations.len() > count_before || !self.round.queued.is_empty()
+    }
+
+    /// Invokes the first request that waits for its turn.
+    fn invoke_queued(
+        &mut self,
+        now: Time,
+        operations: &mut Operations,
+        cluster: &Cluster,
+        cx: &mut Context,
+    ) {
+        if let Some((slot, invocation)) = self.round.queued.pop_front() {
+            let op = operations.invoke(now, slot, invocation, Phase::Final, cluster, cx);
+            self.round.operations.push(op);
+        }
+        self.schedule_turn(now, operations);
+    }
+
+    fn schedule_turn(&mut self, now: Time, operations: &Operations) {
+        self.round.next_turn = if self.round.queued.is_empty() {
+            None
+        } else if operations.slots().is_idle() {
+            Some(now)
+        } else if self.pace == Pace::Staggered {
+            Some(now + operations.timeout() / self.silent.len() as u32)
+        } else {
+            None
+        };
     }
 
     /// Returns the ongoing message storm, if any.
@@ -247,6 +314,10 @@ impl RecoveryPhase {
         if is_waiting {
             return false;
         }
+        if !self.round.queued.is_empty() {
+            self.schedule_turn(now, operations);
+            return false;
+        }
         let will_retry = self.schedule_retry(now);
         if will_retry {
             return false;
@@ -255,7 +326,7 @@ impl RecoveryPhase {
         // Invoke the remaining steps until one has to wait for replies. A step that is local to
         // the clients completes at once.
         while self.invoke_step(now, operations, cluster, cx) {
-            if !operations.slots().is_idle() {
+            if !operations.slots().is_idle() || !self.round.queued.is_empty() {
                 return false;
             }
         }
@@ -273,19 +344,46 @@ impl RecoveryPhase {
         cluster: &Cluster,
         cx: &mut Context,
     ) {
+        let is_storm = self.ongoing_storm(storm_detector, operations).is_some();
         let was_recovered = self.recovered.is_some();
         self.next_reads = if has_final_reads(operations.workload()) {
-            let has_converged = self.ongoing_storm(storm_detector, operations).is_none()
-                && operations.workload().recovered(operations.history());
+            let has_converged = !is_storm && operations.workload().recovered(operations.history());
             self.after_final_reads(now, has_converged)
         } else {
             self.after_liveness_round(now, operations, cluster)
         };
 
+        let timed_out = self.timed_out_nodes(operations);
+        // A single silent node has already had its turn after all others had completed.
+        let was_alone =
+            self.readers.len() == 1 || (self.silent.len() == 1 && timed_out == self.silent);
+        let may_have_collided = !timed_out.is_empty() && !was_alone && !is_storm;
+        self.silent.extend(timed_out);
+
+        // A fixed recovery reads only once.
+        let may_repeat = !(self.config.fixed && has_final_reads(operations.workload()));
+        let gives_up = self.next_reads.is_none() && self.recovered.is_none();
+        let can_try_alone = self.is_simulated && may_repeat && self.pace == Pace::Staggered;
+        if gives_up && may_have_collided && can_try_alone {
+            self.pace = Pace::Alone;
+            self.next_reads = Some(now);
+        }
+
         // The report counts the messages that the nodes needed to recover.
         if self.recovered.is_some() && !was_recovered {
             cx.traffic.at_recovery = cx.traffic.servers;
         }
+    }
+
+    /// Returns the nodes on which a request of the current round timed out.
+    fn timed_out_nodes(&self, operations: &Operations) -> BTreeSet<usize> {
+        self.round
+            .operations
+            .iter()
+            .map(|&op| &operations.history().operations[op])
+            .filter(|request| request.cause_kind() == Some(&CauseKind::Timeout))
+            .map(|request| request.node)
+            .collect()
     }
 
     /// Schedules a retry of the rejected reads, with exponential backoff. Returns `false` if no
@@ -334,7 +432,9 @@ impl RecoveryPhase {
         // One extra round is needed, because the first may have overlapped the end of a fault.
         let has_enough_rounds = self.rounds as usize > liveness::MIN_UNANSWERED;
         let is_conclusive = has_enough_rounds || !liveness::is_inconclusive(operations.history());
-        if is_conclusive && now >= self.deadline {
+        // The node that was asked first must have had the time until the deadline too.
+        let first_timeout = self.round.start + operations.timeout();
+        if is_conclusive && now.min(first_timeout) >= self.deadline {
             return None;
         }
         Some(now.max(self.round.start + INITIAL_BACKOFF))

@@ -121,13 +121,12 @@ impl PeerMonitors {
         }
     }
 
-    /// Returns the monitored nodes that have responded to a peer, and have not since ignored their
-    /// peers for `timeout`.
-    pub(super) fn responsive_nodes(&self, now: Time, timeout: Duration) -> Vec<usize> {
+    /// Returns the monitored nodes, each with `true` if it has responded to a peer, and has not since
+    /// ignored its peers for `timeout`.
+    pub(super) fn silent_nodes(&self, now: Time, timeout: Duration) -> Vec<(usize, bool)> {
         self.0
             .iter()
-            .filter(|(_, monitor)| monitor.is_responsive(now, timeout))
-            .map(|(&node, _)| node)
+            .map(|(&node, monitor)| (node, monitor.is_responsive(now, timeout)))
             .collect()
     }
 }

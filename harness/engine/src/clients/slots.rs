@@ -124,13 +124,17 @@ impl Slots {
 
     /// Adds one slot per node, with unused process numbers. Returns their indices.
     pub(super) fn add_one_per_node(&mut self, directory: &mut Directory) -> Vec<usize> {
-        let highest_process = self.slots.iter().map(|slot| slot.process).max();
-        let stride = self.concurrency.max(1) as u64;
-        let first_process = (highest_process.unwrap_or(0) / stride + 1) * stride;
-
+        let first_process = self.unused_process();
         (0..directory.node_count())
             .map(|node| self.add(node, first_process + node as u64, directory))
             .collect()
+    }
+
+    /// Returns the first multiple of the concurrency above all process numbers.
+    fn unused_process(&self) -> u64 {
+        let highest_process = self.slots.iter().map(|slot| slot.process).max();
+        let stride = self.concurrency.max(1) as u64;
+        (highest_process.unwrap_or(0) / stride + 1) * stride
     }
 
     /// Returns the slot at `index`.
@@ -216,7 +220,12 @@ impl Slots {
 
     /// Gives a slot a new process number.
     pub(super) fn replace_process(&mut self, index: usize) {
-        self.slots[index].process += self.concurrency as u64;
+        if index < self.concurrency {
+            self.slots[index].process += self.concurrency as u64;
+        } else {
+            // Adding the concurrency could give the number of another added slot.
+            self.slots[index].process = self.unused_process() + self.slots[index].node as u64;
+        }
     }
 
     /// Gives a slot a new process number and client id.

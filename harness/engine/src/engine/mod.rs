@@ -26,7 +26,7 @@ use crate::journal::{Activity, Journal};
 use crate::lifecycle::{Fleet, stdio};
 use crate::messaging::Directory;
 use crate::nemesis::{DiskPoint, Nemesis, Network, Selections};
-use crate::outcome::{Progress, Suspension};
+use crate::outcome::{Downtime, Progress, Suspension};
 use crate::sockets::{SocketUsage, Transport};
 use crate::stage::{EndReason, Stage};
 use routing::Router;
@@ -49,6 +49,7 @@ pub struct Engine {
     suspensions: Vec<Suspension>,
     /// The nodes and client programs that the simulator has throttled, each with the last such time.
     throttled: BTreeMap<usize, Time>,
+    downtimes: Vec<Downtime>,
     outputs: VecDeque<Output>,
 }
 
@@ -83,6 +84,7 @@ impl Engine {
             socket_usage: SocketUsage::default(),
             suspensions: Vec::new(),
             throttled: BTreeMap::new(),
+            downtimes: Vec::new(),
             outputs: VecDeque::new(),
         }
     }
@@ -339,7 +341,10 @@ impl Engine {
                 len,
                 too_long: true,
                 ..
-            } => stdio::report_long_line(now, node, &prefix, len, cx),
+            } => {
+                self.cluster.last_long_line = Some((now, node));
+                stdio::report_long_line(now, node, &prefix, len, cx);
+            }
             // A node that is exiting on a disk error need not end its streams in good order.
             Input::DiscardedLine { .. }
             | Input::StdoutClosed { .. }
@@ -407,16 +412,32 @@ impl Engine {
                     node,
                     awaits_replies,
                 } => {
+                    self.downtimes.push(Downtime {
+                        node,
+                        start: now,
+                        end: Time::MAX,
+                    });
                     self.operations
                         .abandon(now, node, awaits_replies, &self.cluster, &mut self.cx);
                     self.apply_effects(now);
                 }
-                Effect::NodeUp { node } => self.operations.on_node_up(now, node),
+                Effect::NodeUp { node } => self.on_node_up(now, node),
                 Effect::NodeLost { node } => self.operations.on_node_lost(node),
                 Effect::StartedPaused { node } => self.cluster.nemesis.note_paused(node),
                 Effect::ResetConnections { activation } => self.reset_connections(now, activation),
                 Effect::GaveUp { node, fault, exit } => self.on_gave_up(now, node, fault, exit),
             }
+        }
+    }
+
+    fn on_node_up(&mut self, now: Time, node: usize) {
+        self.operations.on_node_up(now, node);
+
+        // A node that went down again while it was starting has several open downtimes.
+        let latest_first = self.downtimes.iter_mut().rev();
+        let own = latest_first.filter(|downtime| downtime.node == node);
+        for downtime in own.take_while(|downtime| downtime.end == Time::MAX) {
+            downtime.end = now;
         }
     }
 
@@ -591,5 +612,6 @@ fn new_cluster(config: &Config, directory: &Directory, services: &[&str]) -> Clu
         transport: Transport::new(config.nodes.len(), config.seed.fork("sockets")),
         nemesis,
         last_suspension: None,
+        last_long_line: None,
     }
 }

@@ -4,6 +4,8 @@
 //!   Starting ─ all up ─► Operating ─ time limit ─► Draining ─ idle ─► Recovering ─► Probing ─► Finished
 //! ```
 //!
+//! With a majority phase, `Degraded` comes between the time limit and the final heal.
+//!
 //! Any stage can also end the run directly, for example if every node has crashed.
 
 use std::time::Duration;
@@ -35,7 +37,13 @@ pub(super) struct Stages {
     recovery_config: Recovery,
     agreement: Duration,
     progress_config: ProgressConfig,
+    is_simulated: bool,
+    has_majority_phase: bool,
 
+    /// The nodes that must work in the majority phase.
+    majority_nodes: Vec<usize>,
+    /// `None` until the operations of the main phase have completed.
+    majority: Option<ProgressPhase>,
     /// `None` until recovery starts, and if it has nothing to do.
     recovery: Option<RecoveryPhase>,
     progress: Option<ProgressPhase>,
@@ -59,6 +67,11 @@ impl Stages {
             recovery_config: config.recovery,
             agreement: config.agreement,
             progress_config: ProgressConfig::new(config),
+            is_simulated: config.simulated,
+            // A majority of two nodes has none to spare.
+            has_majority_phase: config.options.majority_phase && config.nodes.len() > 2,
+            majority_nodes: Vec::new(),
+            majority: None,
             recovery: None,
             progress: None,
             measured: None,
@@ -77,6 +90,15 @@ impl Stages {
     pub(super) fn active_recovery(&mut self) -> Option<&mut RecoveryPhase> {
         match self.current {
             Stage::Recovering => self.recovery.as_mut(),
+            _ => None,
+        }
+    }
+
+    /// Returns the majority phase or the progress phase while it is in progress.
+    fn active_progress(&mut self) -> Option<&mut ProgressPhase> {
+        match self.current {
+            Stage::Degraded => self.majority.as_mut(),
+            Stage::Probing => self.progress.as_mut(),
             _ => None,
         }
     }
@@ -109,10 +131,10 @@ impl Engine {
                 // Client programs have a final phase instead of rounds of final reads.
                 None => self.final_phase_deadline(),
             },
-            Stage::Probing => stages
-                .progress
-                .as_ref()
-                .map_or(Time::MAX, ProgressPhase::next_deadline),
+            Stage::Degraded | Stage::Probing => self
+                .stages
+                .active_progress()
+                .map_or(Time::MAX, |phase| phase.next_deadline()),
             Stage::Draining | Stage::Finished => Time::MAX,
         }
     }
@@ -133,7 +155,9 @@ impl Engine {
                     programs.on_init_timeout(&mut self.cx);
                 }
             }
-            Stage::Operating if self.stages.milestones.limit <= deadline => self.heal(now),
+            Stage::Operating if self.stages.milestones.limit <= deadline => {
+                self.end_main_phase(now)
+            }
             Stage::Operating if self.script.is_some() => self.invoke_scheduled(now),
             Stage::Operating => self.invoke_next(now),
             Stage::Recovering => match &mut self.stages.recovery {
@@ -143,8 +167,8 @@ impl Engine {
                 // Client programs have a final phase instead of rounds of final reads.
                 None => self.step_final_phase(now, deadline),
             },
-            Stage::Probing => {
-                if let Some(progress) = &mut self.stages.progress {
+            Stage::Degraded | Stage::Probing => {
+                if let Some(progress) = self.stages.active_progress() {
                     progress.on_deadline(now, &mut self.operations, &self.cluster, &mut self.cx);
                 }
             }
@@ -156,6 +180,7 @@ impl Engine {
     pub(super) fn update_stage(&mut self, now: Time) {
         match self.stages.current {
             Stage::Starting => self.advance_startup(now),
+            Stage::Degraded => self.advance_majority(now),
             Stage::Draining => {
                 if self.operations.slots().is_idle() && self.cluster.fleet.is_settled() {
                     self.start_recovery(now);
@@ -265,7 +290,46 @@ impl Engine {
         slot
     }
 
-    /// Ends the main phase and heals all faults, except for permanent kills.
+    /// Heals all nodes, or only a majority if the run has a majority phase.
+    fn end_main_phase(&mut self, now: Time) {
+        if !self.stages.has_majority_phase {
+            self.heal(now);
+            return;
+        }
+
+        self.stages.enter(now, Stage::Degraded);
+        self.cluster.heal(now, &mut self.cx);
+        self.stages.majority_nodes = self
+            .cluster
+            .nemesis
+            .impair_minority(now, &self.cluster.fleet);
+    }
+
+    /// Starts or continues the majority phase, and heals the minority once it is over.
+    fn advance_majority(&mut self, now: Time) {
+        let is_fault_queued = self.cluster.nemesis.next_deadline() <= now;
+        let is_over = match &mut self.stages.majority {
+            Some(phase) => phase.advance(now, &mut self.operations, &self.cluster, &mut self.cx),
+            None if is_fault_queued || !self.operations.slots().is_idle() => false,
+            None => {
+                self.stages.majority = ProgressPhase::start_on_majority(
+                    now,
+                    self.stages.progress_config,
+                    self.stages.majority_nodes.clone(),
+                    &mut self.operations,
+                    &self.cluster,
+                    &mut self.cx,
+                );
+                self.stages.majority.is_none()
+            }
+        };
+        if is_over {
+            self.heal(now);
+            self.settle(now);
+        }
+    }
+
+    /// Heals all faults, except for permanent kills.
     fn heal(&mut self, now: Time) {
         self.stages.enter(now, Stage::Draining);
         self.stages.milestones.healed = Some(now);
@@ -288,6 +352,7 @@ impl Engine {
             now,
             self.stages.recovery_config,
             self.stages.agreement,
+            self.stages.is_simulated,
             &mut self.operations,
             &self.cluster,
             &mut self.cx,
@@ -390,7 +455,8 @@ impl Engine {
             .is_some()
         {
             let timeout = self.stages.recovery_config.timeout;
-            self.operations.fix_liveness(now, timeout);
+            self.operations
+                .fix_liveness(now, timeout, &self.cluster, &self.cx);
         }
     }
 
@@ -421,7 +487,8 @@ impl Engine {
         self.cluster.fleet.report_partial_lines(now, &mut self.cx);
         self.cluster.fleet.report_dead_threads(&mut self.cx);
         let timeout = self.stages.recovery_config.timeout;
-        self.operations.fix_liveness(now, timeout);
+        self.operations
+            .fix_liveness(now, timeout, &self.cluster, &self.cx);
 
         self.stages.enter(now, Stage::Finished);
         self.stages.milestones.end = now;
@@ -457,6 +524,9 @@ impl Engine {
         let (workload, mut history) = self.operations.into_parts();
 
         let recovery = stages.summarize_recovery(has_final_reads(&*workload));
+        let majority = stages
+            .majority
+            .map(|phase| phase.into_record(&*workload, &mut history, &cluster, &cx));
         let progress = stages
             .progress
             .map(|phase| phase.into_record(&*workload, &mut history, &cluster, &cx));
@@ -484,6 +554,7 @@ impl Engine {
             nodes: cx.directory.nodes().to_vec(),
             client_programs: self.programs.is_some(),
             history,
+            majority,
             progress,
             late_convergence: recovery.late_convergence,
             traffic: measured.traffic,
@@ -496,6 +567,7 @@ impl Engine {
             stranded: cluster.fleet.stranded().to_vec(),
             throttled,
             restarts: cluster.fleet.restarts(),
+            downtimes: self.downtimes,
             end_reason: stages
                 .end_reason
                 .unwrap_or(EndReason::Interrupted { signal: 0 }),
@@ -504,6 +576,7 @@ impl Engine {
                 ..stages.milestones
             },
             suspensions: self.suspensions,
+            recovery_timeout: stages.recovery_config.timeout,
             rounds: recovery.rounds,
             recovery_expired: recovery.has_expired,
             in_flight: measured.in_flight,

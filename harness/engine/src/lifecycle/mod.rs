@@ -173,6 +173,11 @@ impl Fleet {
         self.nodes[node].status == NodeStatus::Up
     }
 
+    /// Returns `true` if the node will never be up again.
+    pub(crate) fn is_lost(&self, node: usize) -> bool {
+        self.nodes[node].stays_down || self.nodes[node].has_crashed()
+    }
+
     /// Returns the nodes that can serve operations.
     pub(crate) fn up_nodes(&self) -> impl Iterator<Item = usize> {
         (0..self.len()).filter(|&node| self.is_up(node))

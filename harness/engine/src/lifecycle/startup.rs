@@ -287,8 +287,7 @@ impl Fleet {
 
     /// Returns `true` if some node will never be up again.
     fn has_lost_node(&self) -> bool {
-        let mut nodes = self.nodes.iter();
-        nodes.any(|state| state.stays_down || state.has_crashed())
+        (0..self.len()).any(|node| self.is_lost(node))
     }
 
     /// Stops a node for good without blaming it, because the peers that it needs may be gone.

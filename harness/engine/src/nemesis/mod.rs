@@ -12,6 +12,7 @@
 //! | `matching` | selects the messages for `match`, `skip` and `count` |
 //! | `processes` | kills, pauses and skews nodes |
 //! | `disk_errors` | makes disk calls fail |
+//! | `minority` | impairs a minority for the majority phase |
 //! | `record` | the stored outcome of an activation |
 //!
 //! The final heal ends the activations that are still active. Ending an activation undoes only its
@@ -26,6 +27,7 @@
 mod disk_errors;
 mod execution;
 mod matching;
+mod minority;
 mod processes;
 mod record;
 mod targets;
@@ -150,6 +152,8 @@ pub(crate) struct Nemesis {
     trigger_limit: Time,
     /// `true` if a restart empties the data directory, unless the fault says otherwise.
     wipes_by_default: bool,
+    /// The number of faults that the schedule had at the start of the run.
+    planned_fault_count: usize,
     /// The number of link faults that last for the whole run.
     permanent_fault_count: usize,
     /// The largest offset that clock faults have given any node's time of day.
@@ -199,6 +203,7 @@ impl Nemesis {
             time_limit: Time::MAX,
             trigger_limit: Time::ZERO,
             wipes_by_default,
+            planned_fault_count: faults.len(),
             permanent_fault_count: 0,
             largest_clock_step: Duration::ZERO,
         }
@@ -211,7 +216,7 @@ impl Nemesis {
         network: &mut Network,
     ) {
         self.permanent_fault_count = permanent.len();
-        let first = self.states.len();
+        let first = self.planned_fault_count;
         for (index, (links, fault)) in permanent.iter().enumerate() {
             let id = FaultId((first + index) as u32);
             network.start_fault(Time::ZERO, id, links.clone(), fault.clone());
@@ -221,7 +226,7 @@ impl Nemesis {
     /// Returns the network's id for an activation. The ids of permanent faults lie between those of
     /// the first and the later activations.
     fn fault_id(&self, activation: usize) -> FaultId {
-        let is_later = activation >= self.states.len();
+        let is_later = activation >= self.planned_fault_count;
         FaultId(
             (activation
                 + if is_later {
@@ -235,7 +240,7 @@ impl Nemesis {
     /// The inverse of [`Nemesis::fault_id`]. Returns `None` for a permanent fault.
     fn activation_of(&self, id: FaultId) -> Option<usize> {
         let id = id.0 as usize;
-        match id.checked_sub(self.states.len()) {
+        match id.checked_sub(self.planned_fault_count) {
             None => Some(id),
             Some(offset) => {
                 (offset >= self.permanent_fault_count).then(|| id - self.permanent_fault_count)

@@ -33,6 +33,7 @@ pub(super) fn label(operation: &RegisterOperation) -> String {
         Action::Read { value } => format!("read {}", name(value)),
         Action::Write { value } => format!("write {}", name(value)),
         Action::Cas { from, to } => format!("cas {}→{}", name(from), name(to)),
+        Action::CasNotFound => "cas: not found".to_owned(),
         Action::RejectedCas { from } => format!("cas from {} rejected", name(from)),
     }
 }
@@ -69,6 +70,7 @@ fn violation_name(register: &Register, action: &Action) -> &'static str {
 
     match (&register.reason, action) {
         (_, Action::Read { .. }) if is_stale => "Stale read",
+        (_, Action::CasNotFound) => "Cas that missed an existing key",
         _ if is_stale => "Cas from a stale value",
         (Reason::Unwritten, Action::Read { .. }) if register.failed_write.is_some() => {
             "Read of a failed write"
@@ -216,6 +218,7 @@ pub(super) fn explanation(register: &Register, offender: &RegisterOperation) -> 
     };
     let observed = match &offender.action {
         Action::Read { value } | Action::Write { value } => name(value),
+        Action::CasNotFound => name("null"),
         Action::Cas { from, .. } | Action::RejectedCas { from } => name(from),
     };
     let rejected = matches!(offender.action, Action::RejectedCas { .. });
@@ -291,7 +294,7 @@ fn explain_stale(
         }
         @if let Some(newer) = find(register, newer) {
             @match &newer.action {
-                Action::Read { .. } => { ", but " (mention(newer)) " saw another one " }
+                Action::Read { .. } | Action::CasNotFound => { ", but " (mention(newer)) " saw another one " }
                 _ => { ", but " (mention(newer)) " set a newer one " }
             }
             (lead(&newer.origin, &offender.origin)) "before this operation began"

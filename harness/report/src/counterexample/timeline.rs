@@ -389,7 +389,7 @@ impl<'a> Timeline<'a> {
             let value = match &self.register.operations[index].action {
                 Action::Read { value } | Action::Write { value } => value,
                 Action::Cas { to, .. } => to,
-                Action::RejectedCas { .. } => return None,
+                Action::RejectedCas { .. } | Action::CasNotFound => return None,
             };
             Some((self.x(Event::Point(index))?, value))
         });

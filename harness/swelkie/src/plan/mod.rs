@@ -289,8 +289,14 @@ fn warnings(spec: &RunSpec, faults: &ResolvedFaults, timeouts: &Timeouts) -> Vec
             );
             Warning::new(WarningKind::Option, text).about(name.display())
         });
+    let lacks_minority = spec.engine_options().majority_phase && faults.cluster.nodes.len() < 3;
+    let about_majority = lacks_minority.then(|| {
+        let text = "--availability majority has no effect with fewer than three nodes";
+        Warning::new(WarningKind::Option, text).about(Key::Availability.name())
+    });
     about_faults
         .chain(about_variables)
+        .chain(about_majority)
         .chain(timeouts.warning.clone())
         .chain(assertions::warnings(spec))
         .collect()

@@ -117,6 +117,14 @@ fn check_workload(spec: &RunSpec) -> Result<(), UsageError> {
     if spec.client.is_some() && spec.has_workload() {
         return Err(UsageError::ClientWithWorkload(workload.to_owned()));
     }
+    if spec.engine_options().majority_phase && !spec.has_workload() {
+        let reason = "only a built-in workload has operations that a majority must serve";
+        return Err(UsageError::invalid_value(
+            Key::Availability,
+            "majority",
+            reason,
+        ));
+    }
     check_models(
         spec.consistency_models.as_deref().unwrap_or_default(),
         workload,

@@ -179,7 +179,10 @@ pub(super) fn annotated_schedule(resolved: &Resolved, outcome: &FinishedRun) -> 
     let planned = &resolved.faults.plan.schedule.faults;
     let mut comments = vec![String::new(); planned.len()];
     for record in &outcome.faults {
-        comments[record.index] += &describe(record, &planned[record.index].summary);
+        // The fault of the majority phase is not part of the schedule.
+        if let Some(fault) = planned.get(record.index) {
+            comments[record.index] += &describe(record, &fault.summary);
+        }
     }
     resolved.schedule_toml(|index| Some(comments[index].clone()))
 }

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use itertools::Itertools as _;
 use swelkie_checkers::Metric;
 use swelkie_checkers::assertion::Assertion;
+use swelkie_checkers::availability::Availability;
 
 use super::RunResult;
 use crate::RunSpec;
@@ -67,7 +68,7 @@ impl TrackedMetric {
 /// Returns the metrics that are tracked for runs of `spec`.
 pub(crate) fn tracked_metrics(spec: &RunSpec) -> Vec<TrackedMetric> {
     let mut tracked = Vec::new();
-    if spec.availability.is_some() {
+    if spec.availability.and_then(Availability::fraction).is_some() {
         tracked.push(TrackedMetric::new("availability", Worse::Lower));
     }
 

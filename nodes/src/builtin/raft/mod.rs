@@ -40,6 +40,8 @@ pub(super) use self::log::HardState;
 
 /// The number of heartbeats per minimum election timeout.
 const HEARTBEATS_PER_TIMEOUT: u32 = 5;
+/// The number of minimum election timeouts after which a leader without a majority steps down.
+const QUORUM_TIMEOUTS: u32 = 10;
 /// The maximum number of entries per message.
 const MAX_BATCH: usize = 1_000;
 
@@ -78,6 +80,8 @@ struct FollowerProgress {
     sent: usize,
     /// The index of the last entry that the follower is known to have stored.
     stored: usize,
+    /// The time of the follower's last reply, or else of the election.
+    last_reply: Time,
 }
 
 /// The entries that a leader sends to a follower.
@@ -264,6 +268,7 @@ impl Raft {
         let progress = FollowerProgress {
             sent: self.log.len(),
             stored: 0,
+            last_reply: cx.now(),
         };
         let followers = self.peers.iter().map(|peer| (peer.clone(), progress));
         self.role = RaftRole::Leader(followers.collect());
@@ -272,6 +277,22 @@ impl Raft {
         // A leader commits entries of earlier terms by committing a no-op of its own term.
         let no_op = RawValue::from_string("{}".to_owned()).expect("JSON");
         self.propose(NodeId::default(), cx.id().clone(), no_op, cx);
+    }
+
+    /// Steps down if no majority has replied for long. The heartbeats of a leader that can only send
+    /// would otherwise prevent elections forever (section 6.2 of Ongaro's dissertation).
+    fn check_quorum(&mut self, cx: &mut Context) {
+        let RaftRole::Leader(followers) = &self.role else {
+            return;
+        };
+        let patience = self.election_timeout * QUORUM_TIMEOUTS;
+        let peers = self.peers.iter();
+        let active = peers.filter(|&peer| cx.now() < followers[peer].last_reply + patience);
+        if active.count() + 1 < self.majority() {
+            self.role = RaftRole::Follower;
+            self.leader = None;
+            self.reset_election_timer(cx);
+        }
     }
 
     fn majority(&self) -> usize {
@@ -361,6 +382,7 @@ impl Raft {
             return;
         };
         let progress = followers.get_mut(follower).expect("a peer");
+        progress.last_reply = cx.now();
 
         if reply.rejected {
             // A hint below the known match index comes from a stale reply or a wiped store.
@@ -579,6 +601,7 @@ impl Node for Raft {
     }
 
     fn timeout(&mut self, _timer: Timer, cx: &mut Context) {
+        self.check_quorum(cx);
         if self.is_leader() {
             self.replicate(Replication::Heartbeat, cx);
         } else if cx.now() >= self.election_deadline {

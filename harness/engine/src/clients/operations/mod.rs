@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use swelkie_checkers::{
-    Cause, CauseKind, History, NodeRecord, Operation, Outcome, Phase, Value, canonical,
+    Cause, CauseKind, History, NodeRecord, Operation, Outcome, Phase, Silence, Value, canonical,
 };
 use swelkie_faults::ScheduledOperation;
 use swelkie_network::Endpoint;
@@ -101,6 +101,11 @@ impl Operations {
     /// Adds one client per node that the generator does not use. Returns their slots, by node.
     pub(super) fn add_clients(&mut self, cx: &mut Context) -> Vec<usize> {
         self.slots.add_one_per_node(&mut cx.directory)
+    }
+
+    /// Returns the timeout of a request.
+    pub(super) fn timeout(&self) -> Duration {
+        self.timeout
     }
 
     /// Marks a final read as superseded by a later one.
@@ -522,16 +527,44 @@ impl Operations {
         }
     }
 
-    /// Decides which of the nodes that ignore their clients still respond to their peers. Later
-    /// replies and calls change nothing.
+    /// Decides which of the nodes that ignore their clients need not have hung. Later replies and
+    /// calls change nothing.
     ///
-    /// A node no longer responds if it has ignored its peers for half of `recovery_timeout`, or for
-    /// the timeout of a request if that is longer.
-    pub(crate) fn fix_liveness(&mut self, now: Time, recovery_timeout: Duration) {
-        if !self.is_liveness_fixed {
-            let timeout = (recovery_timeout / 2).max(self.timeout);
-            self.history.responsive_to_peers = self.peers.responsive_nodes(now, timeout);
-            self.is_liveness_fixed = true;
+    /// A node no longer responds to its peers if it has ignored them for half of `recovery_timeout`,
+    /// or for the timeout of a request if that is longer.
+    pub(crate) fn fix_liveness(
+        &mut self,
+        now: Time,
+        recovery_timeout: Duration,
+        cluster: &Cluster,
+        cx: &Context,
+    ) {
+        if self.is_liveness_fixed {
+            return;
+        }
+        self.is_liveness_fixed = true;
+
+        let fleet = &cluster.fleet;
+        let lost: Vec<usize> = (0..fleet.len())
+            .filter(|&node| fleet.is_lost(node))
+            .collect();
+        let has_lost_majority = 2 * lost.len() >= fleet.len();
+        let timeout = (recovery_timeout / 2).max(self.timeout);
+
+        for (node, responds_to_peers) in self.peers.silent_nodes(now, timeout) {
+            let last_served = Time(self.history.nodes[node].last_served);
+            let silence = if let Some(writer) = cluster.long_line_since(last_served) {
+                Silence::LineDiscarded(writer)
+            } else if let Some(&peer) = lost.first()
+                && (has_lost_majority || cx.talks_to_peers(node))
+            {
+                Silence::PeerDown(peer)
+            } else if responds_to_peers {
+                Silence::RespondsToPeers
+            } else {
+                continue;
+            };
+            self.history.silences.insert(node, silence);
         }
     }
 }

@@ -185,6 +185,10 @@ impl Family {
         match anomaly.counterexample.as_deref() {
             Some(Counterexample::Transactions(_)) => Family::Transactions,
             Some(Counterexample::Register(_)) => Family::Linearizability,
+            // An add that is applied twice shows in the early reads and in the final ones.
+            None if anomaly.kind == AnomalyKind::ImpossibleRead => {
+                Family::Kind(AnomalyKind::WrongSum)
+            }
             None => Family::Kind(anomaly.kind.clone()),
         }
     }

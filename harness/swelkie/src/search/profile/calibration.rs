@@ -115,6 +115,7 @@ impl<'a> Calibration<'a> {
             faults: delays.schedule(Vec::new()),
             nemesis: None,
             checker: None,
+            availability: None,
             explore: None,
             // A send that waits for the disk would look like the work of a timer.
             disk_latency: first_run.simulates_programs().then_some(Duration::ZERO),
