@@ -6,8 +6,8 @@ use std::sync::LazyLock;
 /// The variants without a bug.
 pub(crate) const CORRECT: [&str; 2] = ["log-reads", "read-index"];
 
-/// Each bug, and the schedule under `tests/raft_schedules` that exposes it. Bugs without a schedule
-/// need a kill between two system calls.
+/// Each safety bug, and the schedule under `tests/raft_schedules` that exposes it. Bugs without a
+/// schedule need a kill between two system calls.
 pub(crate) const BUGS: [(&str, Option<&str>); 24] = [
     ("double-vote", Some("two-candidates")),
     ("no-log-check", Some("lagging-follower")),

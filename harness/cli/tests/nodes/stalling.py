@@ -8,6 +8,9 @@ While it is stalled, it answers with error 11. The other nodes always do. Option
   --only WORD      stall only the requests of this type, or those that write (`writes`)
   --key KEY        stall only the requests for this key; may be repeated
   --silent         ignore requests instead of rejecting them
+  --code CODE      reject with this error instead
+  --padding BYTES  add this many bytes to each rejection
+  --missing CODE   report a missing key with this error instead of 20
   --forget TIME    lose all data at this time
   --forget-on-add TIME  lose all data at the first `add` after this time
   --counter        serve a counter instead of a set
@@ -26,6 +29,9 @@ parser.add_argument("--restart", action="store_true")
 parser.add_argument("--only")
 parser.add_argument("--key", type=int, action="append", default=[])
 parser.add_argument("--silent", action="store_true")
+parser.add_argument("--code", type=int, default=11)
+parser.add_argument("--padding", type=int, default=0)
+parser.add_argument("--missing", type=int, default=20)
 parser.add_argument("--counter", action="store_true")
 parser.add_argument("--forget", type=float, default=float("inf"))
 parser.add_argument("--forget-on-add", type=float, default=float("inf"))
@@ -58,7 +64,7 @@ class Store:
             case {"type": "write", "key": key, "value": value}:
                 self.registers[key] = value
             case {"type": "read" | "cas", "key": key} if key not in self.registers:
-                return {"type": "error", "code": 20}
+                return {"type": "error", "code": options.missing}
             case {"type": "cas", "key": key, "from": expected, "to": value}:
                 if self.registers[key] != expected:
                     return {"type": "error", "code": 22}
@@ -117,5 +123,5 @@ for line in sys.stdin:
     elif options.silent:
         continue
     else:
-        reply.update(type="error", code=11, text="no \x1b[31mquorum")
+        reply.update(type="error", code=options.code, text="no \x1b[31mquorum" + " " * options.padding)
     print(json.dumps({"src": request["dest"], "dest": request["src"], "body": reply}), flush=True)

@@ -23,6 +23,11 @@ fn simulate(variant: &str, schedule: &str, seed: u64) -> Value {
          --concurrency 16n --unique-values --rpc-timeout 3 --seed {seed} --no-store --json \
          --faults tests/raft_schedules/{schedule}.toml {variant} --bin"
     );
+    run(&arguments)
+}
+
+/// Runs `swelkie` with `arguments` and the path of the node, and returns the results.
+fn run(arguments: &str) -> Value {
     let mut command = program();
     command.args(arguments.split(' ')).arg(&*PROGRAM);
     let output = command.output().expect("failed to start swelkie");
@@ -59,6 +64,45 @@ fn correct_variants_are_valid() {
             assert_eq!(
                 results["validity"], "valid",
                 "{variant}, {schedule}: {}",
+                results["anomalies"]
+            );
+        }
+    }
+}
+
+/// Simulates `variant` without other faults than that of the majority phase.
+fn simulate_majority(variant: &str, seed: u64) -> Value {
+    run(&format!(
+        "test -w lin-kv --sim --node-count 3 --time-limit 2 --rate 30 --latency 5 --recovery 1 \
+         --availability majority --seed {seed} --no-store --json {variant} --bin"
+    ))
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn majority_phase_exposes_commits_that_need_every_node() {
+    let results = simulate_majority("unanimous-commit", 1);
+    assert_eq!(results["validity"], "invalid");
+
+    let anomaly = &results["anomalies"][0];
+    assert_eq!(anomaly["kind"], "unavailable");
+    for claim in ["the majority n", "last errors: n", "the run waited for"] {
+        assert!(
+            anomaly["text"].as_str().unwrap().contains(claim),
+            "{anomaly}"
+        );
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn correct_variants_need_only_a_majority() {
+    for variant in CORRECT {
+        for seed in 0..20 {
+            let results = simulate_majority(variant, seed);
+            assert_eq!(
+                results["validity"], "valid",
+                "{variant}, {seed}: {}",
                 results["anomalies"]
             );
         }

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use swelkie::FaultKind;
+use swelkie::{Availability, FaultKind};
 use swelkie_checkers::{Anomaly, Metric, Validity};
 use swelkie_engine::Rate;
 use swelkie_network::{Latency, LatencyShape};
 use swelkie_protocol::Seed;
-use swelkie_store::report::Report;
+use swelkie_store::report::{Report, WarningKind};
 use swelkie_testing::test_size;
 
 use crate::common::{Run, report_json, swelkie, text};
@@ -422,4 +422,126 @@ fn cas_can_be_left_out() {
 
     let report = assert_valid(&run.with(|options| options.no_cas = Some(true)));
     assert_eq!(report.metrics.get("ops.cas.count"), None);
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn errors_describe_the_state_only_in_lin_kv() {
+    for (workload, only, code) in [
+        ("txn-list-append", "writes", 22),
+        ("g-counter", "writes", 20),
+        ("lin-kv", "write", 20),
+        ("lin-kv", "read", 22),
+    ] {
+        let run = stalling(
+            workload,
+            &format!("--out 2 inf --only {only} --code {code}"),
+        );
+        assert_anomaly(&run, Validity::Invalid, "no-progress");
+    }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn unwritten_key_is_required_only_if_such_reads_have_worked() {
+    let schedule = r#"operation = [
+        { at = "0s", node = "n0", f = "read", value = "[0, null]" },
+        { at = "0.5s", node = "n0", f = "write", value = "[0, 1]" },
+        { at = "1s", node = "n0", f = "read", value = "[0, null]" },
+        { at = "2s", node = "n0", f = "read", value = "[1, null]" },
+    ]"#;
+    let run = |arguments| {
+        stalling("lin-kv", arguments)
+            .schedule(schedule)
+            .with(|options| options.rate = None)
+    };
+    assert_valid(&run("--missing 13"));
+    assert_anomaly(
+        &run("--out 0 inf --key 1"),
+        Validity::Invalid,
+        "no-progress",
+    );
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn discarded_reply_is_an_excuse() {
+    for workload in ["echo", "g-set"] {
+        let run = stalling(workload, "--out 2 inf --padding 2000")
+            .with(|options| options.line_limit = Some(1000));
+        assert_excused(&run, "raise --line-limit");
+    }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn outage_counts_only_while_a_majority_is_up_and_connected() {
+    for (fault, seconds) in [
+        (r#"kind = "partition", targets = ["n0"]"#, 15),
+        (r#"kind = "kill", targets = ["n0"]"#, 15),
+        (r#"kind = "pause", targets = ["n0", "n1"]"#, 7),
+        (r#"kind = "partition", sides = [["n0"], ["n1"], ["n2"]]"#, 7),
+    ] {
+        let run = stalling("lin-kv", "--out 2 17.1")
+            .nodes(3)
+            .schedule(&format!(
+                r#"fault = [{{ {fault}, at = "8s", for = "2s" }}]"#
+            ))
+            .with(|options| options.time_limit = Some(Duration::from_secs(18)));
+        let report = assert_valid(&run);
+
+        let Some(Metric::Duration(nanos)) = report.metrics.get("time.longest-outage") else {
+            panic!("{}", report_json(&report));
+        };
+        assert_eq!(Duration::from_nanos(nanos).as_secs(), seconds, "{fault}");
+        assert_eq!(warns_of_outage(&report), seconds > 10, "{fault}");
+    }
+}
+
+fn warns_of_outage(report: &Report) -> bool {
+    let mut warnings = report.warnings.iter();
+    warnings.any(|warning| warning.kind == WarningKind::Outage)
+}
+
+#[test]
+fn idle_clients_cause_no_warning_of_an_outage() {
+    let run = Run::sim("lin-kv", "lin-kv-proxy").nodes(1).with(|options| {
+        options.time_limit = Some(Duration::from_secs(2000));
+        options.rate = Some(Rate::PerSecond(0.05));
+    });
+    assert!(!warns_of_outage(&assert_valid(&run)));
+}
+
+#[test]
+fn correct_nodes_need_only_a_majority() {
+    for (workload, node, seeds) in [
+        ("lin-kv", "raft", 30),
+        ("broadcast", "flood-retry", 3),
+        ("pn-counter", "pn-counter", 3),
+        ("kafka", "kafka", 3),
+        ("txn-list-append", "txn", 3),
+    ] {
+        for seed in 0..seeds {
+            let run = Run::sim(workload, node).with(|options| {
+                options.seed = Some(Seed(seed));
+                options.time_limit = Some(Duration::from_secs(3));
+                options.rate = Some(Rate::PerSecond(30.0));
+                options.availability = Some(Availability::Majority);
+                options.no_report = Some(true);
+            });
+            let report = run.report_unchecked();
+            assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
+            assert_eq!((report.faults.len(), report.warnings.len()), (1, 0));
+        }
+    }
+}
+
+#[test]
+fn simulation_without_clients_waits_for_recovery() {
+    let run = Run::sim("none", "echo");
+    let milestones = run.report_unchecked().milestones;
+    assert_eq!(
+        milestones.end - milestones.healed.unwrap(),
+        run.options.recovery().timeout
+    );
 }

@@ -1,10 +1,13 @@
 //! The rate of operations, their timeouts, and the phases after the faults.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde_json::json;
-use swelkie_checkers::{Outcome, Phase};
-use swelkie_engine::{Excuse, ViolationKind};
+use swelkie_checkers::{Outcome, Phase, Validity};
+use swelkie_engine::{Excuse, FinishedRun, Rate, ViolationKind};
+use swelkie_faults::FaultKind;
+use swelkie_protocol::{Seed, Time};
 use swelkie_workloads::registry;
 
 use crate::driver::{Delivery, Reaction, config, echo, run, run_with_late_timers, seconds};
@@ -103,11 +106,11 @@ fn progress_phase_costs_a_working_cluster_one_request() {
 }
 
 #[test]
-fn simulation_waits_for_ten_recovery_timeouts() {
-    let outcome = run(config(3, ""), |delivery| reject_until(110, delivery)).outcome;
+fn simulation_waits_for_ten_recovery_timeouts_and_then_applies_load() {
+    let outcome = run(config(3, ""), |delivery| reject_until(119, delivery)).outcome;
     assert_eq!(outcome.progress.unwrap().stalled, []);
 
-    let outcome = run(config(3, ""), |delivery| reject_until(111, delivery)).outcome;
+    let outcome = run(config(3, ""), |delivery| reject_until(121, delivery)).outcome;
     let progress = outcome.progress.unwrap();
     assert_eq!(progress.stalled.len(), 1);
     assert_eq!(progress.excuse, None);
@@ -121,4 +124,144 @@ fn live_run_waits_for_one_recovery_timeout() {
 
     assert_eq!(outcome.milestones.end, seconds(20));
     assert_eq!(outcome.progress.unwrap().excuse, Some(Excuse::Live));
+}
+
+#[test]
+fn node_that_works_only_under_load_makes_progress() {
+    let mut config = config(1, "");
+    config.concurrency = 4;
+
+    // After an outage, the node ignores requests that do not closely follow another one.
+    let mut previous = Time::ZERO;
+    let run = run(config, |delivery| {
+        let pause = delivery.time - std::mem::replace(&mut previous, delivery.time);
+        if delivery.time >= seconds(30) && pause > Duration::from_millis(100) {
+            return Reaction::Ignore;
+        }
+        reject_until(30, delivery)
+    });
+    assert_eq!(run.outcome.progress.unwrap().unfinished, []);
+}
+
+#[test]
+fn load_reuses_no_process_after_a_timeout() {
+    let mut config = config(2, "");
+    config.concurrency = 6;
+    config.workload = registry::build("unique-ids", &registry::Options::default()).unwrap();
+    let run = run(config, |delivery| {
+        if delivery.is("init") {
+            echo(delivery)
+        } else if delivery.time < seconds(1) {
+            Reaction::Reply(json!({"type": "generate_ok", "id": delivery.time.nanos()}))
+        } else {
+            Reaction::Ignore
+        }
+    });
+
+    let mut processes = BTreeSet::new();
+    for operation in run.outcome.progress.unwrap().operations {
+        assert!(processes.insert(operation.process), "{operation:?}");
+    }
+}
+
+#[test]
+fn silent_nodes_take_turns() {
+    for workload in ["echo", "g-counter"] {
+        for simulated in [true, false] {
+            let mut config = config(4, "");
+            config.workload = registry::build(workload, &registry::Options::default()).unwrap();
+            config.simulated = simulated;
+            let run = run(config, |delivery| {
+                if delivery.is("init") {
+                    echo(delivery)
+                } else {
+                    Reaction::Ignore
+                }
+            });
+
+            // Requests time out after a second, so that is the distance of those that run alone.
+            let expected = if simulated { 1000 } else { 250 };
+            let operations = &run.outcome.history.operations;
+            for pair in operations[operations.len() - 4..].windows(2) {
+                let distance = Duration::from_nanos(pair[1].invoked - pair[0].invoked);
+                assert_eq!(distance, Duration::from_millis(expected), "{workload}");
+            }
+        }
+    }
+}
+
+#[test]
+fn silent_node_is_excused_if_its_majority_stays_down() {
+    for (targets, expected) in [
+        (r#"["n1", "n2"]"#, Validity::Unknown),
+        (r#"["n1"]"#, Validity::Invalid),
+    ] {
+        let kill = format!(
+            r#"fault = [{{ kind = "kill", targets = {targets}, at = "2s", forever = true }}]"#
+        );
+        let outcome = run(config(3, &kill), |delivery| {
+            if delivery.time < seconds(2) {
+                echo(delivery)
+            } else {
+                Reaction::Ignore
+            }
+        })
+        .outcome;
+        assert_eq!(outcome.workload.check(&outcome.history).validity, expected);
+    }
+}
+
+/// Runs five nodes with a majority phase. Only n0 serves requests.
+fn run_with_fixed_leader(schedule: &str, seed: u64) -> FinishedRun {
+    let mut config = config(5, schedule);
+    config.options.majority_phase = true;
+    config.rate = Rate::PerSecond(5.0);
+    config.seed = Seed(seed);
+    let run = run(config, |delivery| {
+        if delivery.is("init") || delivery.node == 0 {
+            return echo(delivery);
+        }
+        Reaction::Reply(json!({"type": "error", "code": 11}))
+    });
+    run.outcome
+}
+
+#[test]
+fn majority_phase_asks_only_a_majority_without_the_lost_nodes() {
+    let kill = r#"fault = [{ kind = "kill", targets = ["n3"], at = "2s", forever = true }]"#;
+    let mut results = BTreeSet::new();
+    for seed in 0..20 {
+        let outcome = run_with_fixed_leader(kill, seed);
+        let majority = outcome.majority.unwrap();
+        assert!(majority.nodes.len() == 3 && !majority.nodes.contains(&3));
+        assert_eq!(majority.excuse, None);
+        assert_eq!(majority.stalled.is_empty(), majority.nodes.contains(&0));
+        assert_eq!(outcome.progress.unwrap().stalled, []);
+        results.insert(majority.stalled.is_empty());
+    }
+    assert_eq!(results.len(), 2);
+}
+
+#[test]
+fn majority_phase_kills_only_in_runs_with_restarts() {
+    let kinds = |schedule| -> BTreeSet<FaultKind> {
+        (0..20)
+            .map(|seed| {
+                run_with_fixed_leader(schedule, seed)
+                    .faults
+                    .pop()
+                    .unwrap()
+                    .scope
+                    .action
+            })
+            .collect()
+    };
+    let mut expected = BTreeSet::from([FaultKind::Partition, FaultKind::OneWay, FaultKind::Pause]);
+    assert_eq!(kinds(""), expected);
+
+    expected.insert(FaultKind::Kill);
+    assert_eq!(
+        kinds(r#"fault = [{ kind = "kill", targets = "all", at = "9s" }]"#),
+        expected
+    );
 }
