@@ -572,7 +572,8 @@ mod tests {
             let is_legal = sums.iter().any(|&sum| sum <= value) && sums.iter().any(|&sum| sum >= value);
             let history = builder.build();
             for verdict in [check(&history, ""), check_unfinished(&history, "")] {
-                prop_assert_eq!(verdict.validity != Validity::Invalid, is_legal, "{:?}", verdict);
+                let is_reported = verdict.anomalies.iter().any(|anomaly| anomaly.kind == "impossible-read");
+                prop_assert_eq!(is_reported, !is_legal, "{:?}", verdict);
             }
         }
 

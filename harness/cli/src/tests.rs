@@ -399,7 +399,7 @@ fn invalid_values_are_rejected() {
     invalid value '1' for '--latency-alpha <ALPHA>': expected a tail index greater than 1, such as 2.5 (otherwise the mean is infinite)
     invalid value '1XiB' for '--queue-limit <SIZE>': "1XiB" is not a size; expected a size above 0, such as "500B", "1KB" or "64KiB"
     invalid value 'x' for '--seed <N>': expected an integer from 0 to 18446744073709551615
-    invalid value '2%0' for '--availability <FRACTION>': "2%0" is not a fraction; expected `total`, a fraction such as `0.999` or a percentage such as `99.9%`
+    invalid value '2%0' for '--availability <FRACTION>': "2%0" is not a fraction; expected `total`, `majority`, a fraction such as `0.999` or a percentage such as `99.9%`
     invalid value '=A' for '--env <NAME[=VALUE]>': expected NAME=VALUE or NAME, such as RUST_LOG=debug
     invalid value 'strace '-f' for '--wrap <COMMAND>': expected a shell command with balanced quotes, such as 'strace -f'
     "#);

@@ -197,12 +197,11 @@ fn windows<'a>(
         let mut candidates = vec![nodes.clone()];
         let mut end = period.end;
         for impairment in remaining.iter().filter(|each| each.period.end > start) {
-            let survivors = impairment.survivors(&candidates, nodes.len());
-            if survivors.is_empty() || impairment.period.start >= end {
+            if impairment.period.start >= end || !impairment.spares_any(&candidates, nodes.len()) {
                 end = end.min(impairment.period.start);
                 break;
             }
-            candidates = survivors;
+            candidates = impairment.survivors(candidates, nodes.len());
         }
 
         if end > start.max(covered_until) {
@@ -217,15 +216,27 @@ fn windows<'a>(
 }
 
 impl<'a> Impairment<'a> {
+    /// Returns `true` if a majority of `node_count` nodes remains of any of `candidates`.
+    fn spares_any(&self, candidates: &[Names], node_count: usize) -> bool {
+        candidates.iter().any(|candidate| {
+            self.alternatives.iter().any(|left_out| {
+                2 * (candidate.len() - candidate.intersection(left_out).count()) > node_count
+            })
+        })
+    }
+
     /// Returns the majorities of `node_count` nodes that remain of `candidates`, largest first.
-    fn survivors(&self, candidates: &[Names<'a>], node_count: usize) -> Vec<Names<'a>> {
+    fn survivors(&self, candidates: Vec<Names<'a>>, node_count: usize) -> Vec<Names<'a>> {
         let mut reduced = Vec::new();
         for candidate in candidates {
-            reduced.extend(
-                self.alternatives
-                    .iter()
-                    .map(|left_out| candidate - left_out),
-            );
+            // A large cluster has many downtimes, which must not each copy the candidate.
+            let copies = std::iter::repeat_n(candidate, self.alternatives.len());
+            for (mut nodes, left_out) in copies.zip(&self.alternatives) {
+                for node in left_out {
+                    nodes.remove(node);
+                }
+                reduced.push(nodes);
+            }
         }
         reduced.retain(|nodes| 2 * nodes.len() > node_count);
         reduced.sort_by_key(|nodes| Reverse(nodes.len()));

@@ -257,6 +257,7 @@ fn is_retry(line: &HistoryEntry, previous: &HistoryEntry) -> bool {
 /// Returns the start times of the rounds of final reads.
 ///
 /// Polls only continue a round, as do transactions that read other keys than the first ones did.
+/// Silent nodes take turns, so a round lasts until some node is asked again.
 fn rounds(files: &RunFiles) -> BTreeSet<u64> {
     let invocations: Vec<&HistoryEntry> = files
         .history
@@ -271,6 +272,7 @@ fn rounds(files: &RunFiles) -> BTreeSet<u64> {
     let retries = retries(files);
 
     let mut starts = BTreeSet::new();
+    let mut asked = BTreeMap::new();
     for line in &invocations {
         let is_retry = line.op.is_some_and(|op| retries.contains_key(&op));
         let continues_round = match line.f.as_str() {
@@ -278,9 +280,14 @@ fn rounds(files: &RunFiles) -> BTreeSet<u64> {
             "txn" => !first_values.contains(&&line.value),
             _ => false,
         };
-        if !is_retry && !continues_round {
-            starts.insert(line.time);
+        if is_retry || continues_round {
+            continue;
         }
+        if starts.is_empty() || asked.get(&line.node).is_some_and(|&time| time < line.time) {
+            starts.insert(line.time);
+            asked.clear();
+        }
+        asked.insert(&line.node, line.time);
     }
     starts
 }

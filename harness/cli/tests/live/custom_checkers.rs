@@ -237,8 +237,10 @@ fn none_needs_a_check() {
     assert_eq!(report.warnings, []);
     let metric = |name| report.metrics.get(name).unwrap().as_f64();
     assert_eq!((metric("ops.count"), metric("nodes.restarts")), (0.0, 1.0));
+
+    // A simulation waits for the 10 s of recovery after its time limit.
     let duration = report.milestones.end - report.milestones.zero.unwrap();
-    assert_eq!(duration, Duration::from_secs(20));
+    assert_eq!(duration, Duration::from_secs(30));
 }
 
 #[test]

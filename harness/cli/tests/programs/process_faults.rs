@@ -99,7 +99,10 @@ mod traced {
     fn sleeps(keys: &str) -> Vec<[f64; 2]> {
         let fault = "[[fault]]\nkind = 'clock'\ntargets = 'n0'\nat = '1500ms'\nfor = '4s'";
         let run = simulated("none", "clocks.py", &[]).schedule(&format!("{fault}\n{keys}"));
-        let run = run.with(|options| options.time_limit = Some(Duration::from_millis(7_500)));
+        let run = run.with(|options| {
+            options.time_limit = Some(Duration::from_millis(7_500));
+            options.recovery = Some(Duration::ZERO);
+        });
         run.report();
         let log = String::from_utf8(run.bytes("nodes/n0.stderr.log")).unwrap();
         let times: Vec<f64> = log

@@ -487,7 +487,10 @@ fn outage_counts_only_while_a_majority_is_up_and_connected() {
             .schedule(&format!(
                 r#"fault = [{{ {fault}, at = "8s", for = "2s" }}]"#
             ))
-            .with(|options| options.time_limit = Some(Duration::from_secs(18)));
+            .with(|options| {
+                options.time_limit = Some(Duration::from_secs(18));
+                options.no_cas = Some(true);
+            });
         let report = assert_valid(&run);
 
         let Some(Metric::Duration(nanos)) = report.metrics.get("time.longest-outage") else {
@@ -534,14 +537,4 @@ fn correct_nodes_need_only_a_majority() {
             assert_eq!((report.faults.len(), report.warnings.len()), (1, 0));
         }
     }
-}
-
-#[test]
-fn simulation_without_clients_waits_for_recovery() {
-    let run = Run::sim("none", "echo");
-    let milestones = run.report_unchecked().milestones;
-    assert_eq!(
-        milestones.end - milestones.healed.unwrap(),
-        run.options.recovery().timeout
-    );
 }

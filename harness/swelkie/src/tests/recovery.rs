@@ -101,7 +101,7 @@ fn seq_kv_counter_is_valid() {
     }
 }
 
-/// A counter that is off by one during the interval `wrong` after the time limit.
+/// A counter that lags by one during the interval `wrong` after the time limit.
 struct FlappingCounter {
     sum: i64,
     /// The start of the run, on the node's clock.
@@ -123,7 +123,7 @@ impl Node for FlappingCounter {
             let wrong = self
                 .wrong
                 .contains(&cx.now().since(self.start + TIME_LIMIT));
-            let value = self.sum + i64::from(wrong);
+            let value = self.sum - i64::from(wrong);
             cx.reply(message, &json!({"type": "read_ok", "value": value}));
         }
     }
