@@ -310,9 +310,12 @@ impl Raft {
         };
 
         if can_vote && up_to_date {
+            // A candidate that can only send must not prevent elections by repeating its request.
+            if self.storage.vote() != Some(candidate) {
+                self.reset_election_timer();
+            }
             let term = self.storage.term();
             self.storage.set_term_and_vote(term, Some(candidate));
-            self.reset_election_timer();
             self.send(candidate, Rpc::Vote);
         }
     }

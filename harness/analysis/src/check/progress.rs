@@ -39,7 +39,8 @@ pub(super) fn check_majority(run: &FinishedRun) -> Option<(Validity, Anomaly)> {
         "the only new fault ({}) spared the majority {majority}",
         escape(&fault.summary)
     );
-    Some(stall.judge(AnomalyKind::Unavailable, &condition, fault.start?))
+    let (validity, anomaly) = stall.judge(AnomalyKind::Unavailable, &condition, fault.start?);
+    Some((validity, anomaly.provisional()))
 }
 
 /// Returns `true` if no node replied to any request of the progress phase.

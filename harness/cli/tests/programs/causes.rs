@@ -45,7 +45,7 @@ const BEGINNER_BUGS: [(&str, &str, &str, &str); 6] = [
         "broadcast",
         "waits",
         "partition",
-        "no-final-read/blocked-on-reply",
+        "unresponsive/blocked-on-reply",
     ),
     // This node always has a request in flight, but each is answered, so it is not blocked.
     ("broadcast", "polls", "", "unresponsive"),

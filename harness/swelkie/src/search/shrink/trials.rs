@@ -6,9 +6,10 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use swelkie_checkers::stats;
-use swelkie_protocol::Seed;
+use swelkie_protocol::{Seed, Time};
 use swelkie_store::report::Report;
 
+use super::messages::is_drawn;
 use super::recording::Recording;
 use super::setup::{FailingRun, Setup};
 use crate::error::RunError;
@@ -64,13 +65,24 @@ pub(super) enum Goal {
     Fail,
     /// Fail, and also [exercise the workload](exercises_workload).
     FailAndExercise,
+    /// Fail before the final heal. Nodes without clients would otherwise go on to fail during
+    /// recovery, where faults on single messages cannot replace a random network.
+    FailBeforeHeal,
 }
 
 impl Goal {
     /// Returns the goal that keeps a run as useful for a regression test as `current` is.
     pub(super) fn after(current: &FailingRun) -> Goal {
+        let setup = &current.setup;
+        let is_network_random =
+            is_drawn(setup.latency()) || !setup.faults.plan.network.permanent.is_empty();
         if exercises_workload(&current.report) {
             Goal::FailAndExercise
+        } else if !setup.spec.has_workload()
+            && is_network_random
+            && fails_before_heal(&current.report)
+        {
+            Goal::FailBeforeHeal
         } else {
             Goal::Fail
         }
@@ -255,7 +267,11 @@ impl<'a> Trials<'a> {
             return Attempt::NotRun;
         }
 
-        let is_useful = goal == Goal::Fail || exercises_workload(&report);
+        let is_useful = match goal {
+            Goal::Fail => true,
+            Goal::FailAndExercise => exercises_workload(&report),
+            Goal::FailBeforeHeal => fails_before_heal(&report),
+        };
         if !(is_useful && shows_cause(&report, self.cause)) {
             return Attempt::Rejected(key);
         }
@@ -290,6 +306,12 @@ fn setup_for_attempt(candidate: &Setup, attempt: usize) -> Setup {
 /// Returns `true` if a run is invalid, and has the cause with this `key`.
 pub(in crate::search) fn shows_cause(report: &Report, key: &str) -> bool {
     report.invalidating_causes().any(|cause| cause.matches(key))
+}
+
+fn fails_before_heal(report: &Report) -> bool {
+    let healed = report.milestones.healed.unwrap_or(Time::MAX);
+    let mut times = report.anomalies.iter().filter_map(|anomaly| anomaly.time);
+    times.any(|time| time <= healed.nanos())
 }
 
 /// Returns `true` if so many operations succeeded that the run would probably be valid, rather than
