@@ -118,7 +118,10 @@ mod traced {
     #[test]
     #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
     fn behind_steps_only_the_wall_clock() {
-        let expected = [1.0, -4.0, 1.0, 1.0, 1.0, 6.0, 1.0].map(|wall| [wall, 1.0]);
+        // After the time limit, the run waits for twice the step.
+        let mut expected = [[1.0, 1.0]; 17];
+        expected[1] = [-4.0, 1.0];
+        expected[5] = [6.0, 1.0];
         assert_eq!(sleeps("behind = '5s'"), expected);
     }
 

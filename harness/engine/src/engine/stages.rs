@@ -156,7 +156,7 @@ impl Engine {
                 }
             }
             Stage::Operating if self.stages.milestones.limit <= deadline => {
-                self.end_main_phase(now)
+                self.end_main_phase(now);
             }
             Stage::Operating if self.script.is_some() => self.invoke_scheduled(now),
             Stage::Operating => self.invoke_next(now),
