@@ -108,8 +108,13 @@ static bool sigwait_takes_signal_that_is_ignored_by_default(void) {
     return sigtimedwait(&set, NULL, &(struct timespec){PATIENCE / 1000}) == SIGCHLD;
 }
 
+static volatile bool has_created_thread;
+
 static void *signal_own_process(void *unused) {
-    sleep_ms(20);
+    // The main thread blocks all signals while it is in `pthread_create`.
+    do {
+        sleep_ms(20);
+    } while (!has_created_thread);
     kill(getpid(), SIGUSR1);
     return NULL;
 }
@@ -118,6 +123,7 @@ static bool main_thread_gets_signal_for_process(void) {
     catch(SIGUSR1);
     pthread_t thread;
     pthread_create(&thread, NULL, signal_own_process, NULL);
+    has_created_thread = true;
     pthread_join(thread, NULL);
     // On a busy machine, the thread may exit before the main thread runs.
     while (!handled) {
