@@ -117,6 +117,8 @@ named_kinds! {
         MalformedReply = "malformed-reply",
         /// the node replied with error 10.
         NotSupported = "not-supported",
+        /// the node replied with error 13. Maelstrom calls it `crash`, but nothing need have crashed.
+        Indefinite = "error-13",
         /// the node replied with error 20.
         KeyDoesNotExist = "key-does-not-exist",
         /// the node replied with error 22.

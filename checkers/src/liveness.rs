@@ -262,9 +262,7 @@ fn unresponsive(history: &History, node: usize, last: &LastRequests) -> Anomaly 
 
 fn unavailable(history: &History, node: usize, last: &LastRequests, silence: Silence) -> Anomaly {
     let explanation = match silence {
-        Silence::RespondsToPeers => "still responded to its peers. It may be waiting for a leader \
-                                     or a quorum; try a longer --recovery or a lower --latency"
-            .to_owned(),
+        Silence::RespondsToPeers => "still responded to its peers".to_owned(),
         Silence::PeerDown(peer) => format!(
             "it may need {}, which stayed down",
             history.nodes[peer].name

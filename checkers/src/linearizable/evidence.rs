@@ -145,8 +145,7 @@ impl<'a> Explainer<'a> {
         }
 
         if rejections == Rejections::Essential {
-            text += ". Maelstrom would accept the history of this key: it does not check rejected \
-                     operations";
+            text += ". Without its rejected operations, the history of this key is linearizable";
         } else if let Some(guarantees) = self.weaker_guarantees() {
             let _ = write!(text, ". {guarantees}");
         }
@@ -357,14 +356,17 @@ impl<'a> Explainer<'a> {
     }
 
     fn row(&self, operation: usize, call: Call) -> Row {
-        let Operation { client, f, .. } = self.history.operations[operation];
+        let Operation {
+            client, node, f, ..
+        } = self.history.operations[operation];
+        let node = &self.history.nodes[node].name;
         let label = match call.operation {
             Access::Read(_) if f == "cas" => "cas: not found".to_owned(),
             access => self.label(access),
         };
         Row {
             operation,
-            label: format!("c{client} {label}"),
+            label: format!("c{client} ({node}) {label}"),
             call,
         }
     }

@@ -74,6 +74,14 @@ impl Excerpt {
         if let Some(source) = unshown_source(calls, &shown, blamed, prefix_end) {
             shown.push(source);
         }
+        // If the anchor is a read that follows a shown write, show what changed the value.
+        if let Some(anchor) = window.anchor
+            && calls[anchor].operation.is_read_only()
+            && shown.iter().any(|&index| index < anchor)
+            && let Some(source) = unshown_source(calls, &shown, anchor, calls[anchor].deadline())
+        {
+            shown.push(source);
+        }
         shown.sort_unstable();
 
         Excerpt {
@@ -86,15 +94,15 @@ impl Excerpt {
     }
 }
 
-/// Returns the last write before `prefix_end` of the value that `blamed` observed, unless such a
+/// Returns the last write before `prefix_end` of the value that `reader` observed, unless such a
 /// write is `shown` already.
 fn unshown_source(
     calls: &[Call],
     shown: &[usize],
-    blamed: usize,
+    reader: usize,
     prefix_end: Position,
 ) -> Option<usize> {
-    let observed = calls[blamed].operation.expected()?;
+    let observed = calls[reader].operation.expected()?;
     if shown
         .iter()
         .any(|&index| writes_before(&calls[index], observed, prefix_end))

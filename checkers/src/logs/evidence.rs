@@ -92,6 +92,21 @@ impl Finding {
         }
     }
 
+    fn key(&self) -> Key {
+        match self {
+            Finding::LostWrite { sent: entry, .. }
+            | Finding::Unseen(entry)
+            | Finding::NotPolled(entry)
+            | Finding::Duplicate(entry, _)
+            | Finding::InconsistentOffsets(entry, _)
+            | Finding::AbortedRead { polled: entry, .. }
+            | Finding::Unexpected(entry) => entry.key,
+            Finding::NonmonotonicSend(pair) | Finding::PollOutOfOrder { polls: pair, .. } => {
+                pair.key
+            }
+        }
+    }
+
     /// Returns the operations that show the finding, which may be one operation twice.
     fn operations(&self) -> (usize, usize) {
         match self {
@@ -174,6 +189,7 @@ impl EvidenceWriter<'_> {
         let (first, last) = finding.operations();
         let operation = &self.history.operations[last];
         let mut anomaly = Anomaly::new(finding.kind(), self.describe(finding))
+            .with_value(&self.parser.key_json(finding.key()))
             .with_node(self.history, operation.node)
             .with_time(operation.end_time())
             .with_operations([first]);

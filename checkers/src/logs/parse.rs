@@ -101,6 +101,10 @@ impl LogParser {
         short(&self.keys[key as usize])
     }
 
+    pub(super) fn key_json(&self, key: Key) -> String {
+        serde_json::Value::from(self.keys[key as usize].as_str()).to_string()
+    }
+
     pub(super) fn value_text(&self, value: ValueId) -> String {
         short(self.values.text(value))
     }

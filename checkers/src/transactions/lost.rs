@@ -9,8 +9,10 @@
 //! 2. A transaction that began after that commit read the key.
 //! 3. A requested model requires some read to contain the append. Under serializability, for
 //!    example, a stale read alone proves nothing.
+//! 4. The last read has an append that began after that commit. Otherwise, the read may only be stale.
 //!
-//! If another append of the same transaction was read, the transaction was applied in part.
+//! If the first three hold and another append of the same transaction was read, the transaction was
+//! applied in part.
 
 use itertools::Itertools as _;
 use rustc_hash::FxHashMap;
@@ -43,9 +45,13 @@ pub(super) fn find(analysis: &Analysis, models: &[Model]) -> Anomalies {
         };
 
         let applied = reads.applied_append(log, &analysis.versions, append.writer);
+        let is_lost = versions_read(log, &analysis.versions, append.last_read)
+            .filter_map(|version| analysis.versions[version].writer)
+            .any(|later| log.transaction(append.writer).completed < log.transaction(later).invoked);
         let kind = match applied {
             Some(_) => AnomalyKind::PartialCommit,
-            None => AnomalyKind::LostAppend,
+            None if is_lost => AnomalyKind::LostAppend,
+            None => continue,
         };
         anomalies.add(kind, || describe(log, append, witness, applied));
     }
@@ -316,15 +322,16 @@ fn describe(
     let lost = describe_append(log, append.step);
     let loss = match applied {
         Some(applied) => format!(
-            "{writer} was applied in part: {} read its {}, but its {lost} was lost",
+            "{writer} was applied in part: {} read its {}, but its {lost} is missing",
             log.name(applied.reader),
             describe_append(log, applied.step),
         ),
         None => format!("{writer} committed, but its {lost} was lost"),
     };
 
-    // The text needs a read that began after the commit, which a fractured read need not have.
-    let read = if begins_after(log, witness, append.writer) {
+    // Only the last read proves a loss. A partial commit needs a read that began after the commit,
+    // which a fractured read need not have.
+    let read = if applied.is_some() && begins_after(log, witness, append.writer) {
         witness
     } else {
         append.last_read

@@ -11,7 +11,7 @@ use swelkie::{ExitStatus, Harness, Key, Registry, RunSpec, ValueLabels};
 
 use crate::arguments::TestArguments;
 use crate::error::{bail_usage, usage_error};
-use crate::flags::{OUTPUT, TARGET, hide_defaults};
+use crate::flags::{OUTPUT, TARGET, hide_defaults, list_only};
 use crate::lists;
 use crate::progress::SuiteProgress;
 use crate::runner::{Runner, Suite, plan_test};
@@ -32,7 +32,7 @@ Examples:
   swelkie compare --builtin flood --builtin sample:fanout=7 --bin ./my-node
   swelkie compare --builtin flood-retry --builtin sample --nemesis partition,kill --stress-count 20
 
-The workload is defined by this suite. The options of `swelkie test` override it:
+The workload is defined by this suite. All options in `swelkie test --help` override it:
 
 {scoreboard}
 Exit status: 0 every run is valid, 1 a run is invalid, 2 unknown or incomplete, 254 usage error,
@@ -60,6 +60,9 @@ fn overridden_keys() -> Vec<Key> {
 #[derive(Args, Clone, Debug)]
 #[command(
     mut_args(hide_defaults(overridden_keys())),
+    mut_args(list_only(&[
+        Key::Bin, Key::Builtin, Key::Sim, Key::NodeCount, Key::Latency, Key::Nemesis, Key::Seed,
+    ])),
     mut_arg("quiet", |argument| argument.help("Hide progress")),
 )]
 pub(crate) struct CompareArguments {

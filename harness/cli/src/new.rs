@@ -154,7 +154,7 @@ fn strategy_project(source: Option<&str>) -> Result<Project> {
                 include_str!("../templates/strategy/compare.toml"),
             ),
         ],
-        next_commands: vec!["cargo run --release -- lab compare.toml"],
+        next_commands: vec!["cargo run -- lab compare.toml"],
     })
 }
 

@@ -58,7 +58,7 @@ pub(crate) fn warn(text: &str) {
 pub(crate) fn note_if_unoptimized() {
     if cfg!(unoptimized) {
         note(
-            "this build is unoptimized, and several times slower; for an optimized one, use \
+            "this build is unoptimized, and several times slower; if this takes minutes, use \
              `cargo run --release` or `cargo install`",
         );
     }

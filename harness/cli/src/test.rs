@@ -140,10 +140,7 @@ fn print_report(case: &Case, arguments: &TestArguments, reporter: &Reporter) -> 
     } else {
         let color = terminal::color_on_stdout();
         let width = terminal::stdout_width().unwrap_or(usize::MAX);
-        print(&reporter.fold_output(
-            case,
-            &wrapped_summary(report, color, width, Detail::Abridged),
-        ))?;
+        print(&reporter.fold_output(case, &wrapped_summary(report, color, width, Detail::Brief)))?;
     }
     Ok(())
 }

@@ -34,11 +34,11 @@ use crate::common::{program, with_timeout};
 
 /// Shell prelude that redirects `cargo run` to a prebuilt binary and shortens waits.
 ///
-/// The guide uses `--release` only in the crate that `swelkie new --strategy` writes.
+/// The guide also uses `cargo run` in the crate that `swelkie new --strategy` writes.
 const PRELUDE: &str = r#"
 cargo() {
-    if [ "$1 $2" = "run --release" ]; then
-        shift 3
+    if [[ $1 = run && $* =~ mine|compare.toml ]]; then
+        shift 2
         "${SWELKIE%/*}/examples/mine" "$@"
     elif [ "$1" = run ]; then
         while [ "$1" != -- ]; do shift; done

@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use swelkie_checkers::Crash;
-use swelkie_protocol::{Body, CallPhase, CrashPoint, DiskError, FailedCall, NodeId, socket};
+use swelkie_protocol::{
+    Body, CallPhase, CrashPoint, DiskCall, DiskError, FailedCall, NodeId, socket,
+};
 
 use crate::violations::LoggedPanic;
 
@@ -166,6 +168,15 @@ pub enum Input {
         /// for the directory itself.
         file: String,
     },
+    /// A simulated process has changed or synced its data directory. The call is only recorded.
+    DiskCall {
+        /// The node's index.
+        node: usize,
+        /// The incarnation that made the call.
+        incarnation: u32,
+        /// The call.
+        call: DiskCall,
+    },
     /// A disk call has failed because of an [`Output::FailDiskCall`]. The program has not seen the
     /// error yet.
     DiskCallFailed {
@@ -308,6 +319,7 @@ impl Input {
             | Input::NeverIdle { .. }
             | Input::Socket { .. }
             | Input::CrashPoint { .. }
+            | Input::DiskCall { .. }
             | Input::DiskCallFailed { .. }
             | Input::FailedWritesLost { .. }
             | Input::ChangesUndone { .. }

@@ -13,6 +13,7 @@
 
 mod crash_point;
 pub mod diagnostic;
+mod disk_call;
 mod disk_error;
 pub mod envelope;
 pub mod hierarchy;
@@ -26,6 +27,7 @@ mod time;
 pub mod units;
 
 pub use crash_point::{CallPhase, CrashPoint};
+pub use disk_call::DiskCall;
 pub use disk_error::{DiskError, FailedCall, FallibleCall};
 pub use labels::{Priority, Sensitivity};
 pub use message::{Body, ErrorCode, Header, Message, NodeId, Peer};

@@ -1,6 +1,5 @@
 //! Groups of anomalies with one root cause, as `results.json` stores them.
 
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
@@ -127,16 +126,25 @@ impl Cause {
         }
     }
 
-    /// Formats the anomaly counts, most frequent first: `lost ×20, unexpected ×20`.
+    /// Returns the kind of anomaly that represents the cause. Its other kinds are further symptoms.
     #[must_use]
-    pub fn format_counts(&self) -> String {
-        let mut cases: Vec<(&AnomalyKind, &u64)> = self.cases.iter().collect();
-        cases.sort_by_key(|&(_, &count)| Reverse(count));
-        let counts: Vec<String> = cases
-            .into_iter()
-            .map(|(kind, &count)| format_count(kind, count))
-            .collect();
-        counts.join(", ")
+    pub fn main_kind<'a>(&'a self, anomalies: &'a [Anomaly]) -> Option<&'a AnomalyKind> {
+        match &self.kind {
+            Some(kind) => Some(kind),
+            None => Some(&anomalies.get(*self.anomalies.first()?)?.kind),
+        }
+    }
+
+    /// Formats the [main kind](Cause::main_kind) with its count: `lost ×20`.
+    #[must_use]
+    pub fn label(&self, anomalies: &[Anomaly]) -> String {
+        match self
+            .main_kind(anomalies)
+            .and_then(|kind| self.cases.get_key_value(kind))
+        {
+            Some((kind, &count)) => format_count(kind, count),
+            None => self.key.clone(),
+        }
     }
 
     /// Returns `true` if this cause has the `key` of a cause in another run, or refines it with a

@@ -138,6 +138,9 @@ pub struct ViolationReport {
     /// `true` if an anomaly quotes the description, as the reason for a startup timeout.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub quoted: bool,
+    /// `true` if Maelstrom could run this test, and would reject the violation.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub fails_in_maelstrom: bool,
 }
 
 impl ViolationReport {
@@ -146,13 +149,21 @@ impl ViolationReport {
     pub fn rejected_by_maelstrom(violations: &[ViolationReport]) -> Vec<&str> {
         let mut kinds: Vec<&str> = violations
             .iter()
-            .map(|violation| violation.kind)
-            .filter(|kind| ViolationKind::REJECTED_BY_MAELSTROM.contains(kind))
-            .map(ViolationKind::as_str)
+            .filter(|violation| violation.fails_in_maelstrom)
+            .map(|violation| violation.kind.as_str())
             .collect();
         kinds.dedup();
         kinds
     }
+}
+
+/// A line that a node wrote to stderr.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct LogLine {
+    /// The name of the node.
+    pub node: String,
+    /// The line, truncated and escaped for display.
+    pub text: String,
 }
 
 /// The traffic on one directed link.
@@ -266,6 +277,9 @@ pub struct RunInfo {
     /// `true` if the history, journal and node files were discarded because of `--keep`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub records_discarded: bool,
+    /// The last distinct lines that the nodes of the first anomaly logged up to that anomaly.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub last_logs: Vec<LogLine>,
     /// Errors from rendering reports. They do not affect the verdict.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub render_errors: Vec<String>,

@@ -50,8 +50,6 @@ pub enum WarningKind {
     Checker,
     /// The propagation of values could not be analyzed in full.
     Propagation,
-    /// The traffic grew as in a message storm, but the run ended first.
-    PossibleStorm,
     /// A simulated node did something that the seed does not determine.
     Nondeterminism,
     /// A simulated node tried to reach an address that the simulation does not contain, or a port

@@ -72,7 +72,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use swelkie_protocol::socket::Command;
-use swelkie_protocol::{CallPhase, CrashPoint, DiskError, FailedCall, NodeId, Rng, Time};
+use swelkie_protocol::{CallPhase, CrashPoint, DiskCall, DiskError, FailedCall, NodeId, Rng, Time};
 
 pub use system::{Tracer, cpu_limits, is_emulated, lacking_resources, spawn};
 
@@ -132,6 +132,17 @@ pub struct OutputChunk {
     pub time: u64,
     /// The bytes, which may start and end in the middle of a line.
     pub bytes: Vec<u8>,
+}
+
+/// A disk call, with its place among the output of its node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OrderedDiskCall {
+    /// The time at which the call took effect, in nanoseconds since the start of the run.
+    pub time: u64,
+    /// The number of chunks of the next [`Tracer::take_output`] that precede the call.
+    pub chunks_before: usize,
+    /// The call.
+    pub call: DiskCall,
 }
 
 /// Output after which [`Tracer::run`] returns before it advances the time.

@@ -76,6 +76,9 @@ impl Tracer {
     pub fn close_stdin(&mut self, _: usize) {
         match self.0 {}
     }
+    pub fn take_disk_calls(&mut self, _: usize) -> Vec<crate::OrderedDiskCall> {
+        match self.0 {}
+    }
     pub fn take_output(&mut self, _: usize) -> Vec<crate::OutputChunk> {
         match self.0 {}
     }

@@ -366,6 +366,6 @@ func Sometimes(name string, condition bool) {
 // os.File serializes concurrent writes.
 func writeJSON(file *os.File, value any) {
 	if err := json.NewEncoder(file).Encode(value); err != nil {
-		log.Panicf("cannot write a message: %v", err)
+		log.Panicf("cannot write %v: %v", value, err)
 	}
 }

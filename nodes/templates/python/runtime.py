@@ -85,7 +85,7 @@ class Node:
         """Call the decorated async function repeatedly after `init`, pausing before each call."""
 
         def register(callback):
-            timer = _supervise(self._repeat(seconds, callback))
+            timer = _supervise(self._repeat(seconds, callback), callback)
             self._timers.add(self._loop.create_task(timer))
             return callback
 
@@ -160,8 +160,11 @@ class Node:
             await self._handle(message)
 
     async def _handle(self, request):
+        handler = self._handlers.get(request.body["type"], _reject)
+        await _supervise(self._reply(request, handler), handler)
+
+    async def _reply(self, request, handler):
         message_type = request.body["type"]
-        handler = self._handlers.get(message_type, _reject)
         try:
             fields = await handler(request) or {}
             reply = {"type": f"{message_type}_ok"} | fields
@@ -176,7 +179,7 @@ class Node:
         await self._initialized.wait()
         while True:
             await asyncio.sleep(seconds)
-            await _supervise(callback())
+            await _supervise(callback(), callback)
 
     async def _shut_down(self):
         for timer in self._timers:
@@ -197,23 +200,27 @@ async def _reject(request):
     raise RPCError(NOT_SUPPORTED, f"no handler for {request.body['type']}")
 
 
-async def _supervise(coroutine):
+async def _supervise(coroutine, handler=None):
     try:
         await coroutine
     except RPCError as error:
         log(f"a background task failed: {error}")
     except Exception as error:
         # This is a bug. asyncio would carry on, but Swelkie reports a crash with its traceback.
-        _print_traceback(error)
+        _print_traceback(error, handler)
         os._exit(1)
 
 
-def _print_traceback(error):
-    """Print the traceback from the first frame of your own code."""
-    trace = error.__traceback__
-    while trace.tb_next and trace.tb_frame.f_code.co_filename == __file__:
-        trace = trace.tb_next
-    traceback.print_exception(type(error), error, trace)
+def _print_traceback(error, handler):
+    """Print the frames of your own code, or else the handler whose result caused the error."""
+    report = traceback.TracebackException.from_exception(error)
+    libraries = (__file__, os.path.dirname(traceback.__file__))
+    frames = [frame for frame in report.stack if not frame.filename.startswith(libraries)]
+    if not frames and (code := getattr(handler, "__code__", None)):
+        frames = [traceback.FrameSummary(code.co_filename, code.co_firstlineno, code.co_name)]
+    if frames:
+        report.stack[:] = frames
+    log("".join(report.format()).rstrip())
 
 
 class KV:

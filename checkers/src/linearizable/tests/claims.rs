@@ -131,8 +131,8 @@ fn cas_that_misses_its_key_is_shown_as_a_cas() {
     assert_eq!(anomaly.kind, "wrongly-rejected");
     for claim in [
         "rejected a cas because key 0 does not exist",
-        "c1 cas: not found",
-        "Maelstrom would accept",
+        "c1 (n0) cas: not found",
+        "Without its rejected operations",
     ] {
         assert!(anomaly.text.contains(claim), "{}", anomaly.text);
     }

@@ -52,7 +52,11 @@ fn loss_is_the_first_anomaly() {
         ("x+1 | x+2 | x=2", "strict-serializable", LostAppend),
         ("x+1 | x+2 | x=2", "strong-read-committed", LostAppend),
         ("x+1 x=1 | x+2 | x=2", "strict-serializable", LostAppend),
-        ("x+1 | @ x=", "strong-session-serializable", LostAppend),
+        (
+            "x+1 | x+2 | @ x=2",
+            "strong-session-serializable",
+            LostAppend,
+        ),
     ] {
         let verdict = verdict(transactions, name);
         assert_eq!(verdict.validity, Validity::Invalid, "{transactions} {name}");
@@ -67,7 +71,7 @@ fn partial_commit_cites_both_appends() {
     assert_eq!(
         anomaly.text.lines().next().unwrap(),
         "T0 was applied in part: T1 read its append of 1 to key \"x\", but its append of 1 to key \
-         \"y\" was lost. No other transaction read it, although T2 began after T0 had committed, \
+         \"y\" is missing. No other transaction read it, although T2 began after T0 had committed, \
          and read the key as [2]"
     );
     assert_eq!(anomaly.operations, [0, 1, 2]);
@@ -79,6 +83,9 @@ fn unproved_loss_is_not_claimed() {
     for (transactions, name) in [
         // A later read contains the append.
         ("x+1 | x= | x=1", "strict-serializable"),
+        // The read may come from a replica that lags behind.
+        ("x+1 | x+2 | x=1", "strict-serializable"),
+        ("x+1 | @ x=", "strong-session-serializable"),
         // No read follows the commit.
         ("x= | x+1", "strict-serializable"),
         ("x+1 y+1 | & x=1 y=", "strict-serializable"),

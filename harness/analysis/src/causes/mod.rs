@@ -7,7 +7,7 @@
 //!
 //! A [`Cause`] states only what the history and the journal prove. Its key contains no node, time
 //! or seed, so runs that fail for the same reason have the same key. Anomalies without a proved
-//! cause are grouped by kind. Reports add advice on the likely bug.
+//! cause are grouped by kind.
 //!
 //! Every anomaly belongs to exactly one cause. This module performs no I/O.
 
@@ -72,16 +72,11 @@ pub(crate) fn find_causes(verdict: &Verdict, records: &Records) -> Vec<Cause> {
 fn find_wrong_state(anomalies: &[Anomaly], records: &Records) -> Vec<Cause> {
     let history = records.history;
     let offset_causes = offsets::find(anomalies, history);
-
-    // A lost update in a service is the deeper cause of a collision, but of no other mistake with
-    // offsets. There it is incidental: many nodes overwrite committed offsets without reading them.
-    let may_be_lost_update =
-        offset_causes.is_empty() || offset_causes.iter().any(offsets::is_collision);
-    if may_be_lost_update && let Some(lost_update) = records.requests.lost_update_cause(anomalies) {
-        return vec![lost_update];
-    }
     if !offset_causes.is_empty() {
         return offset_causes;
+    }
+    if let Some(lost_update) = records.requests.lost_update_cause(anomalies) {
+        return vec![lost_update];
     }
 
     let stale_read = records.requests.stale_read_cause(anomalies, history);

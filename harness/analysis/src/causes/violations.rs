@@ -103,7 +103,7 @@ fn group(anomalies: &[Anomaly], indices: Vec<usize>) -> Cause {
 /// Returns `true` if `anomaly` is only a consequence of the crash of every node.
 fn follows_from_crashes(anomaly: &Anomaly, history: &History) -> bool {
     match anomaly.kind {
-        AnomalyKind::AllCrashed => true,
+        AnomalyKind::AllCrashed | AnomalyKind::NoOperations => true,
         AnomalyKind::NoFinalRead => anomaly.node_name.is_none(),
         AnomalyKind::NeverSucceeded => anomaly.operations.iter().all(|&index| {
             let cause = history.operations[index].cause.as_ref();

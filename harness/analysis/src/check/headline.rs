@@ -5,10 +5,10 @@ use std::fmt::Write as _;
 use rustc_hash::FxHashSet;
 use swelkie_checkers::{Anomaly, History, Validity, Verdict};
 use swelkie_protocol::text::{counted, grouped};
-use swelkie_store::report::format_count;
+use swelkie_store::report::{Cause, format_count};
 use swelkie_workloads::{FinalReads, Workload};
 
-use crate::causes::count_anomalies;
+use crate::causes::{count_anomalies, group_by_kind};
 
 /// The maximum number of kinds of anomaly in a headline.
 const MAX_KINDS: usize = 4;
@@ -23,12 +23,24 @@ const MAX_KINDS: usize = 4;
 /// [`histories::check`]: crate::histories::check
 #[must_use]
 pub fn headline(workload: &str, verdict: &Verdict) -> String {
+    of_causes(workload, verdict, &group_by_kind(&verdict.anomalies))
+}
+
+/// Returns the [`headline`] of a verdict, with only the main kind of anomaly of each cause.
+pub(super) fn of_causes(workload: &str, verdict: &Verdict, causes: &[Cause]) -> String {
     if verdict.validity == Validity::Valid {
         let remark = verdict.remark.clone();
         return remark.unwrap_or_else(|| format!("found no anomalies in the {workload} history"));
     }
 
-    let mut kinds = count_by_kind(&verdict.anomalies);
+    let main_kinds: FxHashSet<_> = causes
+        .iter()
+        .filter_map(|cause| cause.main_kind(&verdict.anomalies))
+        .collect();
+    let mut anomalies = verdict.anomalies.clone();
+    anomalies.retain(|anomaly| main_kinds.contains(&anomaly.kind));
+
+    let mut kinds = count_by_kind(&anomalies);
     if kinds.len() > MAX_KINDS {
         kinds.truncate(MAX_KINDS);
         kinds.push("…".to_owned());

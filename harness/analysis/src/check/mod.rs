@@ -15,6 +15,7 @@ mod stalls;
 mod stderr;
 mod storm;
 mod storm_stats;
+mod takedowns;
 mod termination;
 mod throttling;
 mod unfired;
@@ -151,7 +152,7 @@ pub fn check_run(
     let mut warnings = warnings::of_run(run, requirements, &verdict);
     warnings.extend(sockets::warnings(run, &verdict));
     warnings.extend(throttling::warning(run, &verdict));
-    warnings.extend(analysis_warnings(run, &analysis, &verdict));
+    warnings.extend(analysis_warnings(&analysis));
 
     let propagation = analysis
         .propagation
@@ -159,7 +160,7 @@ pub fn check_run(
         .filter(|propagation| !propagation.is_skipped());
     CheckResult {
         workload_verdict,
-        headline: headline(run.workload.name(), &verdict),
+        headline: headline::of_causes(run.workload.name(), &verdict, &causes),
         exit_status: exit_status(run, checker, verdict.validity),
         violations: violations::non_fatal(run),
         warnings,
@@ -331,6 +332,13 @@ fn conclude(
     };
     let mut causes = find_causes(verdict, &records);
 
+    // Some causes quote an anomaly, and must not quote this addition.
+    for anomaly in &mut verdict.anomalies {
+        if let Some(takedowns) = takedowns::describe(run, anomaly) {
+            let _ = write!(anomaly.text, "\n{takedowns}");
+        }
+    }
+
     if let Some((validity, anomaly)) = finding {
         let anomaly_index = verdict.anomalies.len();
         let cause = Cause::unexplained(anomaly.kind.clone(), 1, vec![anomaly_index]);
@@ -368,23 +376,21 @@ fn describe_if_valid(run: &FinishedRun, checker: Option<&CheckerOutput>, verdict
     }
 }
 
-/// Returns the warnings about the messages of a run, and about the analysis of its journal.
-fn analysis_warnings(
-    run: &FinishedRun,
-    analysis: &JournalAnalysis,
-    verdict: &Verdict,
-) -> Vec<Warning> {
+/// Returns the warnings about the analysis of the journal.
+fn analysis_warnings(analysis: &JournalAnalysis) -> Vec<Warning> {
     let mut warnings = Vec::new();
     if let Some(propagation) = &analysis.propagation {
         for text in propagation.warnings() {
             warnings.push(Warning::new(WarningKind::Propagation, text));
         }
     }
-    if let Some(text) = storm::hidden_storm_warning(run, &verdict.anomalies) {
-        warnings.push(Warning::new(WarningKind::PossibleStorm, text));
-    }
     warnings.extend_from_slice(&analysis.warnings);
     warnings
+}
+
+/// Returns `false` if the run needs sockets or client programs, which Maelstrom does not have.
+fn suits_maelstrom(run: &FinishedRun) -> bool {
+    !run.sockets.is_between_nodes && !run.sockets.has_servers() && !run.client_programs
 }
 
 fn exit_status(

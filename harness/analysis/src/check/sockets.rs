@@ -87,8 +87,8 @@ fn describe_stranded(run: &FinishedRun) -> Option<String> {
     let nodes = run.stranded.iter();
     let names: Vec<&str> = nodes.map(|&node| run.nodes[node].as_str()).collect();
     Some(format!(
-        "{} restarted, but did not reply to init while a peer was down for good, and had to be \
-         stopped",
+        "{} restarted, but did not reply to init, and had to be stopped; by then, a peer had \
+         exited or been stopped too",
         list(&names, MAX_LISTED)
     ))
 }

@@ -88,42 +88,6 @@ fn describe_growth(text: &mut String, stats: &StormStats) {
     }
 }
 
-/// Returns a warning if lost values may be due to an undetected storm.
-///
-/// If nodes reply to clients immediately and forward values later, a storm looks like ordinary
-/// gossip. But new values queue behind the copies for as long as the storm has lasted, however
-/// fast the nodes are, so the last values are lost.
-pub(super) fn hidden_storm_warning(
-    run: &FinishedRun,
-    anomalies: &[Anomaly],
-) -> Option<&'static str> {
-    let has_lost_values = anomalies
-        .iter()
-        .any(|anomaly| anomaly.kind == AnomalyKind::Lost);
-    // What nodes keep sending over sockets may well be heartbeats.
-    if !has_lost_values || !run.faults.is_empty() || run.sockets.is_between_nodes {
-        return None;
-    }
-
-    let milestones = &run.milestones;
-    let settled = milestones.settled?;
-    let under_load = run.traffic.at_settled.messages;
-    let afterwards = run.traffic.servers.messages - under_load;
-    let rate_under_load = rate(under_load, settled.since(milestones.zero?));
-    let rate_afterwards = rate(afterwards, milestones.end.since(settled));
-
-    let kept_sending = rate_afterwards > rate_under_load / 2.0;
-    kept_sending.then_some(
-        "the nodes kept sending messages at a similar rate after client requests stopped; if they \
-         forward the same values repeatedly, new values queue behind a growing number of copies",
-    )
-}
-
-/// Returns the number of messages per second.
-fn rate(messages: u64, span: Duration) -> f64 {
-    messages as f64 / span.as_secs_f64()
-}
-
 /// Returns the added value that `body` contains as a top-level field, if there is exactly one.
 fn repeated_value(body: &Body, history: &History) -> Option<String> {
     let fields: BTreeMap<String, &RawValue> = body.parse().ok()?;

@@ -78,6 +78,8 @@ pub(super) fn non_fatal(run: &FinishedRun) -> Vec<ViolationReport> {
             description: violation.description.clone(),
             stderr_tail: violation.stderr_tail.clone(),
             quoted: violation.is_quoted,
+            fails_in_maelstrom: super::suits_maelstrom(run)
+                && ViolationKind::REJECTED_BY_MAELSTROM.contains(&violation.kind),
         })
         .collect()
 }

@@ -59,6 +59,7 @@ pub(super) fn of_run(
 
     // This warning says that Maelstrom may reject the node, which is news only if the run passed.
     if verdict.validity == Validity::Valid
+        && super::suits_maelstrom(run)
         && let Some(warning) = late_convergence(run)
     {
         warnings.push(warning);

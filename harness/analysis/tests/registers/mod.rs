@@ -34,9 +34,10 @@ fn stale_read_shows_possible_values() {
         verdict.anomalies[0].text,
         "process 0 returned 4 for a read of key 0 (invoked at 1.389 s, completed at 1.394 s), but the value \
          at that point could only be 3, given the operations below and any initial value\
-         \n  c1 write 4  |--|\
-         \n  c0 read 3         |--|\
-         \n  c0 read 4               |--|"
+         \n  c1 (process 1) write 4  |--|\
+         \n  c1 (process 1) write 3        |--|\
+         \n  c0 (process 0) read 3               |--|\
+         \n  c0 (process 0) read 4                     |--|"
     );
     let catalog = &mut MetricCatalog::default();
     keys::register_metrics(catalog);

@@ -185,3 +185,14 @@ pub(crate) fn hide_defaults(keys: Vec<Key>) -> impl Fn(Arg) -> Arg {
         None => flag,
     }
 }
+
+/// Returns a function that hides the options of a run, except for those with these `keys`. They are
+/// still accepted, and `swelkie test --help` describes them.
+pub(crate) fn list_only(keys: &'static [Key]) -> impl Fn(Arg) -> Arg {
+    move |flag| match Key::ALL.iter().find(|key| flag.get_id() == key.name()) {
+        Some(key) if !keys.contains(key) => flag.hide(true),
+        Some(Key::Nemesis) => flag.hide_possible_values(true),
+        // The remaining list is short enough for `-h`.
+        _ => flag.hide_short_help(false),
+    }
+}

@@ -15,7 +15,7 @@ use swelkie::{Key, Registry, RunSpec, names};
 use swelkie_spec::parse::{self, ValueError};
 use swelkie_spec::{Form, Shorthand};
 
-pub(crate) use help::{OUTPUT, SWEEPS, TARGET, hide_defaults, hierarchy_help};
+pub(crate) use help::{OUTPUT, SWEEPS, TARGET, hide_defaults, hierarchy_help, list_only};
 
 pub(crate) const STRESS_COUNT: &str = "stress-count";
 pub(crate) const STRESS_DURATION: &str = "stress-duration";

@@ -21,7 +21,7 @@ use swelkie_store::store::ensure_writable;
 
 use crate::arguments::RunnerArguments;
 use crate::error::usage_error;
-use crate::flags::{TestFlags, hide_defaults};
+use crate::flags::{TestFlags, hide_defaults, list_only};
 use crate::runner::{Runner, Suite};
 use crate::search::SearchProgress;
 use crate::{print, terminal};
@@ -34,9 +34,9 @@ Examples:
   swelkie hunt -w broadcast --bin ./my-node --live
 
 Runs a few simple cases, and then draws the faults, load and latency of each run from its seed
-until the budget is exhausted. The options of `swelkie test` apply to every run. --nemesis limits
-the kinds of fault, and --stress-count the number of seeds. Each finding is saved as a suite file,
-which you can commit as a regression test.
+until the budget is exhausted. All options in `swelkie test --help` apply to every run. --nemesis
+limits the kinds of fault, and --stress-count the number of seeds. Each finding is saved as a suite
+file, which you can commit as a regression test.
 
 Exit status: 0 no failure was found, 1 a failure was found, 2 most runs with faults had no
 verdict or the budget was too short for any fault, 130 or 143 interrupted.";
@@ -53,8 +53,9 @@ help: pass --sim to see the command that simulates them in a container";
     mut_arg("jobs", |argument| {
         argument.help("Execute N runs in parallel [default: one per core, or three if they are live]")
     }),
-    mut_arg(Key::Keep.name(), |argument| argument.hide(true)),
-    mut_arg(Key::NoStore.name(), |argument| argument.hide(true)),
+    mut_args(list_only(&[
+        Key::Workload, Key::Bin, Key::Builtin, Key::Args, Key::NodeCount, Key::Nemesis, Key::Seed,
+    ])),
     mut_arg("shrink", |argument| argument.hide(true)),
 )]
 pub(crate) struct HuntArguments {

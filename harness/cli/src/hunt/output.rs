@@ -184,7 +184,9 @@ fn notes(finding: &Finding, spec: &RunSpec) -> Vec<String> {
     }
     if !finding.symptoms.is_empty() {
         let symptoms = finding.symptoms.iter().join(", ");
-        notes.push(format!("probably the same bug: {symptoms}"));
+        notes.push(format!(
+            "similar anomalies, not reported separately: {symptoms}"
+        ));
     }
     notes
 }

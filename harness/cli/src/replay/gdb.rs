@@ -109,16 +109,14 @@ impl GdbSocket {
             && let Ok(comparison) = replay::compare(&self.stored, &replayed)
             && let Some(differences) = format_differences(&comparison)
         {
-            print(&format!("\n{differences}"))?;
+            print(&format!("{differences}\n"))?;
         }
 
         // The sysroot lets gdb read the libraries directly, instead of through the socket.
         let target = quote(format!("target remote {}", self.path.display()));
         print(&format!(
-            "\n{} is stopped at {now}, and so is the cluster. To debug it, run this in another \
-             terminal:\n\n  gdb -q -ex 'set sysroot /' -ex {target} {}\n\nThen set a breakpoint \
-             and `continue`. For a Rust program, use `rust-gdb`.\nTo keep the run the same, gdb \
-             cannot set variables or call functions.\n\n",
+            "{} is stopped at {now}, and so is the cluster. To debug it, run this in another \
+             terminal:\n\n  gdb -q -ex 'set sysroot /' -ex {target} {}\n",
             self.node,
             quote(program)
         ))

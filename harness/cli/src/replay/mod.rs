@@ -29,6 +29,9 @@ Examples:
 A simulated run is executed again as a whole, with the current build of its program. A live run
 cannot be repeated, so one node is fed its recorded input instead, as with --print or a command.
 
+In gdb, set a breakpoint and `continue`. For a Rust program, use `rust-gdb`. To keep the run the
+same, gdb cannot set variables or call functions.
+
 Exit status: 0 the simulation repeated exactly, or the fed node did not fail; 1 otherwise; 2 the run
 has no records to compare with.";
 

@@ -30,7 +30,9 @@ pub(super) fn run(
     let mut replay = Replay::new(stored, &harness)?;
     let signals = Arc::new(Signals::install()?);
 
-    if let Some(node) = &arguments.node {
+    if let Some(node) = &arguments.node
+        && !arguments.gdb
+    {
         replay.show_output(node);
     }
     let gdb = match &arguments.node {

@@ -13,15 +13,16 @@ use clap::Args;
 
 use self::assemble::LoadedSuite;
 use super::arguments::RunnerArguments;
-use super::flags::TestFlags;
+use super::flags::{TestFlags, list_only};
 use super::progress::SuiteProgress;
 use super::runner::Runner;
 use swelkie::suite::{self, SuiteKind};
-use swelkie::{ExitStatus, Harness};
+use swelkie::{ExitStatus, Harness, Key};
 
 /// The text at the end of `swelkie suite --help`.
 pub(crate) const EXAMPLES: &str = "\
-A suite is a TOML file. Its keys are the options of `swelkie test`, and flags override them:
+A suite is a TOML file. Its keys are the options in `swelkie test --help`, which also work as flags
+here and override the file:
 
   [suite]
   name = \"my node\"
@@ -60,6 +61,7 @@ Exit status: 0 all runs as expected, 1 a test failed, 2 unknown or incomplete, 2
 
 /// The arguments of `swelkie suite`.
 #[derive(Args, Clone, Debug)]
+#[command(mut_args(list_only(&[Key::Bin, Key::Builtin, Key::Sim, Key::Seed])))]
 pub(crate) struct SuiteArguments {
     /// A TOML file, or the name of a built-in suite such as glomers/3d
     #[arg(value_name = "SUITE")]

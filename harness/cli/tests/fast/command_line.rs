@@ -103,14 +103,17 @@ fn series_increments_seeds_and_stops_on_failure() {
 #[test]
 fn reproduce_command_includes_the_random_seed() {
     let directory = tempfile::tempdir().unwrap();
-    let first = text(&simulated(directory.path(), &["--nemesis", "partition,kill"]).stdout);
+    simulated(directory.path(), &["--nemesis", "partition,kill"]);
+    let first = text(&swelkie(directory.path(), &["show"]).stdout);
     let reproduce = first
         .lines()
         .find_map(|line| line.strip_prefix("reproduce"))
         .expect("missing reproduce command");
     let words = shlex::split(reproduce.trim()).unwrap();
     let words: Vec<&str> = words.iter().skip(1).map(String::as_str).collect();
-    let second = text(&swelkie(directory.path(), &words).stdout);
+    std::fs::remove_dir_all(directory.path().join("store")).unwrap();
+    swelkie(directory.path(), &words);
+    let second = text(&swelkie(directory.path(), &["show"]).stdout);
     // Ignore the wall time and the run directory.
     let normalize = |text: &str| {
         let directory = text.lines().find_map(|line| line.strip_prefix("files"));
@@ -450,6 +453,7 @@ fn relative_script_argument_is_resolved() {
     let words: Vec<&str> = line.split(' ').collect();
     let output = swelkie(directory.path(), &words);
     assert_eq!(status(&output), 0, "{}", text(&output.stdout));
+    let output = swelkie(directory.path(), &["show"]);
     assert!(text(&output.stdout).contains("-- my_node.py none\n"));
 }
 
@@ -510,4 +514,17 @@ fn unoptimized_binary_says_so_before_a_search_or_an_experiment() {
     assert!(!has_note(
         "test -w echo --builtin echo --sim --time-limit 1"
     ));
+}
+
+#[test]
+fn only_the_help_of_test_lists_all_shared_options() {
+    for command in ["test", "suite", "hunt", "compare"] {
+        let help = text(&swelkie(&std::env::temp_dir(), &[command, "--help"]).stdout);
+        assert!(help.contains("--bin <PATH>"), "{help}");
+        assert_eq!(
+            help.contains("--journal-limit"),
+            command == "test",
+            "{help}"
+        );
+    }
 }

@@ -239,3 +239,15 @@ fn check_writes_a_report() {
     assert_eq!(output.status.code(), Some(254));
     assert!(text(&output.stderr).contains("cannot write missing/out.html"));
 }
+
+#[test]
+fn stale_read_is_drawn_with_the_replacing_write_and_the_nodes() {
+    let history = sequence(&[
+        ("write", json!([0, 5]), "ok"),
+        ("cas", json!([0, [5, 10]]), "ok"),
+        ("read", json!([0, 10]), "ok"),
+        ("read", json!([0, 5]), "ok"),
+    ]);
+    let text = &check("lin-kv", &history).anomalies[0].text;
+    assert!(text.contains("(n1) cas 5 to 10"), "{text}");
+}

@@ -168,6 +168,7 @@ fn inject(directory: &Path, payload: &str) {
         description: format!("{text}\n{text}"),
         stderr_tail: text.clone(),
         quoted: false,
+        fails_in_maelstrom: false,
     }];
     let injected = serde_json::to_vec(&report).expect("the report should serialize");
     fs::write(&path, injected).unwrap();

@@ -398,7 +398,10 @@ fn ci_system_is_detected_or_selected() {
     assert_eq!(detect(&["--ci=github"], &[]), "github");
     let output = run(
         directory.path(),
-        &[&SIMULATED, &["--seed", "1", "--ci=github"]],
+        &[
+            &SIMULATED,
+            &["--seed", "1", "--ci=github", "--assert=ops.ok<1"],
+        ],
         &[],
     );
     let reproduce = text(&output.stdout);

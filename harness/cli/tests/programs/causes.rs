@@ -76,9 +76,8 @@ fn assert_causes_cover_anomalies(report: &Report) {
     let mut cases: BTreeMap<&str, u64> = BTreeMap::new();
     for cause in &report.causes {
         (cause.anomalies.iter()).for_each(|&index| cause_counts[index] += 1);
-        for (kind, count) in &cause.cases {
-            *cases.entry(kind.as_str()).or_default() += count;
-        }
+        let kind = cause.main_kind(&report.anomalies).unwrap();
+        *cases.entry(kind.as_str()).or_default() += cause.cases[kind];
     }
     assert!(cause_counts.iter().all(|&causes| causes == 1), "{json}");
     for (kind, count) in cases {
@@ -99,7 +98,12 @@ fn cause_keys_are_stable_across_seeds() {
             let keys: Vec<&str> = report.causes.iter().map(|cause| &*cause.key).collect();
             assert_eq!(keys, [key], "{node}, seed {seed}: {}", report_json(&report));
             let cause = &report.causes[0];
-            assert!(advice::for_cause(cause).is_some(), "{key} has no advice");
+            let has_one_common_cause = ["lost/not-retried", "overwritten"].contains(&key);
+            assert_eq!(
+                advice::for_cause(cause).is_some(),
+                has_one_common_cause,
+                "{key}"
+            );
             assert_eq!(cause.faults.is_empty(), nemesis.is_empty(), "{cause:?}");
             let matches_nemesis = |name: &String| name.contains(nemesis);
             assert!(cause.faults.iter().all(matches_nemesis), "{cause:?}");
@@ -175,7 +179,35 @@ fn wrong_merge_is_distinguished_from_restart_loss() {
         let report = simulate(run, 1, nemesis);
         assert_eq!(report.causes[0].key, key, "{}", report_json(&report));
         assert_causes_cover_anomalies(&report);
+
+        let text = &report.anomalies[0].text;
+        assert_eq!(
+            text.contains("kill-1 took down"),
+            nemesis == "kill",
+            "{text}"
+        );
     }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn error_13_is_not_called_a_crash() {
+    let run = Run::script("lin-kv", "errors.py", &["cas", "13"]).nodes(1);
+    let run = run.with(|options| options.time_limit = Some(Duration::from_secs(1)));
+    assert!(simulate(run, 1, "").metrics.count_of("ops.info.error-13") > 0);
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn bad_result_of_a_handler_has_one_headline_and_names_the_handler() {
+    let run = Run::script("broadcast", "returns_set.py", &[]).nodes(2);
+    let report = simulate(run, 1, "");
+    assert_eq!(report.headline, "crashed ×2");
+    let text = &report.anomalies[0].text;
+    assert!(
+        text.contains(", in read") && !text.contains("runtime.py"),
+        "{text}"
+    );
 }
 
 #[test]

@@ -88,7 +88,13 @@ impl Replay {
     /// Waits for the gdb command that the replay prints.
     fn gdb_command(&mut self) -> String {
         let mut lines = self.stdout.by_ref().lines().map(Result::unwrap);
-        let command = lines.find(|line| line.starts_with("  gdb "));
+        let command = lines.find(|line| {
+            assert!(
+                !line.contains("n1 -> "),
+                "the node's messages would bury the command"
+            );
+            line.starts_with("  gdb ")
+        });
         command.expect("the replay should print a gdb command")
     }
 

@@ -91,16 +91,10 @@ fn mistakes_with_offsets_are_explained() {
     let mut explanations = String::new();
     for behavior in [
         "returns-length",
-        "returns-zero",
-        "doubles",
         "renumbers",
         "swaps",
         "exclusive",
         "ignores-start",
-        "reverses",
-        "hides-committed",
-        "omits-last",
-        "finds-nothing",
     ] {
         for cause in causes(behavior) {
             let text = cause.text.as_deref().unwrap_or("unexplained");
@@ -117,7 +111,18 @@ fn mistakes_with_offsets_are_explained() {
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn other_bugs_are_not_blamed_on_offsets() {
-    for behavior in ["loses", "loses-last", "duplicates", "skips"] {
+    for behavior in [
+        "loses",
+        "loses-last",
+        "duplicates",
+        "skips",
+        "returns-zero",
+        "doubles",
+        "reverses",
+        "hides-committed",
+        "omits-last",
+        "finds-nothing",
+    ] {
         let causes = causes(behavior);
         assert!(!causes.is_empty(), "{behavior}");
         for cause in causes {

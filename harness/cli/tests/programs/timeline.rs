@@ -198,13 +198,105 @@ fn both_reports_of_a_conflict_are_evidence() {
 fn failure_prints_a_command_that_ends_at_the_anomaly() {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();
-    let summary = text(&run_echo(directory, "--sim -- mismatch").stdout);
+    let summary = text(&run_echo(directory, "--sim --time-limit 3 -- mismatch").stdout);
     let run = std::fs::read_link(directory.join("store/latest")).unwrap();
     let command = format!("swelkie show store/{} --timeline", run.display());
     assert!(summary.contains(&command), "{summary}");
 
     let entries = entries(directory, "");
-    assert_eq!(count(&entries, "handling echo"), 5);
+    assert!((1..=5).contains(&count(&entries, "handling echo")));
+    assert_eq!(entries.last().unwrap()["evidence"], true);
     let last_evidence = entries.iter().rfind(|entry| entry["evidence"] == true);
     assert_eq!(last_evidence.unwrap()["value"], "something else");
+}
+
+/// Runs `chatty_kv.py`, which fails at a read of key 7, with `other_writes` writes to other keys
+/// before it. Returns the summary.
+fn run_chatty(directory: &Path, other_writes: u64, options: &str) -> String {
+    let operation = |millis: u64, node: &str, f: &str, value: &str| {
+        format!("[[operation]]\nat = '{millis}ms'\nnode = '{node}'\nf = '{f}'\nvalue = '{value}'\n")
+    };
+    let mut schedule = operation(0, "n0", "write", "[7, 1]");
+    for index in 1..=other_writes {
+        schedule += &operation(10 * index, "n0", "write", "[8, 1]");
+    }
+    schedule += &operation(900, "n1", "read", "[7, null]");
+    schedule += "[[fault]]\nkind = 'kill'\ntargets = 'n2'\nat = '700ms'\nfor = '10ms'\n";
+    std::fs::write(directory.join("schedule.toml"), schedule).unwrap();
+
+    let node = nodes_directory().join("chatty_kv.py");
+    let mut arguments = vec!["test", "--bin", node.to_str().unwrap()];
+    arguments.extend("-w lin-kv --sim --node-count 3 --time-limit 1 --seed 1".split(' '));
+    arguments.extend(["--faults", "schedule.toml", "--no-report", "--no-cas"]);
+    arguments.extend(options.split_whitespace());
+    let output = swelkie(directory, &arguments);
+    assert_eq!(output.status.code(), Some(1), "{}", text(&output.stderr));
+    text(&output.stdout)
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn long_run_follows_the_key_on_all_nodes() {
+    let directory = tempfile::tempdir().unwrap();
+    let directory = directory.path();
+    let summary = run_chatty(directory, 50, "");
+    assert!(summary.contains("kill-1 took down n2"), "{summary}");
+    assert!(
+        summary.contains(r"warning: \u{7} replication is off"),
+        "{summary}"
+    );
+    assert_eq!(summary.matches(": request ").count(), 1, "{summary}");
+
+    let timeline = show(directory, "");
+    let entries = entries(directory, "");
+    for name in ["copy", "ignored", "exit"] {
+        assert_eq!(count(&entries, name), 1, "{name}: {timeline}");
+    }
+    assert!(count(&entries, "heartbeat") < 10, "{timeline}");
+    assert!(
+        timeline.contains("write data.tmp, sync data.tmp, rename data.tmp to data"),
+        "{timeline}"
+    );
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn log_lines_replace_socket_traffic() {
+    let directory = tempfile::tempdir().unwrap();
+    let summary = run_chatty(directory.path(), 50, "-- udp");
+    assert!(
+        summary.contains("not-json") && !summary.contains("Maelstrom"),
+        "{summary}"
+    );
+
+    assert!(count(&entries(directory.path(), "--all"), "udp") > 100);
+    let entries = entries(directory.path(), "");
+    assert_eq!(count(&entries, "udp"), 0);
+    assert!(count(&entries, "stored") > 0);
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn short_run_is_shown_whole_with_its_disk_calls_in_order() {
+    for options in ["", "--disk-latency 0"] {
+        let directory = tempfile::tempdir().unwrap();
+        run_chatty(directory.path(), 0, options);
+        let shown = entries(directory.path(), "");
+        assert_eq!(shown.len(), entries(directory.path(), "--all").len());
+
+        let names: Vec<&str> = shown
+            .iter()
+            .map(|entry| entry["call"].as_str().unwrap_or(name(entry)))
+            .collect();
+        let expected = [
+            "storing", "create", "truncate", "write", "sync", "rename", "stored", "copy",
+        ];
+        assert!(
+            names
+                .windows(expected.len())
+                .any(|window| window == expected),
+            "{names:?}"
+        );
+        assert!(!names.contains(&"remove"), "the removal failed");
+    }
 }

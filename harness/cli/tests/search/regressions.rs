@@ -229,7 +229,7 @@ fn failed_test_is_shown_as_a_single_run_is() {
     // The run gets the same name in a new store.
     fs::remove_dir_all(project.path("store")).unwrap();
     let single = project.run_printed(suite.fact("reproduce"));
-    assert!(single.stdout.contains("likely cause"), "{single}");
+    assert!(single.stdout.contains("never reached"), "{single}");
     assert!(
         redact(&suite.stdout).contains(&redact(&single.stdout)),
         "{suite}\n{single}"

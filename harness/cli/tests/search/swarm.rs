@@ -213,6 +213,16 @@ fn partition_of_nodes_that_use_only_services_warns_only_if_it_was_named() {
 }
 
 #[test]
+fn drawn_faults_cause_no_warnings() {
+    let directory = tempfile::tempdir().unwrap();
+    let results = hunt(
+        directory.path(),
+        "-w echo --builtin echo --stress-count 5 --rate 0.5",
+    );
+    assert_eq!(results["warnings"].to_string(), "[]");
+}
+
+#[test]
 fn live_hunt_reports_how_often_a_finding_reproduces() {
     let directory = tempfile::tempdir().unwrap();
     // Every read of this node is wrong, so the final read fails however slow the machine is.

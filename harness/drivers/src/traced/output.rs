@@ -7,7 +7,7 @@ use std::time::Duration;
 use swelkie_engine::{Exit, Input};
 use swelkie_protocol::{CallPhase, CrashPoint, Time};
 use swelkie_store::regular_file;
-use swelkie_tracer::{DiskEvent, OutputChunk, Stream};
+use swelkie_tracer::{DiskEvent, OrderedDiskCall, OutputChunk, Stream};
 
 use super::driver::Driver;
 use super::node::{IncompleteLine, TracedProcess};
@@ -24,24 +24,40 @@ impl Driver<'_> {
         self.report_antithesis_records(process);
         self.write_syscall_log(process);
 
+        let calls = self.tracer.take_disk_calls(process.tracer_index);
         let chunks = self.tracer.take_output(process.tracer_index);
         self.write_stderr_log(process.id.node, &chunks);
 
-        let has_sent_data = self.report_socket_commands(process);
+        // Sending on a socket ends a step, and a disk call takes time, so the calls came first.
+        let mut chunks = chunks.into_iter();
+        let mut reported = 0;
         let mut has_sent = false;
-        for chunk in chunks {
-            match chunk.stream {
-                Stream::Stdout => has_sent |= self.report_lines(process, &chunk.bytes),
-                Stream::Stderr => {
-                    // Logging does not end a step, so a log line has its own time, which may be
-                    // before `now`. Messages are always sent at `now`. A line that follows a
-                    // message therefore uses `now` too, so that it does not appear to precede it.
-                    let time = if has_sent { self.now } else { Time(chunk.time) };
-                    let log = &mut self.nodes[process.id.node].files.stderr;
-                    let batch = log.lines(time, &chunk.bytes);
-                    self.report_stderr(time, process.id, batch);
-                }
+        for OrderedDiskCall {
+            time,
+            chunks_before,
+            call,
+        } in calls
+        {
+            for chunk in chunks.by_ref().take(chunks_before - reported) {
+                has_sent |= self.report_chunk(process, &chunk, has_sent);
             }
+            reported = chunks_before;
+
+            let IncarnationId { node, incarnation } = process.id;
+            let time = self.time_of_record(time, has_sent);
+            self.engine.handle(
+                time,
+                Input::DiskCall {
+                    node,
+                    incarnation,
+                    call,
+                },
+            );
+        }
+
+        let has_sent_data = self.report_socket_commands(process);
+        for chunk in chunks {
+            has_sent |= self.report_chunk(process, &chunk, has_sent);
         }
 
         has_sent |= has_sent_data;
@@ -50,6 +66,36 @@ impl Driver<'_> {
             log.record_send(self.now);
         }
         has_sent
+    }
+
+    /// Reports a chunk of either stream. Returns `true` if it completes a line on stdout.
+    fn report_chunk(
+        &mut self,
+        process: &mut TracedProcess,
+        chunk: &OutputChunk,
+        follows_message: bool,
+    ) -> bool {
+        if chunk.stream == Stream::Stdout {
+            return self.report_lines(process, &chunk.bytes);
+        }
+
+        let time = self.time_of_record(chunk.time, follows_message);
+        let log = &mut self.nodes[process.id.node].files.stderr;
+        let batch = log.lines(time, &chunk.bytes);
+        self.report_stderr(time, process.id, batch);
+        false
+    }
+
+    /// Returns the time at which a log line or a disk call is recorded.
+    ///
+    /// Neither ends a step, so each has its own `time`, which may be before `now`. Messages are
+    /// always sent at `now`, and what follows a message must not appear to precede it.
+    fn time_of_record(&self, time: u64, follows_message: bool) -> Time {
+        if follows_message {
+            self.now
+        } else {
+            Time(time)
+        }
     }
 
     /// Reports the lines that `output` completes on stdout. Returns `true` if there were any.

@@ -175,6 +175,16 @@ impl Engine {
                     .fleet
                     .on_thread_death(now, node, incarnation, report);
             }
+            Input::DiskCall {
+                node,
+                incarnation,
+                ref call,
+            } => {
+                let origin = self.origin(now, node, incarnation);
+                self.cx
+                    .journal
+                    .record_limited(node, &origin, || Activity::Disk(call.clone()));
+            }
             // Client programs are numbered after the nodes, and their data does not matter.
             Input::DataStored { node } if node < self.cluster.fleet.len() => {
                 self.cluster.fleet.note_stored_data(node);
@@ -226,6 +236,7 @@ impl Engine {
             Input::AntithesisRecord { .. }
             | Input::AssertionsLost { .. }
             | Input::ThreadDied { .. }
+            | Input::DiskCall { .. }
             | Input::DataStored { .. } => true,
             _ => false,
         }
@@ -304,6 +315,7 @@ impl Engine {
             | Input::AntithesisRecord { .. }
             | Input::AssertionsLost { .. }
             | Input::ThreadDied { .. }
+            | Input::DiskCall { .. }
             | Input::DataStored { .. } => {}
         }
     }

@@ -341,7 +341,6 @@ impl Engine {
     fn start_recovery(&mut self, now: Time) {
         self.stages.enter(now, Stage::Recovering);
         self.stages.milestones.settled = Some(now);
-        self.cx.traffic.at_settled = self.cx.traffic.servers;
 
         if let Some(programs) = &mut self.programs {
             programs.schedule_final_phase(now);

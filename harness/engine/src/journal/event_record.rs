@@ -1,7 +1,7 @@
 //! One line of `events.jsonl`, with its writer and its parser.
 
 use serde::{Deserialize, Serialize};
-use swelkie_protocol::{FailedCall, Time};
+use swelkie_protocol::{DiskCall, FailedCall, Time};
 
 use super::json::{write_json, write_raw};
 use crate::io::Exit;
@@ -68,6 +68,8 @@ pub enum Activity {
         /// `true` if the report makes the run invalid.
         failed: bool,
     },
+    /// The process changed or synced its data directory. Only simulations record this.
+    Disk(DiskCall),
     /// A `disk-error` fault made a call of the process fail.
     DiskError(FailedCall),
     /// The node's further log lines and assertions are omitted because of a size limit.

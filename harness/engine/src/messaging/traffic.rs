@@ -74,8 +74,6 @@ pub struct Traffic {
     pub clients: Volume,
     /// Messages sent between nodes and services.
     pub servers: Volume,
-    /// The value of `servers` when the recovery phase started.
-    pub at_settled: Volume,
     /// The value of `servers` when the nodes recovered, if they did.
     pub at_recovery: Volume,
     /// Number of deliveries to or from a client, including duplicates.
@@ -111,7 +109,6 @@ impl Traffic {
             layout,
             clients: Volume::default(),
             servers: Volume::default(),
-            at_settled: Volume::default(),
             at_recovery: Volume::default(),
             clients_delivered: 0,
             servers_delivered: 0,

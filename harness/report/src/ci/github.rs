@@ -66,7 +66,7 @@ fn write_annotation(out: &mut String, case: &Case) {
     if let Some(report) = case.report() {
         for cause in report.causes.iter().take(MAX_CAUSES) {
             let description = cause.description(&report.anomalies);
-            let _ = write!(text, "\n{}: {description}", cause.format_counts());
+            let _ = write!(text, "\n{}: {description}", cause.label(&report.anomalies));
         }
         if !report.run.command.is_empty() {
             let _ = write!(text, "\nreproduce: {}", report.run.command);

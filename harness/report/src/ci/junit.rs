@@ -257,7 +257,11 @@ fn failure_text(report: &Report) -> String {
     let mut text = format!("{}\n", report.headline);
     for cause in &report.causes {
         let description = cause.description(&report.anomalies);
-        let _ = write!(text, "\n{}: {description}\n", cause.format_counts());
+        let _ = write!(
+            text,
+            "\n{}: {description}\n",
+            cause.label(&report.anomalies)
+        );
         if let Some(advice) = advice::for_cause(cause) {
             let _ = writeln!(text, "likely cause: {advice}");
         }

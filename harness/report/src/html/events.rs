@@ -3,7 +3,7 @@
 //! Messages and operations already have their own columns, so their events are only references.
 //! All other events are notes, which carry text.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 
 use rustc_hash::FxHashMap;
@@ -21,6 +21,7 @@ use super::HtmlOptions;
 use super::columns::Columns;
 use super::index::{Endpoints, RowIndex};
 use super::operations::truncate;
+use crate::show::timeline;
 
 /// The maximum length of a log line, in bytes. Longer lines are truncated.
 const MAX_LINE_BYTES: usize = 4 << 10;
@@ -43,12 +44,14 @@ enum StepKind {
     Assertion = 9,
     FailedAssertion = 10,
     Omission = 11,
-    DiskError = 12,
+    Disk = 12,
 }
 
 /// An event of a message or of an operation.
 struct Step {
     kind: StepKind,
+    /// The index of the event in the run's timeline.
+    sequence: usize,
     /// The row of the message, or the index of the operation.
     subject: u32,
 }
@@ -82,6 +85,8 @@ pub(super) struct Events {
     steps: Vec<Step>,
     /// The notes, in order.
     notes: Vec<Note>,
+    /// The sequence numbers of the events that lead up to an anomaly, by the anomaly's index.
+    excerpts: BTreeMap<usize, BTreeSet<usize>>,
     /// The log lines within the report's window that did not fit.
     pub omitted_logs: Option<OmittedLogs>,
 }
@@ -108,13 +113,39 @@ impl Events {
         for event in archive.timeline()? {
             reader.on_event(event?);
         }
-        Ok(reader.finish())
+        Ok(Events {
+            excerpts: timeline::excerpts(archive, operations)?,
+            ..reader.finish()
+        })
     }
 
     /// Adds the order of all events, and the contents of the notes.
     pub(super) fn add(&self, columns: &mut Columns, endpoints: &mut Endpoints) {
         self.add_event_columns(columns);
         self.add_note_columns(columns, endpoints);
+        self.add_excerpt_columns(columns);
+    }
+
+    /// Adds a row for each event of each excerpt, as far as the report includes the event.
+    fn add_excerpt_columns(&self, columns: &mut Columns) {
+        let mut anomalies = Vec::new();
+        let mut events = Vec::new();
+        for (&anomaly, sequences) in &self.excerpts {
+            for sequence in sequences {
+                let step = self
+                    .steps
+                    .binary_search_by_key(sequence, |step| step.sequence);
+                let note = self
+                    .notes
+                    .binary_search_by_key(sequence, |note| note.sequence);
+                if let (Ok(steps), Err(notes)) | (Err(steps), Ok(notes)) = (step, note) {
+                    anomalies.push(anomaly as u64);
+                    events.push((steps + notes) as u64);
+                }
+            }
+        }
+        columns.add_plain("excerpt.anomaly", anomalies);
+        columns.add_plain("excerpt.event", events);
     }
 
     /// Adds the kind of each event, and the message or operation of each step.
@@ -346,10 +377,11 @@ impl<'a> EventReader<'a> {
             ..self.note(kind, time, text)
         };
 
-        let is_log = matches!(
-            kind,
-            StepKind::Log | StepKind::Assertion | StepKind::FailedAssertion
-        );
+        let is_log = matches!(process.activity, Activity::Disk(_))
+            || matches!(
+                kind,
+                StepKind::Log | StepKind::Assertion | StepKind::FailedAssertion
+            );
         if !is_log {
             self.events.notes.push(note);
         } else if (self.window.from..self.window.to).contains(&time) {
@@ -358,7 +390,11 @@ impl<'a> EventReader<'a> {
     }
 
     fn push_step(&mut self, kind: StepKind, subject: u32) {
-        self.events.steps.push(Step { kind, subject });
+        self.events.steps.push(Step {
+            kind,
+            sequence: self.sequence,
+            subject,
+        });
     }
 
     /// Returns a note for the current event.
@@ -392,7 +428,8 @@ fn describe_activity(activity: &Activity) -> (StepKind, String) {
         Activity::Log { text } => (StepKind::Log, shorten(text)),
         Activity::Assertion { text, failed: true } => (StepKind::FailedAssertion, shorten(text)),
         Activity::Assertion { text, .. } => (StepKind::Assertion, shorten(text)),
-        Activity::DiskError(call) => (StepKind::DiskError, call.to_string()),
+        Activity::DiskError(call) => (StepKind::Disk, call.to_string()),
+        Activity::Disk(call) => (StepKind::Disk, call.to_string()),
         Activity::LogsOmitted => {
             let text = "from now on, its log lines are omitted because of a size limit";
             (StepKind::Omission, text.to_owned())

@@ -320,7 +320,7 @@ impl<'a> Anomalies<'a> {
 
         html! {
             div.cause.diagnosed[cause.text.is_some()] data-key=(safe_line(&cause.key)) {
-                @if let Some(text) = &cause.text { (diagnosis(cause, text)) }
+                @if let Some(text) = &cause.text { (diagnosis(cause, text, self.all)) }
                 // An open anomaly has its own button.
                 @if open.is_empty() { (self.first_jump_button(collapsed)) }
                 (self.list(open))
@@ -388,9 +388,9 @@ impl<'a> Anomalies<'a> {
     }
 }
 
-fn diagnosis(cause: &Cause, text: &str) -> Markup {
+fn diagnosis(cause: &Cause, text: &str, anomalies: &[Anomaly]) -> Markup {
     html! {
-        p { strong.kind { (safe_line(&cause.format_counts())) } " " (first_line(text)) }
+        p { strong.kind { (safe_line(&cause.label(anomalies))) } " " (first_line(text)) }
         (further_lines(text))
         @if let Some(advice) = advice::for_cause(cause) { p.advice { (page::advice(advice)) } }
     }

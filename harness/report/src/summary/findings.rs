@@ -16,6 +16,7 @@ use crate::{advice, shell};
 
 /// Maximum number of causes to describe. The rest are only counted.
 const MAX_CAUSES: usize = 5;
+const MAX_BRIEF_CAUSES: usize = 3;
 /// Maximum number of anomalies to print for a cause that has no diagnosis.
 const MAX_EXAMPLES: usize = 2;
 const MAX_VIOLATION_KINDS: usize = 5;
@@ -35,6 +36,11 @@ pub(crate) fn write_causes(out: &mut SummaryWriter, report: &Report, detail: Det
     }
 
     out.blank_line();
+    let max_causes = if detail == Detail::Brief {
+        MAX_BRIEF_CAUSES
+    } else {
+        detail.limit(MAX_CAUSES)
+    };
     let mut rest = Vec::new();
     for (index, cause) in report.causes.iter().enumerate() {
         // Each assertion is a different requirement of the user, so the limit applies neither to
@@ -42,7 +48,7 @@ pub(crate) fn write_causes(out: &mut SummaryWriter, report: &Report, detail: Det
         // conditions, so that cause is not abridged either.
         if is_from_assert_option(cause) {
             write_cause(out, report, cause, Detail::Full);
-        } else if index < detail.limit(MAX_CAUSES) || cause.is_node_assertion() {
+        } else if index < max_causes || cause.is_node_assertion() {
             write_cause(out, report, cause, detail);
         } else {
             rest.push(cause);
@@ -50,7 +56,10 @@ pub(crate) fn write_causes(out: &mut SummaryWriter, report: &Report, detail: Det
     }
 
     if !rest.is_empty() {
-        let counts: Vec<String> = rest.into_iter().map(Cause::format_counts).collect();
+        let counts: Vec<String> = rest
+            .iter()
+            .map(|cause| cause.label(&report.anomalies))
+            .collect();
         out.line(&format!("  … and more: {}", safe(&counts.join(", "))));
         if let Some(show) = show_command(report) {
             out.line(&format!("      full list: {show} --all"));
@@ -62,6 +71,18 @@ pub(crate) fn write_causes(out: &mut SummaryWriter, report: &Report, detail: Det
     }
 }
 
+/// Writes what the nodes of the first anomaly logged last.
+pub(super) fn write_last_logs(out: &mut SummaryWriter, report: &Report) {
+    if report.run.last_logs.is_empty() {
+        return;
+    }
+    out.blank_line();
+    out.line(&out.paint("Last distinct log lines of the involved nodes", TITLE));
+    for line in &report.run.last_logs {
+        out.line(&format!("  {}: {}", safe(&line.node), safe(&line.text)));
+    }
+}
+
 /// Returns `true` if `cause` consists of conditions from `--assert` that do not hold.
 fn is_from_assert_option(cause: &Cause) -> bool {
     cause.cases.contains_key(&AnomalyKind::Assertion)
@@ -70,7 +91,7 @@ fn is_from_assert_option(cause: &Cause) -> bool {
 /// Writes the most important cause of a failed run, if it has any.
 pub fn write_first_cause(out: &mut SummaryWriter, report: &Report) {
     if let Some(cause) = report.causes.first() {
-        write_cause(out, report, cause, Detail::Abridged);
+        write_cause(out, report, cause, Detail::Brief);
     }
 }
 
@@ -103,7 +124,7 @@ fn write_cause(out: &mut SummaryWriter, report: &Report, cause: &Cause, detail: 
         return;
     };
 
-    let kinds = out.paint(&safe(&cause.format_counts()), BAD);
+    let kinds = out.paint(&safe(&cause.label(&report.anomalies)), BAD);
     write_item(out, &kinds, text);
     if let Some(advice) = advice::for_cause(cause) {
         out.wrapped(&format!("      likely cause: {advice}"), 6);
@@ -140,8 +161,13 @@ fn follow_command(report: &Report, cause: &Cause) -> Option<String> {
 
 /// Writes the first anomalies of a cause, and the number of remaining ones.
 fn write_examples(out: &mut SummaryWriter, report: &Report, cause: &Cause, detail: Detail) {
+    let max_examples = if detail == Detail::Brief {
+        1
+    } else {
+        detail.limit(MAX_EXAMPLES)
+    };
     let mut shown = 0;
-    for &index in cause.anomalies.iter().take(detail.limit(MAX_EXAMPLES)) {
+    for &index in cause.anomalies.iter().take(max_examples) {
         let anomaly = &report.anomalies[index];
         write_anomaly(out, anomaly);
         // One entry can represent several anomalies.
@@ -208,7 +234,9 @@ pub(crate) fn write_violations(
         .partition(|violation| violation.kind == ViolationKind::LateReply);
 
     write_violation_kinds(out, &others, detail);
-    write_late_replies(out, &late);
+    if detail != Detail::Brief {
+        write_late_replies(out, &late);
+    }
     write_maelstrom_rejections(out, violations);
 }
 

@@ -1,10 +1,12 @@
 //! The key metrics of the summary. `results.json` has all metrics.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use swelkie_checkers::node_assertions::EVALUATED;
 use swelkie_checkers::stats;
-use swelkie_checkers::{Metric, Metrics};
+use swelkie_checkers::{Metric, Metrics, Validity};
+use swelkie_engine::FaultRecord;
 use swelkie_protocol::Priority;
 use swelkie_protocol::text::{counted, grouped};
 use swelkie_store::report::Report;
@@ -63,6 +65,72 @@ pub(crate) fn facts(report: &Report) -> Vec<Fact> {
     add_recovery(&mut facts, report);
     add_lateness(&mut facts, report);
     facts
+}
+
+/// Returns the lines of a brief summary. Performance matters only if the run is valid.
+pub(super) fn brief_facts(report: &Report) -> Vec<Fact> {
+    let metrics = &report.metrics;
+    let mut facts = Vec::new();
+    add_outcomes(&mut facts, metrics);
+    add_assertions(&mut facts, report);
+
+    if report.validity == Validity::Valid {
+        facts.extend(messages_per_operation(metrics).map(|text| ("network", text)));
+
+        let mut convergence = Vec::new();
+        add_stable_latency(&mut convergence, metrics, report.spec.workload());
+        // A fixed recovery period measures nothing.
+        if report.spec.recovery_fixed != Some(true) {
+            add_recovery(&mut convergence, report);
+        }
+        facts.extend(convergence.into_iter().next());
+    }
+    add_fault_counts(&mut facts, &report.faults);
+    facts
+}
+
+/// Adds the number of operations with each outcome, such as `98 ok, 6 fail (node-down 6)`.
+fn add_outcomes(facts: &mut Vec<Fact>, metrics: &Metrics) {
+    let mut parts = Vec::new();
+    for outcome in ["ok", "fail", "info", "pending"] {
+        let count = metrics.count_of(&format!("ops.{outcome}"));
+        if count == 0 {
+            continue;
+        }
+        let mut part = format!("{} {outcome}", grouped(count));
+        let errors = largest_first(metrics, &format!("ops.{outcome}."));
+        if !errors.is_empty() {
+            let _ = write!(part, " ({errors})");
+        }
+        parts.push(part);
+    }
+    if !parts.is_empty() {
+        facts.push(("operations", parts.join(", ")));
+    }
+}
+
+/// Adds the number of started faults of each kind, such as `1 kill, 2 partition (1 without effect)`.
+fn add_fault_counts(facts: &mut Vec<Fact>, faults: &[FaultRecord]) {
+    let mut by_kind: BTreeMap<&str, Vec<&FaultRecord>> = BTreeMap::new();
+    for fault in faults.iter().filter(|fault| fault.start.is_some()) {
+        by_kind
+            .entry(fault.scope.action.name())
+            .or_default()
+            .push(fault);
+    }
+
+    let mut parts = Vec::new();
+    for (kind, faults) in by_kind {
+        let mut part = format!("{} {kind}", faults.len());
+        let ineffective = faults.iter().filter(|fault| fault.affected == 0).count();
+        if ineffective > 0 {
+            let _ = write!(part, " ({ineffective} without effect)");
+        }
+        parts.push(part);
+    }
+    if !parts.is_empty() {
+        facts.push(("faults", parts.join(", ")));
+    }
 }
 
 /// Adds the delay with which the harness handled its deadlines in a live run.
@@ -132,14 +200,14 @@ fn add_network(facts: &mut Vec<Fact>, metrics: &Metrics) {
         return;
     }
 
-    let mut text = format!("{} between nodes", counted(servers, "message", "messages"));
-    if servers > 0
-        && metrics.count_of("ops.count") > 0
-        && let Some(per_operation) = metrics.get("net.until-recovery.msgs-per-op")
-    {
-        let _ = write!(text, " ({} per operation)", format_metric(per_operation));
+    let mut text = format!(
+        "{} between nodes, {} with clients",
+        counted(servers, "message", "messages"),
+        grouped(clients)
+    );
+    if let Some(ratio) = messages_per_operation(metrics) {
+        let _ = write!(text, "; {ratio}");
     }
-    let _ = write!(text, ", {} with clients", grouped(clients));
     facts.push(("network", text));
 
     let dropped = largest_first(metrics, "net.dropped.");
@@ -151,6 +219,26 @@ fn add_network(facts: &mut Vec<Fact>, metrics: &Metrics) {
     if duplicates > 0 {
         facts.push(("duplicated", counted(duplicates, "message", "messages")));
     }
+}
+
+/// Describes the messages between nodes per operation, unless there were none of either.
+fn messages_per_operation(metrics: &Metrics) -> Option<String> {
+    let messages = metrics.count_of("net.servers.msgs");
+    let operations = metrics.count_of("ops.count");
+    if messages == 0 || operations == 0 {
+        return None;
+    }
+
+    let ratio = metrics.get("net.until-recovery.msgs-per-op")?;
+    let mut text = format!(
+        "{} messages between nodes per operation",
+        format_metric(ratio)
+    );
+    let included = (ratio.as_f64() * operations as f64).round() as u64;
+    if included < messages {
+        text.push_str(", not counting those after recovery");
+    }
+    Some(text)
 }
 
 /// Adds the time until values became stable, overall and by priority.

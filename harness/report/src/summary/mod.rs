@@ -17,7 +17,7 @@ use swelkie_checkers::{Metric, Metrics, Validity, Verdict};
 use swelkie_protocol::text::{counted, grouped, three_digits};
 use swelkie_protocol::units::short_duration;
 use swelkie_store::ExitStatus;
-use swelkie_store::report::Report;
+use swelkie_store::report::{Determinism, Report};
 
 use crate::show::timeline;
 
@@ -25,9 +25,11 @@ pub(crate) use findings::{format_fault_end, write_anomaly};
 pub use findings::{warnings, write_first_cause};
 pub use style::{BAD, FAINT, GOOD, HINT, SummaryWriter, TITLE, UNDECIDED, safe};
 
-/// The length of the lists of anomalies, violations and faults in a summary.
+/// The length of a summary, and of its lists of anomalies, violations and faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Detail {
+    /// Like `Abridged`, but only the verdict, its reasons, a few metrics and the next commands.
+    Brief,
     /// The first few items of each list, and the number of remaining ones.
     Abridged,
     /// All items.
@@ -38,7 +40,7 @@ impl Detail {
     /// Returns the number of items to show of a list that is abridged to `max`.
     pub(crate) fn limit(self, max: usize) -> usize {
         match self {
-            Detail::Abridged => max,
+            Detail::Brief | Detail::Abridged => max,
             Detail::Full => usize::MAX,
         }
     }
@@ -61,9 +63,9 @@ pub fn wrapped_summary(report: &Report, color: bool, width: usize, detail: Detai
     render(SummaryWriter::new(color).with_width(width), report, detail)
 }
 
-/// Appends the summary of a run, as [`wrapped_summary`] renders it for the colors and width of `out`.
+/// Appends the [brief](Detail::Brief) summary of a run, in the colors and width of `out`.
 pub fn write_summary(out: &mut SummaryWriter, report: &Report) {
-    for line in render(out.empty_copy(), report, Detail::Abridged).lines() {
+    for line in render(out.empty_copy(), report, Detail::Brief).lines() {
         out.line(line);
     }
 }
@@ -74,18 +76,26 @@ fn render(mut out: SummaryWriter, report: &Report, detail: Detail) -> String {
     if detail == Detail::Full {
         findings::write_further_anomalies(&mut out, report);
     }
+    findings::write_last_logs(&mut out, report);
     findings::write_violations(&mut out, &report.violations, &report.anomalies, detail);
     findings::warnings(&mut out, &report.warnings);
     findings::warnings(&mut out, &report.run.render_errors);
 
-    write_operations(&mut out, &report.metrics);
     out.blank_line();
-    for (label, text) in metrics::facts(report) {
-        out.fact(label, &text);
+    if detail == Detail::Brief {
+        for (label, text) in metrics::brief_facts(report) {
+            out.fact(label, &safe(&text));
+        }
+    } else {
+        write_operations(&mut out, &report.metrics);
+        out.blank_line();
+        for (label, text) in metrics::facts(report) {
+            out.fact(label, &text);
+        }
+        findings::write_faults(&mut out, &report.faults, detail);
+        out.blank_line();
     }
-
-    findings::write_faults(&mut out, &report.faults, detail);
-    write_footer(&mut out, report);
+    write_footer(&mut out, report, detail);
     out.into_text()
 }
 
@@ -147,7 +157,8 @@ pub(crate) fn describe_duration(report: &Report) -> String {
 }
 
 /// Writes the seed, the command that reproduces the run, and the paths of its files.
-fn write_footer(out: &mut SummaryWriter, report: &Report) {
+fn write_footer(out: &mut SummaryWriter, report: &Report, detail: Detail) {
+    let is_brief = detail == Detail::Brief;
     let nodes = counted(report.nodes().len() as u64, "node", "nodes");
     let size = if report.is_finished() {
         format!("{nodes}, {}", describe_duration(report))
@@ -155,12 +166,13 @@ fn write_footer(out: &mut SummaryWriter, report: &Report) {
         nodes
     };
 
-    out.blank_line();
     out.fact("seed", &format!("{}  ({size})", report.spec.seed().0));
-    if let Some(time) = &report.run.virtual_time {
+    if let Some(time) = &report.run.virtual_time
+        && (!is_brief || time.determinism == Determinism::BestEffort)
+    {
         out.fact("determinism", time.determinism.description());
     }
-    if !report.run.command.is_empty() {
+    if !report.run.command.is_empty() && (!is_brief || report.validity != Validity::Valid) {
         out.fact_unwrapped("reproduce", &style::safe(&report.run.command));
     }
 
@@ -175,7 +187,9 @@ fn write_footer(out: &mut SummaryWriter, report: &Report) {
     if let Some(file) = &report.run.report {
         out.fact_unwrapped("report", &style::safe(&file.display().to_string()));
     }
-    if let Some(directory) = &report.run.directory {
+    if let Some(directory) = &report.run.directory
+        && !is_brief
+    {
         out.fact_unwrapped("files", &style::safe(&directory.display().to_string()));
     }
 }

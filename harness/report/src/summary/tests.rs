@@ -111,6 +111,7 @@ fn invalid() -> Report {
         description: "n1 wrote a line that is not JSON: `hello`; write logs to stderr".into(),
         stderr_tail: String::new(),
         quoted: false,
+        fails_in_maelstrom: true,
     }];
     report.warnings = vec![Warning::new(
         WarningKind::IneffectiveFaults,
@@ -155,7 +156,7 @@ operations  ok  fail  info     p50      p99
 broadcast   52     0     0  500 µs  1.00 ms
 read        52     0     0  500 µs  1.00 ms
 
-network       1,412 messages between nodes (13.6 per operation), 228 with clients
+network       1,412 messages between nodes, 228 with clients; 13.6 messages between nodes per operation
 stable after  81.0 ms p50, 402 ms p99, 402 ms max
 propagation   90.0 ms p50, 250 ms p99, 250 ms max, at most 3 hops, 1.25 redundant deliveries per value
 recovery      412 ms after the last operation, 1 read round
@@ -192,7 +193,7 @@ broadcast   52     0     0        0  500 µs  1.00 ms
 read        52     3     0        1  500 µs  1.00 ms
 
 errors        timeout 2, node-down 1
-network       1,412 messages between nodes (13.6 per operation), 228 with clients
+network       1,412 messages between nodes, 228 with clients; 13.6 messages between nodes per operation
 dropped       node-down 1,234, partition 9
 duplicated    1 message
 stable after  81.0 ms p50, 402 ms p99, 402 ms max
@@ -212,6 +213,37 @@ timeline      swelkie show store/broadcast/2026-11-22T11-27-32-7 --timeline
 files         store/broadcast/2026-11-22T11-27-32-7
 ";
     assert_eq!(summary(&invalid(), false), expected);
+}
+
+#[test]
+fn brief_summary_has_the_verdict_the_reason_and_the_next_command() {
+    let brief = |report: &Report| wrapped_summary(report, false, usize::MAX, Detail::Brief);
+    let mut report = valid();
+    report.faults = invalid().faults;
+    report.metrics.count("net.servers.msgs", 5000);
+    let expected = "\
+Valid: all 52 acknowledged values reached all 5 nodes
+
+operations    104 ok
+network       13.6 messages between nodes per operation, not counting those after recovery
+stable after  81.0 ms p50, 402 ms p99, 402 ms max
+faults        1 kill, 1 partition (1 without effect)
+seed          7  (5 nodes, took 20.7 s)
+";
+    assert_eq!(brief(&report), expected);
+
+    let mut report = invalid();
+    report.metrics.count("ops.fail", 3);
+    let text = brief(&report);
+    let expected = "
+operations    104 ok, 3 fail (timeout 2, node-down 1)
+faults        1 kill, 1 partition (1 without effect)
+seed          7  (5 nodes, took 20.7 s)
+reproduce     swelkie test -w broadcast --bin ./node --seed 7
+timeline      swelkie show store/broadcast/2026-11-22T11-27-32-7 --timeline
+";
+    assert!(text.ends_with(expected), "{text}");
+    assert_eq!(text.matches("lost: value").count(), 1, "{text}");
 }
 
 #[test]
@@ -278,6 +310,7 @@ fn violations_are_grouped_by_kind() {
         description: format!("{node} did {}", kind.as_str()),
         stderr_tail: String::new(),
         quoted: false,
+        fails_in_maelstrom: true,
     };
     let mut report = valid();
     report.violations = vec![

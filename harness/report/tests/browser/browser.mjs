@@ -89,5 +89,8 @@ export const ready = (page) => page.waitForSelector("body[data-ready]", { state:
 /** Waits until pending view changes have been drawn. */
 export const settled = (page) => page.evaluate(() => new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(() => setTimeout(done, 50)))));
 
+/** Expands the charts that are collapsed because they are flat. */
+export const expandFlatCharts = (page) => page.locator("details.flat").evaluateAll((charts) => charts.forEach((chart) => (chart.open = true)));
+
 /** Returns the trimmed text of the first element that matches `selector`. */
 export const textOf = async (page, selector) => (await page.locator(selector).first().textContent()).trim();

@@ -50,7 +50,10 @@ async function search(page, text) {
 for (const kind of ["logged", "killed"]) {
   test(`list has the entries of show --timeline (${kind})`, async () => {
     const run = await load(reportPath(kind));
-    assert.deepEqual(listedEntries(run, NO_FILTER), printedEntries(kind));
+    const entries = listedEntries(run, NO_FILTER);
+    const printed = printedEntries(kind);
+    assert.deepEqual(entries.filter((entry) => !entry.endsWith(" receive")), printed);
+    assert.equal(entries.length - printed.length, run.messages.outcome.filter((outcome) => outcome === 0).length, "each delivery has an entry");
     assert.deepEqual(listedEntries(run, { ...NO_FILTER, endpoint: run.endpointIndex("n1") }), printedEntries(kind, "--node", "n1"));
   });
 }
@@ -82,6 +85,33 @@ test("failure opens at the events of its first anomaly", async () => {
     await page.getByLabel("axis").selectOption("time");
     await settled(page);
     assert.match(await textOf(page, "#diagram .note"), /^1\.\d+ s to 1\.\d+ s \(\d+ ms\)/);
+  });
+});
+
+test("jumping to an anomaly shows the events of its timeline", async () => {
+  const printed = JSON.parse(runSwelkie(["show", runDirectory("lostUpdates"), "--timeline", "--json"], 0));
+  const expected = printed.length + printed.filter(({ event }) => event === "message").length;
+  await withDiagram("lostUpdates", async (page) => {
+    const listed = async () => Number(await page.locator(".entry").first().getAttribute("aria-setsize"));
+    const all = await listed();
+    await page.click("#anomalies .jump >> nth=0");
+    await page.locator(`.entry[aria-setsize="${expected}"]`).first().waitFor();
+    assert.match(await textOf(page, ".entry.evidence .time"), /^\d+\.\d{6}s$/);
+    assert.match(await textOf(page, "#diagram .note"), /: \d\d? messages, filtered/);
+    await saveScreenshot(page, "events-excerpt");
+
+    await page.reload();
+    await ready(page);
+    await page.locator(".event-list").scrollIntoViewIfNeeded();
+    assert.equal(await listed(), expected, "a link keeps the excerpt");
+    await page.click("text=show unrelated events");
+    await page.locator(`.entry[aria-setsize="${all}"]`).first().waitFor();
+  });
+});
+
+test("flat charts are collapsed", async () => {
+  await withDiagram("lost", async (page) => {
+    assert.deepEqual(await page.locator("details.flat:not([open]) > summary").allTextContents(), ["Latency: flat at 0 s"]);
   });
 });
 
@@ -119,7 +149,7 @@ test("one search finds messages and log lines", async () => {
     assert.deepEqual(await page.locator(".entry .source").allTextContents(), ["n2", "n1", "n0", "n3"]);
 
     assert.match(await search(page, '"message": 4}'), /^5 messages and 0 other events/);
-    assert.equal(await page.locator(".entry").count(), 5);
+    assert.equal(await page.locator(".entry", { hasText: "send" }).count(), 5);
     assert.match(await textOf(page, "#diagram .note"), /: 5 messages, filtered/);
 
     await search(page, "learned 9 from c");

@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
-import { ready, settled, textOf, withPage } from "./browser.mjs";
+import { expandFlatCharts, ready, settled, textOf, withPage } from "./browser.mjs";
 import { load, reportPath } from "./runs.mjs";
 
 test("anomaly links to the path of the lost value", async () => {
@@ -49,6 +49,7 @@ async function currentWindow(page) {
 test("all zoom and pan gestures move the window", async () => {
   await withPage(reportPath("lost"), { hasTouch: true }, async (page) => {
     await ready(page);
+    await expandFlatCharts(page);
     for (const id of ["diagram", "latency"]) {
       await page.click(`nav a[href="#${id}"]`);
       const stage = page.locator(`#${id} .timeline`).first();

@@ -6,7 +6,7 @@ import { spawn } from "node:child_process";
 import { cpSync, existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { ready, settled, saveScreenshot, textOf, withPage } from "./browser.mjs";
+import { expandFlatCharts, ready, settled, saveScreenshot, textOf, withPage } from "./browser.mjs";
 import { runSwelkie, reportPath, runDirectory, RUNS, scratch, swelkie } from "./runs.mjs";
 
 const VERDICTS = { 0: "Valid", 1: "Invalid", 2: "Unknown" };
@@ -16,6 +16,7 @@ const VERDICTS = { 0: "Valid", 1: "Invalid", 2: "Unknown" };
  * canvases. A blank canvas has one color.
  */
 async function visitAll(page) {
+  await expandFlatCharts(page);
   const colors = {};
   for (const link of await page.locator("nav a").all()) {
     await link.press("Enter");

@@ -27,7 +27,7 @@ use swelkie_checkers::{Nanos, Validity};
 use swelkie_protocol::text::excerpt;
 
 use crate::ExitStatus;
-use crate::layout::{HISTORY, MESSAGES, READ_BUFFER_SIZE, RESULTS};
+use crate::layout::{EVENTS, HISTORY, MESSAGES, READ_BUFFER_SIZE, RESULTS};
 use crate::regular_file;
 use crate::report::{ParseError, Report};
 use crate::timeline::Timeline;
@@ -166,6 +166,13 @@ impl Archive {
         is_node || message_reader::role(name) != Role::Unknown
     }
 
+    /// Returns `true` if `name` is the id of a client.
+    #[must_use]
+    pub fn is_client(&self, name: &str) -> bool {
+        message_reader::role(name) == Role::Client
+            && !self.report.nodes().iter().any(|node| node == name)
+    }
+
     /// Opens the run's records as one ordered stream. Files that the run did not keep count as empty.
     ///
     /// # Errors
@@ -181,6 +188,14 @@ impl Archive {
     pub fn journal(&self) -> io::Result<Box<dyn BufRead>> {
         let file = regular_file::open(&self.directory.join(MESSAGES))?;
         Ok(Box::new(BufReader::with_capacity(READ_BUFFER_SIZE, file)))
+    }
+
+    /// Opens `events.jsonl`.
+    ///
+    /// # Errors
+    /// Returns an error if the event log is missing or cannot be opened.
+    pub fn events_file(&self) -> io::Result<File> {
+        regular_file::open(&self.directory.join(EVENTS))
     }
 
     /// Opens `history.jsonl`.

@@ -152,6 +152,8 @@ pub struct Message {
     pub sent: Option<Time>,
     /// The `type` of the body, if it is known.
     pub kind: Option<String>,
+    /// `true` for a TCP segment or a UDP datagram, whose body only describes its data.
+    pub is_segment: bool,
     /// The body as JSON text, or `None` if the journal omits it.
     pub body: Option<String>,
 }

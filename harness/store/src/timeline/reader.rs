@@ -206,6 +206,7 @@ fn new_message(id: u64, sent: Option<Time>, message: SentMessage) -> Arc<Message
         dest: message.dest.into_owned(),
         sent,
         kind: body.as_deref().and_then(message_type),
+        is_segment: message.is_segment,
         body,
     })
 }
@@ -218,6 +219,7 @@ fn message_between(id: u64, [src, dest]: [String; 2]) -> Arc<Message> {
         dest,
         sent: None,
         kind: None,
+        is_segment: false,
         body: None,
     })
 }

@@ -176,7 +176,10 @@ impl Scope {
             EventKind::Process(event) => match event.activity {
                 Activity::Start | Activity::Exit { .. } => true,
                 Activity::Assertion { failed, .. } => failed,
-                Activity::Log { .. } | Activity::DiskError(_) | Activity::LogsOmitted => false,
+                Activity::Log { .. }
+                | Activity::Disk(_)
+                | Activity::DiskError(_)
+                | Activity::LogsOmitted => false,
             },
             EventKind::Send(_)
             | EventKind::Deliver(_)

@@ -7,6 +7,7 @@ use std::path::Path;
 use std::time::{Instant, SystemTime};
 
 use swelkie_report::render;
+use swelkie_report::show::timeline;
 use swelkie_spec::{Keep, RunSpec};
 use swelkie_store::ExitStatus;
 use swelkie_store::archive::Archive;
@@ -122,6 +123,11 @@ impl<'a> RunFiles<'a> {
         };
 
         let archive = Archive::new(directory.to_owned(), report.clone());
+        if has_records && !matches!(self.resolved.nodes, Nodes::InProcess(_)) {
+            // The lines only add to an explanation, so a read error is not reported.
+            report.run.last_logs = timeline::last_logs(&archive).unwrap_or_default();
+        }
+
         let errors = &mut report.run.render_errors;
         if has_records {
             let needs_html = !self.resolved.spec.no_report();

@@ -301,9 +301,7 @@ fn queued_storm_loses_the_last_values() {
             .map(|anomaly| anomaly.kind.as_str());
         let kinds: BTreeSet<&str> = kinds.collect();
         assert_eq!(kinds, ["lost"].into(), "{delay} ms");
-        let [warning] = &checked.warnings[..] else {
-            panic!("{delay} ms: {:?}", checked.warnings);
-        };
-        assert!(warning.text.contains("copies"), "{warning}");
+        // Periodic gossip looks the same, so nothing may claim a storm.
+        assert_eq!(checked.warnings, [], "{delay} ms");
     }
 }

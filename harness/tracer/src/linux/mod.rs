@@ -28,7 +28,7 @@ use swelkie_protocol::{CallPhase, Rng};
 
 use crate::{
     ClosedStreams, CpuLimit, DiskEvent, DiskSettings, Exit, Load, LostWrites, Nondeterminism,
-    OutputChunk, Refusals, Tracee, UnmodeledStorage,
+    OrderedDiskCall, OutputChunk, Refusals, Tracee, UnmodeledStorage,
 };
 use arch::cpu::Faulting;
 use calls::call::ThreadId;
@@ -259,6 +259,12 @@ impl Tracer {
     /// of its writes.
     pub fn take_output(&mut self, node: usize) -> Vec<OutputChunk> {
         self.nodes[node].pipes.take_output()
+    }
+
+    /// Takes the calls with which a node has changed or synced its data directory since the last
+    /// [`Tracer::take_output`].
+    pub fn take_disk_calls(&mut self, node: usize) -> Vec<OrderedDiskCall> {
+        self.nodes[node].pipes.take_disk_calls()
     }
 
     /// Returns `true` if a node has opened its [watched file](crate::Watch::file_name).

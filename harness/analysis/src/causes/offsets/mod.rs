@@ -96,18 +96,12 @@ impl Diagnosis {
 /// Returns the kinds of anomaly that `mistake` can produce.
 fn symptoms(mistake: OffsetMistake) -> Vec<AnomalyKind> {
     match mistake {
-        OffsetMistake::OffsetReused
-        | OffsetMistake::OffsetReset
-        | OffsetMistake::OffsetUncoordinated => [MISNUMBERED, SKIPPED, BACKWARD, MISSING].concat(),
-        OffsetMistake::OffsetShifted
-        | OffsetMistake::OffsetRelative
-        | OffsetMistake::OffsetMismatch => [MISNUMBERED, SKIPPED, BACKWARD].concat(),
+        OffsetMistake::OffsetShifted | OffsetMistake::OffsetRelative => {
+            [MISNUMBERED, SKIPPED, BACKWARD].concat()
+        }
         OffsetMistake::PollSwapsPairs => LOG_ANOMALIES.concat(),
-        OffsetMistake::PollUnsorted => [SKIPPED, BACKWARD].concat(),
         OffsetMistake::PollStartsEarly => BACKWARD.to_vec(),
         OffsetMistake::PollStartsLate => [SKIPPED, MISSING].concat(),
-        OffsetMistake::PollSkipsPending | OffsetMistake::PollSkipsCommitted => SKIPPED.to_vec(),
-        OffsetMistake::PollOmitsLast | OffsetMistake::PollEmpty => vec![AnomalyKind::Unseen],
     }
 }
 
@@ -139,24 +133,10 @@ pub(super) fn find(anomalies: &[Anomaly], history: &History) -> Vec<Cause> {
 
 /// Returns the mistakes that the records prove, the most specific first.
 fn diagnose(records: &LogRecords) -> Vec<Diagnosis> {
-    let mut diagnoses = Vec::from_iter(ranges::all_empty(records));
-
+    let mut diagnoses = numbering::diagnose(records);
     // The range of a poll means something only if sends and polls agree on the offsets.
-    let misnumbered = numbering::diagnose(records);
-    if misnumbered.is_empty() {
-        diagnoses.extend(ranges::diagnose(records));
-    } else {
-        diagnoses.extend(misnumbered);
+    if diagnoses.is_empty() && numbering::is_consistent(records) {
+        diagnoses = ranges::diagnose(records);
     }
     diagnoses
-}
-
-/// Returns `true` if `cause` is that two messages got one offset while their nodes stayed up.
-pub(super) fn is_collision(cause: &Cause) -> bool {
-    matches!(
-        cause.reason,
-        Some(Reason::Offsets(
-            OffsetMistake::OffsetReused | OffsetMistake::OffsetUncoordinated
-        ))
-    )
 }

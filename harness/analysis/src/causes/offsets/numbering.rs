@@ -1,9 +1,7 @@
-//! Detects offsets that do not identify messages: two sends get the same one, or polls return a
-//! message at another offset than its send did.
+//! Detects polls that return messages at other offsets than their sends did.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use swelkie_protocol::text::counted;
 use swelkie_store::report::OffsetMistake;
 
 use super::records::{LogRecords, Poll, Sent};
@@ -33,13 +31,18 @@ impl Sighting<'_> {
 pub(super) fn diagnose(records: &LogRecords) -> Vec<Diagnosis> {
     let sightings = sightings(records);
     let diagnoses = [
-        shared_offsets(records, &sightings),
         swapped_pairs(records),
         constant_shift(records, &sightings),
         relative_offsets(records, &sightings),
-        mismatch(records, &sightings),
     ];
     diagnoses.into_iter().flatten().collect()
+}
+
+/// Returns `true` if polls return every message at the offset that its send returned.
+pub(super) fn is_consistent(records: &LogRecords) -> bool {
+    sightings(records)
+        .iter()
+        .all(|sighting| sighting.shift() == 0)
 }
 
 fn sightings<'a>(records: &'a LogRecords<'a>) -> Vec<Sighting<'a>> {
@@ -56,71 +59,6 @@ fn sightings<'a>(records: &'a LogRecords<'a>) -> Vec<Sighting<'a>> {
         }
     }
     sightings
-}
-
-/// Detects sends that were acknowledged at the same offset.
-fn shared_offsets(records: &LogRecords, sightings: &[Sighting]) -> Option<Diagnosis> {
-    let collisions = find_collisions(&records.sends);
-
-    // Report the most frequent kind of collision: a constant offset also repeats across nodes.
-    let (&mistake, pairs) = collisions.iter().max_by_key(|(_, pairs)| pairs.len())?;
-    // The example is the collision that occurred first.
-    let mut example = *pairs.iter().min_by_key(|[a, b]| a.index.max(b.index))?;
-    example.sort_by_key(|sent| sent.index);
-
-    let colliding_sends = collisions.values().flatten().flatten();
-    let mut operations: BTreeSet<usize> = colliding_sends.map(|sent| sent.index).collect();
-    // A poll that returned one of these messages can appear to be out of order.
-    for sighting in sightings {
-        if operations.contains(&sighting.sent.index) {
-            operations.insert(sighting.poll.index);
-        }
-    }
-    Some(Diagnosis {
-        mistake,
-        summary: describe_collisions(mistake, pairs.len()),
-        example: example.map(|sent| records.quote_send(sent)).to_vec(),
-        operations,
-    })
-}
-
-/// Returns the pairs of `sends` that share an offset, by the mistake that each pair suggests.
-/// `sends` must be sorted by key and offset.
-fn find_collisions<'s, 'a>(
-    sends: &'s [Sent<'a>],
-) -> BTreeMap<OffsetMistake, Vec<[&'s Sent<'a>; 2]>> {
-    let mut collisions: BTreeMap<OffsetMistake, Vec<[&Sent; 2]>> = BTreeMap::new();
-    for same_offset in sends.chunk_by(|a, b| a.key == b.key && a.offset == b.offset) {
-        // Pair each send with another one to the same node, if there is any.
-        let mut by_node: Vec<&Sent> = same_offset.iter().collect();
-        by_node.sort_by_key(|sent| sent.operation.node);
-        for pair in by_node.windows(2) {
-            let (first, second) = (pair[0], pair[1]);
-            let mistake = classify_collision(first, second);
-            collisions.entry(mistake).or_default().push([first, second]);
-        }
-    }
-    collisions
-}
-
-fn classify_collision(first: &Sent, second: &Sent) -> OffsetMistake {
-    if first.operation.node != second.operation.node {
-        OffsetMistake::OffsetUncoordinated
-    } else if first.operation.incarnation != second.operation.incarnation {
-        OffsetMistake::OffsetReset
-    } else {
-        OffsetMistake::OffsetReused
-    }
-}
-
-fn describe_collisions(mistake: OffsetMistake, count: usize) -> String {
-    let sends = counted(count as u64, "send", "sends");
-    let circumstance = match mistake {
-        OffsetMistake::OffsetUncoordinated => "another node had given to another message",
-        OffsetMistake::OffsetReset => "the node had given to another message before it restarted",
-        _ => "the same node had given to another message",
-    };
-    format!("{sends} got an offset that {circumstance}")
 }
 
 /// Detects that polls return `[message, offset]`. Messages are small integers, so such a reply is
@@ -151,7 +89,7 @@ fn swapped_pairs(records: &LogRecords) -> Option<Diagnosis> {
     if count_messages(&swapped) < MIN_CASES {
         return None;
     }
-    let summary = "every pair in the reply to a poll has the message first".to_owned();
+    let summary = "polls return [message, offset] instead of [offset, message]".to_owned();
     with_evidence(records, OffsetMistake::PollSwapsPairs, summary, &swapped)
 }
 
@@ -192,29 +130,6 @@ fn relative_offsets(records: &LogRecords, sightings: &[Sighting]) -> Option<Diag
     let summary =
         format!("every poll numbers its messages from {base}, whichever offset was requested");
     with_evidence(records, OffsetMistake::OffsetRelative, summary, &renumbered)
-}
-
-/// Detects messages that polls return at another offset than the acknowledged one.
-fn mismatch(records: &LogRecords, sightings: &[Sighting]) -> Option<Diagnosis> {
-    let confirmed: BTreeSet<usize> = sightings
-        .iter()
-        .filter(|sighting| sighting.shift() == 0)
-        .map(|sighting| sighting.sent.index)
-        .collect();
-
-    let mut moved = Vec::new();
-    for &sighting in sightings.iter().filter(|sighting| sighting.shift() != 0) {
-        // A message that is both at its own offset and at a free one was probably appended twice.
-        let owners = records.sends_at_offset(&sighting.poll.key, sighting.polled_offset());
-        let is_duplicate = confirmed.contains(&sighting.sent.index) && owners.is_empty();
-        if !is_duplicate {
-            moved.push(sighting);
-        }
-    }
-
-    let messages = counted(count_messages(&moved) as u64, "message", "messages");
-    let summary = format!("polls return {messages} at another offset than the send returned");
-    with_evidence(records, OffsetMistake::OffsetMismatch, summary, &moved)
 }
 
 fn count_messages(sightings: &[Sighting]) -> usize {

@@ -23,8 +23,6 @@ pub(super) struct Sent<'a> {
     pub offset: i64,
     /// The message, as JSON text.
     pub message: &'a str,
-    /// The first poll that returned the message, at any offset.
-    pub first_poll: Option<&'a Operation>,
 }
 
 /// The part of a successful poll that concerns one requested key.
@@ -79,7 +77,7 @@ impl<'a> LogRecords<'a> {
         }
 
         sends.sort_by(|a, b| (&a.key, a.offset).cmp(&(&b.key, b.offset)));
-        link(&mut sends, &mut polls);
+        link(&sends, &mut polls);
         LogRecords {
             history,
             sends,
@@ -144,8 +142,8 @@ impl<'a> LogRecords<'a> {
     }
 }
 
-/// Connects each polled entry to its send, and each send to its first poll.
-fn link<'a>(sends: &mut [Sent<'a>], polls: &mut [Poll<'a>]) {
+/// Connects each polled entry to its send.
+fn link<'a>(sends: &[Sent<'a>], polls: &mut [Poll<'a>]) {
     let mut positions = BTreeMap::new();
     for (position, sent) in sends.iter().enumerate() {
         positions.insert((sent.key.clone(), sent.message), position);
@@ -154,9 +152,6 @@ fn link<'a>(sends: &mut [Sent<'a>], polls: &mut [Poll<'a>]) {
     for poll in polls {
         for entry in &mut poll.entries {
             entry.send = positions.get(&(poll.key.clone(), entry.message)).copied();
-            if let Some(position) = entry.send {
-                sends[position].first_poll.get_or_insert(poll.operation);
-            }
         }
     }
 }
@@ -171,7 +166,6 @@ fn parse_send(index: usize, operation: &Operation) -> Option<Sent<'_>> {
         key,
         offset,
         message: message.get(),
-        first_poll: None,
     })
 }
 

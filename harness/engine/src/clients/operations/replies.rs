@@ -262,6 +262,7 @@ fn error_failure(body: &Body) -> serde_json::Result<Failure> {
         Outcome::Info
     };
     let kind = match code {
+        ErrorCode::Crash => CauseKind::Indefinite,
         ErrorCode::Other(number) => CauseKind::from(format!("error-{number}")),
         named => CauseKind::from(named.name()),
     };

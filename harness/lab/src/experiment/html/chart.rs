@@ -85,8 +85,12 @@ pub(crate) struct Series {
 enum Kind {
     /// A colored line with dots and error bars.
     Measured,
+    /// Colored dots and error bars without a line.
+    Scattered,
+    /// A colored, dashed line across the chart, at the height of the only point.
+    Baseline,
     /// A dashed line with rings.
-    Theory,
+    Reference,
     /// Rings without a line.
     Expected,
 }
@@ -122,10 +126,25 @@ impl Series {
         }
     }
 
-    pub(super) fn theory(points: Vec<Point>) -> Series {
+    pub(super) fn scattered(name: &str, points: Vec<Point>) -> Series {
         Series {
-            kind: Kind::Theory,
-            ..Series::measured("theory", points)
+            kind: Kind::Scattered,
+            ..Series::measured(name, points)
+        }
+    }
+
+    pub(super) fn baseline(name: &str, y: f64) -> Series {
+        // The x axis ignores NaN when it is fitted.
+        Series {
+            kind: Kind::Baseline,
+            ..Series::measured(name, vec![Point::new(f64::NAN, y)])
+        }
+    }
+
+    pub(super) fn reference(name: &str, points: Vec<Point>) -> Series {
+        Series {
+            kind: Kind::Reference,
+            ..Series::measured(name, points)
         }
     }
 
@@ -176,8 +195,9 @@ impl Chart {
                 div role="img" aria-label=(self.title) { (svg) }
                 ul {
                     @for (series, RGBColor(red, green, blue)) in self.colored_series() {
-                        @if series.kind == Kind::Measured {
-                            li style={ "--color:rgb(" (red) " " (green) " " (blue) ")" } { (series.name) }
+                        @if matches!(series.kind, Kind::Measured | Kind::Scattered | Kind::Baseline) {
+                            li.baseline[series.kind == Kind::Baseline]
+                                style={ "--color:rgb(" (red) " " (green) " " (blue) ")" } { (series.name) }
                         } @else {
                             li.reference { (series.name) }
                         }
@@ -244,21 +264,34 @@ impl Chart {
             Kind::Measured => {
                 let line = LineSeries::new(positions.clone(), color.stroke_width(LINE_WIDTH));
                 chart.draw_series(line)?;
-                chart.draw_series(points.iter().map(|&Point { x, y, low, high }| {
-                    ErrorBar::new_vertical(x, low, y, high, color, ERROR_BAR_WIDTH)
-                }))?;
             }
-            Kind::Theory => {
+            Kind::Baseline => {
+                let ends = [self.x.range.start, self.x.range.end].map(|x| (x, points[0].y));
+                let style = color.stroke_width(LINE_WIDTH);
+                chart.draw_series(DashedLineSeries::new(
+                    ends,
+                    3 * DASH_LENGTH,
+                    DASH_GAP,
+                    style,
+                ))?;
+            }
+            Kind::Reference => {
                 let line =
                     DashedLineSeries::new(positions.clone(), DASH_LENGTH, DASH_GAP, BLACK.into());
                 chart.draw_series(line)?;
             }
-            Kind::Expected => {}
+            Kind::Scattered | Kind::Expected => {}
         }
 
         let (radius, style) = match series.kind {
-            Kind::Measured => (DOT_RADIUS, color.filled()),
-            Kind::Theory | Kind::Expected => (RING_RADIUS, BLACK.into()),
+            Kind::Measured | Kind::Scattered => {
+                chart.draw_series(points.iter().map(|&Point { x, y, low, high }| {
+                    ErrorBar::new_vertical(x, low, y, high, color, ERROR_BAR_WIDTH)
+                }))?;
+                (DOT_RADIUS, color.filled())
+            }
+            Kind::Baseline => return Ok(()),
+            Kind::Reference | Kind::Expected => (RING_RADIUS, BLACK.into()),
         };
         chart.draw_series(positions.map(|position| Circle::new(position, radius, style)))?;
         Ok(())

@@ -11,6 +11,8 @@ pub(super) struct Grouping<'a> {
     pub x_name: &'a str,
     /// One group per combination of the other conditions.
     pub groups: Vec<Group<'a>>,
+    /// The cells whose strategy lacks the parameter on the x axis, with their labels.
+    pub baselines: Vec<(String, &'a CellResult)>,
 }
 
 /// Cells that differ only in the condition on the x axis.
@@ -30,11 +32,8 @@ pub(super) fn group_cells(cells: &[CellResult]) -> Option<Grouping<'_>> {
     let x_name = most_varied_numeric(&differing)?;
 
     let mut groups: Vec<Group> = Vec::new();
+    let mut baselines = Vec::new();
     for cell in cells {
-        // A parameter of one strategy is not a condition of the others.
-        let Some(x) = cell.condition(x_name).and_then(parse_number) else {
-            continue;
-        };
         let label = cell
             .conditions
             .iter()
@@ -43,6 +42,11 @@ pub(super) fn group_cells(cells: &[CellResult]) -> Option<Grouping<'_>> {
             .collect::<Vec<_>>()
             .join(", ");
 
+        // A parameter of one strategy is not a condition of the others.
+        let Some(x) = cell.condition(x_name).and_then(parse_number) else {
+            baselines.push((label, cell));
+            continue;
+        };
         match groups.iter_mut().find(|group| group.label == label) {
             Some(group) => group.cells.push((x, cell)),
             None => groups.push(Group {
@@ -57,12 +61,16 @@ pub(super) fn group_cells(cells: &[CellResult]) -> Option<Grouping<'_>> {
             .cells
             .sort_by(|(left, _), (right, _)| left.total_cmp(right));
     }
-    Some(Grouping { x_name, groups })
+    Some(Grouping {
+        x_name,
+        groups,
+        baselines,
+    })
 }
 
 /// Returns the conditions that differ between cells of the same strategy, with their values.
 /// Includes the strategy itself if there are several.
-fn differing_conditions(cells: &[CellResult]) -> ConditionValues<'_> {
+pub(super) fn differing_conditions(cells: &[CellResult]) -> ConditionValues<'_> {
     // Values are collected per condition and strategy. The strategy's own name has no scope, so
     // that it is compared across all cells.
     let mut seen: BTreeMap<(&str, Option<&str>), BTreeSet<&str>> = BTreeMap::new();

@@ -11,10 +11,12 @@ mod dimensions;
 mod histogram;
 #[cfg(test)]
 mod tests;
+mod tradeoff;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use maud::{Markup, PreEscaped, html};
+use swelkie_protocol::text::three_digits;
 
 use super::Experiment;
 use super::table::{self, Table};
@@ -51,6 +53,7 @@ pub fn render(experiment: &Experiment, cells: &[CellResult], thresholds: &[Thres
     });
 
     let mut charts = metric_charts(cells);
+    charts.extend(tradeoff::charts(cells));
     charts.extend(coverage_chart(cells));
     charts.extend(threshold_charts(thresholds));
 
@@ -176,14 +179,30 @@ fn metric_chart(metric: Metric, grouping: &Grouping) -> Chart {
         }
         series.push(Series::measured(&group.label, points));
     }
+    for (label, cell) in &grouping.baselines {
+        if let Some(estimate) = cell.estimate(metric, Confidence::P95) {
+            // Baselines often coincide, so the legend has their values.
+            let name = format!("{label}: {}", three_digits(estimate.value));
+            series.push(Series::baseline(&name, estimate.value));
+        }
+    }
     series.push(Series::expected(expected_points));
 
     Chart::new(
-        metric.to_string(),
+        title(metric.name(), grouping.groups.len()),
         grouping.x_name,
         metric.description(),
         series,
     )
+}
+
+/// Returns the title of a chart, which says so if some of its `series` do not fit.
+fn title(name: &str, series: usize) -> String {
+    if series > MAX_SERIES {
+        format!("{name} (the first {MAX_SERIES} of {series} series)")
+    } else {
+        name.to_owned()
+    }
 }
 
 /// Charts the coverage of a rumor over time, with a series per cell.
@@ -192,7 +211,7 @@ fn coverage_chart(cells: &[CellResult]) -> Option<Chart> {
         return None;
     }
     Some(Chart::new(
-        "Coverage over time".to_owned(),
+        title("Coverage over time", cells.len()),
         "rounds",
         "coverage, in trials that reached it",
         cells.iter().take(MAX_SERIES).map(coverage_series).collect(),
@@ -262,7 +281,11 @@ fn threshold_chart(parameter: &str, thresholds: &[Threshold]) -> Chart {
     let series = measured
         .into_iter()
         .map(|(name, points)| Series::measured(&name, points))
-        .chain(theory.into_values().map(Series::theory))
+        .chain(
+            theory
+                .into_values()
+                .map(|points| Series::reference("theory", points)),
+        )
         .collect();
     Chart::new(format!("Smallest {parameter}"), "nodes", parameter, series)
 }

@@ -23,9 +23,9 @@ const MIXED: &str = r#"
     strategy = "flood"
 "#;
 
-fn run_experiment() -> (Experiment, Vec<CellResult>) {
+fn run_experiment(text: &str) -> (Experiment, Vec<CellResult>) {
     let experiment =
-        Experiment::parse("test", MIXED, &Registry::new()).expect("the experiment is valid");
+        Experiment::parse("test", text, &Registry::new()).expect("the experiment is valid");
     let control = Control {
         jobs: 2,
         stop: &AtomicBool::new(false),
@@ -49,7 +49,7 @@ fn body(html: &str) -> Document<'_> {
 
 #[test]
 fn report_contains_charts_and_tables() {
-    let (experiment, results) = run_experiment();
+    let (experiment, results) = run_experiment(MIXED);
     let html = render_main(&experiment, &results);
     let body = body(&html);
     let texts = |tag: &str| -> Vec<&str> {
@@ -68,7 +68,11 @@ fn report_contains_charts_and_tables() {
             "rounds-100",
             "messages-per-node",
             "coverage",
-            "Coverage over time"
+            "Reliability against cost, nodes 8, loss 0",
+            "Reliability against cost, nodes 8, loss 0.1",
+            "Reliability against cost, nodes 16, loss 0",
+            "Reliability against cost, nodes 16, loss 0.1",
+            "Coverage over time (the first 12 of 16 series)"
         ]
     );
     assert!(texts("text").contains(&"fanout"));
@@ -98,9 +102,31 @@ fn report_contains_charts_and_tables() {
 }
 
 #[test]
+fn comparison_shows_baselines_and_the_pareto_front() {
+    // A fanout of 1 is cheap and unreliable. Acknowledgments only add to the cost of flooding.
+    let (experiment, results) = run_experiment(
+        r#"
+        title = "Comparison"
+        trials = 16
+        [defaults]
+        nodes = 16
+        strategy = ["sample:fanout=1", "sample:fanout=15", "flood", "flood-retry"]
+        "#,
+    );
+    let html = render_main(&experiment, &results);
+    let first_chart = html.split("</figure>").next().unwrap();
+    assert_eq!(first_chart.matches(r#"class="baseline""#).count(), 2);
+    assert!(first_chart.contains(">strategy flood: 1"));
+    assert!(
+        html.contains("from the left: sample:fanout=1; flood<"),
+        "{html}"
+    );
+}
+
+#[test]
 fn user_text_is_escaped() {
     const INJECTION: &str = "<script>alert(1)</script>\"'&\u{7}";
-    let (mut experiment, mut results) = run_experiment();
+    let (mut experiment, mut results) = run_experiment(MIXED);
     for result in &mut results {
         result.strategy = INJECTION.to_owned();
         let label = (

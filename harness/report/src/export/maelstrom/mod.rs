@@ -9,9 +9,10 @@ use std::collections::BTreeMap;
 use std::io::{self, BufRead as _, BufReader, BufWriter, Write as _};
 
 use swelkie_checkers::stats::{FunctionCounts, function_counts};
-use swelkie_checkers::{AnomalyKind, Metric, Validity};
+use swelkie_checkers::{AnomalyKind, CauseKind, Metric, Validity};
 use swelkie_engine::journal::{EventType, FaultEvent, HistoryRecord, OperationEvent};
 use swelkie_faults::{FaultEdge, FaultKind};
+use swelkie_protocol::ErrorCode;
 use swelkie_store::ExitStatus;
 use swelkie_store::archive::Archive;
 use swelkie_store::regular_file;
@@ -348,10 +349,13 @@ fn with_operation(event: Map, line: &OperationEvent, is_final: bool) -> Map {
         "txn" | "send" | "poll" => edn::from_steps(line.value),
         _ => edn::from_json(line.value),
     };
-    let error = line
-        .error
-        .as_ref()
-        .map(|(kind, text)| format!("[{} {}]", keyword(kind), edn::string(text)));
+    let error = line.error.as_ref().map(|(kind, text)| {
+        let name = match CauseKind::from(&**kind) {
+            CauseKind::Indefinite => ErrorCode::Crash.name(),
+            _ => kind,
+        };
+        format!("[{} {}]", keyword(name), edn::string(text))
+    });
 
     event
         .with(":time", line.time)

@@ -100,9 +100,10 @@ export class OrderAxis {
   }
 
   describe(window) {
-    const { time } = this.run.events;
+    const { time, excerpt } = this.run.events;
     const { first, end } = this.eventsIn(window);
-    return `${formatTime(time[first])} to ${formatTime(time[end - 1])} (${pluralize(end - first, "event")})`;
+    const times = excerpt.mask ? time.subarray(first, end).filter((_, i) => excerpt.mask[first + i]) : time.subarray(first, end);
+    return `${formatTime(times[0])} to ${formatTime(times.at(-1))} (${pluralize(times.length, "event")})`;
   }
 
   /** Puts grid lines where the time changes, each labeled with the time of the events after it. */
@@ -132,12 +133,13 @@ function columnsOf(column, events) {
   return events.map((event) => column[event] ?? NaN);
 }
 
-const axesByRun = new WeakMap();
+const axesByColumns = new WeakMap();
 
 /** Returns the axis that the diagram currently uses. Memoized. */
 export function diagramAxis(run) {
-  if (!axesByRun.has(run)) axesByRun.set(run, { time: new TimeAxis(run), order: new OrderAxis(run) });
-  return axesByRun.get(run)[view.axis];
+  const { column } = run.events;
+  if (!axesByColumns.has(column)) axesByColumns.set(column, { time: new TimeAxis(run), order: new OrderAxis(run) });
+  return axesByColumns.get(column)[view.axis];
 }
 
 /** Returns true if the order of all messages and operations is known. */

@@ -9,6 +9,8 @@ import { timeline } from "./timeline.js";
 
 /** Width of a time bin in pixels. Narrower bins show more noise than trend. */
 export const BIN_PIXELS = 8;
+/** The width in pixels at which a chart is tested for being flat. */
+const TYPICAL_WIDTH = 1200;
 
 /** Builds a figure with a caption and `children`. Returns it and the caption's `note` element. */
 export function buildFigure(title, unit, ...children) {
@@ -18,7 +20,7 @@ export function buildFigure(title, unit, ...children) {
 }
 
 /**
- * Appends a chart to `container` and returns its timeline.
+ * Appends a chart to `container` and returns its timeline. A flat chart starts collapsed.
  *
  * Options:
  * - `title`, `unit`: the caption.
@@ -36,7 +38,8 @@ export function buildFigure(title, unit, ...children) {
 export function chart(run, container, options) {
   const { title, unit, series, points, format } = options;
   const { figure, note } = buildFigure(title, unit, legend(series.map((style) => [style.label, (context) => drawSample(context, style)])));
-  container.append(figure);
+  const level = flatLevel(run, options);
+  container.append(level === null ? figure : build("details", { class: "flat" }, build("summary", {}, `${title}: flat at ${format(level)}`), figure));
   let data = { x: [], columns: [] };
   let drawn = [];
   const plot = timeline(run, figure, {
@@ -68,6 +71,20 @@ export function chart(run, container, options) {
   const dataTable = lazyTable("Show as table", () => ({ caption: `${title}, ${unit}`, headers, rows: Array.from(data.x, row) }));
   if (headers.length > 1) figure.append(dataTable.box);
   return plot;
+}
+
+/** Returns the only value that a chart of the whole run shows, or null if there are several. */
+function flatLevel(run, { read, points }) {
+  const { columns } = read({ from: 0, to: run.end, left: 0, right: TYPICAL_WIDTH });
+  let level = null;
+  for (const values of [...columns, points?.value ?? []]) {
+    for (const value of values) {
+      if (Number.isNaN(value)) continue;
+      level ??= value;
+      if (value !== level || value === Infinity) return null;
+    }
+  }
+  return level;
 }
 
 /**

@@ -20,7 +20,7 @@ import { filterBar, filterEvents, filterMask } from "./filter.js";
 import { endpointName, messageLines } from "./labels.js";
 import { drawLogLabels, drawLogMarks, logLegend, logMarkAt, logMarkLines, logMarks } from "./logs.js";
 import { messageDensity, adjacentMessage, rowsInWindow } from "./messages.js";
-import { selectEvent, selectMessage, selectOperation, showEvent } from "./navigation.js";
+import { selectEvent, selectMessage, selectOperation, showEvent, showExcerpt } from "./navigation.js";
 import { drawOperation, operationLines, operationLegend, operationSpan } from "./operations.js";
 import { overview } from "./overview.js";
 import { valuePath } from "./path.js";
@@ -51,6 +51,8 @@ class Diagram {
   /** The filter's masks of messages and of events. A mask is null if everything passes. */
   mask = null;
   eventMask = null;
+  /** The index of the anomaly whose excerpt the masks reflect, or -1. */
+  excerpt = -1;
   /** The path of the followed value, or null. */
   path = null;
   /** The index of the track with keyboard focus, or -1. */
@@ -78,7 +80,8 @@ class Diagram {
     const split = build("div", { class: "split" }, drawing, run.events.count > 0 ? this.list.element : null);
     container.append(this.bar.bar, this.windowControls(), split, this.announcement, this.panel);
     this.plot = timeline(run, drawing, this.plotOptions());
-    drawing.append(legend(legendEntries(run)));
+    this.allEvents = button("show unrelated events", () => showExcerpt(run, -1), { hidden: true });
+    drawing.append(legend(legendEntries(run)), this.allEvents);
 
     for (const element of [this.panel, this.list.element]) {
       element.addEventListener("keydown", (event) => event.key === "Escape" && this.deselect(element));
@@ -91,6 +94,7 @@ class Diagram {
 
   windowControls() {
     const showWholeRun = () => {
+      showExcerpt(this.run, -1);
       view.reset();
       view.order.reset();
     };
@@ -134,6 +138,9 @@ class Diagram {
   onFilter() {
     const { run, list } = this;
     const { filter } = this.bar;
+    // A search covers the whole run.
+    if (filter.rows) showExcerpt(run, -1);
+    this.axis = diagramAxis(run);
     this.mask = filterMask(run, filter);
     this.eventMask = filterEvents(run, filter, this.mask);
     this.layout = layOutTracks(run, filter.clients);
@@ -149,9 +156,20 @@ class Diagram {
     list.reveal(list.selected >= 0 ? list.selected : nearest);
   }
 
+  /** Shows the excerpt of the anomaly with this index, or all events for -1. */
+  onExcerpt(index) {
+    const { run } = this;
+    showExcerpt(run, index);
+    this.excerpt = index;
+    this.allEvents.hidden = index < 0;
+    if (index >= 0) this.anomaly = this.list.anomaly = run.report.anomalies[index];
+    this.onFilter();
+  }
+
   onSelect() {
     const { run, panel } = this;
-    const { row, value, event } = view.selection;
+    const { row, value, event, anomaly } = view.selection;
+    if (anomaly !== this.excerpt) this.onExcerpt(anomaly);
     if (value !== (this.path?.value ?? -1)) this.path = value >= 0 ? valuePath(run, value) : null;
 
     const hadFocus = panel.contains(document.activeElement);
@@ -332,7 +350,9 @@ function drawRelated(context, frame, layout, row) {
 
 /** Returns the operations in the window as `{ index, box }`, or none if there are too many. */
 function operationBoxes(frame, layout) {
-  const { rows, count } = rowsInWindow(frame.axis.operations, frame, null, MAX_OPERATIONS);
+  const { excerpt, operations } = frame.run.events;
+  const mask = excerpt.mask && operations.invoked.map((event, i) => excerpt.mask[event] || excerpt.mask[operations.completed[i]]);
+  const { rows, count } = rowsInWindow(frame.axis.operations, frame, mask, MAX_OPERATIONS);
   if (count > MAX_OPERATIONS) return [];
   return rows.map((index) => ({ index, box: operationBox(frame, layout, index) })).filter(({ box }) => box);
 }

@@ -1,5 +1,5 @@
-// The list of events beside the diagram. It has the entries of `swelkie show --timeline`: a message
-// is one entry, at the place where it was sent.
+// The list of events beside the diagram. It has the entries of `swelkie show --timeline`, and one
+// for each delivery.
 //
 // A run can have millions of events, so only the visible entries exist as elements:
 //
@@ -11,9 +11,9 @@ import { isEvidence } from "./anomalies.js";
 import { lowerBound } from "./bins.js";
 import { build, drawLazily } from "./dom.js";
 import { describeEvent } from "./event-text.js";
-import { EVENT, isMessageEvent } from "./events.js";
+import { isDrop, isMessageEvent } from "./events.js";
 import { selectEvent } from "./navigation.js";
-import { escapeText, formatTime } from "./text.js";
+import { escapeText, formatExactTime } from "./text.js";
 import { view } from "./view.js";
 
 /** The height of an entry in pixels. See `style.css`. */
@@ -24,11 +24,12 @@ const MAX_EXTENT = 8_000_000;
 const MAX_ENTRY_CHARS = 300;
 
 /** Returns the events that have an entry. `eventMask` is the result of `filterEvents`. */
-export function listedEvents({ events }, eventMask) {
+export function listedEvents(run, eventMask) {
+  const { events } = run;
   const listed = new Uint32Array(events.count);
   let count = 0;
   for (let event = 0; event < events.count; event += 1) {
-    const isListed = eventMask ? eventMask[event] === 1 : events.kind[event] !== EVENT.arrival;
+    const isListed = eventMask ? eventMask[event] === 1 : !isDrop(run, event);
     if (isListed) listed[count++] = event;
   }
   return listed.subarray(0, count);
@@ -41,6 +42,8 @@ export class EventList {
   #inDiagram = { first: 0, end: 0 };
   /** The event to scroll to when the list is next drawn, and whether it must be the top entry. */
   #scrollTarget = null;
+  /** The entry that the user picked last, which tells the two entries of a message apart. */
+  #picked = -1;
 
   /** `anomaly` is the anomaly whose evidence is highlighted, or null. */
   constructor(run, anomaly) {
@@ -91,8 +94,15 @@ export class EventList {
     if (row < 0) return -1;
 
     const arrival = messages.endTime[row];
-    const isArrivalListed = this.events[lowerBound(this.events, arrival)] === arrival;
-    return isArrivalListed ? arrival : messages.sent[row];
+    const send = messages.sent[row];
+    const isListed = (end) => this.events[lowerBound(this.events, end)] === end;
+    return isListed(arrival) && (this.#picked === arrival || !isListed(send)) ? arrival : send;
+  }
+
+  #pick(event) {
+    this.#picked = event;
+    selectEvent(this.run, event);
+    this.reveal(event);
   }
 
   get #pageSize() {
@@ -144,7 +154,7 @@ export class EventList {
     const entry = build(
       "div",
       { ...attributes, ...position },
-      build("span", { class: "time" }, formatTime(run.events.time[event])),
+      build("span", { class: "time" }, formatExactTime(run.events.time[event])),
       build("span", { class: "source" }, source),
       build("span", { class: "label" }, label),
       content,
@@ -158,7 +168,7 @@ export class EventList {
 
   #onPointerUp(pointerEvent) {
     const entry = pointerEvent.target.closest(".entry");
-    if (entry && pointerEvent.button === 0) selectEvent(this.run, Number(entry.dataset.event));
+    if (entry && pointerEvent.button === 0) this.#pick(Number(entry.dataset.event));
   }
 
   #onKey(keyEvent) {
@@ -170,7 +180,7 @@ export class EventList {
     const { selected } = this;
     const current = selected >= 0 ? lowerBound(this.events, selected) : this.#topIndex - 1;
     const next = Math.max(0, Math.min(current + step, this.events.length - 1));
-    selectEvent(this.run, this.events[next]);
+    this.#pick(this.events[next]);
   }
 }
 

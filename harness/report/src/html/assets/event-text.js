@@ -3,7 +3,7 @@
 import { EVENT, isFaultEvent, isOperationEvent } from "./events.js";
 import { describeDrop, endpointName, messageType } from "./labels.js";
 import { OUTCOMES } from "./operations.js";
-import { escapeText, formatTime } from "./text.js";
+import { escapeText, formatExactTime } from "./text.js";
 
 /** The label of each kind of note. */
 const NOTE_LABELS = {
@@ -14,7 +14,7 @@ const NOTE_LABELS = {
   [EVENT.log]: "log",
   [EVENT.assertion]: "assert",
   [EVENT.omission]: "note",
-  [EVENT.diskError]: "disk",
+  [EVENT.disk]: "disk",
 };
 
 /**
@@ -49,14 +49,12 @@ function describeArrival(run, row) {
   return { source, label: "receive", text, tone: "message" };
 }
 
-/** Returns "" for a message that was delivered at the displayed time at which it was sent. */
+/** Returns "" for a message that was delivered, because its delivery has an entry of its own. */
 function shortOutcome(run, row) {
-  const { outcome, sent, endTime } = run.messages;
+  const { outcome } = run.messages;
   if (outcome[row] === 1) return ", in flight";
   if (outcome[row] === 2) return `, dropped: ${describeDrop(run, row)}`;
-
-  const arrival = formatTime(endTime[row]);
-  return arrival === formatTime(sent[row]) ? "" : `, delivered at ${arrival}`;
+  return "";
 }
 
 function describeOperationEvent(run, kind, operation) {
@@ -86,14 +84,14 @@ function describeNote(run, kind, note) {
 
 function noteTone(kind) {
   if (kind === EVENT.failedAssertion) return "failed";
-  if (kind === EVENT.log || kind === EVENT.assertion) return "log";
+  if (kind === EVENT.log || kind === EVENT.assertion || kind === EVENT.disk) return "log";
   return isFaultEvent(kind) ? "fault" : "process";
 }
 
 /** Returns the heading of an event, such as `n1 log at 1.709 s`. */
 export function eventTitle(run, event) {
   const { source, label } = describeEvent(run, event);
-  return `${source} ${label} at ${formatTime(run.events.time[event])}`.trim();
+  return `${source} ${label} at ${formatExactTime(run.events.time[event])}`.trim();
 }
 
 /** Returns the tooltip lines for an event. */

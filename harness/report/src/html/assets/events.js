@@ -3,7 +3,7 @@
 //
 // An event is identified by its index in that order. Its `subject` is a message row, an operation
 // or a note, depending on its kind. A note is an event with text: a log line, an assertion, the
-// start or end of a fault, a disk error, or the start or exit of a process.
+// start or end of a fault, a disk call, or the start or exit of a process.
 
 /** The kinds of event. The codes are those of `StepKind` in `events.rs`. */
 export const EVENT = {
@@ -20,7 +20,7 @@ export const EVENT = {
   assertion: 9,
   failedAssertion: 10,
   omission: 11,
-  diskError: 12,
+  disk: 12,
 };
 
 /** A duration that is too short to see at the precision of displayed times. */
@@ -33,6 +33,7 @@ export const isMessageEvent = (kind) => kind === EVENT.send || kind === EVENT.ar
 export const isOperationEvent = (kind) => kind === EVENT.invocation || kind === EVENT.completion;
 export const isFaultEvent = (kind) => kind === EVENT.faultStart || kind === EVENT.faultEnd;
 export const isLogEvent = (kind) => kind === EVENT.log || kind === EVENT.assertion || kind === EVENT.failedAssertion;
+export const isDrop = ({ events, messages }, event) => events.kind[event] === EVENT.arrival && messages.outcome[events.subject[event]] === 2;
 
 /**
  * Returns the `kind`, `subject` and `time` of each event. `messages`, `operations` and `notes` map
@@ -50,6 +51,9 @@ export function readEvents(file, messages, operations) {
     messages: { sent: unknownEvents(messages.count), endTime: unknownEvents(messages.count) },
     operations: { invoked: unknownEvents(operations.count), completed: unknownEvents(operations.count) },
     notes,
+    excerpts: { anomaly: file.numbers("excerpt.anomaly", Uint32Array), event: file.numbers("excerpt.event", Uint32Array) },
+    /** The anomaly whose excerpt the diagram shows or -1, and its mask. See `showExcerpt`. */
+    excerpt: { anomaly: -1, mask: null },
   };
 
   // For each kind, the column with the times of its subjects, and the one for their events.
@@ -76,15 +80,22 @@ export function readEvents(file, messages, operations) {
 /**
  * Returns the `column` of each event on the axis in event order, and the `columnTimes`. Each event
  * has its own column, except in a burst of log lines, which would push the messages far apart.
+ * The events that the current excerpt skips take no room.
  */
-function assignColumns({ count, kind, time }) {
+export function assignColumns({ count, kind, time, excerpt }) {
   const column = new Uint32Array(count);
   const columnTimes = new Float64Array(count);
+  const excerptEnd = excerpt.mask?.lastIndexOf(1) ?? 0;
   let columns = 0;
   let burstLength = 0;
 
   for (let event = 0; event < count; event += 1) {
-    const isRoutine = kind[event] === EVENT.log || kind[event] === EVENT.assertion;
+    if (columns > 0 && event < excerptEnd && excerpt.mask[event] === 0) {
+      column[event] = columns - 1;
+      continue;
+    }
+
+    const isRoutine = kind[event] === EVENT.log || kind[event] === EVENT.disk || kind[event] === EVENT.assertion;
     burstLength = isRoutine ? burstLength + 1 : 0;
 
     const sharesColumn = burstLength > MAX_BURST_COLUMNS && time[event] - columnTimes[columns - 1] < INSTANT_NS;
@@ -92,6 +103,19 @@ function assignColumns({ count, kind, time }) {
     column[event] = columns - 1;
   }
   return { column, columnTimes: columnTimes.subarray(0, columns) };
+}
+
+/** Returns a mask of the events that lead up to an anomaly, or null if the report has none. */
+export function excerptMask({ count, kind, subject, messages, excerpts }, anomaly) {
+  const events = excerpts.event.filter((_, i) => excerpts.anomaly[i] === anomaly);
+  if (events.length === 0) return null;
+
+  const mask = new Uint8Array(count);
+  for (const event of events) {
+    const ends = isMessageEvent(kind[event]) ? [messages.sent[subject[event]], messages.endTime[subject[event]]] : [event];
+    for (const end of ends.filter(Number.isFinite)) mask[end] = 1;
+  }
+  return mask;
 }
 
 function unknownEvents(count) {

@@ -1,7 +1,7 @@
 // The filter of the diagram and of the list of events.
 
 import { build, button, dropdown } from "./dom.js";
-import { EVENT, isFaultEvent, isLogEvent, isMessageEvent, isOperationEvent } from "./events.js";
+import { EVENT, isDrop, isFaultEvent, isLogEvent, isMessageEvent, isOperationEvent } from "./events.js";
 import { hasLogs } from "./logs.js";
 import { followValue } from "./navigation.js";
 import { searchRun } from "./search.js";
@@ -22,11 +22,13 @@ const SEARCH_DELAY_MS = 250;
  * `kind` and `endpoint` are indices, or -1 for all. `rows` are the search results, or null for all.
  */
 export function filterMask(run, { kind, endpoint, dropped, rows, clients }) {
-  if (kind === -1 && endpoint < 0 && !dropped && !rows && clients !== "hidden") return null;
+  const { excerpt, messages } = run.events;
+  if (!excerpt.mask && kind === -1 && endpoint < 0 && !dropped && !rows && clients !== "hidden") return null;
   const { count, kind: kinds, src, dest, outcome } = run.messages;
   const isClient = run.endpoints.map(({ role }) => role === "client");
   const found = rows && new Set(rows);
   return Uint8Array.from({ length: count }, (_, row) => {
+    if (excerpt.mask && !excerpt.mask[messages.sent[row]]) return 0;
     if (kind !== -1 && kinds[row] !== kind) return 0;
     if (endpoint >= 0 && src[row] !== endpoint && dest[row] !== endpoint) return 0;
     if (dropped && outcome[row] !== 2) return 0;
@@ -45,19 +47,22 @@ export function filterEvents(run, filter, messageMask) {
   const { kind, subject } = run.events;
   const found = filter.events && new Set(filter.events);
   return kind.map((eventKind, event) => {
-    if (isMessageEvent(eventKind)) return messageMask[subject[event]] && eventKind === listedEnd(run, filter, subject[event]);
+    if (isMessageEvent(eventKind)) return messageMask[subject[event]] && isListedEnd(run, filter, event);
+    if (run.events.excerpt.mask?.[event] === 0) return 0;
     if (found && !found.has(event)) return 0;
     return passesFilter(run, filter, eventKind, subject[event]) ? 1 : 0;
   });
 }
 
 /**
- * Returns the kind of event at which a message is listed. The events of one node are in the order
- * that the node saw, so a message to that node is listed at its arrival.
+ * Returns true if a send or an arrival is listed. The events of one node are those that happened at
+ * that node. Among the events of all nodes, a drop is shown only with its send.
  */
-function listedEnd({ messages }, { endpoint }, row) {
-  const isIncoming = endpoint >= 0 && messages.src[row] !== endpoint;
-  return isIncoming ? EVENT.arrival : EVENT.send;
+function isListedEnd(run, { endpoint }, event) {
+  if (endpoint < 0) return !isDrop(run, event);
+  const { kind, subject } = run.events;
+  const places = kind[event] === EVENT.send ? run.messages.src : run.messages.dest;
+  return places[subject[event]] === endpoint;
 }
 
 /** Applies all filters but the search to an event that is not a message. */

@@ -4,7 +4,7 @@ import { defaultAxisName, hasEventOrder } from "./axis.js";
 import { onPrint } from "./canvas.js";
 import { build } from "./dom.js";
 import { mountDiagram } from "./diagram.js";
-import { followValue, showAnomaly, showOpeningEvents } from "./navigation.js";
+import { followValue, showAnomaly, showExcerpt, showOpeningEvents } from "./navigation.js";
 import { isMessageEvent } from "./events.js";
 import { mountLatency } from "./latency.js";
 import { mountLinks } from "./links.js";
@@ -126,6 +126,7 @@ function readUrl(run) {
   const requested = location.hash === "" ? { selection: {} } : parseHash(location.hash);
   if (!requested) return;
 
+  showExcerpt(run, requested.selection.anomaly ?? -1);
   if (requested.window) view.setWindow(requested.window.from, requested.window.to);
   else view.reset();
 

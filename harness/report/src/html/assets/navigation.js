@@ -1,8 +1,9 @@
 // Navigation: selects a value, message, operation, event or time, and moves the window to it.
 
 import { anomalyEvent, firstAnomaly } from "./anomalies.js";
-import { diagramAxis } from "./axis.js";
-import { isMessageEvent, isOperationEvent } from "./events.js";
+import { diagramAxis, hasEventOrder } from "./axis.js";
+import { lowerBound } from "./bins.js";
+import { assignColumns, excerptMask, isMessageEvent, isOperationEvent } from "./events.js";
 import { valuePath, mostRelevantRow, pathWindow } from "./path.js";
 import { view } from "./view.js";
 
@@ -13,6 +14,7 @@ const MAX_PATH_COLUMNS = 4 * LEGIBLE_COLUMNS;
 
 /** Follows a value and shows its whole path. `node` is the node of interest, or -1. */
 export function followValue(run, value, node = -1) {
+  showExcerpt(run, -1);
   const path = valuePath(run, value);
   const row = node >= 0 ? mostRelevantRow(run, path, node) : -1;
   const { sent, endTime } = run.messages;
@@ -50,11 +52,32 @@ function showLeadUp(run, event) {
   view.order.setWindow(end - LEGIBLE_COLUMNS, end);
 }
 
+/**
+ * Limits the diagram to the events that `swelkie show --timeline` selects for the anomaly with this
+ * index, or shows all events if there is no such excerpt. The window keeps its period.
+ */
+export function showExcerpt(run, index) {
+  const { events } = run;
+  const mask = hasEventOrder(run) ? excerptMask(events, index) : null;
+  const anomaly = mask ? index : -1;
+  view.select({ anomaly });
+  if (anomaly === events.excerpt.anomaly) return;
+
+  const { from, to } = view.order.window;
+  const [first, last] = [from, Math.min(to, view.order.end - 1)].map((position) => lowerBound(events.column, position));
+  events.excerpt = { anomaly, mask };
+  Object.assign(events, assignColumns(events));
+  view.setColumnTimes(events.columnTimes);
+  view.order.setWindow(events.column[first], events.column[last] + 1);
+}
+
 /** Selects the event of an anomaly or violation, and shows what led up to it. */
 export function showAnomaly(run, anomaly, node) {
   const time = anomaly.time_ns ?? 0;
   const event = anomalyEvent(run, anomaly);
 
+  showExcerpt(run, run.report.anomalies?.indexOf(anomaly) ?? -1);
+  if (run.events.excerpt.mask) view.setAxis("order");
   view.reset();
   view.zoom(0.2, time);
   centerOnTime(time);

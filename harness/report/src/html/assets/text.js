@@ -17,6 +17,11 @@ export function formatTime(ns) {
   return Number.isFinite(ns) ? `${(ns / 1e9).toFixed(3)} s` : "never";
 }
 
+/** Formats the time of an event as `swelkie show --timeline` does, and as `--at` takes it. */
+export function formatExactTime(ns) {
+  return `${(Math.floor(ns / 1e3) / 1e6).toFixed(6)}s`;
+}
+
 /** Formats a duration to three significant digits, such as `81.2 ms`, `1.40 s` or `2 min 5 s`. */
 export function formatDuration(ns) {
   if (!Number.isFinite(ns)) return "–";

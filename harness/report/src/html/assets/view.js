@@ -10,9 +10,9 @@
 
 import { lowerBound, upperBound } from "./bins.js";
 
-const EMPTY_SELECTION = { row: -1, value: -1, node: -1, operation: -1, event: -1, time: NaN };
+const EMPTY_SELECTION = { row: -1, value: -1, node: -1, operation: -1, event: -1, anomaly: -1, time: NaN };
 /** The fields of the selection that are indices, or -1 if nothing is selected. */
-const SELECTED_INDICES = ["row", "value", "node", "operation", "event"];
+const SELECTED_INDICES = ["row", "value", "node", "operation", "event", "anomaly"];
 
 /** The narrowest windows: one microsecond, and a few events. */
 const MIN_SPAN_NS = 1000;

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
+use std::iter::Enumerate;
 
 use swelkie_engine::Omitted;
 use swelkie_protocol::Time;
@@ -89,25 +90,28 @@ impl Filter {
 }
 
 /// One line of a timeline.
+#[derive(Clone)]
 pub(super) struct Entry {
     pub event: Event,
+    /// The index of the event in the run's [`Timeline`].
+    pub sequence: usize,
     /// For a send, the duplications, deliveries and drops of the message, in order.
-    pub outcomes: Vec<Event>,
+    pub outcomes: Vec<Entry>,
 }
 
 impl Entry {
     /// Returns the body of the entry's message. Past the journal's size limit, a first delivery has
     /// the body that its send lacks.
     pub(super) fn body(&self) -> Option<&str> {
-        let mut events = std::iter::once(&self.event).chain(&self.outcomes);
-        events.find_map(|event| event.kind.message()?.body.as_deref())
+        let mut entries = std::iter::once(self).chain(&self.outcomes);
+        entries.find_map(|entry| entry.event.kind.message()?.body.as_deref())
     }
 }
 
 /// An iterator over the entries that pass a filter.
 pub(super) struct Entries<'a> {
     /// `None` once no further event can change the result.
-    events: Option<Timeline>,
+    events: Option<Enumerate<Timeline>>,
     filter: &'a Filter,
     /// The time at which the run ended, or zero if it is unfinished.
     end: Time,
@@ -129,7 +133,7 @@ struct PendingSend {
 impl<'a> Entries<'a> {
     pub(super) fn read(archive: &Archive, filter: &'a Filter) -> io::Result<Entries<'a>> {
         Ok(Entries {
-            events: Some(archive.timeline()?),
+            events: Some(archive.timeline()?.enumerate()),
             filter,
             end: archive.report.milestones.end,
             queue: VecDeque::new(),
@@ -149,8 +153,13 @@ impl<'a> Entries<'a> {
             let Some(events) = &mut self.events else {
                 return Ok(None);
             };
-            match events.next().transpose()? {
-                Some(event) if !self.is_done_at(event.time) => self.add(event),
+            match events.next() {
+                Some((_, Err(error))) => return Err(error),
+                Some((sequence, Ok(event))) if !self.is_done_at(event.time) => self.add(Entry {
+                    event,
+                    sequence,
+                    outcomes: Vec::new(),
+                }),
                 _ => {
                     self.events = None;
                     self.in_flight.clear();
@@ -176,15 +185,16 @@ impl<'a> Entries<'a> {
         self.queue.pop_front()
     }
 
-    /// Adds `event` to the queue.
+    /// Adds the `entry` of one event to the queue.
     ///
     /// An outcome of a message in flight joins the entry of that message's send. Any other event
     /// becomes a new entry if the filter accepts the event.
-    fn add(&mut self, event: Event) {
+    fn add(&mut self, entry: Entry) {
+        let event = &entry.event;
         if let Some(message) = event.kind.message()
             && self.in_flight.contains_key(&message.id)
         {
-            self.add_outcome(message.id, event);
+            self.add_outcome(message.id, entry);
             return;
         }
 
@@ -195,7 +205,7 @@ impl<'a> Entries<'a> {
         ) {
             self.in_flight.clear();
         }
-        if !self.filter.accepts_event(&event) {
+        if !self.filter.accepts_event(event) {
             return;
         }
 
@@ -209,19 +219,16 @@ impl<'a> Entries<'a> {
                 },
             );
         }
-        self.queue.push_back(Entry {
-            event,
-            outcomes: Vec::new(),
-        });
+        self.queue.push_back(entry);
     }
 
     /// Adds a duplication, delivery or drop to the entry of the message `id`, which is in flight.
-    fn add_outcome(&mut self, id: u64, outcome: Event) {
+    fn add_outcome(&mut self, id: u64, outcome: Entry) {
         let send = self
             .in_flight
             .get_mut(&id)
             .expect("the message is in flight");
-        if matches!(outcome.kind, EventKind::Duplicate { .. }) {
+        if matches!(outcome.event.kind, EventKind::Duplicate { .. }) {
             send.copies += 1;
         } else {
             send.copies -= 1;

@@ -8,7 +8,7 @@ use swelkie_protocol::Time;
 use swelkie_store::timeline::{Event, EventKind, Message, ProcessEvent};
 
 use super::entries::Entry;
-use super::focus::Relevance;
+use super::excerpt::Relevance;
 
 #[derive(Serialize)]
 pub(super) struct Object<'a> {
@@ -112,13 +112,15 @@ impl<'a> Fields<'a> {
     }
 
     fn for_message(message: &'a Message, entry: &'a Entry) -> Fields<'a> {
-        let events = std::iter::once(&entry.event).chain(&entry.outcomes);
+        let entries = std::iter::once(entry).chain(&entry.outcomes);
         Fields::Message {
             id: message.id,
             src: &message.src,
             dest: &message.dest,
             sent: message.sent,
-            outcomes: events.filter_map(Outcome::new).collect(),
+            outcomes: entries
+                .filter_map(|entry| Outcome::new(&entry.event))
+                .collect(),
             body: entry.body().and_then(raw),
         }
     }

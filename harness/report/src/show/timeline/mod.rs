@@ -7,30 +7,38 @@
 //!
 //! The output is streamed, because a run can have millions of events.
 
+mod digest;
 mod entries;
+mod excerpt;
 mod focus;
 mod json;
+mod logs;
+mod subject;
 mod text;
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 use std::time::Duration;
 
-use swelkie_protocol::text::{grouped, list};
+use swelkie_protocol::text::grouped;
 use swelkie_store::ExitStatus;
-use swelkie_store::archive::Archive;
+use swelkie_store::archive::{Archive, Operations};
 use swelkie_store::report::Report;
-use swelkie_store::timeline::Event;
+use swelkie_store::timeline::{Event, EventKind};
 
 use super::{Terminal, ascii};
 use crate::shell;
 use crate::summary::{self, Detail, FAINT, SummaryWriter, safe};
+use digest::FocusSet;
 use entries::{Entries, Entry};
-use focus::{Excerpt, Focus, Relevance};
+use excerpt::{Excerpt, Relevance};
+use focus::{Focus, first_anomaly};
 
 pub use entries::Filter;
+pub use logs::last_logs;
 
-/// The number of nodes that the heading of an excerpt names.
-const MAX_NAMED_NODES: usize = 8;
+/// The number of entries up to which a failed run is shown whole.
+const MAX_WHOLE: usize = 200;
 
 /// The form in which a timeline is written.
 #[derive(Clone, Copy, Debug)]
@@ -71,54 +79,120 @@ pub fn write(
 ) -> io::Result<usize> {
     let mut printer = Printer::new(out, archive, format);
     for entry in Entries::read(archive, filter)? {
-        printer.entry(&entry?, Relevance::Context)?;
+        printer.entry(entry?, Relevance::Context)?;
     }
     printer.finish()
 }
 
-/// Writes the entries that lead up to the first anomaly of a run, or all entries if it has none.
-/// Returns their number.
+/// Writes the entries that lead up to the first anomaly of a run, or all entries if the run is short
+/// or has no anomaly. Returns their number.
 ///
 /// # Errors
 /// Returns an error if the run's files cannot be read, or `out` cannot be written.
 pub fn write_default(out: &mut dyn Write, archive: &Archive, format: Format) -> io::Result<usize> {
-    let Some(focus) = Focus::on_first_anomaly(archive)? else {
-        return write(out, archive, &Filter::default(), format);
+    let everything = Filter::default();
+    let Some(anomaly) = first_anomaly(&archive.report) else {
+        return write(out, archive, &everything, format);
     };
-    let excerpt = focus.excerpt(archive)?;
-
+    let focus = Focus::new(&archive.report, &archive.operations()?, anomaly);
     let mut printer = Printer::new(out, archive, format);
-    printer.paragraph(|out| write_heading(out, &focus))?;
 
-    let mut skipped = 0;
-    for (position, entry) in focus.entries(archive)?.enumerate() {
-        let entry = entry?;
-        match excerpt.relevance(position, &entry) {
-            Some(relevance) => {
-                printer.gap(std::mem::take(&mut skipped))?;
-                printer.entry(&entry, relevance)?;
-            }
-            None => skipped += 1,
+    let first_entries: Vec<Entry> = Entries::read(archive, &everything)?
+        .take(MAX_WHOLE + 1)
+        .collect::<io::Result<_>>()?;
+    if first_entries.len() <= MAX_WHOLE {
+        let heading = "All events (`>` marks the evidence of the first anomaly):";
+        printer.paragraph(|out| out.wrapped(heading, 0))?;
+        for entry in first_entries {
+            let relevance = if focus.is_evidence(&entry) {
+                Relevance::Evidence
+            } else {
+                Relevance::Context
+            };
+            printer.entry(entry, relevance)?;
         }
+        printer.paragraph(|out| summary::write_anomaly(out, anomaly))?;
+        return printer.finish();
     }
 
+    let digests = digest::read(archive, std::slice::from_ref(&focus))?;
+    let excerpt = Excerpt::new(&digests, &focus, 0);
+    printer.paragraph(|out| write_heading(out, &focus))?;
+    write_excerpt(&mut printer, archive, &excerpt)?;
     printer.paragraph(|out| write_footer(out, archive, &focus, &excerpt))?;
     printer.finish()
 }
 
+/// Returns the events that lead up to the first few anomalies, as indices into the run's timeline,
+/// by the index of the anomaly. Skips the anomalies whose value has a path of its own.
+pub(crate) fn excerpts(
+    archive: &Archive,
+    operations: &Operations,
+) -> io::Result<BTreeMap<usize, BTreeSet<usize>>> {
+    let report = &archive.report;
+    // Every cause gets its turn before any gets a second one.
+    let mut ranked: Vec<(usize, &usize)> = report
+        .causes
+        .iter()
+        .flat_map(|cause| cause.anomalies.iter().enumerate())
+        .collect();
+    ranked.sort_unstable();
+    let (indices, foci): (Vec<usize>, Vec<Focus>) = ranked
+        .into_iter()
+        .filter_map(|(_, &index)| Some((index, report.anomalies.get(index)?)))
+        .filter(|(_, anomaly)| {
+            anomaly.time.is_some() && (report.propagation.is_none() || anomaly.value.is_none())
+        })
+        .take(FocusSet::BITS as usize)
+        .map(|(index, anomaly)| (index, Focus::new(report, operations, anomaly)))
+        .unzip();
+
+    let digests = digest::read(archive, &foci)?;
+    let excerpts = foci.iter().enumerate().map(|(index, focus)| {
+        Excerpt::new(&digests, focus, index)
+            .shown
+            .into_keys()
+            .collect()
+    });
+    Ok(indices.into_iter().zip(excerpts).collect())
+}
+
+fn write_excerpt(printer: &mut Printer, archive: &Archive, excerpt: &Excerpt) -> io::Result<()> {
+    // A late delivery is read with its send, so the entries have to be sorted.
+    let mut shown = BTreeMap::new();
+    for entry in Entries::read(archive, &Filter::default())? {
+        let entry = entry?;
+        for part in entry.outcomes.iter().chain([&entry]) {
+            if excerpt.shown.contains_key(&part.sequence) {
+                shown.insert(part.sequence, part.clone());
+            }
+        }
+        if shown.len() == excerpt.shown.len() {
+            break;
+        }
+    }
+
+    let mut previous = 0;
+    for (sequence, entry) in shown {
+        printer.gap(excerpt.cut.range(previous..sequence).count() as u64)?;
+        printer.entry(entry, excerpt.shown[&sequence])?;
+        previous = sequence;
+    }
+    Ok(())
+}
+
 fn write_heading(out: &mut SummaryWriter, focus: &Focus) {
-    let nodes: Vec<String> = focus.filter.nodes.iter().map(|node| safe(node)).collect();
-    let scope = if nodes.is_empty() {
-        String::new()
-    } else {
-        format!(" of {}", list(&nodes, MAX_NAMED_NODES))
+    let subject = match focus.subject.name() {
+        Some(name) => format!(", following {name}"),
+        None => String::new(),
     };
-    let heading =
-        format!("Events{scope} that lead up to the first anomaly (`>` marks its evidence):");
+    let heading = format!(
+        "Events before the first anomaly{subject}, without routine ones (`>` marks evidence):"
+    );
     out.wrapped(&heading, 0);
 }
 
-/// Writes the anomaly, and the commands that show more of the run.
+/// Writes the anomaly, and the command that shows all events of the excerpt's period.
 fn write_footer(out: &mut SummaryWriter, archive: &Archive, focus: &Focus, excerpt: &Excerpt) {
     summary::write_anomaly(out, focus.anomaly);
     out.blank_line();
@@ -126,35 +200,14 @@ fn write_footer(out: &mut SummaryWriter, archive: &Archive, focus: &Focus, excer
     let report = super::with_current_paths(archive);
     let directory = report.run.directory.as_ref().unwrap_or(&archive.directory);
     let show = safe(&shell::for_run(&report.run, "show", directory));
-    if report.propagation.is_some()
-        && let Some(value) = &focus.anomaly.value
-    {
-        let value = safe(&shell::quote(value));
-        out.fact_unwrapped("its value", &format!("{show} --follow-value {value}"));
-    }
-    let filters = safe(&filter_options(focus, excerpt));
-    out.fact_unwrapped("without gaps", &format!("{show} --timeline {filters}"));
-    out.fact_unwrapped("every event", &format!("{show} --timeline --all"));
-    out.fact(
-        "search",
-        "add --type, --skip-type or --grep to either command",
+    let from = text::seconds(excerpt.start);
+    // Times are printed rounded down, and `--to` is exclusive.
+    let to = text::seconds(focus.end + Duration::from_micros(1));
+    out.fact_unwrapped(
+        "without gaps",
+        &format!("{show} --timeline --from {from} --to {to}"),
     );
-}
-
-/// Formats the options that select the nodes and the period of an excerpt.
-fn filter_options(focus: &Focus, excerpt: &Excerpt) -> String {
-    let mut options = Vec::new();
-    if !focus.filter.nodes.is_empty() {
-        let nodes = shell::quote(focus.filter.nodes.join(","));
-        options.push(format!("--node {nodes}"));
-    }
-    options.push(format!("--from {}", text::seconds(excerpt.start)));
-    if let Some(to) = focus.filter.to {
-        // Times are printed rounded down, and `--to` is exclusive.
-        let to = to + Duration::from_micros(1);
-        options.push(format!("--to {}", text::seconds(to)));
-    }
-    options.join(" ")
+    out.fact("search", "add --node, --type, --skip-type or --grep");
 }
 
 /// A writer of entries in either format.
@@ -165,6 +218,8 @@ struct Printer<'a> {
     name_width: usize,
     /// The number of entries so far.
     count: usize,
+    /// The entries that await the end of their line, by node.
+    continued: BTreeMap<String, Vec<Entry>>,
 }
 
 impl<'a> Printer<'a> {
@@ -178,14 +233,32 @@ impl<'a> Printer<'a> {
             format,
             name_width: widths.fold(MIN_NAME_WIDTH, usize::max),
             count: 0,
+            continued: BTreeMap::new(),
         }
     }
 
-    fn entry(&mut self, entry: &Entry, relevance: Relevance) -> io::Result<()> {
+    fn entry(&mut self, entry: Entry, relevance: Relevance) -> io::Result<()> {
         self.count += 1;
         match self.format {
             Format::Text(terminal, detail) => {
-                let row = text::row(entry, relevance, detail, self.name_width, terminal.color);
+                let mut earlier = Vec::new();
+                if let EventKind::Process(process) = &entry.event.kind {
+                    let line = self.continued.entry(process.node.clone()).or_default();
+                    if relevance == Relevance::Continued {
+                        line.push(entry);
+                        return Ok(());
+                    }
+                    earlier = std::mem::take(line);
+                }
+
+                let row = text::row(
+                    &earlier,
+                    &entry,
+                    relevance,
+                    detail,
+                    self.name_width,
+                    terminal.color,
+                );
                 let row = if terminal.ascii { ascii(&row) } else { row };
                 writeln!(self.out, "{}", row.trim_end())
             }
@@ -194,7 +267,7 @@ impl<'a> Printer<'a> {
                 writeln!(self.out, "{separator}")?;
                 Ok(serde_json::to_writer(
                     &mut self.out,
-                    &json::Object::new(entry, relevance),
+                    &json::Object::new(&entry, relevance),
                 )?)
             }
         }

@@ -12,7 +12,7 @@ use swelkie_store::timeline::{
 };
 
 use super::entries::Entry;
-use super::focus::Relevance;
+use super::excerpt::Relevance;
 use crate::summary::{BAD, Detail, FAINT, HINT, SummaryWriter, TITLE, safe};
 
 /// The number of characters that are shown of a body or a value, unless all are asked for.
@@ -91,8 +91,8 @@ impl Line {
         let mut text = format!("to {}", short(&message.dest));
         let mut style = FAINT;
         for outcome in &entry.outcomes {
-            let time = seconds(outcome.time);
-            match &outcome.kind {
+            let time = seconds(outcome.event.time);
+            match &outcome.event.kind {
                 EventKind::Deliver(_) => {
                     let _ = write!(text, ", delivered {time}");
                 }
@@ -175,6 +175,7 @@ impl Line {
                 BAD,
                 format!("FAILED {}", log_line(text, detail)),
             ),
+            Activity::Disk(call) => Line::new(node, "disk", FAINT, safe(&call.to_string())),
             Activity::DiskError(call) => Line::new(node, "disk", HINT, safe(&call.to_string())),
             Activity::LogsOmitted => {
                 let text = "from now on, its log lines are omitted because of a size limit";
@@ -193,7 +194,10 @@ impl fmt::Display for Line {
 }
 
 /// Formats an entry in aligned columns: a mark for evidence, time, place, label and text.
+///
+/// `earlier` are the entries that share the line, and whose texts come first.
 pub(super) fn row(
+    earlier: &[Entry],
     entry: &Entry,
     relevance: Relevance,
     detail: Detail,
@@ -202,16 +206,29 @@ pub(super) fn row(
 ) -> String {
     let painter = SummaryWriter::new(color);
     let line = Line::for_entry(entry, detail);
+    let mut texts: Vec<String> = earlier
+        .iter()
+        .map(|entry| Line::for_entry(entry, detail).text)
+        .collect();
+    texts.push(line.text);
+    let parts: Vec<String> = texts
+        .chunk_by(|left, right| left == right)
+        .map(|same| match same.len() {
+            1 => same[0].clone(),
+            count => format!("{} ×{count}", same[0]),
+        })
+        .collect();
 
     let mark = match relevance {
         Relevance::Evidence => painter.paint(">", BAD),
-        Relevance::Context => " ".to_owned(),
+        Relevance::Context | Relevance::Continued => " ".to_owned(),
     };
     let time = painter.paint(&format!("{:>11}", seconds(entry.event.time)), FAINT);
     let label = painter.paint(&format!("{:LABEL_WIDTH$}", line.label), line.style);
     format!(
         "{mark}{time}  {:name_width$}  {label}  {}",
-        line.place, line.text
+        line.place,
+        parts.join(", ")
     )
 }
 

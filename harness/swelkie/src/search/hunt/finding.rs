@@ -54,7 +54,7 @@ pub struct Finding {
     pub needs_hazard: bool,
     /// `true` if repetitions of the minimized run showed that it does not fail with `--fifo`.
     pub needs_reordering: bool,
-    /// The keys of other causes that are probably the same bug.
+    /// The keys of other causes that are similar anomalies, not reported separately.
     pub symptoms: BTreeSet<String>,
     /// How often a live run failed again. `None` for a simulation, or after an interrupt.
     pub reproduction: Option<Reproduction>,

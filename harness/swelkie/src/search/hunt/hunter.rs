@@ -9,7 +9,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use swelkie_analysis::check::Strictness;
-use swelkie_faults::FaultKind;
 use swelkie_spec::RunSpec;
 use swelkie_store::ExitStatus;
 use swelkie_store::report::{Report, WarningKind};
@@ -172,13 +171,17 @@ impl<'a> Hunter<'a> {
         }
     }
 
-    /// Returns `true` if `stage` partitions nodes that talk only to services. The stages are chosen
-    /// before the node is profiled, and other runs disturb the links that such nodes do use.
-    fn is_needless_partition(&self, stage: Stage) -> bool {
-        let Swarm { given, profile } = self.swarm;
-        let user_chose_faults = given.nemesis.is_some() || given.faults.is_some();
-        let uses_only_services = !profile.has_peer_traffic && !profile.services.is_empty();
-        stage == Stage::Single(FaultKind::Partition) && uses_only_services && !user_chose_faults
+    /// Returns `false` for a warning about faults that the hunt has drawn, which the user cannot
+    /// change. The coverage shows their effect.
+    fn concerns_user(&self, warning: WarningKind, stage: Stage) -> bool {
+        let given = &self.swarm.given;
+        let tests_named_kind = given.nemesis.is_some() && matches!(stage, Stage::Single(_));
+        match warning {
+            WarningKind::Schedule => given.faults.is_some() || given.nemesis.is_some(),
+            WarningKind::IneffectiveFaults => given.faults.is_some() || tests_named_kind,
+            WarningKind::UnstartedFaults | WarningKind::UntestedRecovery => given.faults.is_some(),
+            _ => true,
+        }
     }
 
     fn run_trial(&self, spec: RunSpec, watcher: &mut dyn Watcher) -> Result<Report, RunError> {
@@ -194,10 +197,9 @@ impl<'a> Hunter<'a> {
         let stage = self.stages[run.stage];
         let spec = self.swarm.draw(stage, run.seed).spec;
         let mut report = self.run_trial(spec.clone(), watcher)?;
-        if self.is_needless_partition(stage) {
-            let warnings = &mut report.warnings;
-            warnings.retain(|warning| warning.kind != WarningKind::IneffectiveFaults);
-        }
+        report
+            .warnings
+            .retain(|warning| self.concerns_user(warning.kind, stage));
 
         let failures = Failure::reportable(&report);
         if failures.is_empty() {

@@ -41,7 +41,7 @@ fn combine_equal(mut findings: Vec<Finding>) -> Vec<Finding> {
 }
 
 impl Finding {
-    /// Returns `true` if `other` is probably the same bug, and describes it no better.
+    /// Returns `true` if `other` is similar anomalies, not reported separately, and describes it no better.
     fn covers(&self, other: &Finding) -> bool {
         other.failure.is_same_finding(&self.failure) || other.failure.is_symptom_of(&self.failure)
     }

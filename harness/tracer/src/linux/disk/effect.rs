@@ -22,6 +22,8 @@ pub(crate) struct DelayedCall {
     pub(crate) kind: CrashPoint,
     /// The affected file, relative to the data directory.
     pub(crate) path: PathBuf,
+    /// The new name, for a rename within the data directory.
+    pub(crate) new_path: Option<PathBuf>,
     pub(crate) effect: DiskEffect,
     /// The failure that the tracer's caller has requested.
     pub(crate) failure: Option<DiskFailure>,
@@ -34,6 +36,7 @@ impl DelayedCall {
         DelayedCall {
             kind,
             path,
+            new_path: None,
             effect,
             failure: None,
             cut: None,

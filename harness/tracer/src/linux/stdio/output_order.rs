@@ -7,7 +7,9 @@
 
 use std::ops::Range;
 
-use crate::{OutputChunk, Stream};
+use swelkie_protocol::DiskCall;
+
+use crate::{OrderedDiskCall, OutputChunk, Stream};
 
 /// The number of bytes in each stream since the output was last taken.
 #[derive(Clone, Copy, Default)]
@@ -27,6 +29,8 @@ struct Span {
 #[derive(Default)]
 pub(crate) struct OutputOrder {
     spans: Vec<Span>,
+    /// The disk calls between the spans.
+    pub(super) disk_calls: Vec<OrderedDiskCall>,
     /// The part of each stream that `spans` covers.
     covered: Sizes,
     /// The time of the output beyond `covered`.
@@ -65,6 +69,16 @@ impl OutputOrder {
         self.time = time;
     }
 
+    /// Records a disk call that follows what has been `written`.
+    pub(crate) fn record_disk_call(&mut self, written: Sizes, call: DiskCall) {
+        self.cover(written);
+        self.disk_calls.push(OrderedDiskCall {
+            time: self.time,
+            chunks_before: self.spans.len(),
+            call,
+        });
+    }
+
     /// Splits the contents of both streams into ordered chunks, and starts over.
     pub(crate) fn take_chunks(&mut self, stdout: &[u8], stderr: &[u8]) -> Vec<OutputChunk> {
         self.cover(Sizes {
@@ -72,6 +86,7 @@ impl OutputOrder {
             stderr: stderr.len(),
         });
         self.covered = Sizes::default();
+        self.disk_calls.clear();
 
         let mut chunks = Vec::new();
         for span in self.spans.drain(..) {
@@ -114,8 +129,14 @@ impl OutputOrder {
         }
         let start = std::mem::replace(covered, end);
 
+        let follows_call = self
+            .disk_calls
+            .last()
+            .is_some_and(|call| call.chunks_before == self.spans.len());
         match self.spans.last_mut() {
-            Some(last) if last.stream == stream && last.time == self.time => last.bytes.end = end,
+            Some(last) if last.stream == stream && last.time == self.time && !follows_call => {
+                last.bytes.end = end;
+            }
             _ => self.spans.push(Span {
                 stream,
                 time: self.time,

@@ -7,10 +7,11 @@ use std::io::{self, Read as _, Write as _};
 use std::os::fd::{AsRawFd as _, OwnedFd};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use swelkie_protocol::DiskCall;
 
 use crate::system::disk::Inode;
 use crate::system::stdio::output_order::{OutputOrder, Sizes};
-use crate::{ClosedStreams, OutputChunk, Stream};
+use crate::{ClosedStreams, OrderedDiskCall, OutputChunk, Stream};
 
 /// The default capacity of a pipe in bytes.
 const PIPE_CAPACITY: usize = 1 << 16;
@@ -173,6 +174,15 @@ impl Pipes {
                 return;
             }
         }
+    }
+
+    /// Records a disk call that follows the output so far.
+    pub(crate) fn record_disk_call(&mut self, call: DiskCall) {
+        self.order.record_disk_call(self.written(), call);
+    }
+
+    pub(crate) fn take_disk_calls(&mut self) -> Vec<OrderedDiskCall> {
+        std::mem::take(&mut self.order.disk_calls)
     }
 
     /// Sets the time of the output that the node writes from now on.

@@ -155,8 +155,12 @@ impl Classifier<'_> {
             DiskEffect::Entries
         };
 
-        match files.iter().find_map(|file| self.locate(file)) {
-            Some(path) => Some(delay(kind, path, effect)),
+        let mut paths = files.iter().filter_map(|file| self.locate(file));
+        match paths.next() {
+            Some(path) => Some(Handling::Delay(DelayedCall {
+                new_path: paths.next(),
+                ..DelayedCall::new(kind, path, effect)
+            })),
             // The tracer cannot resolve every path, for example one through `/proc/self`.
             None => self.observe(effect),
         }

@@ -13,7 +13,7 @@ mod failure;
 use std::io;
 use std::path::Path;
 
-use swelkie_protocol::CallPhase;
+use swelkie_protocol::{CallPhase, CrashPoint, DiskCall};
 
 use super::row::FileAccess;
 use crate::system::Tracer;
@@ -124,6 +124,16 @@ impl Tracer {
         }
     }
 
+    /// Records a call that has taken effect, and halts the node if that is watched.
+    fn complete_disk_call(&mut self, node: usize, delayed: &DelayedCall) {
+        self.nodes[node].pipes.record_disk_call(DiskCall {
+            call: delayed.kind,
+            file: disk::display(&delayed.path),
+            to: delayed.new_path.as_deref().map(disk::display),
+        });
+        self.observe_phase(node, delayed, CallPhase::Completed);
+    }
+
     /// Lets a call take effect or fail after its latency.
     pub(crate) fn execute_disk_call(&mut self, id: ThreadId, delayed: DelayedCall) -> Flow {
         if let Some(errno) = self.inject_error(id, &delayed) {
@@ -162,7 +172,7 @@ impl Tracer {
         if let Some(errno) = self.report_earlier_error(id, &delayed) {
             return self.resume_unless_halting(id, Resume::fail(errno));
         }
-        self.observe_phase(node, &delayed, CallPhase::Completed);
+        self.complete_disk_call(node, &delayed);
         self.resume_unless_halting(id, after_sync)
     }
 
@@ -189,13 +199,18 @@ impl Tracer {
             host.forget_paths();
         }
 
-        // A stop at the call's exit is slow, and often unnecessary.
-        let needs_exit = host.tracked_directory().is_some()
+        // A stop at the call's exit is slow, and often unnecessary for a write, which unlike the
+        // other calls does not fail in normal operation.
+        let needs_exit = change.kind != CrashPoint::Write
+            || host.tracked_directory().is_some()
             || host.disk_watch.phases.contains(&CallPhase::Completed)
             || change.cut.is_some()
             || matches!(change.effect, DiskEffect::Write { syncs: true, .. });
         if needs_exit {
             thread.continuation = Some(Continuation::Disk(Handling::Delay(change)));
+        } else {
+            let node = thread.node;
+            self.complete_disk_call(node, &change);
         }
     }
 
@@ -214,7 +229,7 @@ impl Tracer {
                     self.finish_cut(call, &delayed, cut, result);
                 }
                 if result >= 0 {
-                    self.observe_phase(call.node, &delayed, CallPhase::Completed);
+                    self.complete_disk_call(call.node, &delayed);
                 }
                 delayed.effect
             }

@@ -1,0 +1,76 @@
+//! Lists the nodes that went down while an anomaly arose. The list does not blame a fault.
+
+use std::fmt::Write as _;
+
+use swelkie_checkers::{Anomaly, AnomalyKind, Operation};
+use swelkie_engine::FinishedRun;
+use swelkie_protocol::Time;
+use swelkie_protocol::text::{list, short};
+
+use super::stalls;
+use crate::propagation::is_missing_value;
+
+/// The maximum number of faults, nodes or undone changes in a list.
+const MAX_LISTED: usize = 3;
+
+/// Returns a sentence about the faults that took nodes down between the operations of `anomaly`, if
+/// there are any.
+pub(super) fn describe(run: &FinishedRun, anomaly: &Anomaly) -> Option<String> {
+    let lists_its_faults = stalls::is_stall(anomaly)
+        || is_missing_value(anomaly)
+        || anomaly.kind == AnomalyKind::NoProgress;
+    if lists_its_faults || anomaly.inconclusive {
+        return None;
+    }
+
+    let operations = anomaly
+        .operations
+        .iter()
+        .filter_map(|&index| run.history.operations.get(index));
+    let start = operations
+        .clone()
+        .map(|operation| operation.invoked)
+        .min()?;
+    let end = operations.map(Operation::end_time).max()?;
+    // A provisional anomaly is about the final state, which depends on the whole run.
+    let (period, introduction) = if anomaly.provisional {
+        (Time::ZERO..=Time::MAX, "During the run")
+    } else {
+        (Time(start)..=Time(end), "In that period")
+    };
+
+    let mut clauses = Vec::new();
+    for fault in &run.faults {
+        let mut times = Vec::new();
+        let mut nodes = Vec::new();
+        let mut undone = Vec::new();
+        for node in &run.nodes {
+            if let Some(time) = fault.took_down(node.as_str())
+                && period.contains(&time)
+            {
+                times.push(time);
+                nodes.push(node.as_str());
+                undone.extend(
+                    fault
+                        .undone(node.as_str())
+                        .map(|change| format!("on {node}, {change}")),
+                );
+            }
+        }
+        let Some(time) = times.iter().min() else {
+            continue;
+        };
+
+        let nodes = list(&nodes, MAX_LISTED);
+        let mut clause = format!("{} took down {nodes} at {time}", short(&fault.name));
+        if !undone.is_empty() {
+            let _ = write!(clause, " ({})", list(&undone, MAX_LISTED));
+        }
+        clauses.push(clause);
+    }
+
+    if clauses.is_empty() {
+        return None;
+    }
+    Some(format!("{introduction}, {}.", list(&clauses, MAX_LISTED)))
+}

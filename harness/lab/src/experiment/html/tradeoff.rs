@@ -1,0 +1,129 @@
+//! Charts of the probability of reaching all nodes against its cost in messages.
+
+use std::collections::BTreeMap;
+
+use super::chart::{Chart, Point, Series};
+use super::dimensions::differing_conditions;
+use crate::Milestone;
+use crate::cell::STRATEGY;
+use crate::interval::Confidence;
+use crate::measure::Metric;
+use crate::result::CellResult;
+
+const COST: Metric = Metric::MessagesPerNode;
+const RELIABILITY: Metric = Metric::Reached(Milestone::P100);
+
+/// The conditions that a strategy has to cope with. Cells compete only if they share all of them.
+const ENVIRONMENT: [&str; 12] = [
+    "nodes",
+    "latency-ms",
+    "latency-shape",
+    "loss",
+    "immune",
+    "immune-hubs",
+    "uplink",
+    "payload",
+    "faults",
+    "origin",
+    "broadcasts",
+    "every-ms",
+];
+
+/// Returns one chart for each environment in which several strategies or parameters were measured.
+pub(super) fn charts(cells: &[CellResult]) -> Vec<Chart> {
+    // Any other condition, such as a topology, may be part of an approach. It is part of the
+    // environment if the same strategy, with the same parameters, was measured under several.
+    let mut names = ENVIRONMENT.to_vec();
+    for name in differing_conditions(cells).into_keys() {
+        let mut first_values = BTreeMap::new();
+        let is_varied = cells.iter().any(|cell| {
+            let value = cell.condition(name);
+            *first_values.entry(&cell.strategy).or_insert(value) != value
+        });
+        if is_varied && !names.contains(&name) {
+            names.push(name);
+        }
+    }
+    names.retain(|name| {
+        cells
+            .iter()
+            .any(|cell| cell.condition(name) != cells[0].condition(name))
+    });
+
+    let mut environments: Vec<Vec<&CellResult>> = Vec::new();
+    for cell in cells {
+        let same = environments.iter_mut().find(|rivals| {
+            names
+                .iter()
+                .all(|name| rivals[0].condition(name) == cell.condition(name))
+        });
+        match same {
+            Some(rivals) => rivals.push(cell),
+            None => environments.push(vec![cell]),
+        }
+    }
+
+    environments
+        .iter()
+        .filter(|rivals| rivals.len() > 1)
+        .map(|rivals| chart(rivals, &names))
+        .collect()
+}
+
+/// Charts the cells of one environment, which the conditions called `names` tell from the others.
+fn chart(cells: &[&CellResult], names: &[&str]) -> Chart {
+    let mut measured: Vec<(&CellResult, Point)> = cells
+        .iter()
+        .filter_map(|&cell| Some((cell, point(cell)?)))
+        .collect();
+    measured.sort_by(|(_, left), (_, right)| left.x.total_cmp(&right.x));
+
+    let mut by_strategy: BTreeMap<&str, Vec<Point>> = BTreeMap::new();
+    let mut front = Vec::new();
+    let mut front_names = Vec::new();
+    for (cell, point) in &measured {
+        let strategy = cell.condition(STRATEGY).unwrap_or_default();
+        by_strategy.entry(strategy).or_default().push(*point);
+        if !measured.iter().any(|(_, other)| dominates(other, point)) {
+            front.push(*point);
+            front_names.push(cell.strategy.as_str());
+        }
+    }
+
+    let mut series: Vec<Series> = by_strategy
+        .into_iter()
+        .map(|(name, points)| Series::scattered(name, points))
+        .collect();
+    let legend = format!("Pareto front, from the left: {}", front_names.join("; "));
+    series.push(Series::reference(&legend, front));
+
+    let mut title = vec!["Reliability against cost".to_owned()];
+    for name in names {
+        title.extend(
+            cells[0]
+                .condition(name)
+                .map(|value| format!("{name} {value}")),
+        );
+    }
+    Chart::new(
+        title.join(", "),
+        COST.description(),
+        RELIABILITY.description(),
+        series,
+    )
+}
+
+fn point(cell: &CellResult) -> Option<Point> {
+    let reliability = cell.estimate(RELIABILITY, Confidence::P95)?;
+    Some(Point {
+        x: cell.estimate(COST, Confidence::P95)?.value,
+        y: reliability.value,
+        low: reliability.interval.low,
+        high: reliability.interval.high,
+    })
+}
+
+/// Returns `true` if `better` is cheaper or more reliable than `worse`, and no worse in the other.
+fn dominates(better: &Point, worse: &Point) -> bool {
+    (better.x <= worse.x && better.y > worse.y) || (better.x < worse.x && better.y >= worse.y)
+}

@@ -1,0 +1,330 @@
+//! Chooses the entries that lead up to an anomaly, on all nodes.
+//!
+//! The node that has the bug is often not the one at which a client notices it. An excerpt therefore
+//! follows the key or value of the anomaly, and adds whatever is rare, such as an election. If that
+//! is too much, it keeps what is nearest to the evidence.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use rustc_hash::{FxHashMap, FxHashSet};
+use swelkie_protocol::Time;
+
+use super::digest::{Class, Digest, FocusSet, hash};
+use super::focus::Focus;
+use super::subject::Subject;
+
+/// The number of entries that are shown for being about the subject or rare.
+const MAX_RELATED: usize = 120;
+/// The number of those that may precede the first evidence, if there are too many.
+const MAX_EARLIER: usize = 40;
+/// The number of those that is reserved for rare entries.
+const RESERVED_FOR_RARE: usize = 40;
+/// The number of pieces of evidence that those entries surround. More would leave only fragments.
+const MAX_ANCHORS: usize = 8;
+/// The number of faults, exits and restarts that are shown.
+const MAX_LANDMARKS: usize = 24;
+/// The number of entries of one shape on one link, between two landmarks, that makes them routine.
+const MIN_ROUTINE: usize = 4;
+
+/// The number of entries of the involved nodes that are shown before an anomaly without a subject.
+const LEAD_UP: usize = 30;
+/// The number of entries of a node that are shown before other evidence, or before an exit.
+const CONTEXT: usize = 6;
+/// The number of pieces of evidence, and of exits and restarts, that get context.
+const MAX_WITH_CONTEXT: usize = 4;
+/// The number of entries of one shape in a context.
+const MAX_REPETITIONS: usize = 2;
+/// The number of a node's entries that are searched for context.
+const MAX_LOOKBACK: usize = 200;
+
+/// A delivery has a line of its own if it took this many times the median latency.
+const LATE_FACTOR: u32 = 5;
+
+/// The reason why an entry is shown.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Relevance {
+    Evidence,
+    Context,
+    /// A disk call that shares its line with the node's next one.
+    Continued,
+}
+
+/// The events to show, by their index in the run's timeline.
+#[derive(Default)]
+pub(super) struct Excerpt {
+    pub shown: BTreeMap<usize, Relevance>,
+    /// The related entries from `start` on that did not fit.
+    pub cut: BTreeSet<usize>,
+    /// The time of the first entry other than a landmark or remote evidence.
+    pub start: Time,
+}
+
+impl Excerpt {
+    /// Chooses the entries for `focus`, which had this `index` when the `digests` were read.
+    pub(super) fn new(digests: &[Digest], focus: &Focus, index: usize) -> Excerpt {
+        let Some(last) = digests.iter().rposition(|digest| digest.time <= focus.end) else {
+            return Excerpt::default();
+        };
+        let digests = &digests[..=last];
+        let selector = Selector {
+            digests,
+            focus,
+            bit: 1 << index,
+            has_logs: digests.iter().any(|digest| digest.class == Class::Log),
+        };
+        selector.excerpt()
+    }
+
+    fn add(&mut self, digest: &Digest, relevance: Relevance) {
+        let mut last = digest.sequence;
+        for &next in &digest.further_calls {
+            self.shown.insert(last, Relevance::Continued);
+            last = next;
+        }
+        self.shown.insert(last, relevance);
+    }
+}
+
+/// Selects entries by their position in `digests`.
+struct Selector<'a> {
+    digests: &'a [Digest],
+    focus: &'a Focus<'a>,
+    bit: FocusSet,
+    has_logs: bool,
+}
+
+impl Selector<'_> {
+    fn excerpt(&self) -> Excerpt {
+        let digests = self.digests;
+        let evidence = self.positions(|digest| digest.evidence & self.bit != 0);
+        // Many entries can have the time of the anomaly, so its evidence is a better anchor.
+        let anomaly = evidence
+            .iter()
+            .copied()
+            .rfind(|&position| digests[position].time == self.focus.time)
+            .or_else(|| {
+                digests
+                    .iter()
+                    .rposition(|digest| digest.time <= self.focus.time)
+            })
+            .unwrap_or(0);
+        let mut anchors = nearest(&evidence, &[anomaly], MAX_ANCHORS);
+        anchors.push(anomaly);
+        anchors.sort_unstable();
+
+        let (related, other_keys) = self.related();
+        let mut chosen = BTreeSet::new();
+        if related.len() + other_keys.len() <= MAX_RELATED {
+            // A bug can mix up keys, and there is room for all of them.
+            chosen.extend(related.iter().chain(&other_keys));
+        } else if related.len() <= MAX_RELATED {
+            chosen.extend(&related);
+        } else {
+            // A busy key must not displace the election that preceded its anomaly.
+            let mut rare = related.clone();
+            rare.retain(|&position| !self.has_subject(&digests[position]));
+            chosen.extend(nearest(&rare, &anchors, RESERVED_FOR_RARE));
+
+            let earlier = related.partition_point(|&position| position < anchors[0]);
+            let mut rest = related[earlier.saturating_sub(MAX_EARLIER)..].to_vec();
+            rest.retain(|position| !chosen.contains(position));
+            chosen.extend(nearest(&rest, &anchors, MAX_RELATED - chosen.len()));
+        }
+        chosen.extend(self.contexts(anomaly, &evidence));
+        chosen.extend(&anchors);
+
+        let mut excerpt = Excerpt::default();
+        let first = *chosen.first().expect("there is an anchor");
+        excerpt.start = digests[first].time;
+
+        // A message that was held up matters where it arrives, however long ago it was sent.
+        let period = digests[first].sequence..digests[digests.len() - 1].sequence;
+        let late = self.median_latency() * LATE_FACTOR;
+        let mut late_deliveries = Vec::new();
+        for position in related {
+            let digest = &digests[position];
+            if let Some((delivery, time)) = digest.delivery
+                && time.since(digest.time) > late
+                && period.contains(&delivery)
+            {
+                late_deliveries.push(delivery);
+            }
+            if position > first && !chosen.contains(&position) && !evidence.contains(&position) {
+                excerpt.cut.insert(digest.sequence);
+            }
+        }
+        late_deliveries.sort_unstable();
+        for &delivery in late_deliveries.iter().rev().take(MAX_LANDMARKS) {
+            excerpt.shown.insert(delivery, Relevance::Context);
+        }
+
+        chosen.extend(nearest(
+            &self.positions(is_landmark),
+            &anchors,
+            MAX_LANDMARKS,
+        ));
+        for position in chosen {
+            excerpt.add(&digests[position], Relevance::Context);
+        }
+        for position in evidence {
+            excerpt.add(&digests[position], Relevance::Evidence);
+        }
+        excerpt
+    }
+
+    fn positions(&self, is_selected: impl Fn(&Digest) -> bool) -> Vec<usize> {
+        (0..self.digests.len())
+            .filter(|&position| is_selected(&self.digests[position]))
+            .collect()
+    }
+
+    fn has_subject(&self, digest: &Digest) -> bool {
+        digest.topic.subjects & self.bit != 0
+    }
+
+    /// Returns `true` if other entries tell the same story better.
+    fn is_redundant(&self, digest: &Digest) -> bool {
+        match digest.class {
+            Class::Noise => true,
+            Class::ClientMessage => !self.focus.anomaly.operations.is_empty(),
+            Class::Segment => self.has_logs && !self.has_subject(digest),
+            _ => false,
+        }
+    }
+
+    /// Returns the entries that are about the subject or rare, and those about other keys.
+    fn related(&self) -> (Vec<usize>, Vec<usize>) {
+        let follows_value = matches!(self.focus.subject, Subject::Value(_));
+        let mut related = Vec::new();
+        let mut other_keys = Vec::new();
+        let mut start = 0;
+
+        for period in self.digests.split(is_landmark) {
+            let mut counts: FxHashMap<_, usize> = FxHashMap::default();
+            for digest in period.iter().filter(|digest| !digest.topic.has_key) {
+                *counts.entry((digest.places, digest.shape)).or_default() += 1;
+            }
+
+            // Each routine, such as a heartbeat or a retry, is shown where it starts.
+            let mut routines = FxHashSet::default();
+            // The shapes that have been shown since the last operation on the subject.
+            let mut shown = FxHashSet::default();
+            for (position, digest) in (start..).zip(period) {
+                let is_operation = matches!(digest.class, Class::Invocation | Class::Completion);
+                let is_message = matches!(digest.class, Class::Message | Class::Segment);
+                if self.is_redundant(digest)
+                    || digest.class == Class::ClientMessage
+                    || (follows_value && is_operation)
+                {
+                    continue;
+                }
+
+                if self.has_subject(digest) {
+                    if digest.class == Class::Invocation {
+                        shown.clear();
+                    }
+                    // Gossip repeats a value, and senders repeat what was dropped.
+                    let may_repeat = follows_value || (is_message && digest.delivery.is_none());
+                    if !may_repeat || shown.insert((digest.places, digest.shape)) {
+                        related.push(position);
+                    }
+                } else if follows_value && digest.class != Class::Log {
+                    // Values spread independently, so the rest of the traffic explains nothing.
+                } else if digest.topic.has_key || is_operation {
+                    other_keys.push(position);
+                } else if counts[&(digest.places, digest.shape)] < MIN_ROUTINE
+                    || routines.insert(digest.shape)
+                {
+                    related.push(position);
+                }
+            }
+            start += period.len() + 1;
+        }
+        (related, other_keys)
+    }
+
+    /// Returns what nodes did just before the anomaly, its evidence and the last outages, unless
+    /// the messages about the subject show that.
+    fn contexts(&self, anomaly: usize, evidence: &[usize]) -> Vec<usize> {
+        let can_follow = self.digests.iter().any(|digest| {
+            matches!(digest.class, Class::Message | Class::Segment) && self.has_subject(digest)
+        });
+        if can_follow {
+            return Vec::new();
+        }
+
+        let nodes: Vec<u64> = self.focus.nodes.iter().map(hash).collect();
+        let mut positions = self.context(anomaly, &nodes, LEAD_UP);
+        let outages = self.positions(|digest| digest.class == Class::Outage);
+        let last_outages = outages.iter().rev().take(MAX_WITH_CONTEXT);
+        for &position in evidence.iter().take(MAX_WITH_CONTEXT).chain(last_outages) {
+            positions.extend(self.context(position, &self.digests[position].places, CONTEXT));
+        }
+        positions
+    }
+
+    /// Returns up to `count` entries before `end` that involve `nodes`, or any node if it is empty.
+    fn context(&self, end: usize, nodes: &[u64], count: usize) -> Vec<usize> {
+        let candidates = self.digests[..end]
+            .iter()
+            .enumerate()
+            .rev()
+            .filter(|(_, digest)| {
+                let is_involved =
+                    nodes.is_empty() || digest.places.iter().any(|place| nodes.contains(place));
+                is_involved && !self.is_redundant(digest)
+            });
+
+        let mut repetitions: FxHashMap<u64, usize> = FxHashMap::default();
+        let mut positions = Vec::new();
+        for (position, digest) in candidates.take(MAX_LOOKBACK) {
+            let seen = repetitions.entry(digest.shape).or_default();
+            *seen += 1;
+            if *seen <= MAX_REPETITIONS {
+                positions.push(position);
+            }
+        }
+        positions.truncate(count);
+        positions
+    }
+
+    fn median_latency(&self) -> Duration {
+        let mut latencies: Vec<Duration> = self
+            .digests
+            .iter()
+            .filter(|digest| digest.class != Class::ClientMessage)
+            .filter_map(|digest| digest.delivery.map(|(_, time)| time.since(digest.time)))
+            .collect();
+        latencies.sort_unstable();
+        latencies
+            .get(latencies.len() / 2)
+            .copied()
+            .unwrap_or_default()
+    }
+}
+
+fn is_landmark(digest: &Digest) -> bool {
+    matches!(digest.class, Class::Fault | Class::Outage)
+}
+
+/// Returns the `count` of the sorted `positions` that have the fewest others between them and one
+/// of `anchors`.
+fn nearest(positions: &[usize], anchors: &[usize], count: usize) -> Vec<usize> {
+    let anchor_ranks: Vec<usize> = anchors
+        .iter()
+        .map(|anchor| positions.partition_point(|position| position < anchor))
+        .collect();
+    let mut ranks: Vec<usize> = (0..positions.len()).collect();
+    ranks.sort_by_cached_key(|&rank| {
+        anchor_ranks
+            .iter()
+            .map(|anchor| anchor.abs_diff(rank))
+            .min()
+    });
+    ranks
+        .into_iter()
+        .take(count)
+        .map(|rank| positions[rank])
+        .collect()
+}

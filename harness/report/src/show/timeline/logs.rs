@@ -1,0 +1,71 @@
+//! The log lines that the summary of a failed run quotes.
+
+use std::collections::VecDeque;
+use std::io::{self, BufReader, Seek as _, SeekFrom};
+
+use swelkie_engine::journal::{EventRecord, LoggedEvent};
+use swelkie_protocol::text::{excerpt, strip_colors};
+use swelkie_store::archive::Archive;
+use swelkie_store::journal::Lines;
+use swelkie_store::report::LogLine;
+use swelkie_store::timeline::Activity;
+
+use super::digest::shape;
+use super::focus::{Focus, first_anomaly};
+
+const MAX_LINES: usize = 5;
+const MAX_LINE_CHARS: usize = 200;
+/// The size of the end of the event log that is searched, in bytes.
+const MAX_SEARCHED: u64 = 32 << 20;
+
+/// Returns the last lines that the nodes of the first anomaly logged up to its last evidence.
+///
+/// Lines that differ only in numbers count once, so that routine lines do not displace a warning.
+///
+/// # Errors
+/// Returns an error if the run's files cannot be read.
+pub fn last_logs(archive: &Archive) -> io::Result<Vec<LogLine>> {
+    let Some(anomaly) = first_anomaly(&archive.report) else {
+        return Ok(Vec::new());
+    };
+    // The other anomalies concern no node, or quote its stderr themselves.
+    let has_evidence = !anomaly.operations.is_empty() || anomaly.assertion.is_some();
+    if !has_evidence || anomaly.crash.is_some() {
+        return Ok(Vec::new());
+    }
+    let focus = Focus::new(&archive.report, &archive.operations()?, anomaly);
+
+    let mut file = archive.events_file()?;
+    let start = file.metadata()?.len().saturating_sub(MAX_SEARCHED);
+    file.seek(SeekFrom::Start(start))?;
+    let mut lines = Lines::new(BufReader::new(file));
+
+    let mut last: VecDeque<(u64, LogLine)> = VecDeque::new();
+    while let Some(line) = lines.read()? {
+        if let Some(record) = EventRecord::parse(line.text)
+            && record.time <= focus.end
+            && let LoggedEvent::Process(process) = record.event
+            && let Activity::Log { text } = &process.activity
+            && focus.nodes.contains(&process.node)
+            && !text.trim().is_empty()
+        {
+            let shape = shape(text);
+            last.retain(|(other, _)| *other != shape);
+            if last.len() == MAX_LINES {
+                last.pop_front();
+            }
+            let text = excerpt(
+                strip_colors(text.trim_end()).replace('\t', "    "),
+                MAX_LINE_CHARS,
+            );
+            last.push_back((
+                shape,
+                LogLine {
+                    node: process.node,
+                    text,
+                },
+            ));
+        }
+    }
+    Ok(last.into_iter().map(|(_, line)| line).collect())
+}
