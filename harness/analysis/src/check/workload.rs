@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use swelkie_checkers::{Anomaly, AnomalyKind, Validity, Verdict, availability, coverage, stats};
-use swelkie_engine::{EndReason, FinishedRun};
+use swelkie_engine::{EndReason, FinishedRun, ViolationKind};
 use swelkie_store::report::WorkloadVerdict;
 use swelkie_workloads::FinalState;
 use swelkie_workloads::progress::with_revealed;
@@ -26,6 +26,7 @@ pub(super) fn check(run: &FinishedRun, requirements: &Requirements) -> WorkloadC
     if let Some(record) = &run.progress {
         checked = with_revealed(checked, &record.revealed);
     }
+    checked = excuse_discarded_lines(run, checked);
     let summary = summarize(run, &checked);
 
     let mut verdict = checked
@@ -46,6 +47,34 @@ pub(super) fn check(run: &FinishedRun, requirements: &Requirements) -> WorkloadC
         summary,
         ignored,
     }
+}
+
+/// Makes a failure to converge unknown if the harness has discarded a line, which may have held what
+/// is missing.
+fn excuse_discarded_lines(run: &FinishedRun, verdict: Verdict) -> Verdict {
+    let discarded = run
+        .violations
+        .iter()
+        .find(|violation| violation.kind == ViolationKind::LineTooLong);
+    let failure = verdict
+        .anomalies
+        .iter()
+        .find(|anomaly| anomaly.provisional && !anomaly.inconclusive && !stalls::is_stall(anomaly));
+    let (Some(discarded), Some(failure)) = (discarded, failure) else {
+        return verdict;
+    };
+
+    let text = format!(
+        "a long line of {} was discarded at {}. That may be why the run failed\n{}: {}\n\
+         help: raise --line-limit",
+        run.nodes[discarded.node], discarded.first_time, failure.kind, failure.text
+    );
+    let (mut verdict, _) = verdict.split_provisional();
+    verdict.add_anomaly(
+        Validity::Unknown,
+        Anomaly::new(discarded.kind.as_str(), text),
+    );
+    verdict
 }
 
 /// Returns `true` if the run ended before the nodes had had their full time to recover.
@@ -118,9 +147,13 @@ fn with_majority(run: &FinishedRun, verdict: Verdict) -> Verdict {
     }
 }
 
-/// Points to `--no-cas` if the node does not implement `cas`.
+/// Points to `--no-cas` if the node implements everything but `cas`.
 fn suggest_no_cas(run: &FinishedRun, verdict: &mut Verdict) {
-    if !run.workload.schema().has_registers() {
+    let never_succeeded = verdict
+        .anomalies
+        .iter()
+        .filter(|anomaly| anomaly.kind == AnomalyKind::NeverSucceeded);
+    if !run.workload.schema().has_registers() || never_succeeded.count() > 1 {
         return;
     }
     for anomaly in &mut verdict.anomalies {

@@ -36,6 +36,8 @@ for count, line in enumerate(sys.stdin):
     elif body["type"] == "write":
         data[body["key"]] = body["value"]
         store()
+        if body["key"] == 9:
+            send("n2", type="rare")
         send("n2", type="copy", key=body["key"])
     elif body["type"] == "copy":
         send(message["src"], type="ignored")

@@ -422,6 +422,9 @@ fn cas_can_be_left_out() {
 
     let report = assert_valid(&run.with(|options| options.no_cas = Some(true)));
     assert_eq!(report.metrics.get("ops.cas.count"), None);
+
+    let report = stalling("lin-kv", "--out 0 inf").report();
+    assert!(!report_json(&report).contains("--no-cas"));
 }
 
 #[test]
@@ -461,6 +464,19 @@ fn unwritten_key_is_required_only_if_such_reads_have_worked() {
         Validity::Invalid,
         "no-progress",
     );
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn discarded_line_excuses_a_wrong_sum() {
+    let run = stalling(
+        "g-counter",
+        "--counter --out 1 1.5 --padding 2000 --forget 2",
+    );
+    assert_eq!(run.report().validity, Validity::Invalid);
+
+    let limited = run.with(|options| options.line_limit = Some(1000));
+    assert_anomaly(&limited, Validity::Unknown, "line-too-long");
 }
 
 #[test]

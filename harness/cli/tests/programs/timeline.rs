@@ -218,7 +218,8 @@ fn run_chatty(directory: &Path, other_writes: u64, options: &str) -> String {
     };
     let mut schedule = operation(0, "n0", "write", "[7, 1]");
     for index in 1..=other_writes {
-        schedule += &operation(10 * index, "n0", "write", "[8, 1]");
+        let value = if index == 25 { "[9, 1]" } else { "[8, 1]" };
+        schedule += &operation(10 * index, "n0", "write", value);
     }
     schedule += &operation(900, "n1", "read", "[7, null]");
     schedule += "[[fault]]\nkind = 'kill'\ntargets = 'n2'\nat = '700ms'\nfor = '10ms'\n";
@@ -253,10 +254,10 @@ fn long_run_follows_the_key_on_all_nodes() {
         assert_eq!(count(&entries, name), 1, "{name}: {timeline}");
     }
     assert!(count(&entries, "heartbeat") < 10, "{timeline}");
-    assert!(
-        timeline.contains("write data.tmp, sync data.tmp, rename data.tmp to data"),
-        "{timeline}"
-    );
+
+    // The calls precede the write of the key, and the rare message.
+    let calls = "write data.tmp, sync data.tmp, rename data.tmp to data";
+    assert_eq!(timeline.matches(calls).count(), 2, "{timeline}");
 }
 
 #[test]

@@ -133,6 +133,8 @@ pub(crate) struct ProgressPhase {
     prober: Prober,
     /// The client slot of each node.
     slots: Vec<usize>,
+    /// The nodes that had restarted when the phase gave up.
+    restarted: Vec<usize>,
     status: Status,
 }
 
@@ -175,11 +177,11 @@ impl ProgressPhase {
         ProgressPhase::new(now, config, probes, nodes, operations, cluster, cx)
     }
 
-    /// Starts the majority phase, or returns `None` if it could not change the verdict.
+    /// Schedules the majority phase for `start`, or returns `None` if it could not change the verdict.
     ///
     /// Restarts are not waited for, because a node may need the minority to finish its `init`.
     pub(crate) fn start_on_majority(
-        now: Time,
+        start: Time,
         config: ProgressConfig,
         majority: Vec<usize>,
         operations: &mut Operations,
@@ -195,7 +197,8 @@ impl ProgressPhase {
             }
         }
 
-        let mut phase = ProgressPhase::new(now, config, probes, majority, operations, cluster, cx)?;
+        let mut phase =
+            ProgressPhase::new(start, config, probes, majority, operations, cluster, cx)?;
         phase.is_majority_phase = true;
         Some(phase)
     }
@@ -240,6 +243,7 @@ impl ProgressPhase {
             probes,
             prober,
             slots: operations.add_clients(cx),
+            restarted: Vec::new(),
             status: Status::Waiting(now),
         })
     }
@@ -368,6 +372,9 @@ impl ProgressPhase {
         self.record.operations = history.operations[self.record.first_operation..].to_vec();
 
         let fleet = &cluster.fleet;
+        self.restarted = (0..fleet.len())
+            .filter(|&node| fleet.incarnation(node) > 0)
+            .collect();
         for node in 0..fleet.len() {
             // The state of the minority cannot keep a majority from working.
             if self.is_majority_phase && !self.record.nodes.contains(&node) {
@@ -414,14 +421,15 @@ impl ProgressPhase {
     fn excuse(&self, history: &History, cluster: &Cluster, cx: &Context) -> Option<Excuse> {
         let fleet = &cluster.fleet;
         for node in 0..fleet.len() {
-            if fleet.was_wiped(node) {
+            let has_restarted = self.restarted.contains(&node);
+            if has_restarted && fleet.was_wiped(node) {
                 return Some(Excuse::Wiped(node));
             }
             if let Some(&Silence::LineDiscarded(writer)) = history.silences.get(&node) {
                 return Some(Excuse::LineDiscarded(writer));
             }
 
-            let was_killed = fleet.incarnation(node) > 0 && self.config.is_simulated;
+            let was_killed = has_restarted && self.config.is_simulated;
             if was_killed && !fleet.has_stored_data(node) && !cx.uses_service(node) {
                 return Some(Excuse::StoresNothing(node));
             }

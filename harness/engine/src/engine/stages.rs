@@ -292,7 +292,8 @@ impl Engine {
 
     /// Heals all nodes, or only a majority if the run has a majority phase.
     fn end_main_phase(&mut self, now: Time) {
-        if !self.stages.has_majority_phase {
+        // Without a majority, the progress phase asks more of the remaining nodes.
+        if !self.stages.has_majority_phase || self.cluster.fleet.has_lost_majority() {
             self.heal(now);
             return;
         }
@@ -312,8 +313,9 @@ impl Engine {
             Some(phase) => phase.advance(now, &mut self.operations, &self.cluster, &mut self.cx),
             None if is_fault_queued || !self.operations.slots().is_idle() => false,
             None => {
+                // A cluster may stop working only once its timers have detected the fault.
                 self.stages.majority = ProgressPhase::start_on_majority(
-                    now,
+                    now + self.stages.recovery_config.timeout,
                     self.stages.progress_config,
                     self.stages.majority_nodes.clone(),
                     &mut self.operations,

@@ -117,6 +117,7 @@ impl Fleet {
 
         let is_graceful = takedown.termination == Termination::Graceful;
         self.nodes[node].is_stopping = is_graceful;
+        self.nodes[node].was_killed |= !is_graceful;
         if is_graceful {
             cx.output(Output::Terminate { node });
         } else {

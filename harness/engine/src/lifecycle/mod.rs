@@ -168,6 +168,19 @@ impl Fleet {
         has_process && state.incarnation == incarnation
     }
 
+    /// Returns `true` if at least half of the nodes are [lost](Fleet::is_lost).
+    pub(crate) fn has_lost_majority(&self) -> bool {
+        let lost = (0..self.len()).filter(|&node| self.is_lost(node));
+        2 * lost.count() >= self.len()
+    }
+
+    /// Returns `true` if a node has had to restart without a chance to save its state.
+    pub(crate) fn any_restarted_after_kill(&self) -> bool {
+        self.nodes
+            .iter()
+            .any(|state| state.was_killed && state.incarnation > 0)
+    }
+
     /// Returns `true` if the node can serve operations.
     pub(crate) fn is_up(&self, node: usize) -> bool {
         self.nodes[node].status == NodeStatus::Up

@@ -85,6 +85,8 @@ pub(super) struct NodeState {
 
     /// Number of active faults that keep the node down.
     pub kills: u32,
+    /// `true` if a fault has ever ended the node without `SIGTERM`.
+    pub was_killed: bool,
     /// `true` if the node was killed permanently.
     pub stays_down: bool,
     /// `true` if the node was sent `SIGTERM` and has not exited yet.

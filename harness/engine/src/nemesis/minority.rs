@@ -20,8 +20,8 @@ impl Nemesis {
         majority.sort_unstable();
         minority.sort_unstable();
 
-        // Unless the user has asked for restarts, nodes may keep their state in memory.
-        let may_kill = (0..fleet.len()).any(|node| fleet.incarnation(node) > 0);
+        // Unless the user has asked for kills, nodes may keep their state in memory.
+        let may_kill = fleet.any_restarted_after_kill();
         let fault = Fault::on_minority(&minority, may_kill, &self.cluster, &mut rng);
 
         self.steps

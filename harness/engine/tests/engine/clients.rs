@@ -243,7 +243,7 @@ fn majority_phase_asks_only_a_majority_without_the_lost_nodes() {
 }
 
 #[test]
-fn majority_phase_kills_only_in_runs_with_restarts() {
+fn majority_phase_kills_only_in_runs_with_kills() {
     let kinds = |schedule| -> BTreeSet<FaultKind> {
         (0..20)
             .map(|seed| {
@@ -258,10 +258,35 @@ fn majority_phase_kills_only_in_runs_with_restarts() {
     };
     let mut expected = BTreeSet::from([FaultKind::Partition, FaultKind::OneWay, FaultKind::Pause]);
     assert_eq!(kinds(""), expected);
+    assert_eq!(
+        kinds(r#"fault = [{ kind = "stop", targets = "all", at = "2s", for = "1s" }]"#),
+        expected
+    );
 
     expected.insert(FaultKind::Kill);
     assert_eq!(
         kinds(r#"fault = [{ kind = "kill", targets = "all", at = "9s" }]"#),
         expected
     );
+}
+
+#[test]
+fn majority_phase_sees_a_stall_that_starts_on_a_timer() {
+    let mut config = config(3, "");
+    config.options.majority_phase = true;
+    let detection = Time::ZERO + config.time_limit + Duration::from_secs(5);
+    let run = run(config, |delivery| {
+        if delivery.time < detection {
+            return echo(delivery);
+        }
+        Reaction::Reply(json!({"type": "error", "code": 11}))
+    });
+    assert_eq!(run.outcome.majority.unwrap().stalled.len(), 1);
+}
+
+#[test]
+fn majority_phase_needs_a_majority() {
+    let kill =
+        r#"fault = [{ kind = "kill", targets = ["n1", "n2", "n3"], at = "2s", forever = true }]"#;
+    assert!(run_with_fixed_leader(kill, 1).majority.is_none());
 }

@@ -161,7 +161,9 @@ fn follow_command(report: &Report, cause: &Cause) -> Option<String> {
 
 /// Writes the first anomalies of a cause, and the number of remaining ones.
 fn write_examples(out: &mut SummaryWriter, report: &Report, cause: &Cause, detail: Detail) {
-    let max_examples = if detail == Detail::Brief {
+    // Each `never-succeeded` is about another kind of operation, so none stands for the others.
+    let is_uniform = cause.kind != Some(AnomalyKind::NeverSucceeded);
+    let max_examples = if detail == Detail::Brief && is_uniform {
         1
     } else {
         detail.limit(MAX_EXAMPLES)

@@ -545,17 +545,15 @@ impl Operations {
         self.is_liveness_fixed = true;
 
         let fleet = &cluster.fleet;
-        let lost: Vec<usize> = (0..fleet.len())
-            .filter(|&node| fleet.is_lost(node))
-            .collect();
-        let has_lost_majority = 2 * lost.len() >= fleet.len();
+        let first_lost = (0..fleet.len()).find(|&node| fleet.is_lost(node));
+        let has_lost_majority = fleet.has_lost_majority();
         let timeout = (recovery_timeout / 2).max(self.timeout);
 
         for (node, responds_to_peers) in self.peers.silent_nodes(now, timeout) {
             let last_served = Time(self.history.nodes[node].last_served);
             let silence = if let Some(writer) = cluster.long_line_since(last_served) {
                 Silence::LineDiscarded(writer)
-            } else if let Some(&peer) = lost.first()
+            } else if let Some(peer) = first_lost
                 && (has_lost_majority || cx.talks_to_peers(node))
             {
                 Silence::PeerDown(peer)

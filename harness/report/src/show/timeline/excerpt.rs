@@ -134,6 +134,13 @@ impl Selector<'_> {
         chosen.extend(self.contexts(anomaly, &evidence));
         chosen.extend(&anchors);
 
+        // A message without the sync before it would look like a bug.
+        let disk_calls: Vec<usize> = chosen
+            .iter()
+            .flat_map(|&position| self.disk_calls_before(position))
+            .collect();
+        chosen.extend(disk_calls);
+
         let mut excerpt = Excerpt::default();
         let first = *chosen.first().expect("there is an anchor");
         excerpt.start = digests[first].time;
@@ -177,6 +184,29 @@ impl Selector<'_> {
         (0..self.digests.len())
             .filter(|&position| is_selected(&self.digests[position]))
             .collect()
+    }
+
+    /// Returns the disk calls that a node made right before the message or the reply at `position`.
+    fn disk_calls_before(&self, position: usize) -> Vec<usize> {
+        let sent = &self.digests[position];
+        let mut calls = Vec::new();
+        if !matches!(sent.class, Class::Message | Class::Completion) {
+            return calls;
+        }
+
+        for earlier in (0..position).rev().take(MAX_LOOKBACK) {
+            let digest = &self.digests[earlier];
+            match digest.class {
+                _ if digest.places[0] != sent.places[0] => {}
+                Class::Disk => calls.push(earlier),
+                Class::Log | Class::Noise | Class::Invocation => {}
+                // The messages of one step follow the same calls.
+                _ if digest.time == sent.time => {}
+                _ => break,
+            }
+        }
+        calls.truncate(CONTEXT);
+        calls
     }
 
     fn has_subject(&self, digest: &Digest) -> bool {

@@ -282,7 +282,10 @@ impl<'a> Printer<'a> {
             return Ok(());
         }
         let mut writer = SummaryWriter::new(terminal.color);
-        writer.line(&writer.paint(&format!("{:>12}  {} more", "…", grouped(count)), FAINT));
+        writer.line(&writer.paint(
+            &format!("{:>12}  {} more related", "…", grouped(count)),
+            FAINT,
+        ));
         self.out.write_all(terminal.finish(writer).as_bytes())
     }
 
