@@ -108,9 +108,12 @@ fn double_counted_retry_is_invalid() {
         "{}",
         report_json(&report)
     );
-    let is_wrong_sum = |anomaly: &Anomaly| anomaly.kind == "wrong-sum";
+    assert_eq!(report.anomalies[0].kind, "wrong-sum");
+
+    // Depending on the timing, earlier reads are too high as well.
+    let mut kinds = report.anomalies.iter().map(|anomaly| &anomaly.kind);
     assert!(
-        report.anomalies.iter().all(is_wrong_sum),
+        kinds.all(|kind| *kind == "wrong-sum" || *kind == "impossible-read"),
         "{}",
         report_json(&report)
     );

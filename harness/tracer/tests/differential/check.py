@@ -44,7 +44,8 @@ def isolated(command):
     else:
         unshare = ["unshare", "--net", "--uts", "--map-current-user", "--keep-caps"]
     setup = 'ip link set lo up && { ip -6 address flush dev lo; exec "$@"; }'
-    return [*unshare, "sh", "-c", setup, "sh", *drop, *command]
+    # A background job inherits an ignored SIGINT, which some of the tests need.
+    return [*unshare, "sh", "-c", setup, "sh", *drop, "env", "--default-signal", *command]
 
 
 def python_suite(name):
