@@ -61,6 +61,7 @@ test("all zoom and pan gestures move the window", async () => {
       await page.keyboard.press("ArrowRight");
       assert.deepEqual(await currentWindow(page), { from: 5.8, to: 17.8 });
       await page.keyboard.press("0");
+      await settled(page);
       await page.mouse.move(...pointAt(10));
       await page.mouse.wheel(0, -240);
       const zoomed = await currentWindow(page);
@@ -70,6 +71,7 @@ test("all zoom and pan gestures move the window", async () => {
       await page.mouse.up();
       assert.ok((await currentWindow(page)).from < zoomed.from - 0.9, "dragging to the right pans back in time");
       await page.keyboard.press("0");
+      await settled(page);
       await page.keyboard.down("Shift");
       await page.mouse.move(...pointAt(2));
       await page.mouse.down();
@@ -79,6 +81,7 @@ test("all zoom and pan gestures move the window", async () => {
       const brushed = await currentWindow(page);
       assert.ok(Math.abs(brushed.from - 2) < 0.1 && Math.abs(brushed.to - 4) < 0.1, JSON.stringify(brushed));
       await page.keyboard.press("0");
+      await settled(page);
     }
     await page.click('nav a[href="#diagram"]');
     const minimap = await page.locator(".overview").boundingBox();
