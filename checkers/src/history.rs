@@ -174,6 +174,8 @@ pub enum Silence {
     PeerDown(usize),
     /// Since the node's last reply, the harness discarded a long line of the node with this index.
     LineDiscarded(usize),
+    /// The requests went to an adapter, which may have hung instead of its server.
+    Adapter,
 }
 
 /// All client operations of a run.

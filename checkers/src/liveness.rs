@@ -263,6 +263,9 @@ fn unresponsive(history: &History, node: usize, last: &LastRequests) -> Anomaly 
 fn unavailable(history: &History, node: usize, last: &LastRequests, silence: Silence) -> Anomaly {
     let explanation = match silence {
         Silence::RespondsToPeers => "still responded to its peers".to_owned(),
+        Silence::Adapter => {
+            "its adapter may have hung instead; give the client library a timeout".to_owned()
+        }
         Silence::PeerDown(peer) => format!(
             "it may need {}, which stayed down",
             history.nodes[peer].name

@@ -11,6 +11,7 @@
 //! ```
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use rand::Rng as _;
@@ -46,6 +47,7 @@ struct Init<'a> {
     node_id: Option<&'a RawValue>,
     #[serde(borrow, default)]
     node_ids: Option<&'a RawValue>,
+    members: Option<BTreeSet<NodeId>>,
 }
 
 impl<'a> Init<'a> {
@@ -63,8 +65,11 @@ impl<'a> Init<'a> {
     }
 
     /// Returns the `init_ok` reply.
-    fn reply(&self) -> Body {
-        let reply = InitOk { r#type: "init_ok" };
+    fn reply(&self, actions: &'static [&'static str]) -> Body {
+        let reply = InitOk {
+            r#type: "init_ok",
+            actions,
+        };
         match self.msg_id {
             Some(id) => Body::encode_with(&reply, "in_reply_to", id.get()),
             None => Body::encode(&reply),
@@ -75,6 +80,8 @@ impl<'a> Init<'a> {
 #[derive(Serialize)]
 struct InitOk {
     r#type: &'static str,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    actions: &'static [&'static str],
 }
 
 /// Returns the node id that `message` assigns, or `None` if it is not a valid `init`.
@@ -99,6 +106,7 @@ impl Host {
         let context = Context {
             id: NodeId::default(),
             members: Arc::default(),
+            spares: Vec::new(),
             now: Time::ZERO,
             rng,
             stored,
@@ -164,7 +172,11 @@ impl Host {
         self.started = true;
         cx.id = id;
         cx.members = Arc::clone(&members);
-        cx.send_body(&message.src, init.reply());
+        if let Some(founders) = &init.members {
+            cx.spares = members.names().to_vec();
+            cx.spares.retain(|node| !founders.contains(node));
+        }
+        cx.send_body(&message.src, init.reply(self.node.actions(cx)));
         self.node.init(members.names(), cx);
 
         // The records are available only during `init`, so free their memory.

@@ -69,6 +69,13 @@ pub trait Node: Send {
     /// method queues.
     fn init(&mut self, members: &[NodeId], cx: &mut Context);
 
+    /// Returns the operator actions that `init_ok` lists, which are none by default. Their requests
+    /// arrive like those of clients.
+    fn actions(&self, cx: &Context) -> &'static [&'static str] {
+        let _ = cx;
+        &[]
+    }
+
     /// Handles a message from a client, a service or a peer.
     fn receive(&mut self, message: &Message, cx: &mut Context);
 
@@ -105,6 +112,7 @@ pub enum Effect {
 pub struct Context {
     pub(crate) id: NodeId,
     pub(crate) members: Arc<Roster>,
+    pub(crate) spares: Vec<NodeId>,
     pub(crate) now: Time,
     pub(crate) rng: Rng,
     pub(crate) stored: Vec<u8>,
@@ -114,6 +122,12 @@ pub struct Context {
 }
 
 impl Context {
+    /// Returns the nodes that were not members at the start of the run (`--spares`).
+    #[must_use]
+    pub fn spares(&self) -> &[NodeId] {
+        &self.spares
+    }
+
     /// Returns this node's id.
     #[must_use]
     pub fn id(&self) -> &NodeId {

@@ -20,7 +20,15 @@ use crate::runner::{Runner, Suite, plan_test};
 const SCOREBOARD: &str = "scoreboard";
 
 /// The options that built-in nodes do not accept.
-const PROGRAM_OPTIONS: [Key; 5] = [Key::Env, Key::Cwd, Key::Home, Key::Wrap, Key::Args];
+const PROGRAM_OPTIONS: [Key; 7] = [
+    Key::Server,
+    Key::InitialData,
+    Key::Env,
+    Key::Cwd,
+    Key::Home,
+    Key::Wrap,
+    Key::Args,
+];
 
 /// Returns the text at the end of `swelkie compare --help`.
 pub(crate) fn examples() -> String {

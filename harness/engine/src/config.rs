@@ -68,6 +68,22 @@ pub struct EngineOptions {
     pub spawn_limit: usize,
     /// `true` to require progress of a majority of the nodes before the final heal.
     pub majority_phase: bool,
+    /// The number of nodes, counted from the last, that are not members at the start. At least one node
+    /// must be a member.
+    pub spares: usize,
+    /// The way in which requests reach the nodes.
+    pub interface: Interface,
+}
+
+/// The way in which requests reach the nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Interface {
+    /// The nodes speak the protocol.
+    Stdio,
+    /// The nodes are servers. For each, an adapter on a client host speaks the protocol.
+    Adapters,
+    /// The nodes are servers, and get no requests.
+    None,
 }
 
 impl Default for EngineOptions {
@@ -78,6 +94,8 @@ impl Default for EngineOptions {
             storm_limit: crate::storm::DEFAULT_LIMIT,
             spawn_limit: 32,
             majority_phase: false,
+            spares: 0,
+            interface: Interface::Stdio,
         }
     }
 }

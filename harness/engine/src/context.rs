@@ -38,6 +38,8 @@ pub(crate) enum Effect {
     NodeUp { node: usize },
     /// The node will never be up again.
     NodeLost { node: usize },
+    /// The node may have become a member, or ceased to be one.
+    MembershipChanged { node: usize },
     /// The node started during a pause fault, and was paused at once.
     StartedPaused { node: usize },
     /// Reset the connections that this activation of a `reset` fault selects.
@@ -107,8 +109,12 @@ impl Context {
         describe: impl FnOnce() -> String,
     ) {
         let name = self.directory.node_name(node);
+        // A server can only fail to run. Its adapter speaks the protocol.
+        let is_adapter =
+            self.directory.has_adapters() && !kind.is_fatal() && kind != ViolationKind::DeadThread;
+        let role = if is_adapter { "'s adapter" } else { "" };
         self.violations
-            .record(kind, node, now, || format!("{name} {}", describe()));
+            .record(kind, node, now, || format!("{name}{role} {}", describe()));
     }
 
     /// Records that a client has received a message.

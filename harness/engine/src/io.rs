@@ -16,8 +16,8 @@ use crate::violations::LoggedPanic;
 /// `incarnation` starts at 0 and increases with each [`Output::Start`] for the node. The engine
 /// uses it to ignore stale events from a process that has since been replaced.
 ///
-/// Here and in [`Output`], a `node` index beyond the last node refers to one of the
-/// [client programs](crate::Engine::client_programs).
+/// Here and in [`Output`], `node` is the index of a [process](crate::Process), which may also be an
+/// adapter or a client program.
 #[derive(Clone, Debug)]
 pub enum Input {
     /// The process was started.

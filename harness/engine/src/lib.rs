@@ -101,12 +101,13 @@ pub mod storm;
 mod violations;
 
 pub use clients::{Excuse, LateConvergence, ProgressRecord};
-pub use config::{Config, EngineOptions, JournalConfig, NetworkConfig, Rate, Recovery};
+pub use config::{Config, EngineOptions, Interface, JournalConfig, NetworkConfig, Rate, Recovery};
 pub use engine::Engine;
 pub use io::{Exit, Input, Output};
 pub use journal::{Journal, Omitted};
-pub use messaging::{Directory, DropReason, Traffic, Volume};
-pub use nemesis::{FaultNote, FaultRecord, MessageTypes, NoEffectReason, UnfiredFault};
+pub use lifecycle::{Membership, listed_actions};
+pub use messaging::{Directory, DropReason, Process, Traffic, Volume};
+pub use nemesis::{Answer, FaultNote, FaultRecord, MessageTypes, NoEffectReason, UnfiredFault};
 pub use outcome::{Downtime, FinishedRun, Progress, Suspension};
 pub use sockets::{ClosedPort, Destination, FailedAttempt, SocketUsage};
 pub use stage::{EndReason, Milestones, Stage};

@@ -8,6 +8,7 @@ use swelkie_protocol::{NodeId, Time};
 use swelkie_workloads::Workload;
 
 use crate::clients::{LateConvergence, ProgressRecord};
+use crate::lifecycle::Membership;
 use crate::messaging::{Directory, Traffic};
 use crate::nemesis::{FaultRecord, MessageTypes, UnfiredFault};
 use crate::sockets::SocketUsage;
@@ -40,6 +41,8 @@ pub struct FinishedRun {
     pub workload: Box<dyn Workload>,
     /// The ids of the nodes.
     pub nodes: Vec<NodeId>,
+    /// The membership at the end of the run.
+    pub membership: Membership,
     /// `true` if the operations came from client programs instead of the workload.
     pub client_programs: bool,
     /// The client operations that the workload checks.

@@ -3,6 +3,7 @@
 use swelkie_network::{LinkFault, Links};
 
 use crate::kinds::{FaultEffect, FaultKind, ProcessFault, Termination};
+use crate::operator::Request;
 
 /// The effect of a fault together with its targets.
 #[derive(Clone, Debug, PartialEq)]
@@ -26,6 +27,14 @@ pub enum Action {
         /// and `None` to follow the run's options.
         wipe: Option<bool>,
     },
+    /// An operator's request.
+    Operator {
+        /// The indices of the nodes that each get the request. If there are none, the members are
+        /// asked in turn until one does not refuse.
+        nodes: Vec<usize>,
+        /// The request, or `None` for one of the actions that the nodes list.
+        request: Option<Request>,
+    },
 }
 
 impl Action {
@@ -33,7 +42,7 @@ impl Action {
     #[must_use]
     pub fn is_power_failure(&self) -> bool {
         match self {
-            Action::Link { .. } => false,
+            Action::Link { .. } | Action::Operator { .. } => false,
             Action::Process { fault, .. } => fault.termination() == Some(Termination::PowerLoss),
         }
     }
@@ -53,6 +62,7 @@ impl Action {
         match self {
             Action::Link { fault, .. } => FaultEffect::Link(fault.clone()),
             Action::Process { fault, .. } => FaultEffect::Process(*fault),
+            Action::Operator { request, .. } => FaultEffect::Operator(request.clone()),
         }
     }
 }

@@ -97,7 +97,9 @@ fn set_targets(
     })?;
 
     match action {
-        Action::Process { nodes, .. } => *nodes = cluster.nodes_in(&sets[0]),
+        Action::Process { nodes, .. } | Action::Operator { nodes, .. } => {
+            *nodes = cluster.nodes_in(&sets[0])
+        }
         Action::Link { links, .. } => {
             *links = select_links(selector, &sets, kind, cluster);
             if !has_links(links) {

@@ -10,7 +10,7 @@ use crate::action::Action;
 use crate::cluster::{Participants, group_by_side};
 use crate::dynamic::{DynamicTargets, Members, Reference};
 use crate::format::Drift;
-use crate::kinds::{FaultEffect, ProcessFault};
+use crate::kinds::{FaultEffect, FaultKind, ProcessFault};
 use crate::reactive::{Reactive, Trigger};
 
 /// The maximum number of names in a description. Longer lists of names are abbreviated.
@@ -78,6 +78,7 @@ fn effect(effect: &FaultEffect) -> String {
     let parameters = match *effect {
         FaultEffect::Link(ref fault) => link_parameters(fault),
         FaultEffect::Process(fault) => process_parameters(fault),
+        FaultEffect::Operator(ref request) => request.as_ref().map(ToString::to_string),
     };
     match parameters {
         Some(parameters) => format!("{} {parameters}", effect.kind()),
@@ -137,6 +138,9 @@ fn action_without_targets(action: &Action) -> String {
 fn dynamic_action(action: &Action, targets: &DynamicTargets, cluster: &Participants) -> String {
     let kind = action.kind();
     let targets = match targets {
+        DynamicTargets::Targets(targets) if kind == FaultKind::Operator => {
+            format!("via {}", dynamic_set(targets, cluster))
+        }
         DynamicTargets::Targets(targets) if kind.targets_processes() || kind.is_partitioning() => {
             dynamic_set(targets, cluster)
         }
@@ -184,6 +188,11 @@ fn dynamic_set(members: &Members, cluster: &Participants) -> String {
 fn static_action(action: &Action, cluster: &Participants) -> String {
     match action {
         Action::Link { links, fault } => link_fault(fault, links, cluster),
+        Action::Operator { nodes, .. } if nodes.is_empty() => action_without_targets(action),
+        Action::Operator { nodes, .. } => {
+            let nodes = name_list(&cluster.names_of(nodes));
+            format!("{} via {nodes}", action_without_targets(action))
+        }
         Action::Process { nodes, forever, .. } => {
             let nodes = name_list(&cluster.names_of(nodes));
             let forever = if *forever { " forever" } else { "" };

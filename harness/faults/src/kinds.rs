@@ -13,6 +13,7 @@ use swelkie_network::{Latency, LinkFault};
 
 use crate::disk_errors::DiskErrors;
 use crate::keyword::Keyword;
+use crate::operator::Request;
 
 /// The `kind` of a fault in a schedule file.
 #[derive(
@@ -54,6 +55,8 @@ pub enum FaultKind {
     Clock,
     /// Makes writes and syncs in the data directories of nodes fail.
     DiskError,
+    /// Sends an operator's request to nodes.
+    Operator,
 }
 
 /// The effect of a fault, without its targets.
@@ -63,6 +66,8 @@ pub(crate) enum FaultEffect {
     Link(LinkFault),
     /// An effect on node processes.
     Process(ProcessFault),
+    /// An operator's request, or `None` for one of the actions that the nodes list.
+    Operator(Option<Request>),
 }
 
 /// The effect of a fault on the nodes that it targets.
@@ -274,7 +279,7 @@ const DEFAULT_DISK_ERRORS: ProcessFault = ProcessFault::DiskError(DiskErrors {
 
 impl FaultKind {
     /// All kinds, in documentation order.
-    pub const ALL: [FaultKind; 17] = [
+    pub const ALL: [FaultKind; 18] = [
         FaultKind::Partition,
         FaultKind::OneWay,
         FaultKind::Hold,
@@ -292,6 +297,7 @@ impl FaultKind {
         FaultKind::Power,
         FaultKind::Clock,
         FaultKind::DiskError,
+        FaultKind::Operator,
     ];
 
     /// Returns the name, description, default effect and schedule keys of this kind.
@@ -399,6 +405,15 @@ impl FaultKind {
                 DEFAULT_DISK_ERRORS,
             )
             .optional(&["error", "call", "probability"]),
+            FaultKind::Operator => KindSpec {
+                name: "operator",
+                doc: "Request an action that the nodes list, such as a change of membership.",
+                selectors: NODE_SELECTORS,
+                required: &[],
+                optional: &["request"],
+                default_effect: FaultEffect::Operator(None),
+                default_targets: &[Keyword::One],
+            },
         }
     }
 
@@ -473,7 +488,7 @@ impl FaultKind {
     /// Returns the default effect, if this kind targets node processes.
     fn process_fault(self) -> Option<ProcessFault> {
         match self.default_effect() {
-            FaultEffect::Link(_) => None,
+            FaultEffect::Link(_) | FaultEffect::Operator(_) => None,
             FaultEffect::Process(fault) => Some(fault),
         }
     }
@@ -481,7 +496,7 @@ impl FaultKind {
     /// Returns `true` if this kind targets node processes rather than links.
     #[must_use]
     pub fn targets_processes(self) -> bool {
-        self.process_fault().is_some()
+        !matches!(self.default_effect(), FaultEffect::Link(_))
     }
 
     /// Returns `true` if this kind ends the processes of its targets, even if they restart at once.
@@ -492,12 +507,13 @@ impl FaultKind {
             .is_some()
     }
 
-    /// Returns `true` if this kind has no duration.
+    /// Returns `true` if a schedule cannot give this kind a duration.
     #[must_use]
     pub fn is_instantaneous(self) -> bool {
         match self.default_effect() {
             FaultEffect::Link(fault) => fault == LinkFault::Reset,
             FaultEffect::Process(fault) => fault.is_instantaneous(),
+            FaultEffect::Operator(_) => true,
         }
     }
 
@@ -507,6 +523,7 @@ impl FaultKind {
         match self.default_effect() {
             FaultEffect::Link(fault) => fault == LinkFault::Reset,
             FaultEffect::Process(fault) => fault.requires_simulation(),
+            FaultEffect::Operator(_) => false,
         }
     }
 
@@ -560,6 +577,7 @@ impl FaultEffect {
             FaultEffect::Process(ProcessFault::Power) => FaultKind::Power,
             FaultEffect::Process(ProcessFault::Clock { .. }) => FaultKind::Clock,
             FaultEffect::Process(ProcessFault::DiskError(_)) => FaultKind::DiskError,
+            FaultEffect::Operator(_) => FaultKind::Operator,
         }
     }
 }

@@ -75,6 +75,7 @@ mod keyword;
 mod kinds;
 mod minority;
 mod nemesis;
+mod operator;
 mod pattern;
 mod plan;
 mod reactive;
@@ -95,6 +96,7 @@ pub use dynamic::{DynamicTargets, Members, Reference};
 pub use format::schema;
 pub use kinds::{FaultKind, ProcessFault, Termination};
 pub use nemesis::{DEFAULT_INTERVAL, Nemesis, NemesisError, RandomOptions};
+pub use operator::{Change, Request};
 pub use pattern::{LogPattern, Pattern};
 pub use plan::{
     Fault, FaultEdge, FaultStep, NetworkPlan, Origin, PermanentFault, Plan, Schedule,

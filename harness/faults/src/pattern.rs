@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 /// A subset of a message body. The empty pattern matches every message.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "toml::Table")]
 pub struct Pattern(Map<String, Value>);
 
@@ -18,6 +18,13 @@ impl Pattern {
     #[must_use]
     pub fn of_type(message_type: &str) -> Pattern {
         Pattern(Map::from_iter([("type".to_owned(), message_type.into())]))
+    }
+
+    /// Returns the pattern with one field added or replaced.
+    pub(crate) fn with_field(&self, key: &str, value: Value) -> Pattern {
+        let mut fields = self.0.clone();
+        fields.insert(key.to_owned(), value);
+        Pattern(fields)
     }
 
     /// Returns the fields that a body must have.

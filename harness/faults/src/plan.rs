@@ -184,6 +184,9 @@ pub enum Origin {
     Random,
     /// `--availability majority`. The engine adds this fault, and a saved schedule lacks it.
     MajorityPhase,
+    /// A change of membership whose outcome was unknown at the final heal. The engine adds this fault
+    /// too.
+    Retry,
 }
 
 /// A fault whose random choices have been made.

@@ -93,6 +93,12 @@ impl Restriction<'_> {
             return None;
         }
 
+        if let Some(request) = &fault.scope.request
+            && request.unknown_subject(self.cluster).is_some()
+        {
+            return None;
+        }
+
         let reactive = self.reactive(&fault.reactive)?;
         let action = match reactive.targets {
             // The action gets its targets only when the fault starts.
@@ -148,7 +154,8 @@ impl Restriction<'_> {
                 *links = self.links(links);
                 has_links(links)
             }
-            Action::Process { nodes, .. } => {
+            Action::Operator { nodes, .. } if nodes.is_empty() => true,
+            Action::Process { nodes, .. } | Action::Operator { nodes, .. } => {
                 *nodes = self.nodes(nodes);
                 !nodes.is_empty()
             }

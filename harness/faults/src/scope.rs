@@ -6,6 +6,7 @@ use swelkie_network::{EndpointSet, Links};
 use crate::action::Action;
 use crate::cluster::{Participants, group_by_side};
 use crate::kinds::{FaultKind, ProcessFault};
+use crate::operator::Request;
 
 /// The kind and targets of a fault, by name. The name `clients` represents all clients.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,6 +28,9 @@ pub struct Scope {
     /// `true` for a clock fault that sets the wall clock ahead, and therefore back at its end.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ahead: bool,
+    /// The request of an `operator` fault.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub request: Option<Request>,
 }
 
 impl Scope {
@@ -40,6 +44,7 @@ impl Scope {
             links: Vec::new(),
             behind: false,
             ahead: false,
+            request: None,
         }
     }
 
@@ -69,6 +74,10 @@ impl Scope {
         let mut scope = Scope::new(action.kind());
         match action {
             Action::Link { links, .. } => scope.add_links(links, cluster),
+            Action::Operator { nodes, request } => {
+                scope.nodes = owned(cluster.names_of(nodes));
+                scope.request.clone_from(request);
+            }
             Action::Process { nodes, fault, .. } => {
                 scope.nodes = owned(cluster.names_of(nodes));
                 if let ProcessFault::Clock { ahead, behind, .. } = fault {

@@ -158,6 +158,9 @@ fn serialize_network(table: NetworkTable) -> String {
 /// Serializes a fault. Its patterns and triggers are inline tables, as a person would write them.
 fn serialize_fault(mut table: FaultTable) -> String {
     let mut inline_keys = String::new();
+    if let Some(request) = table.request.take() {
+        inline_keys += &format!("request = {}\n", inline_toml(&request));
+    }
     if let Some(pattern) = table.pattern.take() {
         inline_keys += &format!("match = {}\n", inline_toml(&pattern));
     }
@@ -267,7 +270,11 @@ fn fault_table(fault: &Fault, cluster: &Participants) -> FaultTable {
                 fault: effect,
             },
         ) => link_selection(links, effect, cluster),
-        (None, Action::Process { nodes, .. }) => Selection::targets(cluster.names_of(nodes)),
+        // This selection has no keys.
+        (None, Action::Operator { nodes, .. }) if nodes.is_empty() => Selection::AllLinks,
+        (None, Action::Process { nodes, .. } | Action::Operator { nodes, .. }) => {
+            Selection::targets(cluster.names_of(nodes))
+        }
     };
 
     // Only `one-way` accepts `from` and `to`, even if they happen to be the same set.
@@ -285,6 +292,7 @@ fn fault_table(fault: &Fault, cluster: &Participants) -> FaultTable {
         Action::Link {
             fault: ref effect, ..
         } => set_link_parameters(&mut table, effect),
+        Action::Operator { ref request, .. } => table.request.clone_from(request),
         Action::Process {
             fault: effect,
             forever,

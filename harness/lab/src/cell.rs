@@ -448,7 +448,9 @@ impl Cell {
             return Err(CellError::ListedOperations(file.name.clone()));
         }
         let scheduled = &plan.schedule.faults;
-        if let Some(fault) = scheduled.iter().rfind(|fault| !fault.reactive.is_static()) {
+        if let Some(fault) = scheduled.iter().rfind(|fault| {
+            !fault.reactive.is_static() || matches!(fault.action, Action::Operator { .. })
+        }) {
             return Err(CellError::ReactiveFault {
                 file: file.name.clone(),
                 fault: fault.name.clone(),
@@ -543,7 +545,7 @@ pub enum CellError {
     Faults(#[from] Diagnostic),
     /// A fault depends on the course of the run, which only the engine can evaluate.
     #[error(
-        "fault `{fault}` in {file} reacts to the run, but the lab supports only timed faults with \
+        "fault `{fault}` in {file} depends on the run, but the lab supports only timed faults with \
          fixed targets; use `swelkie test` for this schedule"
     )]
     ReactiveFault {

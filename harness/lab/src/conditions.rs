@@ -134,7 +134,7 @@ fn limits_bandwidth(plan: &Plan) -> bool {
         .iter()
         .filter_map(|fault| match &fault.action {
             Action::Link { fault, .. } => Some(fault),
-            Action::Process { .. } => None,
+            Action::Process { .. } | Action::Operator { .. } => None,
         });
     let permanent = plan
         .network

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use swelkie_checkers::availability::Availability;
-use swelkie_engine::{EngineOptions, Rate, Recovery};
+use swelkie_engine::{EngineOptions, Interface, Rate, Recovery};
 use swelkie_faults::{DEFAULT_INTERVAL, FaultKind};
 use swelkie_network::{Latency, LatencyShape, node_names};
 use swelkie_protocol::Seed;
@@ -108,6 +108,9 @@ impl RunSpec {
         if let Some(builtin) = &self.builtin {
             return builtin.clone();
         }
+        if let Some(server) = &self.server {
+            return server.display().to_string();
+        }
         // `None` sorts first, so this prefers the program of all nodes.
         match self.bin().iter().min_by_key(|program| &program.node) {
             Some(program) => program.path.display().to_string(),
@@ -124,7 +127,23 @@ impl RunSpec {
     /// Returns `true` if the nodes are simulated programs, whose disks and clocks can have faults.
     #[must_use]
     pub fn simulates_programs(&self) -> bool {
-        self.sim() && !self.bin().is_empty()
+        self.sim() && self.has_programs()
+    }
+
+    /// Returns `true` if the nodes are the user's programs, and not built in.
+    #[must_use]
+    pub fn has_programs(&self) -> bool {
+        self.server.is_some() || !self.bin().is_empty()
+    }
+
+    /// Returns the way in which requests reach the nodes.
+    #[must_use]
+    pub fn interface(&self) -> Interface {
+        match (&self.server, self.bin()) {
+            (None, _) => Interface::Stdio,
+            (Some(_), []) => Interface::None,
+            (Some(_), _) => Interface::Adapters,
+        }
     }
 
     /// Returns the names that `nodes_file` and `nodes` list.
@@ -341,6 +360,8 @@ impl RunSpec {
         EngineOptions {
             majority_phase: self.availability == Some(Availability::Majority),
             wipe: self.wipe == Some(true),
+            spares: self.spares.unwrap_or(0),
+            interface: self.interface(),
             storm_limit: self.storm_limit.unwrap_or(default.storm_limit),
             spawn_limit: self.spawn_limit.unwrap_or(default.spawn_limit),
             ..default

@@ -17,6 +17,11 @@ impl RunSpec {
             defaults.bin = None;
             defaults.builtin = None;
         }
+        if self.builtin.is_some() {
+            defaults.server = None;
+        } else if self.server.is_some() {
+            defaults.builtin = None;
+        }
         if self.nodes.is_some() || self.nodes_file.is_some() || self.node_count.is_some() {
             defaults.nodes = None;
             defaults.nodes_file = None;
@@ -53,7 +58,12 @@ impl RunSpec {
                 *program = join(directory, program);
             }
         }
-        for path in self.cwd.iter_mut().chain(&mut self.store) {
+        for path in self
+            .cwd
+            .iter_mut()
+            .chain(&mut self.initial_data)
+            .chain(&mut self.store)
+        {
             *path = join(directory, path);
         }
         if let Some(Faults::File(file)) = &mut self.faults {
@@ -70,6 +80,7 @@ impl RunSpec {
             .iter_mut()
             .flatten()
             .map(|program| &mut program.path)
+            .chain(&mut self.server)
             .chain(&mut self.checker)
             .chain(&mut self.client)
     }

@@ -168,6 +168,8 @@ options! {
     /// Test a built-in node, such as flood or flood-retry:retry=50ms (see `swelkie list nodes`)
     Builtin("builtin") => builtin: String = NAME;
 
+    /// With --sim, run this program on each node; --bin is then its client adapter, on another host
+    Server("server") => server: PathBuf = PATH;
     /// Simulate in virtual time: much faster, and deterministic for a given seed
     Sim("sim") => sim: bool = SWITCH;
 
@@ -184,6 +186,10 @@ options! {
     /// Read node names from this file, one per line, as Maelstrom does
     NodesFile("nodes-file") => nodes_file: NodeList = NODES_FILE;
 
+    /// Keep the last N nodes out of the cluster until an operator fault adds them
+    Spares("spares") => spares: usize = NODE_COUNT;
+    /// Start each node's data directory as a copy of this directory
+    InitialData("initial-data") => initial_data: PathBuf = PATH;
     /// Set a variable in the nodes' environment; a name alone passes on Swelkie's own value, which
     /// simulated nodes would not inherit (repeatable)
     Env("env") => env: Vec<Variable> = List(VARIABLE, Shorthand::Table);

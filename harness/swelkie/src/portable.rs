@@ -43,10 +43,10 @@ fn make_relative(spec: &mut RunSpec, project: &Path) {
             *program = relative;
         }
     }
-    if let Some(cwd) = &spec.cwd
-        && let Some(relative) = relative_path(cwd, project)
-    {
-        spec.cwd = Some(relative);
+    for directory in spec.cwd.iter_mut().chain(&mut spec.initial_data) {
+        if let Some(relative) = relative_path(directory, project) {
+            *directory = relative;
+        }
     }
 
     // Planning makes only these words absolute again, and only if they name a file.
@@ -75,6 +75,7 @@ pub(crate) fn local_programs(spec: &RunSpec, project: &Path) -> Vec<PathBuf> {
     let nodes = spec.bin().iter().map(|program| program.path.as_path());
     let wrapper = spec.wrap.iter().flatten().take(1).map(Path::new);
     nodes
+        .chain(spec.server.as_deref())
         .chain(spec.client.as_deref())
         .chain(spec.checker.as_deref())
         .chain(wrapper)

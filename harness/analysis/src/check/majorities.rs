@@ -38,9 +38,14 @@ struct Window<'a> {
     majority: Names<'a>,
 }
 
-/// Returns the length of the longest outage, or `None` if the main phase had no requests.
+/// Returns the length of the longest outage, or `None` if the main phase had no requests or
+/// the membership was not fixed.
 pub(super) fn longest_outage(run: &FinishedRun) -> Option<Nanos> {
     requests(run).next()?;
+    if !run.membership.is_fixed() {
+        return None;
+    }
+
     let successes = successes(run);
     let windows = windows_of(run);
     let outages = windows
@@ -53,7 +58,10 @@ pub(super) fn longest_outage(run: &FinishedRun) -> Option<Nanos> {
 pub(super) fn warning(run: &FinishedRun) -> Option<Warning> {
     // Other workloads do not suggest quorums, and a lossy network may never connect one.
     let excuse = run.progress.as_ref().and_then(|record| record.excuse);
-    if !run.workload.properties().is_linearizable || excuse == Some(Excuse::MessageLoss) {
+    if !run.workload.properties().is_linearizable
+        || excuse == Some(Excuse::MessageLoss)
+        || !run.membership.is_fixed()
+    {
         return None;
     }
 

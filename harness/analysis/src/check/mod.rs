@@ -360,7 +360,7 @@ fn conclude(
 fn describe_if_valid(run: &FinishedRun, checker: Option<&CheckerOutput>, verdict: &mut Verdict) {
     let nodes = &run.history.nodes;
     let up = nodes.iter().filter(|node| node.checked).count();
-    let down = nodes.len() - up;
+    let down = run.membership.members().count() - up;
     headline::describe_valid(
         &*run.workload,
         &run.history,

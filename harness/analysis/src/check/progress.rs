@@ -137,6 +137,10 @@ impl<'a> Stall<'a> {
             lines.push(format!("help: {help}"));
             Validity::Unknown
         } else {
+            if self.run.directory.has_adapters() {
+                lines
+                    .push("an adapter that never reconnects would fail in the same way".to_owned());
+            }
             lines.push(format!(
                 "help: the run waited for {wait}; raise --recovery to wait longer"
             ));
@@ -341,6 +345,14 @@ impl<'a> Stall<'a> {
                 ),
                 help: "store the node's state in its data directory, which is its working \
                        directory unless you pass --cwd, or test it without kills",
+            },
+            Excuse::UncertainMember(node) => Doubt {
+                reason: format!("it is unknown whether {} is a member", self.run.nodes[node]),
+                help: "reply with a success to a change of membership that is already in effect",
+            },
+            Excuse::SilentAdapters => Doubt {
+                reason: "the adapters may have hung instead of the servers".to_owned(),
+                help: "give the adapter's client library a timeout below --rpc-timeout",
             },
             Excuse::LineDiscarded(node) => Doubt {
                 reason: format!("a line that {} wrote was discarded", nodes[node]),

@@ -235,6 +235,9 @@ fn describe_closed_ports(run: &FinishedRun) -> Option<String> {
     let (loopback, others): (Vec<ClosedPort>, Vec<ClosedPort>) = run
         .sockets
         .closed_ports()
+        .filter(|port| {
+            port.address.node < run.nodes.len() && run.membership.has_joined(port.address.node)
+        })
         .partition(|port| port.is_loopback_only);
 
     if !loopback.is_empty() {

@@ -38,6 +38,8 @@ pub(super) fn of_run(
     let mut warnings: Vec<Warning> = [
         ineffective_link_faults(run, &faults, requirements),
         ineffective_disk_errors(&faults),
+        ineffective_requests(run),
+        uncertain_members(run),
         unstarted_faults(&faults),
         harness_stalls(&run.suspensions),
         requirements
@@ -117,6 +119,47 @@ fn ineffective_link_faults(
     let text =
         format!("this run's link faults affected no messages, so they tested nothing: {hint}");
     Some(Warning::new(WarningKind::IneffectiveFaults, text))
+}
+
+/// Warns if no request of an operator is known to have had an effect.
+fn ineffective_requests(run: &FinishedRun) -> Option<Warning> {
+    let requests: Vec<_> = run
+        .faults
+        .iter()
+        .filter(|fault| fault.scope.action == FaultKind::Operator)
+        .collect();
+    if requests.iter().any(|fault| fault.affected > 0) {
+        return None;
+    }
+
+    // A required fault that never started has made the run unknown.
+    let note = requests
+        .iter()
+        .filter(|fault| {
+            fault.origin == Origin::Random || (!fault.optional && fault.start.is_some())
+        })
+        .find_map(|fault| fault.notes.last())?;
+    let text = format!("none of this run's operator requests succeeded: {note}");
+    Some(Warning::new(WarningKind::IneffectiveFaults, text).about(FaultKind::Operator.name()))
+}
+
+/// Warns about the nodes that were not checked because their membership is unknown.
+fn uncertain_members(run: &FinishedRun) -> Option<Warning> {
+    let names: Vec<&str> = run
+        .membership
+        .uncertain()
+        .map(|node| run.nodes[node].as_str())
+        .collect();
+    if names.is_empty() || run.end_reason != EndReason::Complete {
+        return None;
+    }
+
+    let text = format!(
+        "the final checks left out {}: a change of membership had no definite outcome, and no retry \
+         succeeded",
+        names.join(", ")
+    );
+    Some(Warning::new(WarningKind::Schedule, text).about(FaultKind::Operator.name()))
 }
 
 /// Warns if the `disk-error` faults tested nothing.

@@ -97,6 +97,7 @@ prop_compose! {
         count in maybe(1..100_000_usize),
         env in list(variable()),
         cwd in maybe(path()),
+        (server, initial_data, spares) in (maybe(path()), maybe(path()), maybe(1..100_usize)),
         wrap in list(text()),
         (init_timeout, shutdown_timeout) in (maybe(duration()), maybe(duration())),
         (sim, home, wipe) in (switch(), switch(), switch()),
@@ -108,6 +109,7 @@ prop_compose! {
             node_count: if names.is_some() { None } else { count },
             nodes: names,
             bin, args, env, cwd, wrap, init_timeout, shutdown_timeout, sim, home, wipe,
+            server, initial_data, spares,
             ..RunSpec::default()
         }
     }

@@ -77,7 +77,7 @@ impl HuntArguments {
     /// Returns `true` to simulate the runs. Without the tracer, programs run live by default.
     fn should_simulate(&self) -> bool {
         let spec = &self.flags.spec;
-        let has_programs = spec.bin.is_some() || spec.client.is_some();
+        let has_programs = spec.has_programs() || spec.client.is_some();
         if self.live || spec.sim() || !has_programs || traced::is_available() {
             return !self.live;
         }

@@ -46,7 +46,7 @@ pub(super) fn summary(
 ) -> HuntSummary {
     let coverage = &report.coverage;
     let needs_assertions =
-        report.findings.is_empty() && !coverage.has_assertions && spec.bin.is_some();
+        report.findings.is_empty() && !coverage.has_assertions && spec.has_programs();
 
     let mut warnings: Vec<String> = shard_problems.iter().map(ToString::to_string).collect();
     warnings.extend(coverage.warnings.lines());

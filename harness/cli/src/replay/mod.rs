@@ -119,6 +119,10 @@ pub(crate) fn run(arguments: &ReplayArguments, harness: &Harness) -> Result<Exit
 
 /// Returns a usage error unless `node` took part in the run.
 fn check_node(stored: &Archive, node: &str, arguments: &ReplayArguments) -> Result<()> {
+    if stored.report.spec.server.is_some() && arguments.is_feeding() {
+        bail_usage!("a server has no input to replay; use --gdb to debug it in the whole run");
+    }
+
     let nodes = stored.report.nodes();
     // The report does not list client programs. Their input can be printed or fed to a command.
     let may_be_client = stored.report.spec.client.is_some() && arguments.is_feeding();

@@ -41,6 +41,8 @@ pub struct NodeCommand {
     pub env: Vec<(OsString, OsString)>,
     /// The working directory. Defaults to the node's data directory.
     pub cwd: Option<PathBuf>,
+    /// The directory whose contents a new or wiped data directory starts with.
+    pub initial_data: Option<PathBuf>,
     /// `true` to set `HOME` to the node's data directory.
     pub home: bool,
     /// A wrapper command such as `strace -f`, or empty for none. The first element must be an

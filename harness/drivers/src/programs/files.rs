@@ -2,7 +2,7 @@
 
 use std::fs::{self, Permissions};
 use std::io;
-use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, lchown, symlink};
 use std::path::{Path, PathBuf};
 
 use swelkie_protocol::NodeId;
@@ -11,13 +11,15 @@ use swelkie_store::store::{remove_tree, restore_access};
 use super::antithesis::{self, AntithesisFile};
 use super::command::NodePaths;
 use super::stderr::StderrLog;
-use super::{Error, ProgramSettings};
+use super::{Error, NodeSettings, ProgramSettings};
 use crate::trace::Trace;
 
 /// The files of a node, which persist across its incarnations.
 pub(crate) struct NodeFiles {
     pub(crate) name: NodeId,
     pub(crate) data_dir: PathBuf,
+    initial_data: Option<PathBuf>,
+    has_started: bool,
     pub(crate) stderr: StderrLog,
     pub(crate) antithesis: AntithesisFile,
     /// The log of a traced program's system calls, which exists only if they are logged.
@@ -27,9 +29,13 @@ pub(crate) struct NodeFiles {
 }
 
 impl NodeFiles {
-    /// Creates the stderr log of the node `name` in `nodes_dir`.
-    fn create(name: &NodeId, nodes_dir: &Path, settings: &ProgramSettings) -> Result<Self, Error> {
-        let file_name = name.file_name();
+    /// Creates the stderr log of `node` in `nodes_dir`.
+    fn create(
+        node: &NodeSettings,
+        nodes_dir: &Path,
+        settings: &ProgramSettings,
+    ) -> Result<Self, Error> {
+        let file_name = node.name.file_name();
         let node_dir = nodes_dir.join(&file_name);
 
         let log_path = nodes_dir.join(format!("{file_name}.stderr.log"));
@@ -42,7 +48,9 @@ impl NodeFiles {
 
         let stacks = nodes_dir.join(format!("{file_name}.stacks.txt"));
         Ok(NodeFiles {
-            name: name.clone(),
+            name: node.name.clone(),
+            initial_data: node.command.initial_data.clone(),
+            has_started: false,
             data_dir: node_dir.join("data"),
             stderr,
             antithesis: AntithesisFile::new(node_dir.join(antithesis::FILE_NAME)),
@@ -76,8 +84,43 @@ impl NodeFiles {
         self.antithesis.start_incarnation();
         create_data_dir(&self.data_dir, wipe).map_err(|error| {
             Error::with_path("failed to create the data directory", &self.data_dir, error)
-        })
+        })?;
+
+        let is_first = !std::mem::replace(&mut self.has_started, true);
+        if let Some(source) = &self.initial_data
+            && (is_first || wipe)
+        {
+            copy_entries(source, &self.data_dir)
+                .map_err(|error| Error::with_path("failed to copy", source, error))?;
+        }
+        Ok(())
     }
+}
+
+/// Copies the directories, files and symbolic links in `source` to the directory `target`, with their
+/// permissions. Root also keeps their owners, which servers that drop their privileges check.
+fn copy_entries(source: &Path, target: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(source)? {
+        let entry = entry?;
+        let metadata = entry.metadata()?;
+        let copy = target.join(entry.file_name());
+        if metadata.is_dir() {
+            fs::create_dir(&copy)?;
+            copy_entries(&entry.path(), &copy)?;
+            fs::set_permissions(&copy, metadata.permissions())?;
+        } else if metadata.is_symlink() {
+            symlink(fs::read_link(entry.path())?, &copy)?;
+        } else if metadata.is_file() {
+            fs::copy(entry.path(), &copy)?;
+        } else {
+            continue;
+        }
+
+        if rustix::process::geteuid().is_root() {
+            lchown(&copy, Some(metadata.uid()), Some(metadata.gid()))?;
+        }
+    }
+    Ok(())
 }
 
 /// Creates the stderr logs and the shared directory. Returns each node's files and that directory.
@@ -98,7 +141,7 @@ pub(crate) fn create_node_files(
     let files = settings
         .nodes
         .iter()
-        .map(|node| NodeFiles::create(&node.name, &nodes_dir, settings))
+        .map(|node| NodeFiles::create(node, &nodes_dir, settings))
         .collect::<Result<_, _>>()?;
     Ok((files, shared_dir))
 }

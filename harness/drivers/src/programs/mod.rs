@@ -56,7 +56,8 @@ pub struct NodeSettings {
 /// The configuration of a run whose nodes are child processes.
 #[derive(Clone, Debug)]
 pub struct ProgramSettings {
-    /// The nodes, followed by any client programs. The `node` field of the engine's inputs and
+    /// The nodes, followed by any adapters and client programs.
+    /// The `node` field of the engine's inputs and
     /// outputs is an index into this list.
     pub nodes: Vec<NodeSettings>,
     /// The run directory. The driver creates `nodes/<name>.stderr.log`, `nodes/<name>/data` and an

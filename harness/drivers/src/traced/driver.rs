@@ -20,7 +20,7 @@ pub(super) struct Driver<'a> {
     pub(super) tracer: Tracer,
     pub(super) supervisor: Supervisor,
     pub(super) nodes: Vec<TracedNode>,
-    /// The names of the nodes on the simulated network, which excludes client programs.
+    /// The names of the hosts on the simulated network: the nodes and their adapters.
     pub(super) hosts: Arc<[NodeId]>,
     pub(super) shared_dir: PathBuf,
     /// The directories that each node should have to itself, but does not.
@@ -48,8 +48,7 @@ impl<'a> Driver<'a> {
             .map(|files| TracedNode::new(files, settings.seed))
             .collect();
 
-        let node_count = engine.directory().layout().nodes as usize;
-        let hosts = settings.nodes[..node_count]
+        let hosts = settings.nodes[..engine.directory().host_count()]
             .iter()
             .map(|node| node.name.clone())
             .collect();

@@ -25,7 +25,12 @@ impl Driver<'_> {
         self.write_syscall_log(process);
 
         let calls = self.tracer.take_disk_calls(process.tracer_index);
-        let chunks = self.tracer.take_output(process.tracer_index);
+        let mut chunks = self.tracer.take_output(process.tracer_index);
+        if self.engine.is_server(process.id.node) {
+            for chunk in &mut chunks {
+                chunk.stream = Stream::Stderr;
+            }
+        }
         self.write_stderr_log(process.id.node, &chunks);
 
         // Sending on a socket ends a step, and a disk call takes time, so the calls came first.

@@ -1,11 +1,12 @@
 //! Executes the engine's outputs: starts, kills, signals and writes to processes.
 
+use std::ffi::OsString;
 use std::io;
 use std::os::fd::OwnedFd;
 use std::time::{Duration, SystemTime};
 
 use rand::Rng as _;
-use swelkie_engine::{ASSERTION_MARKERS, Exit, Input, Output};
+use swelkie_engine::{ASSERTION_MARKERS, Exit, Input, Output, Process};
 use swelkie_protocol::{Body, NodeId, Seed, Time};
 use swelkie_tracer::{DiskFailure, DiskSettings, RandomSource, Tracee, Watch};
 
@@ -91,13 +92,16 @@ impl Driver<'_> {
     }
 
     fn deliver(&mut self, node: usize, id: u64, src: &NodeId, body: &Body) {
-        let node = &mut self.nodes[node];
-        let Some(process) = &mut node.process else {
+        let dest = match self.engine.directory().process(node) {
+            Process::Adapter(server) => &self.settings.nodes[server].name,
+            Process::Node(_) | Process::Program(_) => &self.settings.nodes[node].name,
+        };
+        let Some(process) = &mut self.nodes[node].process else {
             return;
         };
 
         let mut line = Vec::new();
-        push_line(&mut line, id, src, &node.files.name, body);
+        push_line(&mut line, id, src, dest, body);
         self.tracer.write_stdin(process.tracer_index, &line);
         process.woken = true;
 
@@ -238,7 +242,34 @@ impl Driver<'_> {
         let inherited = self.settings.inherited_variables.iter().cloned();
         let variables = RUNTIME_VARIABLES.map(|(name, value)| (name.into(), value.into()));
         request.env.splice(..0, inherited.chain(variables));
+
+        if self.engine.is_server(id.node) {
+            request.env.extend(self.server_variables(id.node));
+        }
         request
+    }
+
+    /// Returns the variables that tell a server what `init` tells other nodes.
+    fn server_variables(&self, node: usize) -> Vec<(OsString, OsString)> {
+        let node_count = self.engine.directory().layout().nodes as usize;
+        let nodes: Vec<&str> = self.hosts[..node_count]
+            .iter()
+            .map(NodeId::as_str)
+            .collect();
+        let membership = self.engine.membership();
+        let members: Vec<&str> = membership
+            .last_confirmed()
+            .map(|member| nodes[member])
+            .collect();
+
+        let mut variables = vec![
+            ("SWELKIE_NODES".into(), nodes.join(" ").into()),
+            ("SWELKIE_MEMBERS".into(), members.join(" ").into()),
+        ];
+        if !membership.is_founder(node) {
+            variables.push(("SWELKIE_JOINED".into(), "1".into()));
+        }
+        variables
     }
 
     /// Waits until the process that is being spawned is ready for the tracer.

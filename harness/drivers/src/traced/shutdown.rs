@@ -65,7 +65,10 @@ impl Driver<'_> {
             let Some(mut process) = self.nodes[node].process.take() else {
                 continue;
             };
-            self.let_exit(&mut process, &mut ticks_left);
+            // A server does not watch its stdin.
+            if !self.engine.is_server(node) {
+                self.let_exit(&mut process, &mut ticks_left);
+            }
             self.tracer.kill(process.tracer_index);
             self.report_output(&mut process);
             self.finish_logs(process.id);

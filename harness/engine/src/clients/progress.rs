@@ -13,7 +13,7 @@
 
 use std::time::Duration;
 
-use swelkie_checkers::{Anomaly, History, Operation, Phase, Silence, liveness};
+use swelkie_checkers::{Anomaly, CauseKind, History, Operation, Phase, Silence, liveness};
 use swelkie_network::LinkFault;
 use swelkie_protocol::Time;
 use swelkie_workloads::Workload;
@@ -64,6 +64,10 @@ pub struct ProgressRecord {
 pub enum Excuse {
     /// The node with this index stayed down.
     NodeDown(usize),
+    /// The node with this index may or may not be a member.
+    UncertainMember(usize),
+    /// No adapter replied, and so the adapters may have hung instead of the servers.
+    SilentAdapters,
     /// The data of the node with this index was wiped.
     Wiped(usize),
     /// The node with this index was killed, and had stored nothing on disk or in a service.
@@ -375,7 +379,7 @@ impl ProgressPhase {
         self.restarted = (0..fleet.len())
             .filter(|&node| fleet.incarnation(node) > 0)
             .collect();
-        for node in 0..fleet.len() {
+        for node in fleet.membership().members() {
             // The state of the minority cannot keep a majority from working.
             if self.is_majority_phase && !self.record.nodes.contains(&node) {
                 continue;
@@ -385,9 +389,18 @@ impl ProgressPhase {
                 return;
             }
         }
-        self.record.excuse = cluster
-            .long_line_since(self.record.start)
-            .map(Excuse::LineDiscarded);
+
+        let mut attempts = self.record.operations.iter();
+        let was_silent = attempts.all(|attempt| attempt.cause_kind() == Some(&CauseKind::Timeout));
+        self.record.excuse = if let Some(node) = fleet.membership().uncertain().next() {
+            Some(Excuse::UncertainMember(node))
+        } else if fleet.has_servers() && was_silent {
+            Some(Excuse::SilentAdapters)
+        } else {
+            cluster
+                .long_line_since(self.record.start)
+                .map(Excuse::LineDiscarded)
+        };
     }
 
     /// Completes the record of the phase. Removes the phase's operations from `history` if the

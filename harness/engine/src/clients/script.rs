@@ -6,11 +6,13 @@ use swelkie_faults::ScheduledOperation;
 use swelkie_protocol::Time;
 
 use super::slots::Slots;
+use crate::lifecycle::Membership;
 
 /// The listed operations that have not been invoked yet.
 ///
 /// They are invoked in order, each by the first idle client of its node. An operation that finds no
 /// idle client waits for one, and delays the operations after it.
+/// An operation for a node that is not a member is skipped.
 pub(crate) struct Script(VecDeque<ScheduledOperation>);
 
 impl Script {
@@ -19,21 +21,32 @@ impl Script {
         (!operations.is_empty()).then(|| Script(operations.iter().cloned().collect()))
     }
 
-    /// Returns the time at which the next operation is due, or `None` while it has no client.
-    pub(crate) fn next_invocation(&self, zero: Time, slots: &Slots) -> Option<Time> {
-        self.next_slot(slots)?;
-        Some(zero + self.0.front()?.at)
+    /// Returns the time at which the next operation is due, or `None` while it waits for a client.
+    pub(crate) fn next_invocation(
+        &self,
+        zero: Time,
+        slots: &Slots,
+        membership: &Membership,
+    ) -> Option<Time> {
+        let operation = self.0.front()?;
+        let is_waiting = membership.contains(operation.node)
+            && idle_slot(operation.node, slots, membership).is_none();
+        (!is_waiting).then(|| zero + operation.at)
     }
 
-    /// Takes the next operation and the slot that invokes it, unless the operation has no client.
-    pub(crate) fn pop(&mut self, slots: &Slots) -> Option<(usize, ScheduledOperation)> {
-        let slot = self.next_slot(slots)?;
-        Some((slot, self.0.pop_front()?))
+    /// Takes the operation that is due. Returns it with the slot that invokes it, unless it is skipped.
+    pub(crate) fn pop(
+        &mut self,
+        slots: &Slots,
+        membership: &Membership,
+    ) -> Option<(usize, ScheduledOperation)> {
+        let operation = self.0.pop_front()?;
+        Some((idle_slot(operation.node, slots, membership)?, operation))
     }
+}
 
-    fn next_slot(&self, slots: &Slots) -> Option<usize> {
-        let node = self.0.front()?.node;
-        let free = slots.free().iter().copied();
-        free.filter(|&slot| slots.get(slot).node == node).min()
-    }
+fn idle_slot(node: usize, slots: &Slots, membership: &Membership) -> Option<usize> {
+    let free = slots.free().iter().copied();
+    free.filter(|&slot| membership.node_of_client(slot) == node)
+        .min()
 }

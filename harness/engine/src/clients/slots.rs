@@ -1,6 +1,6 @@
 //! Client slots: the assignment of clients to nodes, and the operations in flight.
 //!
-//! A slot is bound to one node for the whole run and has at most one operation in flight. After an
+//! A slot is bound to one node while that is a member, and has at most one operation in flight. After an
 //! `info` completion, the slot's process number increases by the concurrency, as in Jepsen. The
 //! slot also gets a fresh client id, so that a late reply cannot be taken for a reply to a new
 //! request.
@@ -207,6 +207,15 @@ impl Slots {
         let slot = &mut self.slots[slot];
         slot.node = node;
         slot.last_msg_id = msg_id;
+    }
+
+    /// Binds an idle slot to `node`. A client that moves is a new process, because nodes may keep
+    /// state for their clients.
+    pub(super) fn move_to(&mut self, slot: usize, node: usize, directory: &mut Directory) {
+        if self.slots[slot].node != node {
+            self.slots[slot].node = node;
+            self.retire(slot, directory);
+        }
     }
 
     /// Removes and returns the slot's operation in flight.

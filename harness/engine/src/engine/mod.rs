@@ -18,13 +18,13 @@ use swelkie_protocol::{NodeId, Time};
 
 use crate::clients::{ClientPrograms, Operations, Pacer, ProgramConfig, Script};
 use crate::cluster::Cluster;
-use crate::config::Config;
+use crate::config::{Config, Interface};
 use crate::context::{Context, Effect};
 use crate::diagnostics;
 use crate::io::{Input, Output};
 use crate::journal::{Activity, Journal};
-use crate::lifecycle::{Fleet, stdio};
-use crate::messaging::Directory;
+use crate::lifecycle::{Fleet, Membership, stdio};
+use crate::messaging::{Directory, Process};
 use crate::nemesis::{DiskPoint, Nemesis, Network, Selections};
 use crate::outcome::{Downtime, Progress, Suspension};
 use crate::sockets::{SocketUsage, Transport};
@@ -58,7 +58,10 @@ impl Engine {
     #[must_use]
     pub fn new(mut config: Config) -> Engine {
         let services: Vec<&str> = config.services.iter().map(|each| each.name()).collect();
-        let directory = Directory::new(&config.nodes, &services);
+        let mut directory = Directory::new(&config.nodes, &services);
+        if config.options.interface == Interface::Adapters {
+            directory.add_adapters();
+        }
         let cluster = new_cluster(&config, &directory, &services);
         let mut cx = Context::new(directory, Journal::new(config.journal));
 
@@ -67,7 +70,7 @@ impl Engine {
         let script = Script::new(&config.schedule.operations);
         let stages = Stages::new(&config);
         let program_config = ProgramConfig::new(&config);
-        let operations = Operations::new(config, &mut cx);
+        let operations = Operations::new(config, &cluster, &mut cx);
         let programs =
             program_config.map(|config| ClientPrograms::new(config, operations.slots(), &cx));
 
@@ -114,7 +117,7 @@ impl Engine {
         self.advance(now);
     }
 
-    /// Passes an event to the client program or the part of the engine that it concerns.
+    /// Passes an event to the adapter, the client program or the part of the engine that it concerns.
     fn dispatch(&mut self, now: Time, input: Input) {
         if input.is_start_or_exit()
             && let Some(process) = input.process()
@@ -123,14 +126,27 @@ impl Engine {
             self.record_start_or_exit(now, &input);
         }
 
-        // Client programs are numbered after the nodes, so only they have a slot.
-        let node_count = self.cluster.fleet.len();
-        let slot = input.process().and_then(|id| id.checked_sub(node_count));
-        if let (Some(slot), Some(programs)) = (slot, &mut self.programs) {
-            programs.on_input(now, slot, input, self.operations.slots(), &mut self.cx);
-            self.settle(now);
-        } else {
-            self.on_input(now, input);
+        match input
+            .process()
+            .map(|index| self.cx.directory.process(index))
+        {
+            None | Some(Process::Node(_)) => self.on_input(now, input),
+            Some(Process::Adapter(node)) => {
+                match input {
+                    Input::Line { line, .. } => self.on_line(now, node, &line),
+                    _ => self
+                        .cluster
+                        .fleet
+                        .on_adapter_event(now, node, input, &mut self.cx),
+                }
+                self.settle(now);
+            }
+            Some(Process::Program(slot)) => {
+                if let Some(programs) = &mut self.programs {
+                    programs.on_input(now, slot, input, self.operations.slots(), &mut self.cx);
+                }
+                self.settle(now);
+            }
         }
     }
 
@@ -213,13 +229,13 @@ impl Engine {
         }
     }
 
-    /// Returns the id of a node or a client program.
+    /// Returns the id of a node, an adapter or a client program.
     fn process_name(&self, process: usize) -> &NodeId {
         let directory = &self.cx.directory;
-        match process.checked_sub(directory.node_count()) {
-            Some(slot) => directory.name(self.operations.slots().get(slot).client),
-            None => directory.node_name(process),
-        }
+        directory.name(match directory.process(process) {
+            Process::Node(_) | Process::Adapter(_) => directory.host_endpoint(process),
+            Process::Program(slot) => self.operations.slots().get(slot).client,
+        })
     }
 
     /// Returns `true` if `input` has no effect beyond [`Engine::record_observation`].
@@ -242,7 +258,7 @@ impl Engine {
         }
     }
 
-    /// Handles an event that is not about a client program.
+    /// Handles an event that is not about an adapter or a client program.
     fn on_input(&mut self, now: Time, input: Input) {
         match input {
             Input::Message { node, dest, body } => self.on_message(now, node, dest.as_str(), body),
@@ -357,11 +373,11 @@ impl Engine {
                 self.cluster.last_long_line = Some((now, node));
                 stdio::report_long_line(now, node, &prefix, len, cx);
             }
-            // A node that is exiting on a disk error need not end its streams in good order.
+            // A server, or a node with a reason to exit, need not keep its streams in good order.
             Input::DiscardedLine { .. }
             | Input::StdoutClosed { .. }
             | Input::StdinClosed { .. }
-                if fleet.may_give_up(now, node) => {}
+                if fleet.has_servers() || fleet.may_exit(now, node) => {}
             Input::DiscardedLine { prefix, len, .. } => {
                 stdio::report_truncated_line(now, node, &prefix, len, cx);
             }
@@ -434,7 +450,10 @@ impl Engine {
                     self.apply_effects(now);
                 }
                 Effect::NodeUp { node } => self.on_node_up(now, node),
-                Effect::NodeLost { node } => self.operations.on_node_lost(node),
+                Effect::NodeLost { node } | Effect::MembershipChanged { node } => {
+                    let is_checked = self.cluster.fleet.is_checked(node);
+                    self.operations.set_checked(node, is_checked);
+                }
                 Effect::StartedPaused { node } => self.cluster.nemesis.note_paused(node),
                 Effect::ResetConnections { activation } => self.reset_connections(now, activation),
                 Effect::GaveUp { node, fault, exit } => self.on_gave_up(now, node, fault, exit),
@@ -550,8 +569,25 @@ impl Engine {
         &self.cx.directory
     }
 
-    /// Returns the ids of the client programs. The driver numbers their processes after the nodes,
-    /// in this order.
+    /// Returns the current membership.
+    #[must_use]
+    pub fn membership(&self) -> &Membership {
+        self.cluster.fleet.membership()
+    }
+
+    /// Returns `true` if `process` is a server, all of whose output is its log.
+    #[must_use]
+    pub fn is_server(&self, process: usize) -> bool {
+        self.cluster.fleet.has_servers() && process < self.cluster.fleet.len()
+    }
+
+    /// Returns the ids of the adapters, in the order of their [processes](Process).
+    pub fn adapters(&self) -> impl Iterator<Item = &NodeId> {
+        let directory = &self.cx.directory;
+        (directory.node_count()..directory.host_count()).map(|process| self.process_name(process))
+    }
+
+    /// Returns the ids of the client programs, in the order of their [processes](Process).
     pub fn client_programs(&self) -> impl Iterator<Item = &NodeId> {
         self.programs.iter().flat_map(ClientPrograms::names)
     }
@@ -610,18 +646,13 @@ fn new_cluster(config: &Config, directory: &Directory, services: &[&str]) -> Clu
         services: services.iter().map(|&name| name.into()).collect(),
         time_limit: config.time_limit,
     };
-    let mut nemesis = Nemesis::new(
-        &config.schedule,
-        participants,
-        config.options.wipe,
-        config.seed,
-    );
+    let mut nemesis = Nemesis::new(config, participants);
     nemesis.apply_permanent(&config.network.permanent_faults, &mut network);
 
     Cluster {
         fleet: Fleet::new(config),
         network,
-        transport: Transport::new(config.nodes.len(), config.seed.fork("sockets")),
+        transport: Transport::new(directory.host_count(), config.seed.fork("sockets")),
         nemesis,
         last_suspension: None,
         last_long_line: None,

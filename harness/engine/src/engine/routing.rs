@@ -162,8 +162,7 @@ impl Engine {
         };
         self.observe_send(now, &packet);
 
-        // `init` and `topology` are not part of the test, so they bypass faults.
-        if src == self.cx.control || dest == self.cx.control {
+        if self.bypasses_network(src) || self.bypasses_network(dest) {
             let due = now;
             self.arrive(now, packet, due);
             return;
@@ -185,6 +184,18 @@ impl Engine {
             }
         }
         self.scan_for_storm_if_due(now);
+    }
+
+    /// Returns `true` if the messages of `endpoint` arrive at once, regardless of faults.
+    ///
+    /// `init`, `topology` and an operator's requests are not part of the test. With adapters, the
+    /// links of clients carry the adapters' sockets instead.
+    fn bypasses_network(&self, endpoint: Endpoint) -> bool {
+        let directory = &self.cx.directory;
+        directory.role(endpoint) == Role::Client
+            && (endpoint == self.cx.control
+                || directory.has_adapters()
+                || self.cluster.nemesis.is_operator(endpoint))
     }
 
     /// Records a message that is being sent, and shows it to the parts that watch the traffic.
@@ -270,7 +281,9 @@ impl Engine {
         let in_outputs = self.outputs.iter().filter_map(|output| match output {
             Output::Deliver {
                 node, src, body, ..
-            } => Some((directory.find(src.as_str())?, Endpoint(*node as u32), body)),
+            } if *node < directory.node_count() => {
+                Some((directory.find(src.as_str())?, Endpoint(*node as u32), body))
+            }
             _ => None,
         });
         let between_nodes = in_network
@@ -308,7 +321,7 @@ impl Engine {
         }
     }
 
-    /// Hands a message to a client program, to the control client or to the client of an operation.
+    /// Hands a message to a client program, the control client, the operator or a workload's client.
     fn arrive_at_client(&mut self, now: Time, packet: &Packet) {
         self.cluster.observe_delivery(now, packet, &self.cx);
 
@@ -319,6 +332,12 @@ impl Engine {
             self.apply_effects(now);
         } else if packet.dest == self.cx.control {
             self.arrive_at_control_client(now, packet);
+        } else if self.cluster.nemesis.is_operator(packet.dest) {
+            let cluster = &mut self.cluster;
+            cluster
+                .nemesis
+                .on_operator_reply(now, packet, &mut cluster.fleet, &mut self.cx);
+            self.settle(now);
         } else {
             let outcome = self
                 .operations
@@ -400,7 +419,7 @@ impl Engine {
             None => self.cx.directory.name(packet.src).clone(),
         };
         self.outputs.push_back(Output::Deliver {
-            node: packet.dest.index(),
+            node: self.cx.directory.recipient(packet.dest.index()),
             id: packet.id,
             src,
             body: packet.payload.body,

@@ -3,17 +3,17 @@
 //! A segment is recorded, counted and subject to faults like a message. Unlike a message, it is
 //! never queued for a node that is starting or paused, because the node's kernel receives it.
 
-use swelkie_network::{FaultId, Role, SendOutcome};
+use swelkie_network::{FaultId, SendOutcome};
 use swelkie_protocol::Time;
 use swelkie_protocol::socket::Command;
 
 use super::Engine;
 use crate::io::Output;
-use crate::messaging::{DropReason, Packet, Payload};
+use crate::messaging::{DropReason, Packet, Payload, Process};
 use crate::sockets::{Action, Segment};
 
 impl Engine {
-    /// Executes a socket command of a node or a client program.
+    /// Executes a socket command of a process.
     pub(super) fn on_socket_command(
         &mut self,
         now: Time,
@@ -24,17 +24,22 @@ impl Engine {
         let name = self.process_name(process).clone();
         self.socket_usage.record(process, &name, &command);
 
-        // Client programs are numbered after the nodes, and have no address in the cluster.
         let fleet = &mut self.cluster.fleet;
-        if process >= fleet.len() || !fleet.is_current(process, incarnation) {
-            return;
-        }
-        if let Command::Connect { to, .. } | Command::SendDatagram { to, .. } = &command {
-            fleet.note_peer_traffic([process, to.node]);
-        }
-        if involves_peers(&command) {
-            fleet.note_peer_socket(process, &mut self.cx);
-            self.apply_effects(now);
+        match self.cx.directory.process(process) {
+            Process::Node(node) if fleet.is_current(node, incarnation) => {
+                if let Command::Connect { to, .. } | Command::SendDatagram { to, .. } = &command
+                    && to.node < fleet.len()
+                {
+                    fleet.note_peer_traffic([node, to.node]);
+                }
+                if involves_peers(&command) {
+                    fleet.note_peer_socket(node, &mut self.cx);
+                    self.apply_effects(now);
+                }
+            }
+            Process::Adapter(_) => {}
+            // A client program has no address in the cluster.
+            Process::Node(_) | Process::Program(_) => return,
         }
 
         self.cluster.transport.execute(now, process, command);
@@ -61,7 +66,10 @@ impl Engine {
     pub(super) fn reset_connections(&mut self, now: Time, activation: usize) {
         for resets in self.cluster.transport.forge_resets() {
             let nemesis = &mut self.cluster.nemesis;
-            if !resets.iter().any(|each| nemesis.selects(activation, each)) {
+            if !resets
+                .iter()
+                .any(|each| nemesis.selects(activation, each, &self.cx.directory))
+            {
                 continue;
             }
 
@@ -115,7 +123,7 @@ impl Engine {
             self.router.allocate_message_id()
         };
         let size = segment.data().map_or(0, |data| data.len());
-        let [src, dest] = segment.endpoints();
+        let [src, dest] = segment.endpoints(&self.cx.directory);
         Packet {
             id,
             src,
@@ -141,7 +149,8 @@ impl Engine {
     /// Shows a segment that is being sent to the parts that watch the traffic.
     fn observe_segment(&mut self, now: Time, packet: &Packet, segment: &Segment) {
         if let Some(recovery) = self.stages.active_recovery() {
-            recovery.convergence().on_send(now, [Role::Node; 2]);
+            let roles = [packet.src, packet.dest].map(|end| self.cx.directory.role(end));
+            recovery.convergence().on_send(now, roles);
         }
 
         // A retransmission is not something that the node did.

@@ -18,6 +18,7 @@ use crate::clients::{
     ClientPrograms, FinalStep, LateConvergence, ProgressConfig, ProgressPhase, RecoveryPhase,
     has_final_reads,
 };
+use crate::cluster::Cluster;
 use crate::config::{Config, Recovery};
 use crate::diagnostics;
 use crate::io::Output;
@@ -40,7 +41,7 @@ pub(super) struct Stages {
     is_simulated: bool,
     has_majority_phase: bool,
 
-    /// The nodes that must work in the majority phase.
+    /// The nodes that must work in the majority phase. Empty until the minority is impaired.
     majority_nodes: Vec<usize>,
     /// `None` until the operations of the main phase have completed.
     majority: Option<ProgressPhase>,
@@ -68,8 +69,7 @@ impl Stages {
             agreement: config.agreement,
             progress_config: ProgressConfig::new(config),
             is_simulated: config.simulated,
-            // A majority of two nodes has none to spare.
-            has_majority_phase: config.options.majority_phase && config.nodes.len() > 2,
+            has_majority_phase: config.options.majority_phase,
             majority_nodes: Vec::new(),
             majority: None,
             recovery: None,
@@ -182,7 +182,11 @@ impl Engine {
             Stage::Starting => self.advance_startup(now),
             Stage::Degraded => self.advance_majority(now),
             Stage::Draining => {
-                if self.operations.slots().is_idle() && self.cluster.fleet.is_settled() {
+                let cluster = &mut self.cluster;
+                if cluster.nemesis.settle_membership(now, &cluster.fleet)
+                    && self.operations.slots().is_idle()
+                    && cluster.fleet.is_settled()
+                {
                     self.start_recovery(now);
                 }
             }
@@ -211,7 +215,7 @@ impl Engine {
         self.stages.milestones.zero = Some(now);
         self.stages.milestones.limit = now + self.stages.time_limit;
 
-        self.cluster.fleet.end_first_startup();
+        self.cluster.fleet.end_first_startup(now);
         self.cluster.nemesis.start_clock(now);
         self.pacer.start(now);
     }
@@ -234,17 +238,24 @@ impl Engine {
     fn scheduled_deadline(&self) -> Option<Time> {
         let script = self.script.as_ref()?;
         let zero = self.stages.milestones.zero?;
-        let due = script.next_invocation(zero, self.operations.slots());
+        let due = script.next_invocation(zero, self.operations.slots(), self.membership());
         Some(due.unwrap_or(Time::MAX))
     }
 
     /// Invokes the next operation of the schedule.
     fn invoke_scheduled(&mut self, now: Time) {
         let operations = &mut self.operations;
-        if let Some(script) = &mut self.script
-            && let Some((slot, operation)) = script.pop(operations.slots())
-            && let Some(invocation) = operations.adopt(slot, &operation)
-        {
+        let Some(script) = &mut self.script else {
+            return;
+        };
+        let Some((slot, operation)) =
+            script.pop(operations.slots(), self.cluster.fleet.membership())
+        else {
+            return;
+        };
+
+        operations.follow_membership(slot, &self.cluster, &mut self.cx);
+        if let Some(invocation) = operations.adopt(slot, &operation) {
             operations.invoke(
                 now,
                 slot,
@@ -284,6 +295,7 @@ impl Engine {
 
         let free = operations.slots().free();
         let slot = free[self.pacer.choose_client(free.len())];
+        operations.follow_membership(slot, cluster, &mut self.cx);
         if let Some(invocation) = operations.generate(slot) {
             operations.invoke(now, slot, invocation, Phase::Main, cluster, &mut self.cx);
         }
@@ -292,22 +304,40 @@ impl Engine {
 
     /// Heals all nodes, or only a majority if the run has a majority phase.
     fn end_main_phase(&mut self, now: Time) {
-        // Without a majority, the progress phase asks more of the remaining nodes.
-        if !self.stages.has_majority_phase || self.cluster.fleet.has_lost_majority() {
+        if self.stages.has_majority_phase {
+            self.stages.enter(now, Stage::Degraded);
+            self.cluster.heal(now, &mut self.cx);
+        } else {
             self.heal(now);
+        }
+    }
+
+    /// Impairs a minority once the membership has settled, or else skips the majority phase.
+    fn impair_minority(&mut self, now: Time) {
+        let Cluster { nemesis, fleet, .. } = &mut self.cluster;
+        if !nemesis.settle_membership(now, fleet) {
             return;
         }
 
-        self.stages.enter(now, Stage::Degraded);
-        self.cluster.heal(now, &mut self.cx);
-        self.stages.majority_nodes = self
-            .cluster
-            .nemesis
-            .impair_minority(now, &self.cluster.fleet);
+        // Two members have none to spare. Without a majority, the progress phase asks more of the
+        // remaining nodes.
+        let membership = fleet.membership();
+        let has_minority = membership.members().count() > 2 && membership.uncertain().count() == 0;
+        if has_minority && !fleet.has_lost_majority() {
+            self.stages.majority_nodes = nemesis.impair_minority(now, fleet);
+        } else {
+            self.heal(now);
+            self.settle(now);
+        }
     }
 
     /// Starts or continues the majority phase, and heals the minority once it is over.
     fn advance_majority(&mut self, now: Time) {
+        if self.stages.majority_nodes.is_empty() {
+            self.impair_minority(now);
+            return;
+        }
+
         let is_fault_queued = self.cluster.nemesis.next_deadline() <= now;
         let is_over = match &mut self.stages.majority {
             Some(phase) => phase.advance(now, &mut self.operations, &self.cluster, &mut self.cx),
@@ -547,12 +577,14 @@ impl Engine {
             .throttled
             .iter()
             .filter(|&(_, &last)| zero.is_none_or(|zero| last > zero))
-            .filter_map(|(&node, _)| cx.directory.nodes().get(node).cloned())
+            .filter(|&(&process, _)| process < cx.directory.host_count())
+            .map(|(&host, _)| cx.directory.name(cx.directory.host_endpoint(host)).clone())
             .collect();
 
         FinishedRun {
             workload,
             nodes: cx.directory.nodes().to_vec(),
+            membership: cluster.fleet.membership().clone(),
             client_programs: self.programs.is_some(),
             history,
             majority,

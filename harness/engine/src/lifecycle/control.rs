@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use serde_json::json;
 use swelkie_protocol::{Body, NodeId, Time};
 
 /// The identity of a request. `msg_id`s count from 1 for each node, over all its incarnations.
@@ -21,7 +22,9 @@ struct PendingRequest {
 /// The client that sends `init` and `topology`.
 pub(super) struct ControlClient {
     /// The ids of all nodes, as a JSON array.
-    members: String,
+    node_ids: String,
+    /// The ids of the initial members as a JSON array, if there are spares.
+    members: Option<String>,
     /// The body of the `topology` request without its `msg_id`, if the workload sends one.
     topology: Option<Body>,
     /// The `msg_id` and body of the last `topology` request. A topology can be large, and most
@@ -35,9 +38,10 @@ pub(super) struct ControlClient {
 }
 
 impl ControlClient {
-    pub(super) fn new(nodes: &[NodeId], topology: Option<Body>) -> ControlClient {
+    pub(super) fn new(nodes: &[NodeId], spares: usize, topology: Option<Body>) -> ControlClient {
         ControlClient {
-            members: serde_json::to_string(nodes).expect("strings should always serialize"),
+            node_ids: json!(nodes).to_string(),
+            members: (spares > 0).then(|| json!(nodes[..nodes.len() - spares]).to_string()),
             topology,
             last_topology: None,
             sent: vec![0; nodes.len()],
@@ -64,13 +68,16 @@ impl ControlClient {
     /// Returns the body of an `init` request to the node called `name`.
     pub(super) fn init_body(&self, name: &NodeId, msg_id: u64) -> Body {
         let name = serde_json::to_string(name).expect("strings should always serialize");
-        let body = Body::concat(&[
+        let mut body = Body::concat(&[
             r#"{"type":"init","node_id":"#,
             &name,
             r#","node_ids":"#,
-            &self.members,
+            &self.node_ids,
             "}",
         ]);
+        if let Some(members) = &self.members {
+            body = body.with_field("members", members);
+        }
         body.with_field("msg_id", &msg_id.to_string())
     }
 

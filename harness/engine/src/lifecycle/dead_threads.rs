@@ -22,13 +22,13 @@ impl Fleet {
         incarnation: u32,
         report: &LoggedPanic,
     ) {
-        let may_give_up = self.may_give_up(now, node);
+        let may_exit = self.may_exit(now, node);
         let state = &mut self.nodes[node];
         let is_running = state.incarnation == incarnation && state.status.is_alive();
 
         match &mut state.dead_thread {
             Some(dead) if dead.incarnation == incarnation => dead.report.clone_from(report),
-            None if is_running && !may_give_up => {
+            None if is_running && !may_exit => {
                 state.dead_thread = Some(DeadThread {
                     incarnation,
                     time: now,

@@ -14,7 +14,6 @@ use std::time::Duration;
 use swelkie_faults::Termination;
 use swelkie_protocol::Time;
 
-use super::state::NodeStatus;
 use super::{Fleet, Takedown};
 use crate::context::{Context, Effect};
 use crate::io::Exit;
@@ -100,14 +99,9 @@ impl Fleet {
 
     /// Holds down a node that has exited on a disk error.
     pub(super) fn on_exit_on_disk_error(&mut self, node: usize, exit: Exit, cx: &mut Context) {
-        self.set_status(node, NodeStatus::Down);
         self.nodes[node].kills += 1;
-        cx.emit(Effect::AbandonOperations {
-            node,
-            awaits_replies: true,
-        });
+        self.mark_exited(node, cx);
         self.report_gave_up(node, Some(exit), cx);
-        self.spawn_queued(cx);
     }
 
     /// Kills and holds down a node that has replied to `init` or `topology` with an error because of

@@ -102,7 +102,7 @@ impl Fleet {
         };
 
         // An earlier incarnation may have left unsynced changes.
-        if takedown.termination == Termination::PowerLoss {
+        if takedown.termination == Termination::PowerLoss && self.nodes[node].was_spawned {
             cx.output(Output::Kill {
                 node,
                 power_loss: true,
@@ -142,7 +142,7 @@ impl Fleet {
     /// Restarts a node if no fault keeps it down any longer.
     pub(super) fn restart_if_released(&mut self, node: usize, cx: &mut Context) {
         let state = &self.nodes[node];
-        if state.kills > 0 || state.stays_down {
+        if state.kills > 0 || state.stays_down || self.is_withheld(node) {
             return;
         }
 

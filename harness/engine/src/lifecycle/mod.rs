@@ -6,11 +6,15 @@
 //! - [`stdio`] checks what a node writes, and what it does with its pipes.
 //! - [`faults`] kills and pauses nodes on behalf of the nemesis.
 //! - [`disk_errors`] tells an exit on a disk error from a crash.
+//! - [`servers`] starts the nodes that speak no protocol, and their adapters.
+//! - [`membership`] tracks the nodes that an operator adds and removes.
 
 mod control;
 mod dead_threads;
 mod disk_errors;
 mod faults;
+mod membership;
+mod servers;
 mod startup;
 mod state;
 pub(crate) mod stdio;
@@ -21,15 +25,17 @@ use std::time::Duration;
 use swelkie_network::Role;
 use swelkie_protocol::Time;
 
-use crate::config::Config;
+use crate::config::{Config, Interface};
 use crate::context::Context;
 use crate::io::Output;
 use crate::messaging::Packet;
 use control::ControlClient;
+use servers::ServerTimers;
 use startup::FailedStartup;
 use state::{NodeState, NodeStatus};
 
 pub(crate) use faults::{Takedown, TakedownResult};
+pub use membership::{Membership, listed_actions};
 pub(crate) use startup::ControlReply;
 
 /// What to do with a message that has arrived at a node.
@@ -46,6 +52,9 @@ pub(crate) enum Reception {
 pub(crate) struct Fleet {
     nodes: Vec<NodeState>,
     control: ControlClient,
+    membership: Membership,
+    interface: Interface,
+    timers: ServerTimers,
     /// The timeout for the replies to `init` and `topology`.
     init_timeout: Duration,
     /// The nodes in [`NodeStatus::Waiting`], in order.
@@ -69,7 +78,14 @@ impl Fleet {
     pub(crate) fn new(config: &Config) -> Fleet {
         Fleet {
             nodes: config.nodes.iter().map(|_| NodeState::default()).collect(),
-            control: ControlClient::new(&config.nodes, config.topology.clone()),
+            control: ControlClient::new(
+                &config.nodes,
+                config.options.spares,
+                config.topology.clone(),
+            ),
+            membership: Membership::new(config.nodes.len(), config.options.spares),
+            interface: config.options.interface,
+            timers: ServerTimers::default(),
             init_timeout: config.init_timeout,
             spawn_queue: VecDeque::new(),
             starting: 0,
@@ -92,7 +108,9 @@ impl Fleet {
     pub(crate) fn start(&mut self, cx: &mut Context) {
         self.has_started = true;
         for node in 0..self.len() {
-            self.enqueue(node);
+            if !self.is_withheld(node) {
+                self.enqueue(node);
+            }
         }
         self.spawn_queued(cx);
     }
@@ -103,7 +121,8 @@ impl Fleet {
     }
 
     /// Records that the first startup is complete. A node that fails later does not end the run.
-    pub(crate) fn end_first_startup(&mut self) {
+    pub(crate) fn end_first_startup(&mut self, now: Time) {
+        self.timers.boot_time = now - Time::ZERO;
         self.is_first_startup = false;
     }
 
@@ -168,10 +187,25 @@ impl Fleet {
         has_process && state.incarnation == incarnation
     }
 
-    /// Returns `true` if at least half of the nodes are [lost](Fleet::is_lost).
+    /// Returns `true` if at least half of the members are [lost](Fleet::is_lost).
     pub(crate) fn has_lost_majority(&self) -> bool {
-        let lost = (0..self.len()).filter(|&node| self.is_lost(node));
-        2 * lost.count() >= self.len()
+        2 * self.lost_members().count() >= self.membership.members().count()
+    }
+
+    /// Iterates over the [lost](Fleet::is_lost) nodes on which the members may depend.
+    pub(crate) fn lost_members(&self) -> impl Iterator<Item = usize> {
+        let possible = self.membership.members().chain(self.membership.uncertain());
+        possible.filter(|&node| self.is_lost(node) || self.is_withheld(node))
+    }
+
+    /// Returns `true` if the node must work and be up to date at the end of the run.
+    pub(crate) fn is_checked(&self, node: usize) -> bool {
+        self.membership.contains(node) && !self.is_lost(node)
+    }
+
+    /// Returns `true` if a disk error or its removal would explain that the node exits at `now`.
+    pub(crate) fn may_exit(&self, now: Time, node: usize) -> bool {
+        self.may_give_up(now, node) || self.membership.may_have_left(node)
     }
 
     /// Returns `true` if a node has had to restart without a chance to save its state.
@@ -191,20 +225,24 @@ impl Fleet {
         self.nodes[node].stays_down || self.nodes[node].has_crashed()
     }
 
-    /// Returns the nodes that can serve operations.
+    /// Returns the members that can serve operations.
     pub(crate) fn up_nodes(&self) -> impl Iterator<Item = usize> {
-        (0..self.len()).filter(|&node| self.is_up(node))
+        self.membership.members().filter(|&node| self.is_up(node))
     }
 
-    /// Returns `true` if every node can serve operations.
+    /// Returns `true` if every node that starts with the run can serve operations.
     pub(crate) fn is_all_up(&self) -> bool {
         // The last nodes come up last, so checking in reverse fails fastest.
-        self.has_started && (0..self.len()).rev().all(|node| self.is_up(node))
+        self.has_started
+            && (0..self.len())
+                .rev()
+                .all(|node| self.is_up(node) || self.is_withheld(node))
     }
 
-    /// Returns `true` if every node is either up and not paused, or permanently down.
+    /// Returns `true` if every member is either up and not paused, or permanently down.
     pub(crate) fn is_settled(&self) -> bool {
-        self.nodes.iter().all(|state| match state.status {
+        let mut members = self.membership.members().map(|node| &self.nodes[node]);
+        members.all(|state| match state.status {
             NodeStatus::Up => !state.is_paused,
             NodeStatus::Crashed => true,
             NodeStatus::Down => state.stays_down,
@@ -265,6 +303,10 @@ impl Fleet {
 
     /// Decides what to do with a message that has arrived at a node.
     pub(crate) fn reception(&self, packet: &Packet, cx: &Context) -> Reception {
+        if self.has_servers() {
+            return self.adapter_reception(packet, cx);
+        }
+
         let state = &self.nodes[packet.dest.index()];
         let is_ready = match state.status {
             NodeStatus::Up | NodeStatus::Topology => true,

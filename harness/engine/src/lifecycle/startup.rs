@@ -14,15 +14,14 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use swelkie_faults::Termination;
 use swelkie_network::Endpoint;
 use swelkie_protocol::text::excerpt;
 use swelkie_protocol::{Body, Time};
 use swelkie_workloads::ReplyFields;
 
+use super::Fleet;
 use super::control::RequestId;
 use super::state::{NodeStatus, Stdin};
-use super::{Fleet, Takedown};
 use crate::context::{Context, Effect};
 use crate::io::{Exit, Output};
 use crate::messaging::Packet;
@@ -69,6 +68,11 @@ impl Fleet {
             cx.emit(Effect::StartedPaused { node });
         }
 
+        if self.has_servers() {
+            self.on_server_started(now, node, cx);
+            return;
+        }
+
         let msg_id = self.register_request(now, node);
         let init = self.control.init_body(cx.directory.node_name(node), msg_id);
         cx.send(cx.control, Endpoint(node as u32), init);
@@ -109,6 +113,9 @@ impl Fleet {
         let Ok(header) = packet.payload.body.header() else {
             return ControlReply::Unexpected;
         };
+        if self.has_servers() {
+            return self.on_adapter_reply(now, packet, &header.kind, cx);
+        }
         let Some(msg_id) = header.in_reply_to() else {
             return self.on_uncorrelated_message(now, packet, &header.kind, cx);
         };
@@ -163,7 +170,15 @@ impl Fleet {
             {
                 self.on_refusal_on_disk_error(node, cx);
             }
-            NodeStatus::Init if kind == "init_ok" => self.on_init_ok(now, node, cx),
+            NodeStatus::Init | NodeStatus::Topology
+                if kind == "error" && self.may_refuse_init(node) =>
+            {
+                self.retire(node, cx)
+            }
+            NodeStatus::Init if kind == "init_ok" => {
+                self.record_actions(now, packet, cx);
+                self.on_init_ok(now, node, cx);
+            }
             NodeStatus::Init => {
                 self.reject_reply(now, packet, "init", ViolationKind::InitRejected, cx);
             }
@@ -214,14 +229,15 @@ impl Fleet {
         cx.emit(Effect::DeliverQueued { node });
     }
 
-    fn mark_up(&mut self, now: Time, node: usize, cx: &mut Context) {
+    pub(super) fn mark_up(&mut self, now: Time, node: usize, cx: &mut Context) {
         self.set_status(node, NodeStatus::Up);
         cx.emit(Effect::NodeUp { node });
 
         if !self.is_first_startup {
             self.nodes[node].last_affected = Some(now);
-            self.restarts += 1;
+            self.restarts += u64::from(self.incarnation(node) > 0);
         }
+        self.spawn_queued(cx);
     }
 
     /// Fails a node whose `init_ok` has no valid `in_reply_to`.
@@ -243,14 +259,23 @@ impl Fleet {
         self.crash(node, kind, cx);
     }
 
-    /// Returns the earliest deadline for a reply to `init` or `topology`.
+    /// Returns the earliest deadline of a node that is starting.
     pub(crate) fn next_deadline(&mut self) -> Option<Time> {
-        self.control.next_deadline()
+        if self.has_servers() {
+            self.timers.next_deadline()
+        } else {
+            self.control.next_deadline()
+        }
     }
 
     /// Handles the expiry of [`Fleet::next_deadline`]. `last_fault` is the latest time at which any
     /// fault was active.
     pub(crate) fn on_deadline(&mut self, now: Time, last_fault: Time, cx: &mut Context) {
+        if self.has_servers() {
+            self.on_server_timer(now, last_fault, cx);
+            return;
+        }
+
         let Some(request) = self.control.pop_deadline() else {
             return;
         };
@@ -271,9 +296,13 @@ impl Fleet {
             self.control.postpone(node, now + self.init_timeout);
         } else if (may_await_peers || may_await_service) && now < last_fault + self.init_timeout {
             self.control.postpone(node, last_fault + self.init_timeout);
-        } else if may_await_peers && state.has_peer_traffic && self.has_lost_node() {
+        } else if is_restarting && self.may_refuse_init(node) {
             self.control.close(request);
-            self.strand(node, cx);
+            self.retire(node, cx);
+        } else if may_await_peers && state.has_peer_traffic && self.lost_members().count() > 0 {
+            self.control.close(request);
+            self.stranded.push(node);
+            self.retire(node, cx);
         } else if self.has_no_output(node, cx) {
             // The reply may be stuck in an unflushed buffer. Closing stdin makes the node flush it.
             self.nodes[node].stdin = Stdin::Closed;
@@ -283,23 +312,6 @@ impl Fleet {
             self.control.close(request);
             self.time_out(now, node, cx);
         }
-    }
-
-    /// Returns `true` if some node will never be up again.
-    fn has_lost_node(&self) -> bool {
-        (0..self.len()).any(|node| self.is_lost(node))
-    }
-
-    /// Stops a node for good without blaming it, because the peers that it needs may be gone.
-    fn strand(&mut self, node: usize, cx: &mut Context) {
-        self.stranded.push(node);
-        self.keep_down(node, cx);
-
-        let takedown = Takedown {
-            termination: Termination::Forced,
-            awaits_replies: false,
-        };
-        self.take_down(node, takedown, cx);
     }
 
     /// Returns `true` if a node in its first `init` has written nothing and still has its stdin.
@@ -366,6 +378,7 @@ impl Fleet {
         state.is_stopping = false;
         state.partial_line = None;
 
+        let state = &self.nodes[node];
         match state.status {
             NodeStatus::Waiting | NodeStatus::Down => return,
             // A fault took the node down, so the exit is expected.
@@ -377,11 +390,20 @@ impl Fleet {
             // The node had already failed, and the engine killed it.
             NodeStatus::Crashed => {}
             _ if is_on_disk_error => return self.on_exit_on_disk_error(node, exit, cx),
+            _ if self.membership.may_have_left(node) => {
+                return self.on_exit_after_removal(node, cx);
+            }
+            _ if self.is_joining_server(node) => return self.rejoin_later(now, node, cx),
             // The engine closed stdin after `init` timed out, so this exit is not a crash.
             NodeStatus::Init if state.stdin != Stdin::Open => self.time_out(now, node, cx),
             NodeStatus::Spawning | NodeStatus::Init | NodeStatus::Topology | NodeStatus::Up => {
+                let rule = if self.has_servers() {
+                    "a server must keep running in the foreground"
+                } else {
+                    "a node must keep running until EOF on stdin"
+                };
                 cx.record_violation(now, node, ViolationKind::Crashed, || {
-                    format!("{exit} unexpectedly; a node must keep running until EOF on stdin")
+                    format!("{exit} unexpectedly; {rule}")
                 });
                 self.crash(node, ViolationKind::Crashed, cx);
             }
@@ -392,6 +414,16 @@ impl Fleet {
         if let Some(failed) = &mut self.failed_startup {
             failed.exiting.remove(&node);
         }
+    }
+
+    /// Records an exit that no fault asked for, but that is not a crash.
+    pub(super) fn mark_exited(&mut self, node: usize, cx: &mut Context) {
+        self.set_status(node, NodeStatus::Down);
+        cx.emit(Effect::AbandonOperations {
+            node,
+            awaits_replies: true,
+        });
+        self.spawn_queued(cx);
     }
 
     /// Returns the node that failed the first startup, once all the evidence has arrived.

@@ -12,10 +12,12 @@
 
 use std::collections::VecDeque;
 
+use swelkie_faults::Request;
 use swelkie_protocol::Time;
 
 use super::dead_threads::DeadThread;
 use super::disk_errors::LatestDiskError;
+use super::servers::AdapterStatus;
 use crate::messaging::Packet;
 
 /// A stage in a node's life cycle.
@@ -25,7 +27,7 @@ pub(super) enum NodeStatus {
     Waiting,
     /// The driver is starting the process.
     Spawning,
-    /// Waiting for the reply to `init`.
+    /// Waiting for the reply to `init`, or for a server to become ready.
     Init,
     /// Waiting for the reply to `topology`.
     Topology,
@@ -81,7 +83,10 @@ pub(super) struct NodeState {
     pub status: NodeStatus,
     /// The current or most recent incarnation, starting at 0.
     pub incarnation: u32,
-    was_spawned: bool,
+    pub was_spawned: bool,
+    pub adapter: AdapterStatus,
+    /// The actions that the latest `init_ok` listed.
+    pub actions: Vec<Request>,
 
     /// Number of active faults that keep the node down.
     pub kills: u32,

@@ -7,6 +7,17 @@ use rustc_hash::FxHashMap;
 use swelkie_network::{Endpoint, Layout, Role};
 use swelkie_protocol::NodeId;
 
+/// The owner of one of a driver's processes, which are numbered in this order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Process {
+    /// The node with this index.
+    Node(usize),
+    /// The adapter of the node with this index.
+    Adapter(usize),
+    /// The client program in this slot.
+    Program(usize),
+}
+
 /// The names of all nodes, services and clients in a run.
 pub struct Directory {
     layout: Layout,
@@ -16,6 +27,8 @@ pub struct Directory {
     by_name: FxHashMap<NodeId, Endpoint>,
     /// `true` if each node `i` is named `n{i}`, so that its endpoint can be computed too.
     default_names: bool,
+    /// The number of adapters, which are the first clients.
+    adapters: usize,
 }
 
 impl Directory {
@@ -37,6 +50,7 @@ impl Directory {
             by_name: names.iter().cloned().zip((0..).map(Endpoint)).collect(),
             default_names,
             names,
+            adapters: 0,
         }
     }
 
@@ -44,6 +58,53 @@ impl Directory {
     #[must_use]
     pub fn layout(&self) -> Layout {
         self.layout
+    }
+
+    /// Adds a client for the adapter of each node. There must be no other client yet.
+    pub(crate) fn add_adapters(&mut self) {
+        self.adapters = self.node_count();
+        for _ in 0..self.adapters {
+            self.add_client();
+        }
+    }
+
+    /// Returns the owner of the process with this `index`.
+    #[must_use]
+    pub fn process(&self, index: usize) -> Process {
+        if index < self.node_count() {
+            Process::Node(index)
+        } else if index < self.host_count() {
+            Process::Adapter(index - self.node_count())
+        } else {
+            Process::Program(index - self.host_count())
+        }
+    }
+
+    /// Returns the index of the process that receives the messages for `node`.
+    pub(crate) fn recipient(&self, node: usize) -> usize {
+        self.adapters + node
+    }
+
+    /// Returns `true` if the nodes are servers with adapters.
+    #[must_use]
+    pub fn has_adapters(&self) -> bool {
+        self.adapters > 0
+    }
+
+    /// Returns the number of processes that have a network address: the nodes and their adapters.
+    #[must_use]
+    pub fn host_count(&self) -> usize {
+        self.node_count() + self.adapters
+    }
+
+    /// Returns the endpoint whose links carry the socket traffic of the process `host`.
+    #[must_use]
+    pub fn host_endpoint(&self, host: usize) -> Endpoint {
+        let index = match host.checked_sub(self.node_count()) {
+            Some(adapter) => self.first_client() + adapter,
+            None => host,
+        };
+        Endpoint(index as u32)
     }
 
     /// Adds a client with the next unused name: `c0`, `c1` and so on.

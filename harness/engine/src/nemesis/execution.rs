@@ -10,10 +10,10 @@ use tracing::info;
 
 use super::matching::Fields;
 use super::triggers::Watch;
-use super::{Activation, Nemesis, Network, Step, Target};
+use super::{Activation, FaultNote, Nemesis, Network, Step, Target};
 use crate::context::{Context, Effect};
 use crate::lifecycle::Fleet;
-use crate::messaging::Payload;
+use crate::messaging::{Directory, Payload};
 use crate::sockets::Segment;
 
 impl Nemesis {
@@ -35,6 +35,7 @@ impl Nemesis {
                     self.start(now, due, activation, target, cx);
                 }
             }
+            Step::Call(activation) => self.on_call_deadline(now, activation, target.fleet, cx),
             Step::Start(activation) => self.start(now, due, activation, target, cx),
             Step::End(activation) => self.end(now, due, activation, target, cx),
         }
@@ -63,7 +64,8 @@ impl Nemesis {
         for activation in 0..self.activations.len() {
             self.end(now, now, activation, target, cx);
         }
-        self.steps.clear();
+        self.time_limit = self.time_limit.min(now);
+        self.steps.retain(|(_, step)| matches!(step, Step::Call(_)));
         self.watches.clear();
     }
 
@@ -89,8 +91,13 @@ impl Nemesis {
     /// Starts the activation with this `index`, unless it finds no targets. `due` is the scheduled
     /// time of the start, which precedes `now` if a live run is late.
     fn start(&mut self, now: Time, due: Time, index: usize, target: &mut Target, cx: &mut Context) {
-        let has_targets = self.bind(now, index);
-        if !has_targets {
+        if let Err(reason) = self.bind(now, index, target.fleet) {
+            // Each activation notes its own error, but only the first explains the fault.
+            let record = &mut self.activations[index].record;
+            self.states[record.index]
+                .binding_error
+                .get_or_insert(reason.clone());
+            record.notes.push(FaultNote::Unfired { reason });
             return;
         }
 
@@ -112,6 +119,7 @@ impl Nemesis {
                 cx.emit(Effect::ResetConnections { activation: index });
                 self.end_at_once(now, due, index);
             }
+            Action::Operator { .. } => self.start_call(now, index, target.fleet, cx),
             Action::Link { links, fault } => {
                 self.start_link_fault(now, index, links, fault, target.network);
             }
@@ -131,13 +139,13 @@ impl Nemesis {
     }
 
     /// Returns `true` if `segment` is on the links of an activation, and matches its pattern.
-    pub(crate) fn selects(&self, index: usize, segment: &Segment) -> bool {
+    pub(crate) fn selects(&self, index: usize, segment: &Segment, directory: &Directory) -> bool {
         let Activation { action, record, .. } = &self.activations[index];
         let Action::Link { links, .. } = action else {
             return false;
         };
 
-        let [src, dest] = segment.endpoints();
+        let [src, dest] = segment.endpoints(directory);
         let payload = Payload::from_segment(segment.clone());
         let filter = self.schedule.faults[record.index].reactive.filter.as_ref();
         links.contains(src, dest)
@@ -218,6 +226,8 @@ impl Nemesis {
         }
 
         match activation.action.clone() {
+            // Only an answer or a timeout ends a request.
+            Action::Operator { .. } => return,
             // A permanent kill never ends. The final heal only kills the nodes that are still
             // shutting down after SIGTERM.
             Action::Process {

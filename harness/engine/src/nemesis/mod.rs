@@ -12,6 +12,7 @@
 //! | `matching` | selects the messages for `match`, `skip` and `count` |
 //! | `processes` | kills, pauses and skews nodes |
 //! | `disk_errors` | makes disk calls fail |
+//! | `operator` | sends the requests of an operator |
 //! | `minority` | impairs a minority for the majority phase |
 //! | `record` | the stored outcome of an activation |
 //!
@@ -28,6 +29,7 @@ mod disk_errors;
 mod execution;
 mod matching;
 mod minority;
+mod operator;
 mod processes;
 mod record;
 mod targets;
@@ -40,15 +42,17 @@ use swelkie_faults::{Action, Fault, Participants, Schedule};
 use swelkie_network::{Endpoint, EndpointSet, FaultId, LinkFault, Links};
 use swelkie_protocol::{Seed, Time};
 
+use crate::config::Config;
 use crate::lifecycle::Fleet;
 use crate::messaging::Payload;
 use disk_errors::FailingDisks;
+use operator::Operator;
 use targets::Senders;
 use triggers::{Interests, Occurrence, Watch};
 
 pub use matching::MessageTypes;
 pub(crate) use matching::Selections;
-pub use record::{FaultNote, FaultRecord, NoEffectReason};
+pub use record::{Answer, FaultNote, FaultRecord, NoEffectReason};
 pub(crate) use triggers::DiskPoint;
 pub use triggers::UnfiredFault;
 
@@ -80,6 +84,8 @@ enum Step {
     Start(usize),
     /// Starts the fault with this index, unless its trigger has fired `within` its time.
     Timeout(usize),
+    /// Continues the operator's request of the activation with this index.
+    Call(usize),
 }
 
 /// One start of a fault.
@@ -119,7 +125,7 @@ struct FaultState {
     /// `true` if `match` has selected a message.
     filter_fired: bool,
     until_fired: bool,
-    /// The reason why an activation found no targets.
+    /// The reason why an activation found no targets, or no request.
     binding_error: Option<String>,
 }
 
@@ -137,6 +143,7 @@ pub(crate) struct Nemesis {
     watches: Vec<Watch>,
     interests: Interests,
     senders: Senders,
+    operator: Operator,
     /// The nodes that have made a disk call, if the schedule has a `disk` trigger.
     disk_users: BTreeSet<usize>,
     /// The active `disk-error` faults, by the index of the activation.
@@ -162,15 +169,10 @@ pub(crate) struct Nemesis {
 
 impl Nemesis {
     /// Creates a nemesis that does nothing until [`Nemesis::start_clock`] is called.
-    ///
-    /// `wipes_by_default` is the `wipe` setting of the faults that have none of their own.
     #[must_use]
-    pub(crate) fn new(
-        schedule: &Schedule,
-        cluster: Participants,
-        wipes_by_default: bool,
-        seed: Seed,
-    ) -> Nemesis {
+    pub(crate) fn new(config: &Config, cluster: Participants) -> Nemesis {
+        let schedule = &config.schedule;
+
         // Each fault has a record from the beginning, so that it is reported if it never starts.
         let faults = &schedule.faults;
         let activations = faults
@@ -196,13 +198,14 @@ impl Nemesis {
             senders,
             disk_users: BTreeSet::new(),
             failing_disks: BTreeMap::new(),
-            seed,
+            seed: config.seed,
+            operator: Operator::new(config),
             targets: BTreeMap::new(),
             message_types: MessageTypes::default(),
             // `start_clock` sets both limits. Until then, no trigger can fire.
             time_limit: Time::MAX,
             trigger_limit: Time::ZERO,
-            wipes_by_default,
+            wipes_by_default: config.options.wipe,
             planned_fault_count: faults.len(),
             permanent_fault_count: 0,
             largest_clock_step: Duration::ZERO,
@@ -305,36 +308,46 @@ impl Nemesis {
         self.activations.len() - 1
     }
 
-    /// Resolves the targets of an activation. Returns `false` if it has none and cannot start.
-    fn bind(&mut self, now: Time, activation: usize) -> bool {
-        let Activation { record, cause, .. } = &self.activations[activation];
-        let fault = &self.schedule.faults[record.index];
-        if fault.reactive.is_static() {
-            return true;
+    /// Adds a fault that the schedule could not plan, and queues its start.
+    fn start_unplanned(&mut self, now: Time, fault: Fault) {
+        self.steps
+            .insert((now, Step::Start(self.activations.len())));
+        self.activations
+            .push(Activation::new(self.states.len(), &fault));
+        self.states.push(FaultState::default());
+        self.schedule.faults.push(fault);
+    }
+
+    /// Resolves the targets and the request of an activation.
+    ///
+    /// # Errors
+    /// Returns the reason why the activation cannot start.
+    fn bind(&mut self, now: Time, activation: usize, fleet: &Fleet) -> Result<(), String> {
+        let mut fault = self.schedule.faults[self.activations[activation].record.index].clone();
+        if !fault.reactive.is_static() {
+            self.bind_targets(now, activation, &fault)?;
         }
 
-        let binding = fault.bind(&self.cluster, |name| self.lookup(now, name, *cause));
-        let Activation { record, action, .. } = &mut self.activations[activation];
-        match binding {
-            Ok(binding) => {
-                record.summary = binding.summary;
-                record.scope = binding.scope;
-                *action = binding.action;
-                self.targets.insert(fault.name.clone(), binding.targets);
-                true
-            }
-            // Each activation notes its own error, but only the first explains the fault.
-            Err(error) => {
-                let reason = error.to_string();
-                record.notes.push(FaultNote::Unfired {
-                    reason: reason.clone(),
-                });
-                self.states[record.index]
-                    .binding_error
-                    .get_or_insert(reason);
-                false
-            }
+        // The request depends on the targets, and the description of the activation on both.
+        if let Some(request) = self.choose_request(activation, fleet)? {
+            fault.set_request(request, &self.cluster);
+            self.bind_targets(now, activation, &fault)?;
         }
+        Ok(())
+    }
+
+    fn bind_targets(&mut self, now: Time, activation: usize, fault: &Fault) -> Result<(), String> {
+        let cause = self.activations[activation].cause;
+        let binding = fault
+            .bind(&self.cluster, |name| self.lookup(now, name, cause))
+            .map_err(|error| error.to_string())?;
+
+        let Activation { record, action, .. } = &mut self.activations[activation];
+        record.summary = binding.summary;
+        record.scope = binding.scope;
+        *action = binding.action;
+        self.targets.insert(fault.name.clone(), binding.targets);
+        Ok(())
     }
 
     /// Records that an activation was due to end at `due`. The end of a fault's last activation

@@ -229,6 +229,6 @@ impl Nemesis {
 fn process_fault_on(action: &Action, node: usize) -> Option<ProcessFault> {
     match action {
         Action::Process { nodes, fault, .. } if nodes.contains(&node) => Some(*fault),
-        Action::Process { .. } | Action::Link { .. } => None,
+        Action::Process { .. } | Action::Link { .. } | Action::Operator { .. } => None,
     }
 }

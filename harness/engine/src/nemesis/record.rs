@@ -189,6 +189,37 @@ pub enum FaultNote {
         /// The exit status, or `None` if the node replied to `init` or `topology` with an error.
         status: Option<Exit>,
     },
+    /// A node answered an operator's request, or let it time out.
+    Answered {
+        /// The name of the node.
+        node: String,
+        /// The meaning of the answer.
+        answer: Answer,
+        /// The error, escaped for display. Empty after a success.
+        detail: String,
+    },
+}
+
+/// The outcome of an operator's request. If several nodes were asked, the greatest answer counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Answer {
+    /// The request had no effect.
+    Refused,
+    /// The request may take effect at any time, or never.
+    Unknown,
+    /// The request has taken effect.
+    Accepted,
+}
+
+impl fmt::Display for Answer {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        f.write_str(match self {
+            Answer::Refused => "refused",
+            Answer::Unknown => "outcome unknown",
+            Answer::Accepted => "done",
+        })
+    }
 }
 
 impl FaultNote {
@@ -204,6 +235,15 @@ impl fmt::Display for FaultNote {
             FaultNote::Started { event } => write!(f, "started when {event}"),
             FaultNote::Ended { event } => write!(f, "ended when {event}"),
             FaultNote::Unfired { reason } => f.write_str(reason),
+            FaultNote::Answered {
+                node,
+                answer,
+                detail,
+            } => match answer {
+                Answer::Accepted => write!(f, "done by {node}"),
+                Answer::Refused => write!(f, "refused by {node}: {detail}"),
+                Answer::Unknown => write!(f, "outcome unknown on {node}: {detail}"),
+            },
             FaultNote::NoEffect { node, reason } => write!(f, "no effect on {node}: {reason}"),
             FaultNote::Undone { node, change } => write!(f, "on {node}, {change}"),
             FaultNote::MoreUndone { node, count } => {

@@ -459,7 +459,7 @@ impl Nemesis {
         let reactive = &self.schedule.faults[index].reactive;
         let state = &self.states[index];
         if reactive.is_static() {
-            return None;
+            return state.binding_error.clone();
         }
 
         // The conditions are checked in the order in which a fault must meet them.

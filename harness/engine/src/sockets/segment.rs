@@ -7,6 +7,7 @@ use swelkie_protocol::Body;
 use swelkie_protocol::socket::Address;
 
 use crate::journal::SegmentKind;
+use crate::messaging::Directory;
 
 /// The number of bytes of a payload that its description shows.
 const PREVIEW_LEN: usize = 200;
@@ -132,8 +133,8 @@ struct Description {
 
 impl Segment {
     /// Returns the network endpoints of the sender and the recipient.
-    pub(crate) fn endpoints(&self) -> [Endpoint; 2] {
-        [self.from, self.to].map(|address| Endpoint(address.node as u32))
+    pub(crate) fn endpoints(&self, directory: &Directory) -> [Endpoint; 2] {
+        [self.from, self.to].map(|address| directory.host_endpoint(address.node))
     }
 
     /// Returns the bytes that a node wrote, if the segment carries any.

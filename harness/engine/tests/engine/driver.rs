@@ -126,8 +126,9 @@ pub(crate) fn run_with_late_timers(
     react: impl FnMut(&Delivery) -> Reaction,
 ) -> Run {
     let mut driver = Driver {
-        names: config.nodes.clone(),
-        incarnations: vec![0; config.nodes.len()],
+        // Adapters are numbered after the nodes, and speak for them.
+        names: [&config.nodes[..], &config.nodes].concat(),
+        incarnations: vec![0; 2 * config.nodes.len()],
         inputs: VecDeque::from([Input::Deadline]),
         now: Time::ZERO,
         react,

@@ -3,5 +3,7 @@
 mod clients;
 mod driver;
 mod faults;
+mod operator;
+mod servers;
 mod sockets;
 mod startup;

@@ -32,6 +32,7 @@ use schema::{
 };
 
 pub use crate::keyword::Keyword;
+pub use crate::operator::Request;
 pub use crate::pattern::Pattern;
 pub use drift::Drift;
 pub use group::{DynamicGroupTable, GroupValue};
@@ -179,6 +180,9 @@ pub struct FaultTable {
     pub error: Option<DiskError>,
     /// Limits disk errors to writes or to syncs.
     pub call: Option<FallibleCall>,
+    /// The request of an operator, such as `{ type = "add-node", node = "n3" }`. By default, one of
+    /// the actions that the nodes list in `init_ok`.
+    pub request: Option<Request>,
     /// Selects nodes, or their links: by name, by group, or with a keyword for a random choice.
     /// `sender`, `receiver`, `busiest` and the name of another fault are resolved at the start.
     #[schemars(transform = suggest_keywords, transform = suggest_dynamic_names)]
@@ -376,6 +380,7 @@ impl FaultTable {
             drift: None,
             error: None,
             call: None,
+            request: None,
             targets: selector.targets,
             between: selector.between,
             from: selector.from,

@@ -25,7 +25,7 @@ pub(super) fn read(mut table: FaultTable) -> Result<FaultEntry, Diagnostic> {
 
     let kind = *table.kind.get_ref();
     let selection = selection::read(table.take_selector())?;
-    if selection == Selection::AllLinks && kind.targets_processes() {
+    if selection == Selection::AllLinks && kind.targets_processes() && kind != FaultKind::Operator {
         let example = if table.on.is_some() { "sender" } else { "one" };
         let help = format!("add targets = \"{example}\"");
         return Err(missing_key(&table, kind.selector_keys()).with_help(help));
@@ -158,6 +158,7 @@ fn read_effect(table: &FaultTable) -> Result<FaultEffect, Diagnostic> {
         FaultKind::Restart => ProcessFault::Restart.into(),
         FaultKind::Power => ProcessFault::Power.into(),
         FaultKind::Clock => read_clock(table)?.into(),
+        FaultKind::Operator => FaultEffect::Operator(table.request.clone()),
         FaultKind::DiskError => {
             let parameters = DiskErrorTable {
                 error: table.error,

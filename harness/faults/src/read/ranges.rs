@@ -26,6 +26,7 @@ pub(super) fn check(entries: &Entries) -> Result<(), Diagnostic> {
         match effect {
             FaultEffect::Link(fault) => check_link_fault(fault)?,
             FaultEffect::Process(fault) => check_process_fault(*fault)?,
+            FaultEffect::Operator(_) => {}
         }
     }
     Ok(())

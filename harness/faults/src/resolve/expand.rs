@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use swelkie_network::Links;
 use swelkie_protocol::diagnostic::Diagnostic;
+use swelkie_protocol::text::short;
 use swelkie_protocol::units::exact_duration;
 use swelkie_protocol::{Rng, Seed};
 
@@ -80,7 +81,8 @@ impl Resolver<'_> {
         let action = self.resolve_action(entry, &reactive, &mut rng)?;
 
         // The time limit may leave a later occurrence no time to fire.
-        if index > 0 && !reactive.is_static() {
+        let may_not_fire = !reactive.is_static() || matches!(action, Action::Operator { .. });
+        if index > 0 && may_not_fire {
             reactive.optional = true;
         }
 
@@ -166,6 +168,26 @@ impl Resolver<'_> {
                     fault: *fault,
                     forever: entry.forever,
                     wipe: entry.wipe,
+                })
+            }
+            FaultEffect::Operator(request) => {
+                if let Some(request) = request
+                    && let Some(name) = request.unknown_subject(self.cluster)
+                {
+                    let message = format!("`request` names the unknown node `{}`", short(name));
+                    let label = format!("nodes: {}", self.known_nodes());
+                    return Err(error_at(entry.kind.span(), message).with_label(label));
+                }
+
+                let nodes = match &entry.selection {
+                    Selection::Targets(names) if !is_dynamic => {
+                        self.resolve_nodes(kind, names, rng)?
+                    }
+                    _ => Vec::new(),
+                };
+                Ok(Action::Operator {
+                    nodes,
+                    request: request.clone(),
                 })
             }
             FaultEffect::Link(fault) if is_dynamic => Ok(Action::Link {

@@ -178,7 +178,7 @@ impl Resolver<'_> {
     }
 
     /// Lists the nodes for an error message.
-    fn known_nodes(&self) -> String {
+    pub(super) fn known_nodes(&self) -> String {
         let names: Vec<&str> = self
             .cluster
             .nodes

@@ -105,8 +105,9 @@ impl Resolver<'_> {
         if options.prefer_crash_points {
             // A late start also delays the end, which must stay well ahead of the next start.
             reactive.on = draw_crash_point(&action, slot.gap_after / 2, self.cluster, rng);
-            reactive.optional = reactive.on.is_some();
         }
+        // The membership may leave an operator nothing to ask for.
+        reactive.optional = reactive.on.is_some() || matches!(action, Action::Operator { .. });
 
         Fault::new(
             name,
@@ -129,6 +130,10 @@ impl Resolver<'_> {
     ) -> Action {
         let keyword = keywords[rng.random_range(0..keywords.len())];
         match section.effect(kind) {
+            FaultEffect::Operator(request) => Action::Operator {
+                nodes: Vec::new(),
+                request,
+            },
             FaultEffect::Process(fault) => Action::Process {
                 nodes: choose(keyword, self.cluster.nodes.len(), rng),
                 fault,

@@ -83,6 +83,25 @@ fn all_keys_round_trip() {
 }
 
 #[test]
+fn operator_requests_round_trip_and_need_their_node() {
+    let plan = plan(
+        r#"fault = [
+        { kind = "operator" },
+        { kind = "operator", targets = "n0", request = { type = "set", to = { limit = 3 } } },
+        { kind = "operator", targets = "busiest", request = { type = "add-node", node = "n4" } },
+    ]"#,
+    );
+    assert_round_trip(&plan, &cluster(5), 99);
+    assert_eq!(
+        plan.restrict(&cluster(5), &cluster(4))
+            .schedule
+            .faults
+            .len(),
+        2
+    );
+}
+
+#[test]
 fn header_cannot_escape_its_comment() {
     let plan = plan(EVERYTHING);
     let header = "swelkie test -- '\r\u{1b}[31m\n[[fault]]\nkind = 1\u{7f}'";
@@ -322,6 +341,6 @@ fn affects(fault: &Fault, src: &str, dest: &str, cluster: &Participants) -> bool
     let dest = cluster.index_of(dest).unwrap();
     match &fault.action {
         Action::Link { links, .. } => links.contains(Endpoint(src as u32), Endpoint(dest as u32)),
-        Action::Process { nodes, .. } => nodes.contains(&src),
+        Action::Process { nodes, .. } | Action::Operator { nodes, .. } => nodes.contains(&src),
     }
 }

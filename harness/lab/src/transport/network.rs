@@ -314,6 +314,7 @@ impl NetworkTransport {
     fn start_fault(&mut self, members: &mut Members, index: usize) {
         let now = members.shared.now;
         match self.plan.schedule.faults[index].action.clone() {
+            Action::Operator { .. } => unreachable!("a cell rejects operator faults"),
             Action::Link { links, fault } => {
                 self.network
                     .start_fault(now, FaultId(index as u32), links, fault);
@@ -383,7 +384,7 @@ impl NetworkTransport {
                 let now = members.shared.now;
                 self.network.end_fault(now, FaultId(index as u32));
             }
-            Action::Process { forever: true, .. } => {}
+            Action::Process { forever: true, .. } | Action::Operator { .. } => {}
             Action::Process { nodes, fault, .. } => {
                 for node in peers(&nodes) {
                     match fault {

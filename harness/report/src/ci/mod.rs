@@ -357,7 +357,7 @@ pub(crate) fn fault_summary(report: &Report) -> String {
 /// Returns the name that the user gave to a fault, or else its kind.
 fn fault_label(fault: &FaultRecord) -> &str {
     match fault.origin {
-        Origin::Named | Origin::MajorityPhase => fault.scheduled_name(),
+        Origin::Named | Origin::MajorityPhase | Origin::Retry => fault.scheduled_name(),
         Origin::Unnamed | Origin::Random => fault.scope.action.name(),
     }
 }

@@ -52,6 +52,8 @@ pub(crate) struct Resolved {
     pub spec: RunSpec,
     pub harness: Harness,
     pub nodes: Nodes,
+    /// The command of each node's adapter, if the nodes have adapters.
+    pub adapters: Vec<NodeCommand>,
     pub client: Option<NodeCommand>,
     pub checker: Option<Checker>,
     pub faults: ResolvedFaults,
@@ -91,6 +93,7 @@ impl Plan {
         let assertions = assertions::parse(spec, &*workload)?;
 
         let nodes = programs::nodes(spec, &names, harness)?;
+        let adapters = programs::adapters(spec, &names, harness)?;
         let client = programs::client(spec, harness)?;
         if spec.sim() && matches!(nodes, Nodes::Processes(_)) && !traced::is_available() {
             return Err(UsageError::TracerUnavailable {
@@ -114,6 +117,7 @@ impl Plan {
             spec: spec.clone(),
             harness: harness.clone(),
             nodes,
+            adapters,
             client,
             checker: programs::checker(spec, harness)?,
             requirements: Requirements {

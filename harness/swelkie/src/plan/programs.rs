@@ -8,6 +8,7 @@ use swelkie_drivers::checker::Checker;
 use swelkie_drivers::programs::{
     NodeCommand, NodeSettings, ProgramError, resolve_argument, resolve_program, resolve_wrapped,
 };
+use swelkie_engine::Interface;
 use swelkie_nodes::registry::{NodeEntry, ParsedSpec, SpecError};
 use swelkie_protocol::NodeId;
 use swelkie_spec::{Key, RunSpec, Variable};
@@ -91,9 +92,84 @@ pub fn node_command(
     node: &str,
     harness: &Harness,
 ) -> Result<NodeCommand, UsageError> {
-    let Some(name) = spec.program_of(node) else {
-        return Err(UsageError::NoProgram(node.to_owned()));
+    let command = match &spec.server {
+        None => bin_command(spec, node, harness)?,
+        // Arguments and a wrapper belong to `--bin`, if there is one.
+        Some(server) if spec.bin().is_empty() => {
+            program_command(Key::Server, server, spec, harness)?
+        }
+        Some(server) => NodeCommand {
+            program: resolve_helper(Key::Server, server, harness)?,
+            env: variables(spec),
+            cwd: spec.cwd.clone(),
+            home: spec.home(),
+            ..NodeCommand::default()
+        },
     };
+    Ok(NodeCommand {
+        initial_data: initial_data(spec)?,
+        ..command
+    })
+}
+
+/// Resolves the command of each node's adapter, if the nodes have adapters.
+pub(super) fn adapters(
+    spec: &RunSpec,
+    names: &[NodeId],
+    harness: &Harness,
+) -> Result<Vec<NodeCommand>, UsageError> {
+    if spec.interface() != Interface::Adapters {
+        return Ok(Vec::new());
+    }
+    names
+        .iter()
+        .map(|name| bin_command(spec, name.as_str(), harness))
+        .collect()
+}
+
+/// Resolves the directory of `--initial-data`.
+fn initial_data(spec: &RunSpec) -> Result<Option<PathBuf>, UsageError> {
+    let Some(path) = &spec.initial_data else {
+        return Ok(None);
+    };
+    let directory = path
+        .read_dir()
+        .and_then(|_| path.canonicalize())
+        .map_err(|error| UsageError::invalid_value(Key::InitialData, path.display(), error))?;
+
+    // A copy that is part of its own source would never end.
+    let store = std::path::absolute(spec.store()).map_err(UsageError::CurrentDir)?;
+    for runs in [store, std::env::temp_dir()] {
+        let existing = runs.ancestors().find_map(|path| path.canonicalize().ok());
+        if existing.is_some_and(|existing| existing.starts_with(&directory)) {
+            let reason = format!(
+                "expected a directory that does not contain {}",
+                runs.display()
+            );
+            return Err(UsageError::invalid_value(
+                Key::InitialData,
+                path.display(),
+                reason,
+            ));
+        }
+    }
+    Ok(Some(directory))
+}
+
+fn bin_command(spec: &RunSpec, node: &str, harness: &Harness) -> Result<NodeCommand, UsageError> {
+    match spec.program_of(node) {
+        Some(name) => program_command(Key::Bin, name, spec, harness),
+        None => Err(UsageError::NoProgram(node.to_owned())),
+    }
+}
+
+/// Resolves the program `name` of the option `key`, with the run's arguments and wrapper.
+fn program_command(
+    key: Key,
+    name: &Path,
+    spec: &RunSpec,
+    harness: &Harness,
+) -> Result<NodeCommand, UsageError> {
     let current_dir = std::env::current_dir().map_err(UsageError::CurrentDir)?;
     let search_path = harness.environment.get("PATH");
 
@@ -107,7 +183,7 @@ pub fn node_command(
     } else {
         resolve_program(name.as_os_str(), &current_dir, search_path)
     };
-    let program = lookup.map_err(|error| UsageError::invalid(Key::Bin, error))?;
+    let program = lookup.map_err(|error| UsageError::invalid(key, error))?;
 
     let args = spec
         .args()
@@ -121,6 +197,7 @@ pub fn node_command(
         cwd: spec.cwd.clone(),
         home: spec.home(),
         wrap,
+        initial_data: None,
     })
 }
 
@@ -168,7 +245,7 @@ pub(super) fn checker(spec: &RunSpec, harness: &Harness) -> Result<Option<Checke
     }))
 }
 
-/// Resolves the program of `--checker` or `--client`.
+/// Resolves the program of `--checker`, `--client` or `--server`.
 fn resolve_helper(key: Key, name: &Path, harness: &Harness) -> Result<PathBuf, UsageError> {
     let current_dir = std::env::current_dir().map_err(UsageError::CurrentDir)?;
     let search_path = harness.environment.get("PATH");

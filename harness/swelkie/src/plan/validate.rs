@@ -30,6 +30,8 @@ pub(super) fn validate(spec: &RunSpec, harness: &Harness) -> Result<(), UsageErr
 
     let nodes = spec.nodes();
     check_target(spec, &nodes, harness)?;
+    check_server(spec)?;
+    check_spares(spec, nodes.len())?;
     check_workload(spec)?;
     check_latency_parameters(spec)?;
     check_operations(spec, harness.max_operations)?;
@@ -43,6 +45,7 @@ fn check_target(spec: &RunSpec, nodes: &[String], harness: &Harness) -> Result<(
     match (&spec.builtin, spec.bin()) {
         (Some(node), []) => check_builtin_options(spec, node, harness),
         (Some(_), _) => Err(UsageError::ProgramWithBuiltin),
+        (None, []) if spec.server.is_some() => Ok(()),
         (None, []) => {
             // Every node can run without operations, so `none` would suggest nothing in particular.
             let workload = if spec.has_workload() {
@@ -58,12 +61,49 @@ fn check_target(spec: &RunSpec, nodes: &[String], harness: &Harness) -> Result<(
     }
 }
 
+/// Checks that servers have a simulated network, and adapters if they get requests.
+fn check_server(spec: &RunSpec) -> Result<(), UsageError> {
+    let Some(server) = &spec.server else {
+        return Ok(());
+    };
+    let reason = if spec.builtin.is_some() {
+        "a built-in node cannot be a server's adapter; use --bin instead of --builtin"
+    } else if !spec.sim() {
+        "servers and clients have their own hosts only in simulation; add --sim"
+    } else if spec.host_network() {
+        "servers and clients need their own hosts; remove --host-network"
+    } else if spec.bin().is_empty() && spec.has_operations() {
+        "requests reach a server through a client adapter; pass one with --bin, or use -w none"
+    } else {
+        return Ok(());
+    };
+    Err(UsageError::invalid_value(
+        Key::Server,
+        server.display(),
+        reason,
+    ))
+}
+
+fn check_spares(spec: &RunSpec, node_count: usize) -> Result<(), UsageError> {
+    match spec.spares {
+        Some(spares) if spares >= node_count => {
+            let reason = format!(
+                "expected less than {node_count}, because --node-count includes the spares"
+            );
+            Err(UsageError::invalid_value(Key::Spares, spares, reason))
+        }
+        _ => Ok(()),
+    }
+}
+
 /// Rejects the options that apply only to programs.
 fn check_builtin_options(spec: &RunSpec, node: &str, harness: &Harness) -> Result<(), UsageError> {
     let key = if spec.env.as_ref().is_some_and(|env| !env.is_empty()) {
         Key::Env
     } else if spec.cwd.is_some() {
         Key::Cwd
+    } else if spec.initial_data.is_some() {
+        Key::InitialData
     } else if spec.home() {
         Key::Home
     } else if spec.wrap.is_some() {

@@ -126,7 +126,7 @@ fn simulate(
     }
 }
 
-/// Runs the nodes and any client programs as processes, live or under the tracer.
+/// Runs the nodes, adapters and client programs as processes, live or under the tracer.
 fn run_processes(
     engine: &mut Engine,
     resolved: &Resolved,
@@ -134,6 +134,12 @@ fn run_processes(
     recorder: &mut Recorder,
 ) -> Result<DriverReport, RunError> {
     let mut processes = nodes.to_vec();
+    for (name, command) in engine.adapters().zip(&resolved.adapters) {
+        processes.push(NodeSettings {
+            name: name.clone(),
+            command: command.clone(),
+        });
+    }
     if let Some(command) = &resolved.client {
         processes.extend(engine.client_programs().map(|name| NodeSettings {
             name: name.clone(),

@@ -1,6 +1,6 @@
 //! The files of a run, from the creation of its directory to its rendered reports.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
@@ -226,15 +226,21 @@ fn host_inputs(resolved: &Resolved) -> Option<HostInputs> {
     for command in nodes
         .iter()
         .map(|node| &node.command)
+        .chain(&resolved.adapters)
         .chain(&resolved.client)
     {
         words.insert(&command.program);
         words.extend(command.wrap.iter().chain(&command.args).map(Path::new));
     }
-    let files = words
+    let mut files: BTreeMap<String, FileVersion> = words
         .into_iter()
         .filter_map(|path| Some((path.to_string_lossy().into_owned(), file_version(path)?)))
         .collect();
+    if let Some(directory) = &nodes[0].command.initial_data
+        && let Some(version) = tree_version(directory)
+    {
+        files.insert(directory.to_string_lossy().into_owned(), version);
+    }
 
     Some(HostInputs {
         files,
@@ -250,6 +256,20 @@ fn file_version(path: &Path) -> Option<FileVersion> {
         bytes: metadata.len(),
         modified_ms: metadata.mtime() * 1_000 + metadata.mtime_nsec() / 1_000_000,
     })
+}
+
+/// Returns the total size and the latest modification of the files below `path`, if there are any.
+fn tree_version(path: &Path) -> Option<FileVersion> {
+    if !path.symlink_metadata().ok()?.is_dir() {
+        return file_version(path);
+    }
+    path.read_dir()
+        .ok()?
+        .filter_map(|entry| tree_version(&entry.ok()?.path()))
+        .reduce(|total, version| FileVersion {
+            bytes: total.bytes + version.bytes,
+            modified_ms: total.modified_ms.max(version.modified_ms),
+        })
 }
 
 /// Sets the options that readers of `results.json` can rely on, so that they need no defaults.

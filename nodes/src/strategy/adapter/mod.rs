@@ -18,6 +18,7 @@
 //! stores its neighbors in both cases, because it may never receive another client request after a
 //! kill, and not every harness resends the topology.
 
+mod admission;
 mod handlers;
 mod rumor_table;
 
@@ -58,6 +59,8 @@ struct NodeState {
     scratch: Scratch,
     /// `true` if delivered rumors are stored.
     durable: bool,
+    /// `true` if the node is a spare that has not been added.
+    is_spare: bool,
 }
 
 /// A message for the next `dest_count` entries of [`Effects::dests`].
@@ -90,6 +93,8 @@ enum StoredLine<'a> {
     Rumor(#[serde(borrow)] &'a RawValue),
     #[serde(rename = "neighbours")]
     Neighbors(StoredNeighbors),
+    /// The node was a spare, and has been added.
+    Admitted,
 }
 
 #[derive(Deserialize, Serialize)]
@@ -131,6 +136,7 @@ impl<S: Strategy> StrategyNode<S> {
             messages: Vec::new(),
             scratch: Scratch::default(),
             durable: S::DURABLE,
+            is_spare: false,
         };
         let strategy = TypedHandlers::new(config);
         StrategyNode { state, strategy }
@@ -150,6 +156,14 @@ impl<S: Strategy> StrategyNode<S> {
 impl<S: Strategy> Node for StrategyNode<S> {
     fn init(&mut self, _members: &[NodeId], cx: &mut Context) {
         self.state.init(&mut self.strategy, cx);
+    }
+
+    fn actions(&self, cx: &Context) -> &'static [&'static str] {
+        if cx.spares().is_empty() {
+            &[]
+        } else {
+            &["add-node"]
+        }
     }
 
     fn receive(&mut self, message: &Message, cx: &mut Context) {
@@ -205,6 +219,10 @@ impl NodeState {
     fn send(&mut self, cx: &mut Context) {
         if self.messages.is_empty() && self.effects.timers.is_empty() {
             return;
+        }
+
+        if self.is_spare {
+            self.messages.clear();
         }
 
         // The destinations of all multicasts are stored consecutively.
@@ -344,6 +362,7 @@ impl NodeState {
             Ok(StoredLine::Neighbors(StoredNeighbors::Listed(neighbors))) => {
                 self.topology = self.resolve_neighbors(&neighbors);
             }
+            Ok(StoredLine::Admitted) => self.is_spare = false,
             // Any other line is one of the strategy's own records.
             Err(_) => self.call(strategy, cx, StrategyInput::Record(json)),
         }
@@ -352,6 +371,7 @@ impl NodeState {
     fn init(&mut self, strategy: &mut dyn Handlers, cx: &mut Context) {
         self.table.set_members(Arc::clone(&cx.members));
         self.me = self.table.peer(cx.id()).unwrap_or_default();
+        self.is_spare = cx.spares().contains(cx.id());
         self.restore(strategy, cx);
 
         self.call(strategy, cx, StrategyInput::Start);
@@ -364,10 +384,15 @@ impl NodeState {
     }
 
     fn receive(&mut self, strategy: &mut dyn Handlers, message: &Message, cx: &mut Context) {
+        if !cx.spares().is_empty() && self.on_admission(message, cx) {
+            return;
+        }
         let Some(from) = self.table.peer(&message.src) else {
             return self.on_client_request(strategy, message, cx);
         };
-        if let Ok(text) = std::str::from_utf8(message.body.as_bytes()) {
+        if !self.is_spare
+            && let Ok(text) = std::str::from_utf8(message.body.as_bytes())
+        {
             self.call(strategy, cx, StrategyInput::Message(from, text));
             self.send(cx);
         }

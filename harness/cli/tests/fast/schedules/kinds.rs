@@ -32,17 +32,18 @@ fn keys(kind: FaultKind) -> &'static str {
         | FaultKind::Pause
         | FaultKind::Restart
         | FaultKind::Power
-        | FaultKind::DiskError => r#"targets = ["n1"]"#,
+        | FaultKind::DiskError
+        | FaultKind::Operator => r#"targets = ["n1"]"#,
         FaultKind::Clock => "targets = [\"n1\"]\nahead = \"5s\"",
     }
 }
 
 #[test]
 fn every_fault_kind_runs_on_schedule() {
-    // The remaining kinds apply only to external programs in simulation.
+    // The remaining kinds apply only to external programs in simulation, or to nodes with actions.
     for kind in FaultKind::ALL
         .into_iter()
-        .filter(|kind| !kind.requires_simulation())
+        .filter(|kind| !kind.requires_simulation() && *kind != FaultKind::Operator)
     {
         FaultRun::new(kind);
     }

@@ -50,12 +50,16 @@ pub(crate) struct Operations {
 
 impl Operations {
     /// Creates the clients of a run, which takes over the workload of `config`.
-    pub(crate) fn new(config: Config, cx: &mut Context) -> Operations {
-        let nodes = config.nodes.iter().map(|name| NodeRecord {
-            name: name.to_string(),
-            checked: true,
-            last_served: 0,
-        });
+    pub(crate) fn new(config: Config, cluster: &Cluster, cx: &mut Context) -> Operations {
+        let nodes = config
+            .nodes
+            .iter()
+            .enumerate()
+            .map(|(node, name)| NodeRecord {
+                name: name.to_string(),
+                checked: cluster.fleet.is_checked(node),
+                last_served: 0,
+            });
         Operations {
             rng: config.seed.fork("workload"),
             slots: Slots::new(config.concurrency, &mut cx.directory),
@@ -111,6 +115,12 @@ impl Operations {
     /// Marks a final read as superseded by a later one.
     pub(super) fn supersede(&mut self, op: usize) {
         self.history.operations[op].phase = Phase::Recovery;
+    }
+
+    /// Moves an idle client of the generator to its node in the current membership.
+    pub(crate) fn follow_membership(&mut self, slot: usize, cluster: &Cluster, cx: &mut Context) {
+        let node = cluster.fleet.membership().node_of_client(slot);
+        self.slots.move_to(slot, node, &mut cx.directory);
     }
 
     /// Asks the workload for the next operation of `slot`.
@@ -240,7 +250,7 @@ impl Operations {
         op
     }
 
-    /// Fails the slot's operation if its node is down. Returns `true` if it did.
+    /// Fails the slot's operation if its node is down or not a member. Returns `true` if it did.
     fn fail_if_down(
         &mut self,
         now: Time,
@@ -249,15 +259,19 @@ impl Operations {
         cx: &mut Context,
     ) -> bool {
         let node = self.slots.get(slot).node;
-        if cluster.fleet.is_up(node) {
+        let state = if !cluster.fleet.membership().contains(node) {
+            "not a member"
+        } else if !cluster.fleet.takes_requests(node) {
+            "down"
+        } else {
             return false;
-        }
+        };
 
         let name = cx.directory.node_name(node);
         let failure = Failure {
             outcome: Outcome::Fail,
             kind: CauseKind::NodeDown,
-            text: format!("{name} is down; nothing was sent"),
+            text: format!("{name} is {state}; nothing was sent"),
         };
         self.fail(now, slot, failure, cluster, cx);
         true
@@ -324,6 +338,11 @@ impl Operations {
         cluster: &Cluster,
         cx: &mut Context,
     ) {
+        // An adapter outlives its server, and reports what its client library has seen.
+        if cluster.fleet.has_servers() {
+            return;
+        }
+
         // A message that is in flight to a client counts as the reply to its operation.
         let answered: BTreeSet<Endpoint> = if awaits_replies {
             cluster.network.queued().map(|packet| packet.dest).collect()
@@ -512,9 +531,9 @@ impl Operations {
         self.peers.forget(node);
     }
 
-    /// Excludes a node that will never be up again from the checks of the final state.
-    pub(crate) fn on_node_lost(&mut self, node: usize) {
-        self.history.nodes[node].checked = false;
+    /// Includes a node in the checks of the final state, or excludes it.
+    pub(crate) fn set_checked(&mut self, node: usize, is_checked: bool) {
+        self.history.nodes[node].checked = is_checked;
     }
 
     /// Records that `endpoint`, if it is a node, replied to a request that was invoked at `invoked`.
@@ -545,7 +564,7 @@ impl Operations {
         self.is_liveness_fixed = true;
 
         let fleet = &cluster.fleet;
-        let first_lost = (0..fleet.len()).find(|&node| fleet.is_lost(node));
+        let first_lost = fleet.lost_members().next();
         let has_lost_majority = fleet.has_lost_majority();
         let timeout = (recovery_timeout / 2).max(self.timeout);
 
@@ -557,6 +576,8 @@ impl Operations {
                 && (has_lost_majority || cx.talks_to_peers(node))
             {
                 Silence::PeerDown(peer)
+            } else if fleet.has_servers() {
+                Silence::Adapter
             } else if responds_to_peers {
                 Silence::RespondsToPeers
             } else {

@@ -81,6 +81,12 @@ impl Operations {
             self.accept_for_program(now, &reply, &kind, cx)
         } else if kind == "error" {
             Err(parse_error(now, &reply, f, cx))
+        } else if self.is_read_across_restart(slot, cluster) {
+            Err(Failure {
+                outcome: Outcome::Fail,
+                kind: CauseKind::NodeDown,
+                text: "the server restarted during the read".to_owned(),
+            })
         } else if is_follow_up {
             self.accept_follow_up(now, &reply, cx)
         } else {
@@ -96,6 +102,19 @@ impl Operations {
         } else {
             ReplyOutcome::Accepted
         }
+    }
+
+    /// Returns `true` if either of two incarnations of a server may have answered the slot's read.
+    /// The checkers of sets expect the reads of one incarnation to be monotonic.
+    fn is_read_across_restart(&self, slot: usize, cluster: &Cluster) -> bool {
+        let Some(pending) = &self.slots.get(slot).pending else {
+            return false;
+        };
+        let operation = &self.history.operations[pending.op];
+        cluster.fleet.has_servers()
+            && operation.incarnation != cluster.fleet.incarnation(operation.node)
+            && self.workload.properties().final_state.is_some()
+            && self.workload.is_read_only(&pending.invocation)
     }
 
     /// Completes the operation of a client program, for which any reply but an `error` is a success.

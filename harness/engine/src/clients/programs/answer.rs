@@ -56,7 +56,7 @@ pub(super) fn deliver(slot: usize, packet: &Packet, cx: &mut Context) {
         None => cx.directory.name(packet.src),
     };
     cx.output(Output::Deliver {
-        node: cx.directory.node_count() + slot,
+        node: cx.directory.host_count() + slot,
         id: packet.id,
         src: src.clone(),
         body: packet.payload.body.clone(),

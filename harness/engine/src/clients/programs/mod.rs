@@ -14,7 +14,7 @@
 //!     └─── exit status 0 ────────────►│                             │
 //! ```
 //!
-//! The program of slot `i` is the driver's process `nodes + i`. Client programs are not part of the
+//! The program of slot `i` is the driver's process `hosts + i`. Client programs are not part of the
 //! [`Fleet`](crate::lifecycle::Fleet), so no process fault can select them.
 //!
 //! A client may write a request before it has read `final`. Only requests that follow `final_ok`
@@ -193,7 +193,7 @@ impl ClientPrograms {
     fn spawn_next(&mut self, cx: &mut Context) {
         if self.spawned < self.programs.len() {
             cx.output(Output::Start {
-                node: cx.directory.node_count() + self.spawned,
+                node: cx.directory.host_count() + self.spawned,
                 incarnation: 0,
                 wipe: false,
             });
@@ -427,7 +427,7 @@ impl ClientPrograms {
         if self.failure.is_none() {
             self.failure = Some(FailedProgram { slot, description });
             cx.output(Output::Kill {
-                node: cx.directory.node_count() + slot,
+                node: cx.directory.host_count() + slot,
                 power_loss: false,
             });
         }

@@ -31,7 +31,7 @@ impl Hazard {
                     let mut services = cluster.layout().service_endpoints();
                     services.any(|service| links.involves(service))
                 }
-                Action::Process { .. } => false,
+                Action::Process { .. } | Action::Operator { .. } => false,
             },
         }
     }

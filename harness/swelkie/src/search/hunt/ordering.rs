@@ -125,7 +125,7 @@ fn has_random_latency(plan: &faults::Plan) -> bool {
         || permanent.any(|condition| delays_randomly(&condition.fault))
         || scheduled.any(|fault| match &fault.action {
             Action::Link { fault, .. } => delays_randomly(fault),
-            Action::Process { .. } => false,
+            Action::Process { .. } | Action::Operator { .. } => false,
         })
 }
 

@@ -166,7 +166,7 @@ impl<'a> Calibration<'a> {
             startup_time: records.startup_time(patience(&response_times)),
             response_times,
             rejects_requests,
-            is_diskless: !self.fault_free.bin().is_empty() && !records.uses_disk,
+            is_diskless: self.fault_free.has_programs() && !records.uses_disk,
             traffic: records.traffic,
         })
     }

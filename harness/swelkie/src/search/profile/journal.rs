@@ -5,6 +5,8 @@ use std::io::{self, BufRead};
 use std::time::Duration;
 
 use swelkie_engine::journal::SegmentKind;
+use swelkie_engine::listed_actions;
+use swelkie_faults::Request;
 use swelkie_protocol::{Header, Time};
 use swelkie_spec::RunSpec;
 use swelkie_store::journal::{Event, InFlight, Lines, Record, SentMessage};
@@ -32,6 +34,8 @@ pub(super) struct Traffic {
     pub replies: BTreeMap<String, u64>,
     /// The names of the services that have replied.
     pub services: BTreeSet<String>,
+    /// The operator actions that the nodes have listed.
+    pub actions: Vec<Request>,
     /// `true` if any node sent a message to another node.
     pub has_peer_traffic: bool,
     /// `true` if any node accepted a TCP connection from another node.
@@ -158,6 +162,11 @@ impl JournalReader {
             return;
         };
 
+        // The adapter's replies stand for the traffic between a server and its clients.
+        if message.is_segment && recipient.is_none() {
+            return;
+        }
+
         // Only data shows the protocol at work. Handshakes would look like rare messages, and
         // retransmissions like timers.
         if let Some(segment) = message.segment() {
@@ -174,6 +183,9 @@ impl JournalReader {
         let kind = kind.as_deref();
         if recipient.is_none() && is_client(&message.dest) {
             count(&mut self.traffic.replies, kind);
+            if kind == Some("init_ok") {
+                self.add_actions(message);
+            }
             return;
         }
 
@@ -204,6 +216,14 @@ impl JournalReader {
             node.last_sender = None;
         }
         node.last_event = now;
+    }
+
+    fn add_actions(&mut self, init_ok: &SentMessage) {
+        for action in init_ok.body.and_then(listed_actions).unwrap_or_default() {
+            if !self.traffic.actions.contains(&action) {
+                self.traffic.actions.push(action);
+            }
+        }
     }
 
     fn index_of(&self, name: &str) -> Option<usize> {

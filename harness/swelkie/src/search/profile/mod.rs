@@ -19,6 +19,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use swelkie_faults::Request;
 use swelkie_spec::RunSpec;
 use swelkie_store::ExitStatus;
 use tracing::info;
@@ -82,6 +83,8 @@ pub(super) struct Profile {
     pub has_connections: bool,
     /// `true` if the nodes are programs, and left their data directories empty.
     pub is_diskless: bool,
+    /// The operator actions that the nodes list.
+    pub actions: Vec<Request>,
 }
 
 /// The part that a type of message plays in an exchange between nodes.
@@ -110,6 +113,7 @@ impl Default for Profile {
             has_peer_traffic: false,
             has_connections: false,
             is_diskless: false,
+            actions: Vec::new(),
         }
     }
 }
@@ -191,6 +195,7 @@ impl Profile {
         self.peer_messages.clone_from(&traffic.peer_messages);
         self.replies.clone_from(&traffic.replies);
         self.services.clone_from(&traffic.services);
+        self.actions.clone_from(&traffic.actions);
         self.roles = traffic.roles();
         self.has_peer_traffic = traffic.has_peer_traffic;
         self.has_connections = traffic.has_connections;

@@ -96,7 +96,7 @@ impl Sources {
 fn effect_of(fault: &Fault) -> Option<&LinkFault> {
     match &fault.action {
         Action::Link { fault, .. } if *fault != LinkFault::Reset => Some(fault),
-        Action::Link { .. } | Action::Process { .. } => None,
+        Action::Link { .. } | Action::Process { .. } | Action::Operator { .. } => None,
     }
 }
 

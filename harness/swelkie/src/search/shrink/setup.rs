@@ -187,6 +187,14 @@ impl FailingRun {
                 fault.reactive.after = None;
                 fault.at += end;
             }
+
+            // Without the other faults, an operator would draw another request.
+            let mut records = self.records(fault);
+            if let (Some(record), None) = (records.next(), records.last())
+                && let Some(request) = record.scope.request.clone()
+            {
+                fault.set_request(request, &self.setup.faults.cluster);
+            }
         }
 
         let mut reduced = self.setup.clone();

@@ -146,12 +146,17 @@ impl List<'_> {
             }
             List::Nodes => {
                 let mut nodes = setup.spec.nodes();
+                let first_spare = nodes.len() - setup.spec.spares.unwrap_or(0);
+                let spares = (first_spare..nodes.len())
+                    .filter(|node| !range.contains(node))
+                    .count();
                 nodes.drain(range);
-                if nodes.is_empty() {
+                if nodes.len() == spares {
                     return None;
                 }
                 let mut spec = setup.spec.clone();
                 spec.set_nodes(nodes);
+                spec.spares = (spares > 0).then_some(spares);
                 Some(setup.restricted_to(spec))
             }
         }

@@ -253,7 +253,8 @@ mod tests {
     fn every_kind_has_a_weight() {
         let weighted = [&OUTAGES[..], &RESETS, &CRASHES, &CONDITIONS].concat();
         for kind in FaultKind::ALL {
-            assert!(weighted.iter().any(|(other, _)| *other == kind), "{kind}");
+            let has_weight = weighted.iter().any(|(other, _)| *other == kind);
+            assert_eq!(has_weight, kind != FaultKind::Operator, "{kind}");
         }
     }
 }

@@ -11,18 +11,21 @@
 //! | `scenario` | one pattern of faults that has the run to itself, or none |
 //! | `load` | the length of the run, its clients and its latency |
 //! | `mix` | the kinds of fault |
-//! | `schedule`, `disk`, `services` | the times, triggers and targets of the faults |
+//! | `schedule`, `disk`, `services`, `adapters`, `operator` | the times, triggers and targets of the faults |
 //!
 //! Drawing is a pure function, so a seed means the same run for any `--jobs` and `--shard`. All
 //! times are in seconds, and are multiples of the node's [time scale](Profile::time_scale).
 //!
 //! A correct node must pass every run. Conditions that outlast the final heal (latency and disk
-//! latency) therefore stay far below the time scale, link faults spare clients, clock rates stay
+//! latency) therefore stay far below the time scale, link faults spare clients other than adapters,
+//! clock rates stay
 //! within 5%, and no fault wipes a disk.
 
+mod adapters;
 mod disk;
 mod load;
 mod mix;
+mod operator;
 mod random;
 mod scenario;
 mod schedule;
@@ -33,7 +36,7 @@ mod tests;
 use std::time::Duration;
 
 use rand::RngExt as _;
-use swelkie_engine::Rate;
+use swelkie_engine::{Interface, Rate};
 use swelkie_faults::FaultKind;
 use swelkie_faults::format::FaultTable;
 use swelkie_network::{LatencyShape, node_names};
@@ -84,7 +87,8 @@ fn is_opt_in(kind: FaultKind) -> bool {
         | FaultKind::Pause
         | FaultKind::Restart
         | FaultKind::Power
-        | FaultKind::Clock => false,
+        | FaultKind::Clock
+        | FaultKind::Operator => false,
     }
 }
 
@@ -164,17 +168,33 @@ impl Swarm<'_> {
     pub(super) fn draw(self, stage: Stage, seed: u64) -> Draw {
         let rng = &mut Seed(seed).fork("swarm");
         let load = self.draw_load(stage, rng);
-        let nodes = self.draw_nodes(stage, load.shape, rng);
+        let mut nodes = self.draw_nodes(stage, load.shape, rng);
+        let operator = self.draw_operator(stage, seed, &mut nodes);
         let setting = self.setting(&nodes, &load);
         let mix = self.draw_mix(stage, &setting, rng);
 
         let mut spec = self.draw_options(stage, &load, &mix, nodes.len(), rng);
         spec.seed = Some(Seed(seed));
 
-        let kinds = mix.kinds();
+        let mut kinds = mix.kinds();
         let service_fault = self.draw_service_fault(stage, seed, &setting);
         let has_service_fault = service_fault.is_some();
-        if kinds.is_empty() && !has_service_fault {
+
+        let mut extra_faults = Vec::from_iter(service_fault);
+        if stage == Stage::Swarm && self.given.interface() == Interface::Adapters {
+            extra_faults.extend(adapters::draw_faults(
+                seed,
+                &setting,
+                self.given.nemesis.as_deref(),
+            ));
+        }
+        if let Some(operator) = operator {
+            spec.spares = (operator.spares > 0).then_some(operator.spares);
+            kinds.push(FaultKind::Operator);
+            extra_faults.extend(operator.draw_faults(&setting));
+        }
+
+        if kinds.is_empty() && extra_faults.is_empty() {
             return Draw {
                 spec,
                 kinds,
@@ -188,7 +208,7 @@ impl Swarm<'_> {
             spec.nemesis_interval = Some(self.draw_nemesis_interval(rng));
         } else {
             let mut builder = ScheduleBuilder::new(rng, setting);
-            if let Some(fault) = service_fault {
+            for fault in extra_faults {
                 builder.include(fault);
             }
             let schedule = match stage {
@@ -279,20 +299,26 @@ impl Swarm<'_> {
             .map(Duration::as_secs_f64)
     }
 
-    /// Returns the names of the user's nodes, or else `default_count` names.
+    /// Returns the names of the user's nodes, or else of `default_count` members and the spares.
     fn nodes(self, default_count: usize) -> Vec<String> {
         let named = self.given.named_nodes();
         if named.is_empty() {
-            node_names(self.given.node_count.unwrap_or(default_count))
+            let spares = self.given.spares.unwrap_or(0);
+            node_names(
+                self.given
+                    .node_count
+                    .unwrap_or(default_count.saturating_add(spares)),
+            )
         } else {
             named
         }
     }
 
-    /// Returns the kinds of fault that can be injected.
+    /// Returns the kinds of fault that a [`Mix`] can have.
     fn available_kinds(self, node_count: usize) -> Vec<FaultKind> {
         FaultKind::ALL
             .into_iter()
+            .filter(|&kind| kind != FaultKind::Operator)
             .filter(|kind| match &self.given.nemesis {
                 Some(named) => named.contains(kind),
                 None => {
@@ -327,22 +353,25 @@ impl Swarm<'_> {
     /// Returns the names of the nodes. The swarm stage occasionally draws a large cluster, unless
     /// the user's options may depend on the number of nodes.
     fn draw_nodes(self, stage: Stage, shape: Shape, rng: &mut Rng) -> Vec<String> {
-        // Files and per-node programs may fit only one number of nodes.
-        let may_name_nodes = self.given.faults.is_some()
-            || self.given.topology.is_some()
-            || self
-                .given
-                .bin()
-                .iter()
-                .any(|program| program.node.is_some());
         let is_large = stage == Stage::Swarm
-            && !may_name_nodes
+            && !self.may_name_nodes()
             && rng.random_bool(large_cluster_chance(shape));
         self.nodes(if is_large {
             LARGE_CLUSTER
         } else {
             SMALL_CLUSTER
         })
+    }
+
+    /// Returns `true` if files or per-node programs may fit only one number of nodes.
+    fn may_name_nodes(self) -> bool {
+        self.given.faults.is_some()
+            || self.given.topology.is_some()
+            || self
+                .given
+                .bin()
+                .iter()
+                .any(|program| program.node.is_some())
     }
 
     fn draw_mix(self, stage: Stage, run: &Setting, rng: &mut Rng) -> Mix {

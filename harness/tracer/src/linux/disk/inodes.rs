@@ -181,6 +181,15 @@ impl Inodes {
     /// Records that the caller of the tracer has made an empty data `directory` at `time`. It keeps
     /// its real number, which a node can see before any file has changed.
     pub(crate) fn reset_directory(&mut self, directory: &Path, time: u64) {
+        // Initial data is a fresh copy, whose real inode numbers and times differ in every run.
+        _ = disk::walk(directory, &mut |path, file| {
+            if path != directory {
+                self.add(file, time);
+                self.has_changes = true;
+            }
+            Ok(())
+        });
+
         if let Ok(file) = directory.metadata() {
             let record = FileRecord {
                 file_type: libc::S_IFDIR,

@@ -48,7 +48,8 @@ impl ScheduleBuilder<'_> {
             | FaultKind::Pause
             | FaultKind::Restart
             | FaultKind::Power
-            | FaultKind::DiskError => {}
+            | FaultKind::DiskError
+            | FaultKind::Operator => {}
         }
     }
 

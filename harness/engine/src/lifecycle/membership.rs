@@ -1,0 +1,285 @@
+//! What the harness knows about the members of the cluster.
+//!
+//! ```text
+//!   Spare ─ add-node ─► Joining ─ ok ─► Member ─ remove-node ─► Leaving ─ ok ─► Removed
+//!     ▲                    │             ▲                        │
+//!     └───── refused ──────┘             └─────── refused ────────┘
+//! ```
+//!
+//! A request without a definite answer may take effect at any later time. From then on, only a
+//! success ends the uncertainty.
+
+use serde::Deserialize;
+use swelkie_faults::{Change, Request, Termination};
+use swelkie_protocol::Time;
+
+use super::{Fleet, Takedown};
+use crate::context::{Context, Effect};
+use crate::messaging::Packet;
+use crate::nemesis::Answer;
+use crate::violations::ViolationKind;
+
+/// The number of members below which no node is removed at random.
+const MIN_MEMBERS: usize = 3;
+/// The maximum number of actions in one `init_ok`.
+const MAX_ACTIONS: usize = 64;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Standing {
+    Spare,
+    Joining,
+    Member,
+    Leaving,
+    Removed,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Entry {
+    standing: Standing,
+    /// `true` while a request about the node awaits its answer.
+    is_pending: bool,
+    /// The latest change that may take effect without the harness being told.
+    unconfirmed: Option<Change>,
+}
+
+/// The membership of each node, by index.
+#[derive(Clone, Debug)]
+pub struct Membership {
+    entries: Vec<Entry>,
+    /// The number of members at the start, which are the first nodes.
+    founders: usize,
+}
+
+impl Membership {
+    pub(super) fn new(node_count: usize, spares: usize) -> Membership {
+        let founders = node_count - spares;
+        let entries = (0..node_count).map(|node| Entry {
+            standing: if node < founders {
+                Standing::Member
+            } else {
+                Standing::Spare
+            },
+            is_pending: false,
+            unconfirmed: None,
+        });
+        Membership {
+            entries: entries.collect(),
+            founders,
+        }
+    }
+
+    /// Returns `true` if `node` is known to be a member.
+    #[must_use]
+    pub fn contains(&self, node: usize) -> bool {
+        self.entries[node].standing == Standing::Member
+    }
+
+    /// Iterates over the nodes that are known to be members. There is at least one.
+    pub fn members(&self) -> impl Iterator<Item = usize> {
+        (0..self.entries.len()).filter(|&node| self.contains(node))
+    }
+
+    /// Iterates over the members, as if no unconfirmed change had taken effect.
+    pub fn last_confirmed(&self) -> impl Iterator<Item = usize> {
+        (0..self.entries.len()).filter(|&node| {
+            matches!(
+                self.entries[node].standing,
+                Standing::Member | Standing::Leaving
+            )
+        })
+    }
+
+    /// Returns `true` if `node` was a member at the start.
+    #[must_use]
+    pub fn is_founder(&self, node: usize) -> bool {
+        node < self.founders
+    }
+
+    /// Returns `true` if all nodes have been members from the start.
+    #[must_use]
+    pub fn is_fixed(&self) -> bool {
+        (0..self.entries.len()).all(|node| self.is_founder(node) && self.contains(node))
+    }
+
+    /// Iterates over the nodes that may or may not be members.
+    pub fn uncertain(&self) -> impl Iterator<Item = usize> {
+        (0..self.entries.len()).filter(|&node| self.is_uncertain(node))
+    }
+
+    pub(super) fn is_uncertain(&self, node: usize) -> bool {
+        matches!(
+            self.entries[node].standing,
+            Standing::Joining | Standing::Leaving
+        )
+    }
+
+    /// Returns `true` if `node` is known to be or to have been a member.
+    #[must_use]
+    pub fn has_joined(&self, node: usize) -> bool {
+        self.contains(node) || self.may_have_left(node)
+    }
+
+    pub(crate) fn may_have_left(&self, node: usize) -> bool {
+        matches!(
+            self.entries[node].standing,
+            Standing::Leaving | Standing::Removed
+        )
+    }
+
+    /// Returns the node of the client in `slot`. The members share the clients of the other nodes.
+    pub(crate) fn node_of_client(&self, slot: usize) -> usize {
+        let usual = slot % self.entries.len();
+        if self.contains(usual) {
+            return usual;
+        }
+
+        let members: Vec<usize> = self.members().collect();
+        members[slot % members.len()]
+    }
+
+    /// Returns the reason why `change` cannot be requested for `node` now, as a verb phrase.
+    pub(crate) fn obstacle(&self, change: Change, node: usize) -> Option<&'static str> {
+        let entry = self.entries[node];
+        match (change, entry.standing) {
+            _ if entry.is_pending => Some("was the subject of another request"),
+            (Change::Remove, Standing::Member) if self.members().count() == 1 => {
+                Some("was the last member")
+            }
+            (Change::Add, Standing::Spare | Standing::Joining)
+            | (Change::Remove, Standing::Member | Standing::Leaving) => None,
+            (Change::Add, _) => Some("was not a spare (see --spares)"),
+            (Change::Remove, _) => Some("was not known to be a member"),
+        }
+    }
+
+    /// Returns the nodes from which the subject of `change` is drawn.
+    pub(crate) fn candidates(&self, change: Change) -> Vec<usize> {
+        let can_shrink = self.members().count() > MIN_MEMBERS.min(self.founders);
+
+        let mut nodes: Vec<usize> = (0..self.entries.len()).collect();
+        nodes.retain(|&node| self.obstacle(change, node).is_none());
+        // A late `add-node` could undo the removal of its node.
+        nodes.retain(|&node| {
+            !self.contains(node) || (can_shrink && self.entries[node].unconfirmed.is_none())
+        });
+        nodes
+    }
+
+    fn begin(&mut self, change: Change, node: usize) {
+        let entry = &mut self.entries[node];
+        entry.is_pending = true;
+        entry.standing = match change {
+            Change::Add => Standing::Joining,
+            Change::Remove => Standing::Leaving,
+        };
+    }
+
+    fn complete(&mut self, change: Change, node: usize, answer: Answer) {
+        let entry = &mut self.entries[node];
+        entry.is_pending = false;
+
+        let (before, after) = match change {
+            Change::Add => (Standing::Spare, Standing::Member),
+            Change::Remove => (Standing::Member, Standing::Removed),
+        };
+        match answer {
+            Answer::Accepted => entry.standing = after,
+            Answer::Refused if entry.unconfirmed != Some(change) => entry.standing = before,
+            Answer::Refused | Answer::Unknown => entry.unconfirmed = Some(change),
+        }
+    }
+}
+
+/// Returns the actions that the body of an `init_ok` lists, or `None` if the list is malformed.
+#[must_use]
+pub fn listed_actions(init_ok: &[u8]) -> Option<Vec<Request>> {
+    #[derive(Deserialize)]
+    struct InitOk {
+        actions: Option<Vec<String>>,
+    }
+
+    let reply: InitOk = serde_json::from_slice(init_ok).ok()?;
+    let names = reply.actions.unwrap_or_default();
+    if names.len() > MAX_ACTIONS {
+        return None;
+    }
+    names.iter().map(|name| Request::named(name)).collect()
+}
+
+impl Fleet {
+    pub(crate) fn membership(&self) -> &Membership {
+        &self.membership
+    }
+
+    /// Returns the actions that `node` or its adapter listed in its latest `init_ok`.
+    pub(crate) fn actions(&self, node: usize) -> &[Request] {
+        &self.nodes[node].actions
+    }
+
+    pub(super) fn record_actions(&mut self, now: Time, init_ok: &Packet, cx: &mut Context) {
+        let node = init_ok.src.index();
+        match listed_actions(init_ok.payload.body.as_bytes()) {
+            Some(actions) => self.nodes[node].actions = actions,
+            None => cx.record_violation(now, node, ViolationKind::MalformedReply, || {
+                format!(
+                    "replied to init with invalid `actions`; expected a list of up to {MAX_ACTIONS} \
+                     names of letters, digits, `_` or `-`"
+                )
+            }),
+        }
+    }
+
+    /// Records that `change` is being requested for `node`. It must have no [`Membership::obstacle`].
+    pub(crate) fn begin_change(&mut self, change: Change, node: usize, cx: &mut Context) {
+        self.membership.begin(change, node);
+        cx.emit(Effect::MembershipChanged { node });
+    }
+
+    /// Records the `answer` to the request of [`Fleet::begin_change`].
+    pub(crate) fn complete_change(
+        &mut self,
+        now: Time,
+        (change, node): (Change, usize),
+        answer: Answer,
+        cx: &mut Context,
+    ) {
+        let was_withheld = self.is_withheld(node);
+        self.membership.complete(change, node, answer);
+        self.mark_disturbed(now, &[node]);
+        cx.emit(Effect::MembershipChanged { node });
+
+        if was_withheld {
+            self.restart_if_released(node, cx);
+        } else if self.membership.entries[node].standing == Standing::Removed {
+            // The process keeps running, because a removed node may still disturb the members.
+            self.keep_down(node, cx);
+        }
+    }
+
+    /// Returns `true` if the node need not come up, because it may not be a member.
+    pub(super) fn may_refuse_init(&self, node: usize) -> bool {
+        self.membership.is_uncertain(node) || self.membership.may_have_left(node)
+    }
+
+    /// Takes a node down for good, without blaming it.
+    pub(super) fn retire(&mut self, node: usize, cx: &mut Context) {
+        // The node may know of its removal, whatever the operator is told.
+        if self.membership.may_have_left(node) {
+            self.membership.entries[node].unconfirmed = Some(Change::Remove);
+        }
+
+        self.keep_down(node, cx);
+        let takedown = Takedown {
+            termination: Termination::Forced,
+            awaits_replies: false,
+        };
+        self.take_down(node, takedown, cx);
+    }
+
+    /// Handles the exit of a node that may have been removed.
+    pub(super) fn on_exit_after_removal(&mut self, node: usize, cx: &mut Context) {
+        self.membership.entries[node].unconfirmed = Some(Change::Remove);
+        self.keep_down(node, cx);
+        self.mark_exited(node, cx);
+    }
+}

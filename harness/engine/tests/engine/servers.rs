@@ -1,0 +1,85 @@
+//! Nodes that are servers. The processes 4 to 7 are the adapters of the nodes 0 to 3.
+
+use swelkie_checkers::Outcome;
+use swelkie_engine::{Config, EndReason, Excuse, Interface, Output};
+
+use crate::driver::{Reaction, run, seconds};
+use crate::operator::{ADD, obey, with_spare};
+
+fn servers(faults: &[&str]) -> Config {
+    let mut config = with_spare(faults);
+    config.options.interface = Interface::Adapters;
+    config
+}
+
+#[test]
+fn faults_spare_adapters_and_their_requests() {
+    let faults = [
+        r#"{ kind = "kill", targets = "n0", at = "1s", for = "2s" }"#,
+        r#"{ kind = "pause", targets = "n1", at = "1s", for = "2s" }"#,
+        r#"{ kind = "partition", between = ["clients", "n2"] }"#,
+    ];
+    let mut inits = Vec::new();
+    let run = run(servers(&faults), |delivery| {
+        assert!(delivery.node >= 4);
+        if delivery.is("init") {
+            inits.push(delivery.body["node_id"].clone());
+        }
+        obey(delivery)
+    });
+
+    assert_eq!(inits, ["n0", "n1", "n2"]);
+    assert_eq!(run.outcome.restarts, 1);
+    assert!(
+        run.outcome
+            .history
+            .operations
+            .iter()
+            .all(|operation| operation.outcome == Outcome::Ok)
+    );
+}
+
+#[test]
+fn spare_starts_only_once_it_is_added() {
+    let kill = r#"{ kind = "power", targets = "n3", for = "1s" }"#;
+    let run = run(servers(&[kill, ADD]), obey);
+    let commands = run.times_of(|command| {
+        matches!(
+            command,
+            Output::Start { node: 3 | 7, .. } | Output::Kill { .. }
+        )
+    });
+    assert_eq!(commands, [seconds(2); 2]);
+}
+
+#[test]
+fn failure_of_an_adapter_is_not_a_violation() {
+    let crashed = run(servers(&[]), |delivery| {
+        if delivery.is("echo") {
+            Reaction::Exit
+        } else {
+            obey(delivery)
+        }
+    });
+    let silent = run(servers(&[]), |_| Reaction::Ignore);
+    for outcome in [crashed.outcome, silent.outcome] {
+        assert!(matches!(outcome.end_reason, EndReason::ClientFailed { .. }));
+        assert_eq!(outcome.violations.iter().count(), 0);
+    }
+}
+
+#[test]
+fn hanging_adapters_excuse_the_servers() {
+    let run = run(servers(&[]), |delivery| {
+        if delivery.time > seconds(5) {
+            Reaction::Ignore
+        } else {
+            obey(delivery)
+        }
+    });
+    assert_eq!(run.outcome.history.silences.len(), 3);
+    assert_eq!(
+        run.outcome.progress.unwrap().excuse,
+        Some(Excuse::SilentAdapters)
+    );
+}
