@@ -7,6 +7,7 @@
 mod external;
 pub(crate) mod headline;
 mod majorities;
+mod membership;
 mod metrics;
 mod outages;
 mod progress;
@@ -212,6 +213,9 @@ fn add_evidence(run: &FinishedRun, analysis: &mut JournalAnalysis, anomaly: &mut
     {
         let _ = write!(anomaly.text, "\n{path}");
     }
+    if let Some(changes) = membership::describe_changes(run, anomaly) {
+        let _ = write!(anomaly.text, "\n{changes}");
+    }
     if let Some(faults) = sockets::describe_faults(run, anomaly) {
         let _ = write!(anomaly.text, "\n{faults}");
     }
@@ -327,7 +331,12 @@ fn conclude(
     let records = Records {
         history: &run.history,
         faults: &run.faults,
-        propagation: analysis.propagation.as_ref(),
+        // The causes of missing values take a node that is not checked for one that went down.
+        propagation: if run.membership.is_fixed() {
+            analysis.propagation.as_ref()
+        } else {
+            None
+        },
         requests: &analysis.requests,
     };
     let mut causes = find_causes(verdict, &records);

@@ -39,7 +39,7 @@ pub(super) fn of_run(
         ineffective_link_faults(run, &faults, requirements),
         ineffective_disk_errors(&faults),
         ineffective_requests(run),
-        uncertain_members(run),
+        super::membership::warning(run),
         unstarted_faults(&faults),
         harness_stalls(&run.suspensions),
         requirements
@@ -141,25 +141,6 @@ fn ineffective_requests(run: &FinishedRun) -> Option<Warning> {
         .find_map(|fault| fault.notes.last())?;
     let text = format!("none of this run's operator requests succeeded: {note}");
     Some(Warning::new(WarningKind::IneffectiveFaults, text).about(FaultKind::Operator.name()))
-}
-
-/// Warns about the nodes that were not checked because their membership is unknown.
-fn uncertain_members(run: &FinishedRun) -> Option<Warning> {
-    let names: Vec<&str> = run
-        .membership
-        .uncertain()
-        .map(|node| run.nodes[node].as_str())
-        .collect();
-    if names.is_empty() || run.end_reason != EndReason::Complete {
-        return None;
-    }
-
-    let text = format!(
-        "the final checks left out {}: a change of membership had no definite outcome, and no retry \
-         succeeded",
-        names.join(", ")
-    );
-    Some(Warning::new(WarningKind::Schedule, text).about(FaultKind::Operator.name()))
 }
 
 /// Warns if the `disk-error` faults tested nothing.
@@ -293,7 +274,7 @@ fn untested_recoveries(run: &FinishedRun, source: Source) -> impl Iterator<Item 
 
     let mut is_tested: BTreeMap<&str, bool> = BTreeMap::new();
     for fault in &run.faults {
-        if fault.origin == Origin::Random {
+        if fault.origin == Origin::Random && fault.scope.action != FaultKind::Operator {
             let healed_under_load = match (fault.end, last_operation) {
                 (Some(end), Some(last)) => end.nanos() <= last.invoked,
                 _ => false,

@@ -8,7 +8,7 @@ import { escapeText, formatExactTime } from "./text.js";
 /** The label of each kind of note. */
 const NOTE_LABELS = {
   [EVENT.faultStart]: "fault",
-  [EVENT.faultEnd]: "heal",
+  [EVENT.faultEnd]: "end",
   [EVENT.start]: "start",
   [EVENT.exit]: "exit",
   [EVENT.log]: "log",

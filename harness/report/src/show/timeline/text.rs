@@ -146,7 +146,7 @@ impl Line {
     fn for_fault(fault: &Fault) -> Line {
         let label = match fault.edge {
             FaultEdge::Start => "fault",
-            FaultEdge::End => "heal",
+            FaultEdge::End => "end",
         };
         let text = format!("{} ({})", safe(&fault.summary), safe(&fault.name));
         Line::new("", label, HINT, text)

@@ -1,0 +1,52 @@
+//! Reports the changes of membership that bear on a verdict.
+
+use swelkie_checkers::Anomaly;
+use swelkie_engine::{Answer, EndReason, FinishedRun};
+use swelkie_faults::FaultKind;
+use swelkie_protocol::text::list;
+use swelkie_store::report::{Warning, WarningKind};
+
+use crate::propagation::is_missing_value;
+
+/// The maximum number of changes or nodes in a list.
+const MAX_LISTED: usize = 5;
+
+/// Returns a sentence that lists the confirmed changes, if `anomaly` is about a missing value.
+pub(super) fn describe_changes(run: &FinishedRun, anomaly: &Anomaly) -> Option<String> {
+    if !is_missing_value(anomaly) {
+        return None;
+    }
+
+    let mut changes = Vec::new();
+    for fault in run
+        .faults
+        .iter()
+        .filter(|fault| fault.answer() == Some(Answer::Accepted))
+    {
+        if let (Some(request), Some(end)) = (&fault.scope.request, fault.end)
+            && request.change().is_some()
+        {
+            changes.push(format!("{request} at {end}"));
+        }
+    }
+    (!changes.is_empty()).then(|| format!("Confirmed changes: {}.", list(&changes, MAX_LISTED)))
+}
+
+/// Warns about the nodes that were not checked because their membership is unknown.
+pub(super) fn warning(run: &FinishedRun) -> Option<Warning> {
+    let names: Vec<&str> = run
+        .membership
+        .uncertain()
+        .map(|node| run.nodes[node].as_str())
+        .collect();
+    if names.is_empty() || run.end_reason != EndReason::Complete {
+        return None;
+    }
+
+    let text = format!(
+        "the final checks left out {}: a change of membership had no definite outcome, and no retry \
+         succeeded",
+        list(&names, MAX_LISTED)
+    );
+    Some(Warning::new(WarningKind::Schedule, text).about(FaultKind::Operator.name()))
+}
