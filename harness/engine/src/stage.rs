@@ -73,12 +73,14 @@ pub enum EndReason {
         /// The last lines of the node's stderr.
         stderr_tail: String,
     },
-    /// A client program crashed, broke the protocol or missed a deadline.
+    /// A client program or an adapter crashed, broke the protocol or missed a deadline.
     ClientFailed {
         /// A description of the failure, which starts with the client's id.
         description: String,
         /// The last few lines of the client's stderr.
         stderr_tail: String,
+        /// The last few lines of the log of a server for which an adapter has waited in vain.
+        server_tail: String,
     },
     /// The nodes caused a [message storm](crate::storm).
     Storm(StormEvidence),

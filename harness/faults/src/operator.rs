@@ -4,13 +4,13 @@ use std::fmt;
 use std::time::Duration;
 
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 use serde_json::{Map, Value};
 
 use crate::action::Action;
 use crate::cluster::Participants;
 use crate::describe;
-use crate::pattern::Pattern;
+use crate::pattern::{Pattern, inline_toml};
 use crate::plan::{Fault, Origin};
 use crate::reactive::Reactive;
 use crate::scope::Scope;
@@ -19,7 +19,7 @@ use crate::scope::Scope;
 const MAX_NAME_LEN: usize = 64;
 
 /// The body of an operator's request. Its `type` names the action.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(try_from = "Pattern")]
 #[schemars(extend("required" = ["type"]))]
 pub struct Request(Pattern);
@@ -114,6 +114,15 @@ impl TryFrom<Pattern> for Request {
     }
 }
 
+/// Writes the `type` first, as a person would.
+impl Serialize for Request {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut fields = Vec::from_iter(self.fields());
+        fields.sort_by_key(|(key, _)| *key != "type");
+        serializer.collect_map(fields)
+    }
+}
+
 fn is_plain(name: &str) -> bool {
     (1..=MAX_NAME_LEN).contains(&name.len())
         && name
@@ -127,7 +136,7 @@ impl fmt::Display for Request {
         match (self.fields().len(), self.subject()) {
             (1, _) => f.write_str(self.name()),
             (2, Some(subject)) => write!(f, "{} {subject}", self.name()),
-            _ => self.0.fmt(f),
+            _ => f.write_str(&inline_toml(self)),
         }
     }
 }

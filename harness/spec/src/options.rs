@@ -162,14 +162,14 @@ options! {
     /// Run this workload
     Workload("workload") => workload: String = NAME;
 
+    /// With --sim, run this program on each node; --bin is then its client adapter, on another host
+    Server("server") => server: PathBuf = PATH;
     /// Test this program; NODE=PATH sets the program of one node (repeatable)
     Bin("bin") => bin: Vec<Program> = List(PROGRAM, Shorthand::Table);
 
     /// Test a built-in node, such as flood or flood-retry:retry=50ms (see `swelkie list nodes`)
     Builtin("builtin") => builtin: String = NAME;
 
-    /// With --sim, run this program on each node; --bin is then its client adapter, on another host
-    Server("server") => server: PathBuf = PATH;
     /// Simulate in virtual time: much faster, and deterministic for a given seed
     Sim("sim") => sim: bool = SWITCH;
 

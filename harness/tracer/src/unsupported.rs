@@ -136,6 +136,9 @@ impl Tracer {
     pub fn file_outside(&self, _: &Path) -> Option<String> {
         match self.0 {}
     }
+    pub fn resolve_refusals(&mut self, _: usize) {
+        match self.0 {}
+    }
     pub fn refusals(&self, _: usize) -> Refusals {
         match self.0 {}
     }

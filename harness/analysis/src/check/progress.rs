@@ -350,6 +350,10 @@ impl<'a> Stall<'a> {
                 reason: format!("it is unknown whether {} is a member", self.run.nodes[node]),
                 help: "reply with a success to a change of membership that is already in effect",
             },
+            Excuse::UnprovenAdapter => Doubt {
+                reason: "the adapters have never completed such an operation".to_owned(),
+                help: "see the errors above, and the logs of the adapters",
+            },
             Excuse::SilentAdapters => Doubt {
                 reason: "the adapters may have hung instead of the servers".to_owned(),
                 help: "give the adapter's client library a timeout below --rpc-timeout",

@@ -240,16 +240,21 @@ fn describe_closed_ports(run: &FinishedRun) -> Option<String> {
         })
         .partition(|port| port.is_loopback_only);
 
+    let callers = if run.directory.has_adapters() {
+        "adapters or peers"
+    } else {
+        "peers"
+    };
     if !loopback.is_empty() {
         Some(format!(
-            "peers tried to reach {}, where the server listened only on localhost; make it listen \
+            "{callers} tried to reach {}, where the server listened only on localhost; make it listen \
              on 0.0.0.0 or on its node's id",
             list_ports(run, &loopback)
         ))
     } else if !others.is_empty() {
         let ports = list_ports(run, &others);
         Some(format!(
-            "peers tried to reach {ports}, where nothing ever listened"
+            "{callers} tried to reach {ports}, where nothing ever listened"
         ))
     } else {
         None

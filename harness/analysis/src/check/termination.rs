@@ -45,10 +45,16 @@ pub(super) fn check(run: &FinishedRun) -> Verdict {
         EndReason::ClientFailed {
             description,
             stderr_tail,
+            server_tail,
         } => {
             let mut anomaly =
                 Anomaly::new(AnomalyKind::ClientFailed, format!("client {description}"));
             stderr::append_tail(&mut anomaly.text, stderr_tail);
+            stderr::append(
+                &mut anomaly.text,
+                "\nthe server's log ends with:",
+                server_tail.trim(),
+            );
             anomaly.time = Some(end.nanos());
             verdict.add_anomaly(Validity::Unknown, anomaly);
         }

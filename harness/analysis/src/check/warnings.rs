@@ -6,7 +6,7 @@ use std::time::Duration;
 use rustc_hash::FxHashSet;
 use swelkie_checkers::coverage::Source;
 use swelkie_checkers::{Nanos, Outcome, Phase, Validity, Verdict};
-use swelkie_engine::{EndReason, FaultRecord, FinishedRun, LateConvergence, Suspension};
+use swelkie_engine::{Answer, EndReason, FaultRecord, FinishedRun, LateConvergence, Suspension};
 use swelkie_faults::{FaultKind, Origin};
 use swelkie_network::Role;
 use swelkie_protocol::text::counted;
@@ -128,7 +128,10 @@ fn ineffective_requests(run: &FinishedRun) -> Option<Warning> {
         .iter()
         .filter(|fault| fault.scope.action == FaultKind::Operator)
         .collect();
-    if requests.iter().any(|fault| fault.affected > 0) {
+    if requests
+        .iter()
+        .any(|fault| fault.answer() == Some(Answer::Accepted))
+    {
         return None;
     }
 

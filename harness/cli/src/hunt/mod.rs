@@ -54,7 +54,8 @@ help: pass --sim to see the command that simulates them in a container";
         argument.help("Execute N runs in parallel [default: one per core, or three if they are live]")
     }),
     mut_args(list_only(&[
-        Key::Workload, Key::Bin, Key::Builtin, Key::Args, Key::NodeCount, Key::Nemesis, Key::Seed,
+        Key::Workload, Key::Server, Key::Bin, Key::Builtin,
+        Key::Args, Key::NodeCount, Key::Nemesis, Key::Seed,
     ])),
     mut_arg("shrink", |argument| argument.hide(true)),
 )]

@@ -45,8 +45,10 @@ pub(super) fn summary(
     harness: &Harness,
 ) -> HuntSummary {
     let coverage = &report.coverage;
-    let needs_assertions =
-        report.findings.is_empty() && !coverage.has_assertions && spec.has_programs();
+    let needs_assertions = report.findings.is_empty()
+        && !coverage.has_assertions
+        && spec.bin.is_some()
+        && spec.server.is_none();
 
     let mut warnings: Vec<String> = shard_problems.iter().map(ToString::to_string).collect();
     warnings.extend(coverage.warnings.lines());

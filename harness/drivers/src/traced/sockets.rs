@@ -43,6 +43,11 @@ impl Driver<'_> {
     pub(super) fn report_socket_commands(&mut self, process: &TracedProcess) -> bool {
         let commands = self.tracer.take_socket_commands(process.tracer_index);
         let has_sent = commands.iter().any(swelkie_tracer::is_send);
+        // A server shows with its traffic what other nodes show with their messages.
+        if has_sent && self.engine.is_server(process.id.node) {
+            self.tracer.resolve_refusals(process.tracer_index);
+        }
+
         for command in commands {
             self.report(Input::Socket {
                 node: process.id.node,

@@ -13,7 +13,7 @@
 
 use std::time::Duration;
 
-use swelkie_checkers::{Anomaly, CauseKind, History, Operation, Phase, Silence, liveness};
+use swelkie_checkers::{Anomaly, CauseKind, History, Operation, Outcome, Phase, Silence, liveness};
 use swelkie_network::LinkFault;
 use swelkie_protocol::Time;
 use swelkie_workloads::Workload;
@@ -68,6 +68,8 @@ pub enum Excuse {
     UncertainMember(usize),
     /// No adapter replied, and so the adapters may have hung instead of the servers.
     SilentAdapters,
+    /// An adapter may be wrong, because the stalled operation has never worked.
+    UnprovenAdapter,
     /// The data of the node with this index was wiped.
     Wiped(usize),
     /// The node with this index was killed, and had stored nothing on disk or in a service.
@@ -417,6 +419,16 @@ impl ProgressPhase {
             unfinished: self.prober.pending(),
             ..self.record
         };
+
+        let has_worked = record.stalled.iter().any(|probe| {
+            history
+                .operations
+                .iter()
+                .any(|operation| operation.f == probe.f && operation.outcome == Outcome::Ok)
+        });
+        if cluster.fleet.has_servers() && !record.stalled.is_empty() && !has_worked {
+            record.excuse.get_or_insert(Excuse::UnprovenAdapter);
+        }
 
         if self.is_majority_phase {
             record

@@ -171,11 +171,13 @@ impl Fleet {
             return;
         }
 
+        // The exit of the server brings its log, which may show why it was not ready.
+        if self.is_alive(node) {
+            self.retire(node, cx);
+        }
         let problem = format!(
-            "did not reply to {request} within {}; see the log of {} for whether the server was \
-             ready (use --init-timeout to wait longer)",
-            exact_duration(self.init_timeout),
-            cx.directory.node_name(node)
+            "did not reply to {request} within {} (use --init-timeout to wait longer)",
+            exact_duration(self.init_timeout)
         );
         self.fail_adapter(node, problem, cx);
     }
@@ -225,6 +227,7 @@ impl Fleet {
             );
         } else {
             self.nodes[node].adapter = AdapterStatus::Ready;
+            self.nodes[node].unready_tail.clear();
             self.on_server_ready(now, node, cx);
         }
         ControlReply::Awaited
@@ -246,7 +249,7 @@ impl Fleet {
                 cx.send(cx.control, Endpoint(node as u32), init);
             }
             Input::SpawnFailed { error, .. } => {
-                end_run(
+                self.end_run(
                     node,
                     &format!("could not be started: {error}"),
                     String::new(),
@@ -256,15 +259,15 @@ impl Fleet {
             Input::Exited {
                 exit, stderr_tail, ..
             } => match &self.nodes[node].adapter {
-                AdapterStatus::Failed(problem) => end_run(node, problem, stderr_tail, cx),
-                _ => end_run(node, &exit.to_string(), stderr_tail, cx),
+                AdapterStatus::Failed(problem) => self.end_run(node, problem, stderr_tail, cx),
+                _ => self.end_run(node, &exit.to_string(), stderr_tail, cx),
             },
             Input::SimulatorLimit {
                 reason,
                 stderr_tail,
                 ..
             } => {
-                end_run(
+                self.end_run(
                     node,
                     &format!("cannot be simulated: {reason}"),
                     stderr_tail,
@@ -294,18 +297,19 @@ impl Fleet {
             power_loss: false,
         });
     }
-}
 
-/// Ends the run because of a `problem` of the adapter of `node`.
-fn end_run(node: usize, problem: &str, stderr_tail: String, cx: &mut Context) {
-    let directory = &cx.directory;
-    let adapter = directory.name(directory.host_endpoint(directory.recipient(node)));
-    let description = format!(
-        "{adapter}, the adapter of {}, {problem}",
-        directory.node_name(node)
-    );
-    cx.finish(EndReason::ClientFailed {
-        description,
-        stderr_tail,
-    });
+    /// Ends the run because of a `problem` of the adapter of `node`.
+    fn end_run(&self, node: usize, problem: &str, stderr_tail: String, cx: &mut Context) {
+        let directory = &cx.directory;
+        let adapter = directory.name(directory.host_endpoint(directory.recipient(node)));
+        let description = format!(
+            "{adapter}, the adapter of {}, {problem}",
+            directory.node_name(node)
+        );
+        cx.finish(EndReason::ClientFailed {
+            description,
+            stderr_tail,
+            server_tail: self.nodes[node].unready_tail.clone(),
+        });
+    }
 }

@@ -21,6 +21,7 @@ use swelkie_workloads::ReplyFields;
 
 use super::Fleet;
 use super::control::RequestId;
+use super::servers::AdapterStatus;
 use super::state::{NodeStatus, Stdin};
 use crate::context::{Context, Effect};
 use crate::io::{Exit, Output};
@@ -377,6 +378,9 @@ impl Fleet {
         state.is_paused = false;
         state.is_stopping = false;
         state.partial_line = None;
+        if !matches!(state.adapter, AdapterStatus::Absent | AdapterStatus::Ready) {
+            stderr_tail.clone_into(&mut state.unready_tail);
+        }
 
         let state = &self.nodes[node];
         match state.status {

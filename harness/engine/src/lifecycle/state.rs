@@ -85,6 +85,8 @@ pub(super) struct NodeState {
     pub incarnation: u32,
     pub was_spawned: bool,
     pub adapter: AdapterStatus,
+    /// The end of the log of a server's latest process, if that has exited and was never ready.
+    pub unready_tail: String,
     /// The actions that the latest `init_ok` listed.
     pub actions: Vec<Request>,
 

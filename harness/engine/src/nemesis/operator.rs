@@ -45,6 +45,8 @@ pub(crate) struct Operator {
 /// The progress of one activation's request.
 struct Call {
     body: Body,
+    /// `true` if the schedule has chosen the recipients.
+    has_targets: bool,
     /// The change of membership and its subject.
     change: Option<(Change, usize)>,
     /// The node for whose answer each client waits.
@@ -165,6 +167,7 @@ impl Nemesis {
         let is_retry = self.operator.has_retried;
         let call = Call {
             body: Body::encode(request.fields()).with_field("msg_id", "1"),
+            has_targets: !nodes.is_empty(),
             change,
             awaited: BTreeMap::new(),
             alternatives,
@@ -264,7 +267,7 @@ impl Nemesis {
     fn note_answer(&mut self, index: usize, node: usize, answer: Answer, detail: String) {
         let call = self.call_mut(index);
         call.answer = call.answer.max(answer);
-        if answer == Answer::Accepted {
+        if answer != Answer::Refused {
             self.mark_affected(index, node);
         }
 
@@ -309,7 +312,26 @@ impl Nemesis {
 
         let record = &mut self.activations[index].record;
         record.end = Some(now);
-        let outcome = format!("{}: {}", record.summary, call.answer);
+        if call.answer == Answer::Accepted && !call.has_targets {
+            // The search for a member that accepts the request is of no interest.
+            record.notes.retain(|note| {
+                !matches!(
+                    note,
+                    FaultNote::Answered {
+                        answer: Answer::Refused,
+                        ..
+                    }
+                )
+            });
+        }
+
+        let answers: Vec<String> = record
+            .notes
+            .iter()
+            .filter(|note| matches!(note, FaultNote::Answered { .. }))
+            .map(ToString::to_string)
+            .collect();
+        let outcome = format!("{}: {}", record.summary, answers.join("; "));
         cx.journal
             .record_fault(now, FaultEdge::End, &record.name, &outcome);
         self.note_ended(now, index);
@@ -378,7 +400,7 @@ fn draw_action<'a>(
 fn no_candidate(change: Change) -> &'static str {
     match change {
         Change::Add => "there was no spare to add (see --spares)",
-        Change::Remove => "the cluster could not do without a member (see --spares)",
+        Change::Remove => "there were too few confirmed members to remove one at random",
     }
 }
 

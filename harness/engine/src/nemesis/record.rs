@@ -37,7 +37,7 @@ pub struct FaultRecord {
     #[serde(rename = "end_ns")]
     pub end: Option<Time>,
     /// Number of connections (for a reset), messages (for another link fault)
-    /// or nodes (for a process fault) that were affected.
+    /// or nodes (for a process fault) that were affected. A request affects the nodes that do not refuse it.
     pub affected: u64,
     /// The indices of the nodes that a process fault affected.
     #[serde(skip)]
@@ -88,6 +88,31 @@ impl FaultRecord {
         } else {
             counted(self.affected, "node", "nodes")
         }
+    }
+
+    /// Returns the outcome of an operator's request, or `None` if the fault has sent none.
+    #[must_use]
+    pub fn answer(&self) -> Option<Answer> {
+        if self.scope.action != FaultKind::Operator || self.start.is_none() {
+            return None;
+        }
+
+        let is_accepted = self.notes.iter().any(|note| {
+            matches!(
+                note,
+                FaultNote::Answered {
+                    answer: Answer::Accepted,
+                    ..
+                }
+            )
+        });
+        Some(if is_accepted {
+            Answer::Accepted
+        } else if self.affected == 0 && self.end.is_some() {
+            Answer::Refused
+        } else {
+            Answer::Unknown
+        })
     }
 
     /// Returns `true` if the fault had no effect on its target `node`.
@@ -216,7 +241,7 @@ impl fmt::Display for Answer {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         f.write_str(match self {
             Answer::Refused => "refused",
-            Answer::Unknown => "outcome unknown",
+            Answer::Unknown => "unknown",
             Answer::Accepted => "done",
         })
     }

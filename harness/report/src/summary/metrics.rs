@@ -123,7 +123,19 @@ fn add_fault_counts(facts: &mut Vec<Fact>, faults: &[FaultRecord]) {
     for (kind, faults) in by_kind {
         let mut part = format!("{} {kind}", faults.len());
         let ineffective = faults.iter().filter(|fault| fault.affected == 0).count();
-        if ineffective > 0 {
+        let mut answers = BTreeMap::new();
+        for answer in faults.iter().filter_map(|fault| fault.answer()) {
+            *answers.entry(answer).or_insert(0) += 1;
+        }
+
+        if !answers.is_empty() {
+            let counts: Vec<String> = answers
+                .iter()
+                .rev()
+                .map(|(answer, count)| format!("{count} {answer}"))
+                .collect();
+            let _ = write!(part, " ({})", counts.join(", "));
+        } else if ineffective > 0 {
             let _ = write!(part, " ({ineffective} without effect)");
         }
         parts.push(part);

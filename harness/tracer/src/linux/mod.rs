@@ -305,6 +305,11 @@ impl Tracer {
         self.nodes[node].refusals.refusals()
     }
 
+    /// Records that a node works in spite of the calls that the tracer has refused so far.
+    pub fn resolve_refusals(&mut self, node: usize) {
+        self.nodes[node].refusals.resolve_all();
+    }
+
     /// Sends SIGTERM to a node's main process.
     pub fn terminate(&mut self, node: usize) {
         self.signal(node, self.nodes[node].main_pid, libc::SIGTERM);

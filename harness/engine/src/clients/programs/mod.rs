@@ -221,6 +221,7 @@ impl ClientPrograms {
             Input::SpawnFailed { error, .. } => cx.finish(EndReason::ClientFailed {
                 description: format!("{name} could not be started: {error}"),
                 stderr_tail: String::new(),
+                server_tail: String::new(),
             }),
             Input::Line { line, .. } => {
                 if let Err(problem) = self.on_line(slot, &line, slots, cx) {
@@ -419,6 +420,7 @@ impl ClientPrograms {
         cx.finish(EndReason::ClientFailed {
             description,
             stderr_tail,
+            server_tail: String::new(),
         });
     }
 

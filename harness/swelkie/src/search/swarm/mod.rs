@@ -171,7 +171,10 @@ impl Swarm<'_> {
         let mut nodes = self.draw_nodes(stage, load.shape, rng);
         let operator = self.draw_operator(stage, seed, &mut nodes);
         let setting = self.setting(&nodes, &load);
-        let mix = self.draw_mix(stage, &setting, rng);
+        let mix = match &operator {
+            Some(operator) if operator.is_alone => Mix::default(),
+            _ => self.draw_mix(stage, &setting, rng),
+        };
 
         let mut spec = self.draw_options(stage, &load, &mix, nodes.len(), rng);
         spec.seed = Some(Seed(seed));

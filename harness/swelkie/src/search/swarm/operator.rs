@@ -1,10 +1,13 @@
 //! Draws the requests of an operator, and the spares that they need.
 //!
-//! Requests come in bursts, so that they overlap. Some bursts go to a node that has just been cut off
-//! with a minority, which must not turn itself into a majority. The operator has its own random
-//! stream, so it changes nothing about the runs of nodes that list no actions.
+//! Some runs begin by replacing members in good order, because a stale configuration is harmless
+//! until it is two changes old. Other requests come in bursts, so that they overlap. Some bursts go
+//! to a node that has just been cut off with a minority, which must not turn itself into a
+//! majority. The operator has its own random stream, so it changes nothing about the runs of nodes
+//! that list no actions.
 
 use std::ops::RangeInclusive;
+use std::time::Duration;
 
 use rand::RngExt as _;
 use swelkie_faults::format::{FaultTable, Selection};
@@ -19,7 +22,10 @@ use super::{LARGE_CLUSTER, SMALL_CLUSTER, Stage, Swarm};
 /// The probability that a run has an operator.
 const CHANCE: f64 = 0.6;
 /// The probability that a burst begins with a partition.
-const PARTITION_CHANCE: f64 = 0.35;
+const PARTITION_CHANCE: f64 = 0.5;
+/// The probability that the operator's faults have the run to themselves. Other faults often leave
+/// nobody to accept a request.
+const ALONE_CHANCE: f64 = 0.4;
 const BURSTS: RangeInclusive<usize> = 1..=5;
 const REQUESTS_PER_BURST: RangeInclusive<usize> = 1..=3;
 
@@ -28,6 +34,8 @@ pub(super) struct Operator {
     rng: Rng,
     /// The number of the run's nodes that are spares.
     pub spares: usize,
+    /// `true` if the run has no other faults.
+    pub is_alone: bool,
     may_partition: bool,
 }
 
@@ -68,6 +76,7 @@ impl Swarm<'_> {
                 .available_kinds(nodes.len())
                 .contains(&FaultKind::Partition);
         Some(Operator {
+            is_alone: rng.random_bool(ALONE_CHANCE),
             rng,
             spares,
             may_partition,
@@ -77,14 +86,16 @@ impl Swarm<'_> {
 
 impl Operator {
     pub(super) fn draw_faults(mut self, run: &Setting) -> Vec<FaultTable> {
-        let mut faults = Vec::new();
+        let mut faults = self.draw_orderly_changes(run);
+        let earliest = if faults.is_empty() { 0.05 } else { 0.4 };
+        let spares = if faults.is_empty() { self.spares } else { 0 };
         for _ in 0..self.rng.random_range(BURSTS) {
-            let mut at = run.time_limit * self.rng.random_range(0.05..0.8);
+            let mut at = run.time_limit * self.rng.random_range(earliest..0.8);
 
             // Without targets, the operator looks for a member that accepts the request.
             let mut targets = Selection::AllLinks;
             if self.may_partition && self.rng.random_bool(PARTITION_CHANCE) {
-                faults.push(self.draw_partition(at, run));
+                faults.push(self.draw_partition(at, spares, run));
                 targets = Selection::targets(["busiest"]);
             }
 
@@ -107,13 +118,51 @@ impl Operator {
         faults
     }
 
-    /// Cuts off the busiest node, together with the spares or with one other node.
-    fn draw_partition(&mut self, at: f64, run: &Setting) -> FaultTable {
+    /// Draws either nothing, or a sequence that adds every spare and may then remove as many members.
+    fn draw_orderly_changes(&mut self, run: &Setting) -> Vec<FaultTable> {
+        let changes: &[Change] = pick(
+            &mut self.rng,
+            &[&[][..], &[], &[Change::Add], &[Change::Add, Change::Remove]],
+        );
+        let start = run.profile.startup_time + 2 * run.profile.time_scale;
+        let start = start.min(round_time(run.time_limit * 0.3));
+
+        let mut faults: Vec<FaultTable> = Vec::new();
+        for &change in changes {
+            let Some(request) = run
+                .profile
+                .actions
+                .iter()
+                .find(|action| action.change() == Some(change))
+            else {
+                continue;
+            };
+            for number in 1..=self.spares {
+                let after = faults.last().and_then(|fault| fault.name.clone());
+                let at = if after.is_some() {
+                    Duration::ZERO
+                } else {
+                    start
+                };
+                faults.push(FaultTable {
+                    name: Some(format!("{request}-{number}").into()),
+                    after,
+                    request: Some(request.clone()),
+                    ..FaultTable::new(FaultKind::Operator, at, Selection::AllLinks)
+                });
+            }
+        }
+        faults
+    }
+
+    /// Cuts off the busiest node, together with the remaining `spares` or with one initial member.
+    fn draw_partition(&mut self, at: f64, spares: usize, run: &Setting) -> FaultTable {
+        let (founders, others) = run.nodes.split_at(run.nodes.len() - self.spares);
         let mut side = vec!["busiest".to_owned()];
-        if self.spares > 0 && self.rng.random_bool(0.7) {
-            side.extend_from_slice(&run.nodes[run.nodes.len() - self.spares..]);
+        if spares > 0 && self.rng.random_bool(0.7) {
+            side.extend_from_slice(others);
         } else {
-            side.push(pick(&mut self.rng, run.nodes));
+            side.push(pick(&mut self.rng, founders));
         }
 
         let duration = run.profile.time_scale.as_secs_f64() * log_uniform(&mut self.rng, 2.0, 10.0);

@@ -120,9 +120,13 @@ impl RefusalLog {
                 self.line.extend_from_slice(piece);
             }
             if piece.ends_with(b"\n") && is_regular_message(&std::mem::take(&mut self.line)) {
-                return self.resolve(|_| true);
+                return self.resolve_all();
             }
         }
+    }
+
+    pub(crate) fn resolve_all(&mut self) {
+        self.resolve(|_| true);
     }
 
     /// Records that `process` has been created or has called `execve`.
