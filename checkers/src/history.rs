@@ -217,6 +217,39 @@ impl History {
         }
     }
 
+    /// Describes where an operation ended, for example `n1 at 0.015 s (c2, operation 7)`.
+    pub(crate) fn describe_origin(&self, index: usize) -> String {
+        let operation = &self.operations[index];
+        format!(
+            "{}{} (c{}, operation {index})",
+            self.nodes[operation.node].name,
+            self.when("at", operation.end_time()),
+            operation.client
+        )
+    }
+
+    /// Returns the index of the first operation invoked after every write that may have taken
+    /// effect was invoked, and after every `ok` write completed.
+    #[must_use]
+    pub fn first_after(&self, is_write: impl Fn(&Operation) -> bool) -> usize {
+        let operations = &self.operations;
+
+        let after_invocations = operations
+            .iter()
+            .rposition(|write| is_write(write) && write.outcome != Outcome::Fail)
+            .map_or(0, |last| last + 1);
+        let required_completions = self
+            .completions
+            .iter()
+            .rposition(|&index| {
+                is_write(&operations[index]) && operations[index].outcome == Outcome::Ok
+            })
+            .map_or(0, |last| last + 1);
+        let after_completions = operations
+            .partition_point(|operation| operation.prior_completions < required_completions);
+        after_invocations.max(after_completions)
+    }
+
     /// Returns the indices of the nodes whose final state is [checked](NodeRecord::checked).
     pub(crate) fn checked_nodes(&self) -> impl Iterator<Item = usize> {
         (0..self.nodes.len()).filter(|&node| self.nodes[node].checked)

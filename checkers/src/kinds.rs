@@ -170,7 +170,7 @@ named_kinds! {
         TooManySums = "too-many-sums",
 
         // Sets.
-        /// a known value is missing from a final read.
+        /// a known value is missing from a final read, or from the drain of a queue.
         Lost = "lost",
         /// an unacknowledged value is in some final reads, but not in all.
         Partial = "partial",
@@ -178,7 +178,7 @@ named_kinds! {
         Vanished = "vanished",
         /// a value was read although its add definitely failed.
         FailedButVisible = "failed-but-visible",
-        /// a read lists a value twice, or a log holds it at several offsets.
+        /// a read lists a value twice, a log holds it at several offsets, or a queue repeats it.
         Duplicate = "duplicate",
         /// a node outside the audience of a value returned it.
         Leaked = "leaked",
@@ -204,6 +204,14 @@ named_kinds! {
         NonmonotonicPoll = "nonmonotonic-poll",
         /// consecutive polls of a process skip values.
         PollSkip = "poll-skip",
+
+        // Banks and queues.
+        /// the balances of a read do not sum to the initial total.
+        WrongTotal = "wrong-total",
+        /// a read returned a balance below zero.
+        NegativeBalance = "negative-balance",
+        /// the history may not show every item that a queue held.
+        IncompleteDrain = "incomplete-drain",
 
         // Registers.
         /// no order of the operations on a key explains their results.

@@ -19,6 +19,8 @@
 //! | [`logs`] | logs retain every acknowledged record, once and in order |
 //! | [`counter`] | final reads equal a possible sum of the adds |
 //! | [`transactions`] | transactions satisfy an isolation level |
+//! | [`bank`] | every read has the same total, and no negative balance |
+//! | [`queue`] | every acknowledged item is dequeued, and no other |
 //! | [`linearizable`] | register operations are linearizable |
 //! | [`echo`] | replies equal requests |
 //! | [`liveness`] | every node responds to clients until the end of the run |
@@ -63,6 +65,7 @@
 
 pub mod assertion;
 pub mod availability;
+pub mod bank;
 mod canonical;
 pub mod catalog;
 pub mod counter;
@@ -78,6 +81,7 @@ pub mod liveness;
 pub mod logs;
 mod metrics;
 pub mod node_assertions;
+pub mod queue;
 pub mod set;
 pub mod set_full;
 pub mod stats;

@@ -311,7 +311,7 @@ fn no_final_read(history: &History, node: usize, last: &LastRequests) -> Anomaly
     Anomaly::new(AnomalyKind::NoFinalRead, text).with_operations(last.last_final)
 }
 
-fn describe_error(operation: &Operation) -> String {
+pub(crate) fn describe_error(operation: &Operation) -> String {
     let Some(cause) = &operation.cause else {
         return "no reply".to_owned();
     };

@@ -143,8 +143,8 @@ fn duplicate(history: &History, id: ValueId, operations: &[usize]) -> Anomaly {
     let text = format!(
         "id {} was returned by {} and again by {}{more}; ids must be unique",
         short(id),
-        describe_operation(history, operations[0]),
-        describe_operation(history, operations[1]),
+        history.describe_origin(operations[0]),
+        history.describe_origin(operations[1]),
     );
 
     let second = &history.operations[operations[1]];
@@ -153,17 +153,6 @@ fn duplicate(history: &History, id: ValueId, operations: &[usize]) -> Anomaly {
         .with_node(history, second.node)
         .with_time(second.end_time())
         .with_operations(operations.iter().copied().take(1 + MAX_EXAMPLES))
-}
-
-/// Describes an operation, for example `n1 at 0.015 s (c2, operation 7)`.
-fn describe_operation(history: &History, index: usize) -> String {
-    let operation = &history.operations[index];
-    format!(
-        "{}{} (c{}, operation {index})",
-        history.nodes[operation.node].name,
-        history.when("at", operation.end_time()),
-        operation.client
-    )
 }
 
 /// Registers the metrics that [`check`] sets.

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rustc_hash::FxHashSet;
-use swelkie_checkers::{History, Outcome, Phase, Verdict};
+use swelkie_checkers::{History, Phase, Verdict};
 use swelkie_protocol::text::list;
 
 use crate::recorded::Schema;
@@ -21,7 +21,7 @@ pub struct ImportedHistory<'a> {
     pub history: &'a mut History,
     /// The schema with which the history was decoded.
     pub schema: Schema,
-    /// The initial value of the registers as canonical JSON, unless it is null.
+    /// The initial value of the registers or balances as canonical JSON, unless it is null.
     pub initial: Option<&'a str>,
     /// The index of each node that an event names.
     pub nodes: &'a BTreeMap<String, usize>,
@@ -34,27 +34,10 @@ pub struct ImportedHistory<'a> {
 }
 
 impl ImportedHistory<'_> {
-    /// Returns the index of the first operation invoked after every write that may have taken
-    /// effect was invoked, and after every `ok` write completed.
+    /// Returns the index of the first operation that [follows](History::first_after) all writes.
     pub(crate) fn first_after_writes(&self) -> usize {
-        let schema = self.schema;
-        let history = &self.history;
-        let operations = &history.operations;
-
-        let after_invocations = operations
-            .iter()
-            .rposition(|write| schema.is_write(write) && write.outcome != Outcome::Fail)
-            .map_or(0, |last| last + 1);
-        let required_completions = history
-            .completions
-            .iter()
-            .rposition(|&index| {
-                schema.is_write(&operations[index]) && operations[index].outcome == Outcome::Ok
-            })
-            .map_or(0, |last| last + 1);
-        let after_completions = operations
-            .partition_point(|operation| operation.prior_completions < required_completions);
-        after_invocations.max(after_completions)
+        self.history
+            .first_after(|operation| self.schema.is_write(operation))
     }
 
     /// Decides which marked reads are final and which nodes must have one. Returns `true` if there

@@ -45,6 +45,7 @@
 
 #![forbid(unsafe_code)]
 
+mod bank;
 mod broadcast;
 mod counter;
 mod echo;
@@ -60,6 +61,7 @@ mod none;
 mod options;
 pub mod progress;
 mod properties;
+mod queue;
 pub mod recorded;
 pub mod registry;
 mod reply;

@@ -9,6 +9,8 @@ pub struct Properties {
     pub uses_topology: bool,
     /// The default number of clients per node.
     pub clients_per_node: usize,
+    /// The default number of operations per second.
+    pub default_rate: f64,
     /// The default client timeout on a network without significant latency.
     pub default_timeout: Duration,
     /// `true` if values propagate from node to node, so that their paths can be traced.
@@ -33,6 +35,7 @@ impl Default for Properties {
         Properties {
             uses_topology: false,
             clients_per_node: 1,
+            default_rate: 5.0,
             default_timeout: Duration::from_secs(5),
             propagates: false,
             is_linearizable: false,

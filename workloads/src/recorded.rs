@@ -8,16 +8,19 @@ use std::collections::BTreeMap;
 use compact_str::CompactString;
 use rustc_hash::FxHashSet;
 use serde_json::value::RawValue;
+use swelkie_checkers::bank::{self, Balances, Transfer};
 use swelkie_checkers::logs::PollResult;
 use swelkie_checkers::set::Rules;
 use swelkie_checkers::transactions::DataType;
-use swelkie_checkers::{Operation, ReadTracker, Value, ValueTable};
+use swelkie_checkers::{Operation, ReadTracker, Value, ValueTable, queue};
 use swelkie_protocol::text::short;
 
 use crate::json::{items, null_as_empty, tuple};
 use crate::{kafka, steps};
 
 pub use crate::steps::{ReplyError, RequestError};
+
+const BALANCES: &str = r#"an integer for each account, such as {"0": 60, "1": 40}"#;
 
 /// An error from decoding the value of an event.
 #[derive(Debug, thiserror::Error)]
@@ -89,6 +92,10 @@ pub enum Schema {
     Logs,
     /// `txn` with a list of steps.
     Transactions(DataType),
+    /// `transfer` between accounts, and `read` of all balances.
+    Bank,
+    /// `enqueue` and `dequeue` of any value but null, and `drain`, which returns a list.
+    Queue,
     /// No built-in operations or checks. The verdict depends on the user's own checks.
     Unchecked,
 }
@@ -105,6 +112,8 @@ impl Schema {
             Schema::Registers => vec!["read", "write", "cas"],
             Schema::Logs => kafka::OPERATIONS.to_vec(),
             Schema::Transactions(_) => vec!["txn"],
+            Schema::Bank => vec![bank::TRANSFER, bank::READ],
+            Schema::Queue => vec![queue::ENQUEUE, queue::DEQUEUE, queue::DRAIN],
             Schema::Unchecked => Vec::new(),
         }
     }
@@ -115,7 +124,24 @@ impl Schema {
         !matches!(self, Schema::Unchecked)
     }
 
-    /// Returns `true` if the data are registers, which can have an initial value.
+    /// Returns `true` if a history can start from an initial value.
+    #[must_use]
+    pub fn has_initial_value(self) -> bool {
+        self.has_registers() || matches!(self, Schema::Bank)
+    }
+
+    /// Checks the shape of an initial value.
+    ///
+    /// # Errors
+    /// Returns a noun phrase for the required shape if `json` does not have it.
+    pub fn validate_initial_value(self, json: &str) -> Result<(), &'static str> {
+        match self {
+            Schema::Bank if Balances::parse(json).is_none() => Err(BALANCES),
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns `true` if the data are registers.
     #[must_use]
     pub fn has_registers(self) -> bool {
         matches!(
@@ -136,13 +162,15 @@ impl Schema {
         matches!(self, Schema::Transactions(_))
     }
 
-    /// Returns `true` if an operation tries to change the data.
+    /// Returns `true` if an operation tries to change the data, other than by consuming it.
     #[must_use]
     pub fn is_write(self, operation: &Operation) -> bool {
         match self {
             Schema::Echo | Schema::UniqueIds | Schema::Unchecked => false,
             Schema::Set(_) | Schema::Counter | Schema::Registers => operation.f != "read",
             Schema::Logs => operation.f == kafka::SEND,
+            Schema::Bank => operation.f == bank::TRANSFER,
+            Schema::Queue => operation.f == queue::ENQUEUE,
             Schema::Transactions(_) => steps::has_write(argument(operation)),
         }
     }
@@ -264,6 +292,10 @@ impl Decoder {
             (Schema::Logs, kafka::ASSIGN) => assignment(fields),
             (Schema::Logs | Schema::Unchecked, _) => Ok(Value::Nothing),
             (Schema::Transactions(data), _) => self.transaction_input(data, fields),
+            (Schema::Bank, bank::TRANSFER) => transfer(fields),
+            (Schema::Queue, queue::ENQUEUE) if fields.is_null() => Err(fields.expected("an item")),
+            (Schema::Queue, queue::ENQUEUE) => interned(fields, values),
+            (Schema::Bank | Schema::Queue, _) => no_input(fields),
         }
     }
 
@@ -289,6 +321,12 @@ impl Decoder {
             (Schema::Logs, kafka::ASSIGN) if !fields.is_null() => assignment(fields),
             (Schema::Logs | Schema::Unchecked, _) => Ok(Value::Nothing),
             (Schema::Transactions(data), _) => self.transaction_output(data, operation, fields),
+            (Schema::Bank, bank::READ) => balances(fields),
+            (Schema::Bank, _) => Ok(Value::Nothing),
+            (Schema::Queue, queue::ENQUEUE) => self.add_output(operation, fields, values),
+            (Schema::Queue, queue::DRAIN) => drained(fields, values),
+            (Schema::Queue, _) if fields.required()? == "null" => Ok(Value::Nothing),
+            (Schema::Queue, _) => interned(fields, values),
         }
     }
 
@@ -470,6 +508,32 @@ fn no_input(fields: Fields) -> Result<Value, DecodeError> {
         Some([_key, "null"]) => Err(fields.expected("null: this workload has no keys")),
         _ => Ok(Value::Nothing),
     }
+}
+
+fn transfer(fields: Fields) -> Result<Value, DecodeError> {
+    let value = fields.required()?;
+    match serde_json::from_str::<Transfer>(value) {
+        Ok(_) => Ok(json(value)),
+        Err(_) => Err(fields.expected("an object with `from`, `to` and an integer `amount`")),
+    }
+}
+
+fn balances(fields: Fields) -> Result<Value, DecodeError> {
+    let value = fields.required()?;
+    match Balances::parse(value) {
+        Some(_) => Ok(json(value)),
+        None => Err(fields.expected(BALANCES)),
+    }
+}
+
+/// Decodes the result of a `drain`, and interns its items.
+fn drained(fields: Fields, values: &mut ValueTable) -> Result<Value, DecodeError> {
+    let list = null_as_empty(fields.required()?);
+    if !list.starts_with('[') {
+        return Err(fields.expected("a list"));
+    }
+    values.intern_list(list)?;
+    Ok(json(list))
 }
 
 /// Returns the echoed payload. Maelstrom records the whole `echo_ok` body as the result.

@@ -4,7 +4,9 @@ use swelkie_protocol::text::{hint, short};
 
 use crate::properties::Properties;
 use crate::workload::Workload;
-use crate::{broadcast, counter, echo, g_set, kafka, lin_kv, none, transactions, unique_ids};
+use crate::{
+    bank, broadcast, counter, echo, g_set, kafka, lin_kv, none, queue, transactions, unique_ids,
+};
 
 pub use crate::options::{Options, TransactionOptions};
 
@@ -68,6 +70,16 @@ pub const WORKLOADS: &[WorkloadEntry] = &[
         name: "txn-rw-register",
         summary: "transactions on registers satisfy --consistency-models",
         build: |options| Box::new(transactions::rw_register(options)),
+    },
+    WorkloadEntry {
+        name: "bank",
+        summary: "transfers between accounts preserve the total and overdraw no account",
+        build: |_| Box::new(bank::Bank),
+    },
+    WorkloadEntry {
+        name: "queue",
+        summary: "every item that is enqueued is eventually dequeued",
+        build: |options| Box::new(queue::Queue::new(options)),
     },
     WorkloadEntry {
         name: "none",
@@ -148,7 +160,7 @@ mod tests {
             error.to_string(),
             "unknown workload `brodcast`; did you mean `broadcast`? (expected one of: echo, \
              unique-ids, broadcast, g-set, g-counter, pn-counter, lin-kv, kafka, txn-list-append, \
-             txn-rw-register, none)"
+             txn-rw-register, bank, queue, none)"
         );
         let error = build("paxos", &Options::default()).err().unwrap();
         assert!(!error.to_string().contains("did you mean"), "{error}");

@@ -206,7 +206,8 @@ impl ReplyFormat {
         }
     }
 
-    fn wrong_type(&self, text: &str) -> MalformedReply {
+    /// Returns the error for a field whose value is `text`.
+    pub(crate) fn wrong_type(&self, text: &str) -> MalformedReply {
         let name = self.field.unwrap_or_default();
         self.malformed(format!("`{name}` is {}", short(text)))
     }

@@ -2,7 +2,7 @@
 
 use crate::kinds::AnomalyKind;
 
-/// The policy for reads that list a value more than once.
+/// The policy for a value that one read lists twice, or that is dequeued twice.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Duplicates {
     /// A repeated value is a `duplicate` anomaly.

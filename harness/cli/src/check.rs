@@ -43,10 +43,11 @@ pub(crate) struct CheckArguments {
     /// … [default: as in the stored run, or strict-serializable]
     #[arg(long, value_name = "MODELS", value_delimiter = ',', value_parser = parse::model)]
     consistency_models: Vec<ModelName>,
-    /// Forbid or allow reads that contain a value twice [default: as in the stored run, or forbid]
+    /// Forbid or allow a value that one read lists twice, or that is dequeued twice [default: as in
+    /// the stored run, or forbid; queue: allow]
     #[arg(long, value_name = "RULE")]
     duplicates: Option<DuplicateRule>,
-    /// Start every register with this JSON or EDN value (lin-kv, txn-rw-register) [default: null]
+    /// Start every register with this JSON or EDN value instead of null, or a bank with these balances
     #[arg(long, value_name = "VALUE", allow_negative_numbers = true)]
     initial_value: Option<InitialValue>,
     /// Write an HTML report with the counterexamples to this file
@@ -57,7 +58,7 @@ pub(crate) struct CheckArguments {
     json: bool,
 }
 
-/// The treatment of reads that contain a value twice.
+/// The treatment of a value that is returned twice.
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum DuplicateRule {
     /// Report duplicates as an anomaly
@@ -133,13 +134,19 @@ pub(crate) fn run(arguments: &CheckArguments) -> Result<ExitStatus> {
         bail_usage!("the workload {} has no history checker", workload.name());
     }
     let initial_value = arguments.initial_value.as_ref();
-    if initial_value.is_some() && !workload.schema().has_registers() {
-        let names: Vec<_> = registry::names_where(|other| other.schema().has_registers()).collect();
+    if initial_value.is_some() && !workload.schema().has_initial_value() {
+        let names: Vec<_> =
+            registry::names_where(|other| other.schema().has_initial_value()).collect();
         bail_usage!(
             "--initial-value applies to {}, not to {}",
             list(&names, names.len()),
             workload.name()
         );
+    }
+    if let Some(value) = initial_value
+        && let Err(shape) = workload.schema().validate_initial_value(value.json())
+    {
+        bail_usage!("invalid --initial-value: expected {shape}");
     }
 
     let name = arguments.history_name();

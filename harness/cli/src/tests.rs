@@ -355,7 +355,7 @@ fn per_node_programs_are_validated() {
 #[test]
 fn missing_and_conflicting_options_are_rejected() {
     insta::assert_snapshot!(error_for("--builtin flood"), @"
-    no workload specified; pass -w with one of echo, unique-ids, broadcast, g-set, g-counter, pn-counter, lin-kv, kafka, txn-list-append, txn-rw-register, none
+    no workload specified; pass -w with one of echo, unique-ids, broadcast, g-set, g-counter, pn-counter, lin-kv, kafka, txn-list-append, txn-rw-register, bank, queue, none
     help: `swelkie list workloads` describes them; Maelstrom's default is lin-kv
     ");
     insta::assert_snapshot!(error_for("-w broadcast"), @"
@@ -415,8 +415,8 @@ fn mistyped_names_get_suggestions() {
         "-w broadcast --builtin flood --latency-dist expnential",
     ];
     insta::assert_snapshot!(lines.map(error_for).join("\n"), @r#"
-    invalid value 'brodcast' for '--workload <NAME>': unknown workload `brodcast`; did you mean `broadcast`? (expected one of: echo, unique-ids, broadcast, g-set, g-counter, pn-counter, lin-kv, kafka, txn-list-append, txn-rw-register, none)
-    invalid value 'flod' for '--builtin <SPEC>': unknown built-in node `flod`; did you mean `flood`? (expected one of: echo, unique-ids, g-counter, pn-counter, lin-kv-proxy, raft, kafka, txn, shared-file, full-set, set-hash, bloom, merkle, scuttlebutt, flood, flood-forever, own-file, flood-retry, g-set, sample, sample-rounds, gossip, views, rumor, leader, expiring, strangers, shared-with, hop-limit, visited, hub, hub-acked, plumtree)
+    invalid value 'brodcast' for '--workload <NAME>': unknown workload `brodcast`; did you mean `broadcast`? (expected one of: echo, unique-ids, broadcast, g-set, g-counter, pn-counter, lin-kv, kafka, txn-list-append, txn-rw-register, bank, queue, none)
+    invalid value 'flod' for '--builtin <SPEC>': unknown built-in node `flod`; did you mean `flood`? (expected one of: echo, unique-ids, g-counter, pn-counter, lin-kv-proxy, raft, kafka, txn, bank, queue, shared-file, full-set, set-hash, bloom, merkle, scuttlebutt, flood, flood-forever, own-file, flood-retry, g-set, sample, sample-rounds, gossip, views, rumor, leader, expiring, strangers, shared-with, hop-limit, visited, hub, hub-acked, plumtree)
     invalid value 'grdi' for '--topology <SHAPE>': unknown topology `grdi`; did you mean `grid`? (expected one of: line, grid, tree, tree3, tree4, total, ring, star, random-regular(4), small-world(4,0.1), scale-free(2)); for a custom topology, pass a path that ends in .json
     invalid value 'kil' for '--nemesis <KINDS>': unknown fault kind; did you mean `kill`? (expected one of: partition, one-way, hold, loss, duplicate, reorder, latency, slow, bandwidth, reset, kill, stop, pause, restart, power, clock, disk-error)
     invalid value 'expnential' for '--latency-dist <NAME>': unknown distribution "expnential"; expected constant, uniform, exponential, normal, lognormal or pareto; did you mean "exponential"?

@@ -194,7 +194,8 @@ impl RunSpec {
     /// Returns the rate of operations over all clients.
     #[must_use]
     pub fn rate(&self) -> Rate {
-        self.rate.unwrap_or(Rate::PerSecond(5.0))
+        self.rate
+            .unwrap_or_else(|| Rate::PerSecond(self.workload_properties().default_rate))
     }
 
     /// Returns the rate at which operations are actually invoked, which is zero if there are none.

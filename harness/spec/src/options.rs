@@ -215,16 +215,16 @@ options! {
     /// Delete a node's data directory when the node is killed
     Wipe("wipe") => wipe: bool = SWITCH;
 
-    /// Invoke operations for this long; a bare number means seconds
+    /// Run clients for this long; a bare number means seconds
     #[default = "1m"]
     TimeLimit("time-limit") => time_limit: Duration = SECONDS;
 
     /// Set the total operations per second, or max
-    #[default = "5"]
+    #[default = "5; bank: 100"]
     Rate("rate") => rate: Rate = RATE;
 
     /// Use this many clients: 10, or 2n for two per node
-    #[default = "1n; lin-kv: 2n"]
+    #[default = "1n; lin-kv: 2n; bank: 4n"]
     Concurrency("concurrency") => concurrency: Concurrency = CONCURRENCY;
 
     /// Run this program as each client, instead of a workload; --rate paces its requests
@@ -348,8 +348,8 @@ options! {
     /// Treat every protocol violation as a failure
     Strict("strict") => strict: bool = SWITCH;
 
-    /// Forbid or allow reads that contain a value twice
-    #[default = "forbid for sets"]
+    /// Forbid or allow a value that one read lists twice, or that is dequeued twice
+    #[default = "forbid; queue: allow"]
     Duplicates("duplicates") => duplicates: Duplicates = DUPLICATES;
 
     /// Check transactions against these models: serializable, snapshot-isolation, read-committed, …

@@ -7,6 +7,7 @@
 //! | [`counter`] | g-counter, pn-counter | counter CRDTs |
 //! | [`kafka`] | kafka | logs in `lin-kv`, appended by compare-and-set |
 //! | [`transactions`] | txn-list-append, txn-rw-register | compare-and-set of one `lin-kv` value |
+//! | [`table`] | bank, queue | compare-and-set of one `lin-kv` value |
 //! | `shared_file` | broadcast, g-set | one locked file; the only node that does its own I/O |
 //! | [`proxy`] | lin-kv | forwards requests to the `lin-kv` service |
 //! | [`raft`] | lin-kv | Raft consensus |
@@ -24,5 +25,6 @@ pub(crate) mod proxy;
 pub(crate) mod raft;
 pub(crate) mod registers;
 pub(crate) mod shared_file;
+pub(crate) mod table;
 pub(crate) mod transactions;
 pub(crate) mod unique_ids;

@@ -7,8 +7,10 @@ use crate::builtin::kafka::Kafka;
 use crate::builtin::proxy::Proxy;
 use crate::builtin::raft::Raft;
 use crate::builtin::shared_file::{Durability, FileAccess, SharedFile};
+use crate::builtin::table::Table;
 use crate::builtin::transactions::{Isolation, Transactions};
 use crate::builtin::unique_ids::UniqueIds;
+use crate::parameters::Settings;
 
 const GOSSIP: Parameter = Parameter {
     name: "gossip",
@@ -36,6 +38,13 @@ const ISOLATION: Parameter = Parameter {
     default: "serializable",
     summary: "the isolation level; under read-committed, a retry keeps its earlier reads",
 };
+
+fn isolation(settings: &Settings) -> Isolation {
+    match settings.choice("isolation") {
+        "read-committed" => Isolation::ReadCommitted,
+        _ => Isolation::Serializable,
+    }
+}
 
 const ELECTION: Parameter = Parameter {
     name: "election",
@@ -121,13 +130,23 @@ pub(super) static ENTRIES: &[NodeEntry] = &[
         summary: "optimistic transactions on a database stored as one value in lin-kv",
         workloads: &["txn-list-append", "txn-rw-register"],
         parameters: &[ISOLATION],
-        construct: |settings| {
-            let isolation = match settings.choice("isolation") {
-                "read-committed" => Isolation::ReadCommitted,
-                _ => Isolation::Serializable,
-            };
-            Ok(Box::new(Transactions::new(isolation)))
-        },
+        construct: |settings| Ok(Box::new(Transactions::new(isolation(settings)))),
+        ..DEFAULTS
+    },
+    NodeEntry {
+        name: "bank",
+        summary: "accounts stored as one value in lin-kv and updated by compare-and-set",
+        workloads: &["bank"],
+        parameters: &[ISOLATION],
+        construct: |settings| Ok(Box::new(Table::bank(isolation(settings)))),
+        ..DEFAULTS
+    },
+    NodeEntry {
+        name: "queue",
+        summary: "a queue stored as one value in lin-kv and updated by compare-and-set",
+        workloads: &["queue"],
+        parameters: &[ISOLATION],
+        construct: |settings| Ok(Box::new(Table::queue(isolation(settings)))),
         ..DEFAULTS
     },
     NodeEntry {

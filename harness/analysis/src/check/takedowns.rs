@@ -16,8 +16,10 @@ const MAX_LISTED: usize = 3;
 /// Returns a sentence about the faults that took nodes down between the operations of `anomaly`, if
 /// there are any.
 pub(super) fn describe(run: &FinishedRun, anomaly: &Anomaly) -> Option<String> {
+    // The path of a missing value names its faults, as does the sentence about sockets.
+    let explains_missing = run.workload.properties().propagates || run.sockets.is_between_nodes;
     let lists_its_faults = stalls::is_stall(anomaly)
-        || is_missing_value(anomaly)
+        || (explains_missing && is_missing_value(anomaly))
         || anomaly.kind == AnomalyKind::NoProgress;
     if lists_its_faults || anomaly.inconclusive {
         return None;

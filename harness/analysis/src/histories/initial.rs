@@ -1,4 +1,4 @@
-//! Registers that start with a value other than null.
+//! The state from which a history starts.
 
 use std::str::FromStr;
 
@@ -6,12 +6,14 @@ use swelkie_checkers::canonical;
 
 use super::edn;
 
-/// The value of every register before its first write, as canonical JSON.
+/// The value of every register or the balances of a bank before the first write, as canonical JSON.
 #[derive(Clone, Debug)]
 pub struct InitialValue(String);
 
 impl InitialValue {
-    pub(super) fn json(&self) -> &str {
+    /// Returns the value as canonical JSON.
+    #[must_use]
+    pub fn json(&self) -> &str {
         &self.0
     }
 }

@@ -20,8 +20,8 @@ pub fn check(input: &mut dyn Read, workload: &dyn Workload) -> Result<Verdict, E
     check_from(input, workload, None)
 }
 
-/// Like [`check`], but registers start with `initial`. Workloads without
-/// [registers](swelkie_workloads::recorded::Schema::has_registers) ignore it.
+/// Like [`check`], but the data start with `initial`. Workloads without an
+/// [initial value](swelkie_workloads::recorded::Schema::has_initial_value) ignore it.
 ///
 /// # Errors
 /// Returns an error for the first event that is malformed or does not fit the earlier ones.

@@ -113,7 +113,7 @@ fn rejects_non_numeric_process() {
 }
 
 /// Workloads and built-in nodes: a correct node for every workload, and some buggy nodes.
-pub(crate) const BUILTINS: [(&str, &str); 18] = [
+pub(crate) const BUILTINS: [(&str, &str); 20] = [
     ("echo", "echo"),
     ("echo", "broken-echo-garbles"),
     ("unique-ids", "unique-ids"),
@@ -132,6 +132,8 @@ pub(crate) const BUILTINS: [(&str, &str); 18] = [
     ("txn-list-append", "txn"),
     ("txn-list-append", "broken-lost-update"),
     ("txn-rw-register", "txn"),
+    ("bank", "bank"),
+    ("queue", "queue"),
 ];
 
 /// Returns a short simulated run with kills.
@@ -287,6 +289,71 @@ fn checks_external_history_formats() {
     }
 }
 
+/// Returns the kinds of the anomalies in a history that is given in the notation of [`edn`].
+fn anomaly_kinds(workload: &str, operations: &str) -> String {
+    let anomalies = verdict(workload, &edn(operations)).anomalies;
+    let kinds: Vec<_> = anomalies
+        .iter()
+        .map(|anomaly| anomaly.kind.as_str())
+        .collect();
+    kinds.join(" ")
+}
+
+fn bank_operations(first_read: &str, last_read: &str) -> String {
+    format!(
+        "read nil -> ok {first_read}; transfer {{:from 1 :to 0 :amount 2}} -> fail [:negative 1 -2]; \
+         transfer {{:from 0 :to 7 :amount 3}} -> ok nil; read nil -> ok {last_read}"
+    )
+}
+
+#[test]
+fn checks_jepsen_banks() {
+    for (first, last, expected) in [
+        ("{0 100, 7 0}", "{0 97, 7 3N}", ""),
+        ("{0 100, 7 0}", "{0 100, 7 3}", "wrong-total"),
+        ("{0 100, 7 0}", "{0 103, 7 -3}", "negative-balance"),
+        ("{0 100, 7 nil}", "{0 97, 7 3}", "unexpected"),
+        ("{0 80, 7 0}", "{0 77, 7 3}", "undecided"),
+        ("{0 80, 7 0}", "{0 80, 7 3}", "wrong-total undecided"),
+    ] {
+        let operations = bank_operations(first, last);
+        assert_eq!(anomaly_kinds("bank", &operations), expected, "{operations}");
+    }
+
+    let history = edn(&bank_operations("{0 80, 7 0}", "{0 77, 7 3}"));
+    for (initial, status) in [
+        ("{0 80, 7 0}", 0),
+        ("{0 81, 7 0}", 1),
+        ("{0 80}", 1),
+        ("80", 254),
+    ] {
+        let output = check("bank", &["--initial-value", initial], &history);
+        assert_eq!(output.status.code(), Some(status), "{initial}");
+    }
+}
+
+#[test]
+fn checks_jepsen_queues() {
+    #[rustfmt::skip]
+    let cases = [
+        ("drain nil -> ok [:b 1]", ""),
+        ("drain nil -> ok [:b] :node a; drain nil -> fail nil :node b", ""),
+        ("dequeue nil -> info nil; drain nil -> ok []", ""),
+        ("dequeue nil -> fail :exhausted; drain nil -> ok []", "lost"),
+        ("dequeue nil :final? true -> ok nil", "lost"),
+        ("drain nil -> ok [:b {:c 3}]", "unexpected"),
+        ("dequeue nil -> ok :b", "incomplete-drain"),
+        ("drain nil -> info nil; drain nil -> ok []", "incomplete-drain"),
+        ("drain nil -> ok [:b]; enqueue 3 -> ok 3", "incomplete-drain"),
+        ("enqueue 1 -> ok 1; drain nil -> ok [:b]", "ambiguous-write"),
+    ];
+    for (end, expected) in cases {
+        let operations =
+            format!("enqueue 1 -> ok 1; enqueue :b -> ok :b; dequeue nil -> ok 1; {end}");
+        assert_eq!(anomaly_kinds("queue", &operations), expected, "{end}");
+    }
+}
+
 #[test]
 fn register_history_needs_a_write_and_a_read() {
     for (expected, operations) in [
@@ -333,6 +400,10 @@ fn history_that_exercises_nothing_is_unknown() {
         ("txn-list-append", "txn [[:append 1 1]] -> ok [[:append 1 1]]; txn [] -> ok []"),
         ("txn-rw-register", "txn [[:r 1 nil]] -> ok [[:r 1 nil]]"),
         ("txn-rw-register", "txn [[:w 1 1]] -> ok [[:w 1 1]]"),
+        ("bank", "read nil -> ok {0 100}"),
+        ("bank", "transfer {:from 0 :to 1 :amount 1} -> ok nil"),
+        ("queue", "drain nil -> ok []"),
+        ("queue", "enqueue 1 -> ok 1; dequeue nil -> info nil; drain nil -> ok []"),
     ];
     assert!(registry::checked_names().all(|name| cases.iter().any(|case| case.0 == name)));
     for (workload, operations) in cases {
@@ -413,6 +484,10 @@ fn malformed_input_names_its_line() {
         (4, "lin-kv", format!("[{write}]\n{write}")),
         (3, "lin-kv", write + &"{".repeat(100_000)),
         (1, "lin-kv", edn("cas 3 -> ok 3")),
+        (1, "bank", edn("transfer {:from 0 :to 1} -> ok nil")),
+        (2, "bank", edn("read nil -> ok 100")),
+        (1, "queue", edn("enqueue nil -> ok nil")),
+        (2, "queue", edn("drain nil -> ok :exhausted")),
         (1, "lin-kv", edn("cas [7 [1 2 3]] -> fail nil")),
         (2, "lin-kv", edn("read [7 nil] -> ok [8 1]")),
         (2, "lin-kv", edn("read [7 nil] -> ok 1")),

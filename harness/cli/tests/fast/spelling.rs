@@ -104,6 +104,7 @@ fn reply_to(workload: &str, request: &Value, payload: &Value) -> Value {
         "type": format!("{}_ok", request["type"].as_str().unwrap()),
         "value": if workload.ends_with("counter") { json!(7) } else { json!([payload]) },
         "echo": payload, "id": payload, "messages": [payload], "txn": steps,
+        "balances": {"0": 60, "1": 40}, "item": payload,
         "offset": 3, "offsets": {"9": 0}, "msgs": {"8": null, "9": [[3, payload]]},
     })
 }

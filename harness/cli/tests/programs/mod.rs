@@ -16,6 +16,7 @@ mod kafka;
 mod node_assertions;
 mod process_faults;
 mod progress;
+mod queues;
 mod recipes;
 mod registers;
 mod replay;

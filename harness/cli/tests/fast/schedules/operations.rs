@@ -91,6 +91,34 @@ fn final_reads_cover_the_keys_of_listed_transactions() {
 }
 
 #[test]
+fn concurrent_transfers_and_enqueues_need_isolation() {
+    let transfers = r#"{ at = '0s', node = 'n0', f = 'transfer', value = '{"from":0,"to":1,"amount":2}' },
+                       { at = '0s', node = 'n1', f = 'transfer', value = '{"from":0,"to":2,"amount":3}' }"#;
+    let enqueues = "{ at = '0s', node = 'n0', f = 'enqueue', value = '3' },
+                    { at = '0s', node = 'n1', f = 'enqueue', value = '8' }";
+
+    let project = Project::new();
+    for (workload, operations, kind) in [
+        ("bank", transfers, "wrong-total"),
+        ("queue", enqueues, "lost"),
+    ] {
+        let flags = format!("--latency 10 -w {workload} --builtin {workload}");
+        let run = run_listed(&project, &flags, operations);
+        assert_eq!(run.status, 0, "{run}");
+
+        let run = run_listed(
+            &project,
+            &format!("{flags}:isolation=read-committed"),
+            operations,
+        );
+        assert!(
+            run.to_string().contains(&format!("INVALID: {kind}")),
+            "{run}"
+        );
+    }
+}
+
+#[test]
 fn listed_polls_continue_from_the_position_of_their_client() {
     let project = Project::new();
     let run = run_listed(

@@ -198,11 +198,11 @@ fn workload(report: &Report) -> Map {
     let outcome = verdict.map_or(Validity::Unknown, |verdict| verdict.validity);
     let mut map = Map::default().with(":valid?", validity(outcome));
 
-    map = match report.spec.workload() {
-        "broadcast" | "g-set" => with_set_results(map, report),
-        "unique-ids" => with_counts(map, report, &["attempted", "acknowledged", "duplicated"]),
-        _ => map,
-    };
+    if report.spec.workload_properties().propagates {
+        map = with_set_results(map, report);
+    } else if workload_metric(report, "duplicated-count").is_some() {
+        map = with_counts(map, report, &["attempted", "acknowledged", "duplicated"]);
+    }
 
     if let Some(verdict) = verdict
         && !verdict.anomaly_kinds.is_empty()

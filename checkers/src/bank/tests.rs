@@ -1,0 +1,129 @@
+use itertools::iproduct;
+use serde_json::json;
+
+use super::*;
+use crate::testing::{HistoryBuilder, Span, fail, info, ok};
+
+const INITIAL: &str = r#"{"0":2,"1":1,"2":0}"#;
+
+fn read(builder: &mut HistoryBuilder, span: Span, balances: &str) {
+    builder.operation(0, READ, Value::Nothing, span, Value::Json(balances.into()));
+}
+
+fn transfer(builder: &mut HistoryBuilder, span: Span, from: u8, to: u8) {
+    let input = json!({"amount": 1, "from": from, "to": to}).to_string();
+    builder.operation(0, TRANSFER, Value::Json(input.into()), span, Value::Nothing);
+}
+
+fn verdict(builder: &HistoryBuilder) -> Verdict {
+    check(&builder.build(), &Balances::parse(INITIAL).unwrap().into())
+}
+
+/// Returns every state that a serial bank can reach from [`INITIAL`]. It computes no total.
+fn reachable_states() -> BTreeSet<[i64; 3]> {
+    let mut states = BTreeSet::new();
+    let mut unvisited = vec![[2, 1, 0]];
+    while let Some(state) = unvisited.pop() {
+        if !states.insert(state) {
+            continue;
+        }
+        for (from, to) in iproduct!(0..3, 0..3) {
+            for amount in 1..=state[from] {
+                let mut next = state;
+                next[from] -= amount;
+                next[to] += amount;
+                unvisited.push(next);
+            }
+        }
+    }
+    states
+}
+
+#[test]
+fn accepts_exactly_the_states_of_a_serial_bank() {
+    let reachable = reachable_states();
+
+    // Each of four accounts, of which the last does not exist, is omitted, null or a number.
+    let mut entries = vec![None, Some(None)];
+    entries.extend((-1..=4).map(|balance| Some(Some(balance))));
+    for entries in std::iter::repeat_n(entries, 4).multi_cartesian_product() {
+        let shows = |state: &[i64; 3]| {
+            entries[3].is_none()
+                && (0..3).all(|account| entries[account].unwrap_or(Some(0)) == Some(state[account]))
+        };
+        let expected = if reachable.iter().any(shows) {
+            Validity::Valid
+        } else {
+            Validity::Invalid
+        };
+
+        let balances: BTreeMap<usize, Option<i64>> = (0..4)
+            .filter_map(|account| Some((account, entries[account]?)))
+            .collect();
+        let mut builder = HistoryBuilder::new(1);
+        read(&mut builder, ok(0, 1), INITIAL);
+        read(&mut builder, ok(2, 3), &json!(balances).to_string());
+        read(&mut builder, ok(4, 5), INITIAL);
+        assert_eq!(verdict(&builder).validity, expected, "{balances:?}");
+    }
+}
+
+#[test]
+fn total_does_not_wrap_around() {
+    let mut builder = HistoryBuilder::new(1);
+    let balances = json!({"0": i64::MAX, "1": i64::MAX, "2": 5});
+    read(&mut builder, ok(0, 1), &balances.to_string());
+    assert_eq!(verdict(&builder).anomalies[0].kind, "wrong-total");
+}
+
+#[test]
+fn wrong_total_lists_the_transfers_since_the_previous_read() {
+    let mut builder = HistoryBuilder::new(1);
+    transfer(&mut builder, ok(0, 1), 1, 0);
+    read(&mut builder, ok(2, 3), r#"{"0":3}"#);
+    transfer(&mut builder, ok(4, 7), 0, 1);
+    transfer(&mut builder, info(5, 20), 0, 2);
+    transfer(&mut builder, fail(6, 7), 2, 1);
+    read(&mut builder, ok(8, 9), r#"{"0":2,"1":1,"2":1}"#);
+    transfer(&mut builder, ok(10, 11), 1, 2);
+    read(&mut builder, ok(12, 13), r#"{"0":2,"2":2}"#);
+
+    let anomaly = &verdict(&builder).anomalies[0];
+    assert_eq!(anomaly.operations, [1, 2, 3, 5]);
+    assert_eq!(
+        anomaly.text,
+        r#"a read of n0 at 0.009 s (c5, operation 5) returned {"0":2,"1":1,"2":1}, whose total is 4 instead of 3
+previous read: {"0":3} from n0 at 0.003 s (c1, operation 1)
+recent transfers: 1 from 0 to 1 (operation 2) and 1 from 0 to 2 (operation 3, indeterminate)
+later reads with the right total: 0 of 1"#
+    );
+}
+
+#[test]
+fn wrong_total_lists_an_overwritten_transfer() {
+    let mut builder = HistoryBuilder::new(1);
+    transfer(&mut builder, ok(0, 2), 0, 1);
+    transfer(&mut builder, ok(1, 5), 0, 2);
+    read(&mut builder, ok(3, 4), r#"{"0":1,"1":2}"#);
+    read(&mut builder, ok(6, 7), r#"{"0":1,"1":2,"2":1}"#);
+    assert_eq!(verdict(&builder).anomalies[0].operations, [0, 1, 2, 3]);
+}
+
+#[test]
+fn transfers_must_be_visible_and_should_overlap() {
+    for (span, last_read, validity, warnings) in [
+        (ok(1, 4), INITIAL, Validity::Unknown, 0),
+        (ok(1, 4), r#"{"0":3}"#, Validity::Valid, 0),
+        (ok(3, 6), r#"{"0":3}"#, Validity::Valid, 0),
+        (ok(3, 4), r#"{"0":3}"#, Validity::Valid, 1),
+    ] {
+        let mut builder = HistoryBuilder::new(1);
+        read(&mut builder, ok(0, 2), INITIAL);
+        transfer(&mut builder, span, 1, 0);
+        read(&mut builder, ok(5, 7), last_read);
+
+        let verdict = verdict(&builder);
+        assert_eq!(verdict.validity, validity, "{span:?}");
+        assert_eq!(verdict.warnings.len(), warnings, "{span:?}");
+    }
+}

@@ -1,0 +1,358 @@
+//! Checks a queue of unique items: what goes in must come out, in any order.
+//!
+//! | kind | condition | result |
+//! |---|---|---|
+//! | `unexpected` | an item was dequeued before any client tried to enqueue it | invalid |
+//! | `failed-but-visible` | an item was dequeued although its enqueue definitely failed | invalid |
+//! | `duplicate` | an item was dequeued twice, and [`Duplicates`] forbids that | invalid |
+//! | `lost` | more acknowledged items are missing than dequeues are indeterminate | invalid |
+//! | `incomplete-drain` | the queue may still hold items | unknown |
+//! | `no-operations` | items were acknowledged, but none of them was dequeued | unknown |
+//!
+//! An indeterminate dequeue may take effect at any later time, so it can have removed any one item.
+//!
+//! The drain is complete if the last dequeue of each [checked](crate::NodeRecord::checked) node
+//! followed all enqueues, and found the queue empty. Earlier empty results prove nothing, because a
+//! broker hides an item until it gives up on the consumer that it has sent the item to.
+
+#[cfg(test)]
+mod tests;
+
+use std::fmt::Write as _;
+
+use serde_json::value::RawValue;
+use swelkie_protocol::text::{counted, list, short};
+
+use crate::catalog::{MetricCatalog, MetricKind};
+use crate::history::{History, Operation, Outcome, Value};
+use crate::kinds::AnomalyKind;
+use crate::liveness;
+use crate::set::Duplicates;
+use crate::value_table::ValueId;
+use crate::verdict::{Anomaly, Findings, MAX_EXAMPLES, Validity, Verdict};
+
+/// The operation that adds its input, a [`Value::Interned`].
+pub const ENQUEUE: &str = "enqueue";
+/// The operation that removes a [`Value::Interned`], or returns [`Value::Nothing`] if there is none.
+pub const DEQUEUE: &str = "dequeue";
+/// Jepsen's operation that removes all items. It returns a [`Value::Json`] list of interned values.
+pub const DRAIN: &str = "drain";
+
+/// The operations on one item, as indices into [`History::operations`].
+#[derive(Default)]
+struct Item {
+    id: ValueId,
+    enqueue: Option<usize>,
+    /// The operations that returned the item, in completion order.
+    dequeues: Vec<usize>,
+    /// `true` if the item was returned before its enqueue, if any, was invoked.
+    is_unexpected: bool,
+}
+
+impl Item {
+    fn enqueue_outcome(&self, history: &History) -> Option<Outcome> {
+        Some(history.operations[self.enqueue?].outcome)
+    }
+
+    /// Returns an anomaly that names the item and continues with `predicate`. It has the node and
+    /// the time of the operation `index`.
+    fn anomaly(
+        &self,
+        history: &History,
+        kind: AnomalyKind,
+        index: usize,
+        predicate: &str,
+    ) -> Anomaly {
+        let item = history.values.text(self.id);
+        let operation = &history.operations[index];
+        Anomaly::new(kind, format!("item {} {predicate}", short(item)))
+            .with_value(item)
+            .with_node(history, operation.node)
+            .with_time(operation.end_time())
+            .with_operations(self.enqueue)
+            .with_operations(self.dequeues.iter().copied().take(MAX_EXAMPLES))
+    }
+}
+
+/// Checks a history of [`ENQUEUE`], [`DEQUEUE`] and [`DRAIN`] operations.
+///
+/// Reports the anomalies in the [module documentation](self), and those of [`liveness`].
+#[must_use]
+pub fn check(history: &History, duplicates: Duplicates) -> Verdict {
+    let mut verdict = Verdict::valid();
+    let items = match collect_items(history) {
+        Ok(items) => items,
+        Err(anomaly) => {
+            verdict.add_anomaly(Validity::Unknown, *anomaly);
+            return verdict;
+        }
+    };
+
+    let dequeued: Vec<&Item> = items
+        .iter()
+        .filter(|item| !item.dequeues.is_empty())
+        .collect();
+    check_origins(history, &dequeued, &mut verdict);
+    check_duplicates(history, &dequeued, duplicates, &mut verdict);
+
+    let acknowledged = items
+        .iter()
+        .filter(|item| item.enqueue_outcome(history) == Some(Outcome::Ok));
+    let acknowledged_count = acknowledged.clone().count();
+    let missing: Vec<&Item> = acknowledged
+        .filter(|item| item.dequeues.is_empty())
+        .collect();
+    verdict
+        .metrics
+        .count("queue.acknowledged-count", acknowledged_count);
+    verdict.metrics.count("queue.missing-count", missing.len());
+
+    let incomplete = incomplete_drain(history);
+    if incomplete.is_none() {
+        check_missing(history, &missing, &mut verdict);
+    }
+    liveness::check(history, &mut verdict);
+    if let Some(anomaly) = incomplete {
+        verdict.add_anomaly(Validity::Unknown, anomaly.provisional());
+    }
+
+    if verdict.validity == Validity::Valid
+        && acknowledged_count > 0
+        && missing.len() == acknowledged_count
+    {
+        let text = "no acknowledged item was dequeued, but indeterminate dequeues may have removed them all";
+        let anomaly = Anomaly::new(AnomalyKind::NoOperations, text).provisional();
+        verdict.add_anomaly(Validity::Unknown, anomaly);
+    }
+    verdict
+}
+
+/// Returns an item for each value of the history, or the reason why it cannot be checked.
+fn collect_items(history: &History) -> Result<Vec<Item>, Box<Anomaly>> {
+    let mut items: Vec<Item> = (0..)
+        .take(history.values.len())
+        .map(|id| Item {
+            id,
+            ..Item::default()
+        })
+        .collect();
+
+    for (index, operation) in history.operations.iter().enumerate() {
+        if operation.f != ENQUEUE {
+            continue;
+        }
+        let Value::Interned(id) = operation.input else {
+            return Err(unreadable(index).into());
+        };
+        let item = &mut items[id as usize];
+        if item.enqueue.is_some() {
+            let predicate = "was enqueued twice, but the check needs unique items";
+            let anomaly = item.anomaly(history, AnomalyKind::AmbiguousWrite, index, predicate);
+            return Err(anomaly.with_operations([index]).into());
+        }
+        item.enqueue = Some(index);
+    }
+
+    for (rank, (index, operation)) in history.completed().enumerate() {
+        for id in returned_items(history, operation).ok_or_else(|| unreadable(index))? {
+            let item = &mut items[id as usize];
+            item.dequeues.push(index);
+            item.is_unexpected |= item
+                .enqueue
+                .is_none_or(|enqueue| history.operations[enqueue].prior_completions > rank);
+        }
+    }
+    Ok(items)
+}
+
+/// Returns the items in the output of an operation, or `None` if it is unreadable.
+fn returned_items(history: &History, operation: &Operation) -> Option<Vec<ValueId>> {
+    match &operation.output {
+        Value::Nothing => Some(Vec::new()),
+        Value::Interned(id) => Some(vec![*id]),
+        Value::Json(json) => {
+            let items: Vec<&RawValue> = serde_json::from_str(json).ok()?;
+            items
+                .iter()
+                .map(|item| history.values.find(item.get()))
+                .collect()
+        }
+        Value::Int(_) | Value::ReadDiff(_) => None,
+    }
+}
+
+fn unreadable(index: usize) -> Anomaly {
+    let text = format!("operation {index} has no comparable item");
+    Anomaly::new(AnomalyKind::Unreadable, text).with_operations([index])
+}
+
+/// Reports the `dequeued` items that no enqueue can have added.
+fn check_origins(history: &History, dequeued: &[&Item], verdict: &mut Verdict) {
+    let unexpected: Findings<_> = dequeued.iter().filter(|item| item.is_unexpected).collect();
+    let failed: Findings<_> = dequeued
+        .iter()
+        .filter(|item| !item.is_unexpected && item.enqueue_outcome(history) == Some(Outcome::Fail))
+        .collect();
+
+    for (kind, findings, problem) in [
+        (
+            AnomalyKind::Unexpected,
+            unexpected,
+            "no client had enqueued it",
+        ),
+        (
+            AnomalyKind::FailedButVisible,
+            failed,
+            "its enqueue failed with a definite error",
+        ),
+    ] {
+        let metric = format!("queue.anomalies.{kind}");
+        verdict.add_violations(history, kind.clone(), findings, &metric, |item| {
+            let first = item.dequeues[0];
+            let predicate = format!(
+                "was dequeued from {}, but {problem}",
+                history.describe_origin(first)
+            );
+            item.anomaly(history, kind.clone(), first, &predicate)
+        });
+    }
+}
+
+fn check_duplicates(
+    history: &History,
+    dequeued: &[&Item],
+    duplicates: Duplicates,
+    verdict: &mut Verdict,
+) {
+    let metric = "queue.duplicated-count";
+    let repeated = dequeued.iter().filter(|item| item.dequeues.len() > 1);
+    if duplicates == Duplicates::Allow {
+        verdict.metrics.count(metric, repeated.count());
+        return;
+    }
+
+    verdict.add_violations(
+        history,
+        AnomalyKind::Duplicate,
+        repeated.collect(),
+        metric,
+        |item| {
+            let predicate = format!(
+                "was dequeued from {} and again from {}",
+                history.describe_origin(item.dequeues[0]),
+                history.describe_origin(item.dequeues[1]),
+            );
+            item.anomaly(
+                history,
+                AnomalyKind::Duplicate,
+                item.dequeues[1],
+                &predicate,
+            )
+        },
+    );
+}
+
+fn is_indeterminate(operation: &Operation) -> bool {
+    matches!(operation.outcome, Outcome::Info | Outcome::Pending)
+}
+
+/// Reports as many `missing` items as the indeterminate dequeues cannot have removed.
+fn check_missing(history: &History, missing: &[&Item], verdict: &mut Verdict) {
+    let excuses = history
+        .operations
+        .iter()
+        .filter(|operation| operation.f == DEQUEUE && is_indeterminate(operation))
+        .count();
+
+    let mut context = String::new();
+    if excuses > 0 {
+        // The history does not show which of the missing items are the lost ones.
+        let names: Vec<String> = missing
+            .iter()
+            .map(|item| short(history.values.text(item.id)))
+            .collect();
+        let _ = write!(
+            context,
+            ". It is one of {} missing items ({}), of which {} can have removed only {excuses}",
+            missing.len(),
+            list(&names, MAX_EXAMPLES),
+            counted(
+                excuses as u64,
+                "indeterminate dequeue",
+                "indeterminate dequeues"
+            ),
+        );
+    }
+
+    let lost = missing.iter().take(missing.len().saturating_sub(excuses));
+    verdict.add_violations(history, AnomalyKind::Lost, lost.collect(), "queue.anomalies.lost", |item| {
+        let enqueue = item.enqueue.expect("a missing item was acknowledged");
+        let predicate = format!(
+            "was acknowledged by {}, but no dequeue returned it by the end of the drain{context}",
+            history.describe_origin(enqueue),
+        );
+        item.anomaly(history, AnomalyKind::Lost, enqueue, &predicate).provisional()
+    });
+}
+
+/// Returns the reason why the history may not show every item that the queue held, if there is one.
+fn incomplete_drain(history: &History) -> Option<Anomaly> {
+    let operations = &history.operations;
+    let after_enqueues = history.first_after(|operation| operation.f == ENQUEUE);
+
+    let mut last_requests = vec![None; history.nodes.len()];
+    for (index, operation) in operations.iter().enumerate() {
+        if operation.f == DRAIN && is_indeterminate(operation) {
+            let text = format!(
+                "a drain of {} is indeterminate, and may have removed any number of items",
+                history.describe_origin(index)
+            );
+            return Some(Anomaly::new(AnomalyKind::IncompleteDrain, text).with_operations([index]));
+        }
+        if operation.f != ENQUEUE && index >= after_enqueues {
+            last_requests[operation.node] = Some(index);
+        }
+    }
+
+    if history.checked_nodes().next().is_none() {
+        let text = "no node was drained after the last enqueue, so the queue may still hold items";
+        return Some(Anomaly::new(AnomalyKind::IncompleteDrain, text));
+    }
+    for node in history.checked_nodes() {
+        let problem = match last_requests[node].map(|index| &operations[index]) {
+            None => "no dequeue followed the last enqueue".to_owned(),
+            Some(last) if last.outcome != Outcome::Ok => {
+                format!(
+                    "its last {} ended with {}",
+                    last.f,
+                    liveness::describe_error(last)
+                )
+            }
+            Some(last) if last.f == DEQUEUE && last.output != Value::Nothing => {
+                "its last dequeue still returned an item".to_owned()
+            }
+            Some(_) => continue,
+        };
+        let text = format!(
+            "{} may still hold items, because {problem}",
+            history.nodes[node].name
+        );
+        let anomaly = Anomaly::new(AnomalyKind::IncompleteDrain, text).with_node(history, node);
+        return Some(anomaly.with_operations(last_requests[node]));
+    }
+    None
+}
+
+/// Registers the metrics that [`check`] sets. `queue.missing-count` includes the items that
+/// indeterminate dequeues excuse.
+pub fn register_metrics(catalog: &mut MetricCatalog) {
+    let counts = [
+        "anomalies.unexpected",
+        "anomalies.failed-but-visible",
+        "anomalies.lost",
+        "acknowledged-count",
+        "missing-count",
+        "duplicated-count",
+    ];
+    catalog.add_all(MetricKind::Count, "queue", &counts);
+}

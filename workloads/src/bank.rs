@@ -1,0 +1,241 @@
+//! The `bank` workload: transfers between accounts, and reads of all balances.
+//!
+//! `transfer {from, to, amount}` → `transfer_ok`; `read` → `read_ok {balances: {"0": 20, …}}`.
+//!
+//! The accounts and their initial balances are constants of the protocol. A database can thus be
+//! prepared before the run, and there is no setup request for faults or shrinking to disturb.
+
+use rand::RngExt;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use swelkie_checkers::bank::{self, Balances, Invariant, TRANSFER};
+use swelkie_checkers::catalog::MetricCatalog;
+use swelkie_checkers::coverage::Role;
+use swelkie_checkers::{
+    AnomalyKind, History, Operation, Value, ValueTable, Verdict, liveness, stats,
+};
+use swelkie_protocol::{Body, Rng};
+
+use crate::headline::{FinalReads, all_counted, plural};
+use crate::imported::ImportedHistory;
+use crate::progress::{Probe, ProbeKind};
+use crate::properties::Properties;
+use crate::recorded::Schema;
+use crate::reply::{MalformedReply, ReplyFormat, ReplyValue};
+use crate::script::{AdoptError, require_null};
+use crate::workload::{GeneratorContext, Invocation, Reply, Workload};
+
+/// With five accounts, seven of ten pairs of transfers have an account in common.
+const ACCOUNTS: u32 = 5;
+/// The sum of the balances, which is also Jepsen's default.
+const TOTAL: i128 = 100;
+const MAX_AMOUNT: u32 = 5;
+
+const TRANSFER_OK: ReplyFormat = ReplyFormat {
+    kind: "transfer_ok",
+    field: None,
+    description: "a `transfer_ok`",
+};
+const READ_OK: ReplyFormat = ReplyFormat {
+    kind: "read_ok",
+    field: Some("balances"),
+    description: "a `read_ok` with an object of integers in `balances`",
+};
+const READ: Invocation = Invocation {
+    f: bank::READ,
+    input: Value::Nothing,
+};
+
+/// A transfer between numbered accounts. The fields are in canonical order.
+#[derive(Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+struct Transfer {
+    amount: u32,
+    from: u32,
+    to: u32,
+}
+
+impl Transfer {
+    fn between_random_accounts(amount: u32, rng: &mut Rng) -> Transfer {
+        let from = rng.random_range(0..ACCOUNTS);
+        let to = (from + rng.random_range(1..ACCOUNTS)) % ACCOUNTS;
+        Transfer { amount, from, to }
+    }
+
+    fn is_valid(&self) -> bool {
+        self.amount > 0 && self.from != self.to && self.from.max(self.to) < ACCOUNTS
+    }
+
+    fn invocation(&self) -> Invocation {
+        Invocation {
+            f: TRANSFER,
+            input: Value::Json(json!(self).to_string().into()),
+        }
+    }
+}
+
+/// A workload that moves money between accounts and reads all balances.
+pub(crate) struct Bank;
+
+impl Workload for Bank {
+    fn name(&self) -> &'static str {
+        "bank"
+    }
+
+    fn properties(&self) -> Properties {
+        // Only overlapping transactions test isolation, and there may be a single server.
+        Properties {
+            clients_per_node: 4,
+            default_rate: 100.0,
+            ..Properties::default()
+        }
+    }
+
+    fn generate(&mut self, cx: &mut GeneratorContext) -> Option<Invocation> {
+        if cx.rng.random_bool(0.5) {
+            return Some(READ);
+        }
+        let amount = cx.rng.random_range(1..=MAX_AMOUNT);
+        Some(Transfer::between_random_accounts(amount, cx.rng).invocation())
+    }
+
+    fn adopt(
+        &mut self,
+        f: &str,
+        value: &str,
+        _cx: &mut GeneratorContext,
+    ) -> Result<Invocation, AdoptError> {
+        match f {
+            bank::READ => require_null(value).map(|()| READ),
+            TRANSFER => match serde_json::from_str::<Transfer>(value) {
+                Ok(transfer) if transfer.is_valid() => Ok(transfer.invocation()),
+                _ => Err(AdoptError::invalid_value(
+                    value,
+                    "an object with a positive `amount`, and two of the accounts 0 to 4 in \
+                     `from` and `to`",
+                )),
+            },
+            _ => Err(AdoptError::UnknownFunction(self.schema().operations())),
+        }
+    }
+
+    fn final_invocation(&self, _node: usize, step: usize) -> Option<Invocation> {
+        (step == 0).then_some(READ)
+    }
+
+    fn probes(&self, _history: &History) -> Vec<Probe> {
+        vec![
+            Probe::write(TRANSFER, "a transfer"),
+            Probe::read(READ.f, "a read"),
+        ]
+    }
+
+    fn probe(&mut self, kind: ProbeKind, cx: &mut GeneratorContext) -> Invocation {
+        match kind {
+            // Each attempt draws new accounts, and some account can always pay 1.
+            ProbeKind::Write => Transfer::between_random_accounts(1, cx.rng).invocation(),
+            ProbeKind::Read | ProbeKind::ReadKey(_) => READ,
+        }
+    }
+
+    fn request(&self, invocation: &Invocation, values: &ValueTable) -> Option<Body> {
+        if invocation.f == READ.f {
+            return Some(Body::concat(&[r#"{"type":"read"}"#]));
+        }
+        let fields = Body::concat(&[&invocation.json(values)]);
+        Some(fields.with_field("type", r#""transfer""#))
+    }
+
+    fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<ReplyValue<'b>, MalformedReply> {
+        if reply.invocation.f == TRANSFER {
+            return TRANSFER_OK.acknowledgment(reply.body);
+        }
+        let json = READ_OK.canonical_field(reply.body)?;
+        if Balances::parse(&json).is_none() {
+            return Err(READ_OK.wrong_type(&json));
+        }
+        Ok(ReplyValue::from_json(json))
+    }
+
+    fn result_field(&self, f: &str) -> Option<&'static str> {
+        if f == READ.f { READ_OK.field } else { None }
+    }
+
+    fn role(&self, operation: &Operation) -> Role {
+        if operation.f == READ.f {
+            Role::Read
+        } else {
+            Role::Write
+        }
+    }
+
+    fn is_read_only(&self, invocation: &Invocation) -> bool {
+        invocation.f == READ.f
+    }
+
+    fn recovered(&self, history: &History) -> bool {
+        let mut nodes = history.nodes.iter().zip(liveness::suspects(history));
+        !nodes.any(|(node, is_silent)| node.checked && is_silent)
+    }
+
+    fn schema(&self) -> Schema {
+        Schema::Bank
+    }
+
+    fn check(&self, history: &History) -> Verdict {
+        let invariant = Invariant {
+            total: TOTAL,
+            accounts: Some((0..ACCOUNTS).map(|account| account.to_string()).collect()),
+        };
+        bank::check(history, &invariant)
+    }
+
+    /// A history does not record the initial balances. Unless they are given, any account is
+    /// accepted, and the default total applies only if some read confirms it.
+    fn check_imported(&self, imported: &mut ImportedHistory) -> Verdict {
+        let history = &*imported.history;
+        if let Some(initial) = imported.initial.and_then(Balances::parse) {
+            return bank::check(history, &initial.into());
+        }
+
+        let total = bank::totals(history)
+            .find(|&total| total == TOTAL)
+            .or_else(|| bank::totals(history).next())
+            .unwrap_or(TOTAL);
+        let verdict = bank::check(
+            history,
+            &Invariant {
+                total,
+                accounts: None,
+            },
+        );
+        if total == TOTAL {
+            return verdict;
+        }
+
+        let text = format!(
+            "no read has the default total of {TOTAL}, so the reads were only compared with the \
+             first, whose total is {total}\nhelp: pass the initial balances with --initial-value"
+        );
+        verdict.merge(Verdict::unknown(AnomalyKind::Undecided, text))
+    }
+
+    fn describe_valid(
+        &self,
+        history: &History,
+        verdict: &Verdict,
+        _reads: FinalReads,
+    ) -> Option<String> {
+        Some(format!(
+            "{} had a total of {} and no negative balance, across {}",
+            all_counted(verdict.metrics.count_of("ops.read.ok"), "read"),
+            bank::totals(history).next()?,
+            plural(verdict.metrics.count_of("ops.transfer.ok"), "transfer"),
+        ))
+    }
+
+    fn register_metrics(&self, catalog: &mut MetricCatalog) {
+        stats::register_metrics(catalog, &[TRANSFER, READ.f]);
+        bank::register_metrics(catalog);
+    }
+}
