@@ -154,7 +154,7 @@ impl Tracer {
     pub fn uses_sockets(&self) -> bool {
         match self.0 {}
     }
-    pub fn poll_files(&mut self, _: usize) -> bool {
+    pub fn poll_files(&mut self, _: Vec<usize>) -> Vec<usize> {
         match self.0 {}
     }
     pub fn stalled_on_tcp(&self) -> Option<usize> {

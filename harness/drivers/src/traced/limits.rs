@@ -226,16 +226,21 @@ impl Driver<'_> {
 
     /// Wakes the nodes to whose sockets others have written. Returns `true` if there were any.
     fn wake_socket_readers(&mut self) -> bool {
-        let mut woke_any = false;
-        for node in self.nodes.iter_mut().filter(|node| !node.paused) {
+        let active = self
+            .nodes
+            .iter()
+            .filter_map(|node| Some(node.active_process()?.tracer_index))
+            .collect();
+        let woken = self.tracer.poll_files(active);
+
+        for node in &mut self.nodes {
             if let Some(process) = &mut node.process
-                && self.tracer.poll_files(process.tracer_index)
+                && woken.contains(&process.tracer_index)
             {
                 process.woken = true;
-                woke_any = true;
             }
         }
-        woke_any
+        !woken.is_empty()
     }
 
     /// Returns a node whose TCP connection would have been stalled for too long at the time `next`.

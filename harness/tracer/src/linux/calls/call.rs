@@ -2,6 +2,7 @@
 
 use std::cell::OnceCell;
 use std::fs::{File, Metadata};
+use std::io::ErrorKind;
 use std::mem::offset_of;
 use std::os::fd::OwnedFd;
 use std::rc::Rc;
@@ -36,8 +37,8 @@ pub(crate) struct Call {
     pub(crate) pollfds: OnceCell<Option<Rc<[pollfd]>>>,
     /// The simulated socket in the arguments, which takes a system call to determine.
     pub(crate) socket: OnceCell<Option<OpenSocket>>,
-    /// The result of [`Call::written_file`].
-    pub(crate) written_file: OnceCell<Option<Metadata>>,
+    /// The result of [`Call::first_file`].
+    pub(crate) first_file: OnceCell<Option<Metadata>>,
 }
 
 impl Call {
@@ -80,12 +81,29 @@ impl Call {
         matches!(self.number(), libc::SYS_write | libc::SYS_writev)
     }
 
-    /// Returns the file of a variant of `write`, as it was when this method was first called.
-    pub(crate) fn written_file(&self) -> Option<&Metadata> {
-        let file = self
-            .written_file
-            .get_or_init(|| self.fd_metadata(self.int_argument(0)));
+    /// Returns the file whose descriptor is the first argument, as it was when this method was first
+    /// called. No thread can replace the descriptor while the tracer handles one stop.
+    pub(crate) fn first_file(&self) -> Option<&Metadata> {
+        let file = self.first_file.get_or_init(|| self.look_up_file(0));
         file.as_ref()
+    }
+
+    /// Returns the file whose descriptor is argument `index`. Reuses [`Call::first_file`].
+    pub(crate) fn file_argument(&self, index: usize) -> Option<Metadata> {
+        match index {
+            0 => self.first_file().cloned(),
+            _ => self.look_up_file(index),
+        }
+    }
+
+    fn look_up_file(&self, index: usize) -> Option<Metadata> {
+        // The file may be a simulated socket, of which the tracer should hold no duplicate. But
+        // procfs may hide the files of a process that is not dumpable.
+        let fd = self.int_argument(index);
+        match proc::fd_path(self.tid, fd).metadata() {
+            Err(error) if error.kind() == ErrorKind::PermissionDenied => self.fd_metadata(fd),
+            result => result.ok(),
+        }
     }
 
     /// Returns `true` if the only purpose of the call is to sync.

@@ -30,7 +30,7 @@ fn can_block(call: &Call, fd: i32) -> bool {
 
 /// Handles a variant of `write` that is not the node's output, and not on a simulated socket.
 pub(super) fn write(tracer: &mut Tracer, call: &Call, buffers: &Buffers) -> CallAction {
-    let Some(file) = call.written_file().filter(|file| is_channel(file)) else {
+    let Some(file) = call.first_file().filter(|file| is_channel(file)) else {
         return disk::delay(tracer, call);
     };
 

@@ -1,23 +1,28 @@
 //! System calls that return random bytes: `getrandom`, and reads of `/dev/random` and `/dev/urandom`.
 
+use std::os::unix::fs::MetadataExt as _;
+
 use rustix::io::Result;
 
 use super::Handler;
 use super::sockets::memory::Buffers;
 use crate::system::Tracer;
 use crate::system::calls::call::Call;
-use crate::system::kernel::proc;
 use crate::system::scheduler::thread::CallAction;
 
 impl Tracer {
     /// Returns the handler of a call that reads from a random device.
     pub(super) fn random_handler(&self, call: &Call) -> Option<Handler> {
+        const RANDOM: libc::dev_t = libc::makedev(1, 8);
+        const URANDOM: libc::dev_t = libc::makedev(1, 9);
+
         if !self.nodes[call.node].opened_random_device {
             return None;
         }
         let (fd_index, handler) = call.row().random_device?;
         let fd = call.int_argument(fd_index);
-        let is_random = !self.is_standard_pipe(call, fd) && proc::is_random_device(call.tid, fd);
+        let is_random = !self.is_standard_pipe(call, fd)
+            && matches!(call.file_argument(fd_index)?.rdev(), RANDOM | URANDOM);
         is_random.then_some(handler)
     }
 }

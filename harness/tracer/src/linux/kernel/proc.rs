@@ -456,13 +456,6 @@ fn inode_if_socket(fd_path: &Path) -> Option<u64> {
     file.file_type().is_socket().then(|| file.ino())
 }
 
-/// Returns `true` if a file descriptor refers to `/dev/random` or `/dev/urandom`.
-pub(crate) fn is_random_device(process: Tid, fd: i32) -> bool {
-    const RANDOM: libc::dev_t = libc::makedev(1, 8);
-    const URANDOM: libc::dev_t = libc::makedev(1, 9);
-    fd_metadata(process, fd).is_some_and(|file| matches!(file.rdev(), RANDOM | URANDOM))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -472,7 +472,9 @@ pub(crate) fn poll_ready<'a>(interests: impl Iterator<Item = (&'a OwnedFd, i16)>
     let mut polled: Vec<_> = interests
         .map(|(fd, events)| PollFd::new(fd, PollFlags::from_bits_retain(events.cast_unsigned())))
         .collect();
-    _ = poll(&mut polled, Some(&Timespec::default()));
+    if !polled.is_empty() {
+        _ = poll(&mut polled, Some(&Timespec::default()));
+    }
     polled.iter().map(|fd| fd.revents().bits()).collect()
 }
 

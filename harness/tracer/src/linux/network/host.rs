@@ -11,6 +11,7 @@ use std::os::fd::OwnedFd;
 use crate::system::Tracer;
 use crate::system::kernel::proc;
 use crate::system::kernel::sys::{self, TcpState};
+use crate::system::scheduler::thread::{Probe, Wait};
 
 /// The state of a TCP socket of a node.
 struct TcpSocket {
@@ -59,10 +60,51 @@ impl Tracer {
         self.uses_sockets
     }
 
-    /// Wakes the threads of a node whose file descriptors have become ready since it last ran, as
-    /// when another node has written to a socket. Returns `true` if there were any.
-    pub fn poll_files(&mut self, node: usize) -> bool {
-        self.wake_ready_files(node)
+    /// Wakes the threads of `nodes` whose file descriptors have become ready since they last ran, as
+    /// when another node has written to a socket. Returns the nodes that had such threads.
+    pub fn poll_files(&mut self, mut nodes: Vec<usize>) -> Vec<usize> {
+        if self.are_quiet(&nodes) {
+            return Vec::new();
+        }
+        nodes.retain(|&node| self.wake_ready_files(node));
+        nodes
+    }
+
+    /// Returns `true` if a single poll shows that [`Tracer::wake_ready_files`] would do nothing for
+    /// any of `nodes`, which is the usual case.
+    fn are_quiet(&self, nodes: &[usize]) -> bool {
+        let mut polled = Vec::new();
+        for &node in nodes {
+            let host = &self.nodes[node];
+            // Such a node may have to poll its files itself.
+            if host.has_signalfd || self.pidfd_getfd_denied {
+                return false;
+            }
+
+            if let Some(network) = &host.network {
+                if !network.is_settled() {
+                    return false;
+                }
+                if let Some(switchboard) = &network.switchboard {
+                    polled.push((&switchboard.hangups, libc::POLLIN));
+                }
+            }
+
+            for blocked in self.threads.blocked(node) {
+                if let Wait::Files(files) = blocked.wait
+                    && let Probe::Duplicates(duplicates) = &files.probe
+                    && files.sockets.is_empty()
+                {
+                    let events = files.interests.iter().map(|interest| interest.events);
+                    polled.extend(duplicates.iter().zip(events));
+                } else if self.has_ready_file(&blocked) {
+                    return false;
+                }
+            }
+        }
+
+        let results = sys::poll_ready(polled.into_iter());
+        results.iter().all(|&events| events == 0)
     }
 
     /// Returns a node with a loopback TCP connection that only real time can advance.
@@ -70,6 +112,10 @@ impl Tracer {
     pub fn stalled_on_tcp(&self) -> Option<usize> {
         let mut sockets = Vec::new();
         for leader in self.threads.values().filter(|thread| thread.is_leader()) {
+            // A node on the simulated network cannot create a real TCP socket.
+            if self.nodes[leader.node].network.is_some() {
+                continue;
+            }
             for fd in proc::tcp_sockets(leader.process) {
                 match sys::duplicate_fd(&leader.pidfd, fd) {
                     Some(socket) => sockets.extend(TcpSocket::inspect(leader.node, &socket)),

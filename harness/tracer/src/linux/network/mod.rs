@@ -18,6 +18,8 @@ pub(crate) mod stack;
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs::Metadata;
+use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 
 use rustc_hash::FxHashMap;
 use rustix::event::PollFlags;
@@ -100,10 +102,22 @@ impl Network {
 
     /// Returns the simulated socket that thread `tid` has open as `fd`, if it is one.
     pub(crate) fn socket_at(&self, tid: Tid, fd: i32) -> Option<SocketId> {
-        if self.inodes.is_empty() {
+        if !self.has_open_sockets() {
             return None;
         }
-        self.inodes.get(&proc::socket_inode(tid, fd)?).copied()
+        self.identify(&proc::fd_metadata(tid, fd)?)
+    }
+
+    pub(crate) fn has_open_sockets(&self) -> bool {
+        !self.inodes.is_empty()
+    }
+
+    /// Returns the simulated socket whose placeholder is `file`, if there is one.
+    pub(crate) fn identify(&self, file: &Metadata) -> Option<SocketId> {
+        if !file.file_type().is_socket() {
+            return None;
+        }
+        self.inodes.get(&file.ino()).copied()
     }
 
     /// Returns a file descriptor through which thread `tid` has socket `id` open.
@@ -215,10 +229,13 @@ impl Network {
         }
     }
 
+    /// Returns `true` if [`Tracer::collect_closed_sockets`] has nothing to do without a new hangup.
+    fn is_settled(&self) -> bool {
+        self.closed.is_empty() && !self.should_search_detached() && !self.stack.has_notified()
+    }
+
     /// Returns `true` if it is time for [`Network::find_closed_detached`].
-    fn should_search_detached(&mut self) -> bool {
-        self.watched
-            .retain(|&id| self.stack.get(id).is_some_and(Socket::would_reset_peer));
+    fn should_search_detached(&self) -> bool {
         // A search visits all open files, so its cost must be spread over a share of them.
         let limit = MAX_NEW_DETACHED.max(self.placeholders.len() / 4);
         self.newly_detached > limit || !self.watched.is_empty()
@@ -331,6 +348,9 @@ impl Tracer {
             return;
         };
         network.find_closed();
+        network
+            .watched
+            .retain(|&id| network.stack.get(id).is_some_and(Socket::would_reset_peer));
         if network.should_search_detached() {
             self.collect_detached_sockets(node);
         } else {

@@ -48,7 +48,7 @@ pub(super) struct Switchboard {
     /// The `struct sockaddr_un` of `listener`.
     address: Vec<u8>,
     /// An epoll instance that reports hangups of the tracer's ends.
-    hangups: OwnedFd,
+    pub(super) hangups: OwnedFd,
 }
 
 impl Switchboard {

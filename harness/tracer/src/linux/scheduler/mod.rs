@@ -453,7 +453,7 @@ impl Tracer {
             // A thread that has exited since may have closed the socket.
             Call {
                 socket: OnceCell::new(),
-                written_file: OnceCell::new(),
+                first_file: OnceCell::new(),
                 ..thread.current_call().clone()
             }
         } else {

@@ -248,7 +248,7 @@ impl Threads {
             disk_handling: OnceCell::new(),
             pollfds: OnceCell::new(),
             socket: OnceCell::new(),
-            written_file: OnceCell::new(),
+            first_file: OnceCell::new(),
         }
     }
 }

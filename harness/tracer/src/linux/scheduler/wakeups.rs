@@ -197,7 +197,7 @@ impl Tracer {
         !ready.is_empty()
     }
 
-    fn has_ready_file(&self, blocked: &BlockedThread) -> bool {
+    pub(crate) fn has_ready_file(&self, blocked: &BlockedThread) -> bool {
         match (blocked.wait, &self.nodes[blocked.thread.node].network) {
             (Wait::Files(files), _) => self.is_ready(blocked.thread.current_call(), files),
             (Wait::Socket(wait), Some(network)) => wait.is_over(&network.stack),

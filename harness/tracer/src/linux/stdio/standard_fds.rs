@@ -80,7 +80,7 @@ impl Tracer {
         }
         let pipe = match call.int_argument(0) {
             fd @ ..=libc::STDERR_FILENO => self.standard_pipe(call, fd),
-            _ => self.nodes[call.node].pipes.identify(call.written_file()?),
+            _ => self.nodes[call.node].pipes.identify(call.first_file()?),
         };
         match pipe? {
             StandardPipe::Output(stream) => Some(stream),

@@ -26,7 +26,7 @@ impl Classifier<'_> {
         let call = self.call;
         let fd = call.int_argument(0);
         match call.row().file? {
-            FileAccess::Write { fd } => self.write(call.int_argument(fd)),
+            FileAccess::Write { fd } => self.write(fd),
             FileAccess::Open { path, flags } => self.open(flags.read(call), || path.resolve(call)),
 
             FileAccess::Truncate(path) => self.truncate(path.resolve(call)),
@@ -58,13 +58,15 @@ impl Classifier<'_> {
         self.disk.is_some().then_some(Handling::Observe(effect))
     }
 
-    fn write(&mut self, fd: i32) -> Option<Handling> {
+    /// Classifies a write to the file descriptor in argument `index`.
+    fn write(&mut self, index: usize) -> Option<Handling> {
         if !self.dir.has_writers {
             return None;
         }
 
         // A FIFO may be in the directory too.
-        let file = self.call.fd_metadata(fd).filter(Metadata::is_file)?;
+        let file = self.call.file_argument(index).filter(Metadata::is_file)?;
+        let fd = self.call.int_argument(index);
         let path = self.locate_fd(fd, &file)?;
         let has_sync_flag = self.call.number() == libc::SYS_pwritev2
             && self.call.int_argument(5) & (libc::RWF_SYNC | libc::RWF_DSYNC) != 0;

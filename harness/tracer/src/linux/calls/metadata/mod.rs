@@ -149,7 +149,7 @@ impl Change<'_> {
         match access {
             FileAccess::Write { .. } if call.is_write() => {
                 if self.inodes.has_writers
-                    && let Some(file) = call.written_file()
+                    && let Some(file) = call.first_file()
                 {
                     self.inodes.modify(file, self.time);
                 }

@@ -110,10 +110,10 @@ impl Tracer {
             let (positions, _) = emulation(call)?;
             positions.iter().find_map(|&position| {
                 let fd = call.int_argument(position);
-                if self.is_standard_pipe(call, fd) {
+                if !network.has_open_sockets() || self.is_standard_pipe(call, fd) {
                     return None;
                 }
-                let id = network.socket_at(call.tid, fd)?;
+                let id = network.identify(&call.file_argument(position)?)?;
                 Some(OpenSocket { id, fd })
             })
         })

@@ -89,6 +89,10 @@ impl Stack {
         std::mem::take(&mut self.commands)
     }
 
+    pub(crate) fn has_notified(&self) -> bool {
+        !self.notified.is_empty()
+    }
+
     /// Returns the sockets that may have become ready, in that order. Some may have been closed.
     pub(crate) fn take_notified(&mut self) -> Vec<SocketId> {
         std::mem::take(&mut self.notified)
