@@ -37,8 +37,20 @@ fn main() -> Result<()> {
 impl Protocol for Raft {
     type Variant = Variant;
 
+    fn actions(variant: &Variant) -> &'static [&'static str] {
+        if variant.has_operator() {
+            &["add-node", "remove-node", "compact"]
+        } else {
+            &[]
+        }
+    }
+
     fn start(setup: Setup<Variant>) -> Result<Raft> {
-        let storage = Storage::open(setup.directory.clone(), setup.variant)?;
+        let storage = Storage::open(
+            setup.directory.clone(),
+            setup.variant,
+            setup.members.clone(),
+        )?;
         Ok(Raft::new(setup, storage))
     }
 

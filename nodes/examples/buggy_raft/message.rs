@@ -1,5 +1,7 @@
 //! The wire format. A log index counts entries, so the first entry has index 1.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -11,13 +13,16 @@ pub(crate) struct Request {
     pub(crate) operation: Operation,
 }
 
-/// An operation of the `lin-kv` workload.
+/// An operation of the `lin-kv` workload, or an action of the operator.
 #[derive(Clone, Serialize, Deserialize)]
-#[serde(tag = "type", rename_all = "snake_case")]
+#[serde(tag = "type", rename_all = "kebab-case")]
 pub(crate) enum Operation {
     Read { key: Value },
     Write { key: Value, value: Value },
     Cas { key: Value, from: Value, to: Value },
+    AddNode { node: String },
+    RemoveNode { node: String },
+    Compact,
 }
 
 /// A request, the client that sent it, and the node that received it.
@@ -33,6 +38,20 @@ pub(crate) struct Command {
 pub(crate) struct Entry {
     pub(crate) term: u64,
     pub(crate) command: Option<Command>,
+    /// The new configuration, which a node uses as soon as the entry is in its log.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) members: Option<Vec<String>>,
+}
+
+/// The state that replaces the log up to an entry.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Snapshot {
+    pub(crate) last_index: usize,
+    pub(crate) last_term: u64,
+    /// The configuration as of `last_index`.
+    pub(crate) members: Option<Vec<String>>,
+    pub(crate) values: BTreeMap<String, Value>,
+    pub(crate) executed: BTreeSet<(String, u64)>,
 }
 
 /// The body of a message between nodes.
@@ -55,6 +74,11 @@ pub(crate) enum Rpc {
     /// A granted vote. Denials are not sent.
     Vote,
     AppendEntries(Append),
+    /// Replaces entries that the leader has compacted. The reply is `append_ok`.
+    InstallSnapshot {
+        snapshot: Snapshot,
+        round: Round,
+    },
     /// The follower's log matches the leader's up to `index`.
     AppendOk {
         index: usize,

@@ -1,4 +1,5 @@
-//! Elections, log replication and the key-value store (Ongaro and Ousterhout, 2014).
+//! Elections, log replication and the key-value store (Ongaro and Ousterhout, 2014), with the
+//! membership changes and snapshots of Ongaro's dissertation.
 //!
 //! Each bug is a comparison with [`Variant`] at the rule that the bug breaks.
 
@@ -10,7 +11,7 @@ use std::time::{Duration, Instant, SystemTime};
 use serde_json::{Value, json};
 use swelkie_nodes::ErrorCode;
 
-use crate::message::{Append, Command, Entry, Message, Operation, Request, Round, Rpc};
+use crate::message::{Append, Command, Entry, Message, Operation, Request, Round, Rpc, Snapshot};
 use crate::runtime::{Envelope, Outbox, Setup};
 use crate::storage::{LogEnd, Storage};
 use crate::variant::Variant;
@@ -65,6 +66,7 @@ pub(crate) struct Raft {
     pub(crate) outbox: Outbox,
     pub(crate) variant: Variant,
     id: String,
+    /// All other nodes, whether or not they are members.
     peers: Vec<String>,
     timer_scale: f64,
     role: Role,
@@ -123,6 +125,7 @@ impl Raft {
             proposals: BTreeMap::new(),
             waiting: BTreeMap::new(),
         };
+        raft.restore_snapshot();
         raft.reset_election_timer();
         raft
     }
@@ -141,7 +144,7 @@ impl Raft {
         self.now = now;
         if now >= self.next_timeout() {
             match self.role {
-                Role::Leader if self.has_lost_quorum() => self.become_follower(None),
+                Role::Leader if self.has_lost_quorum(QUORUM_TIMEOUT) => self.become_follower(None),
                 Role::Leader => self.start_round(),
                 _ if now >= self.election_deadline => self.start_election(),
                 _ => self.request_votes(),
@@ -153,6 +156,11 @@ impl Raft {
         }
         self.apply();
         self.serve_reads();
+
+        // A leader that removes itself leads until the change is committed (section 4.2.2).
+        if self.is_leader() && !self.may_lead() {
+            self.become_follower(None);
+        }
     }
 
     /// Handles a message from a peer or a client.
@@ -173,7 +181,7 @@ impl Raft {
 
     /// Handles a message from a peer, and first adopts its term if that is newer.
     fn on_message(&mut self, peer: &str, message: Message) {
-        if matches!(message.rpc, Rpc::RequestVote { .. }) && self.honors_lease() {
+        if matches!(message.rpc, Rpc::RequestVote { .. }) && self.ignores_candidates() {
             return;
         }
 
@@ -185,10 +193,13 @@ impl Raft {
         self.on_rpc(peer, message.rpc, is_current);
     }
 
-    /// Returns `true` if this node must not help to elect a leader, because the current leader may
-    /// still hold a lease.
-    fn honors_lease(&self) -> bool {
-        self.variant.uses_leases()
+    /// Returns `true` if this node must not help to replace a leader that was active a moment ago.
+    /// The leader may still hold a lease, or the candidate may have been removed (section 4.2.3).
+    fn ignores_candidates(&self) -> bool {
+        if self.variant.has_operator() && self.is_leader() {
+            return !self.has_lost_quorum(ELECTION_TIMEOUT);
+        }
+        (self.variant.uses_leases() || self.variant.has_operator())
             && self.now - self.last_leader_contact < self.scaled(ELECTION_TIMEOUT)
     }
 
@@ -216,6 +227,9 @@ impl Raft {
             // The sender is a stale leader, which steps down when it sees the rejection's term. Its
             // round is not echoed, because the rejection must not confirm a round of an old term.
             Rpc::AppendEntries(append) => self.reject(peer, append.prev_index, Round::default()),
+            Rpc::InstallSnapshot { snapshot, round } if is_current => {
+                self.on_snapshot(peer, snapshot, round);
+            }
             Rpc::AppendOk { index, round } if is_leader_of_term => {
                 self.confirm(peer, round);
                 self.on_append_ok(peer, index);
@@ -254,12 +268,12 @@ impl Raft {
         self.reads.clear();
     }
 
-    /// Returns `true` if no majority has replied for long. The heartbeats of a leader that can only
-    /// send would prevent elections forever (section 6.2 of Ongaro's dissertation).
-    fn has_lost_quorum(&self) -> bool {
+    /// Returns `true` if no majority has replied for `timeout`. The heartbeats of a leader that can
+    /// only send would prevent elections forever (section 6.2 of Ongaro's dissertation).
+    fn has_lost_quorum(&self, timeout: Duration) -> bool {
         let uptime = self.now - self.started;
         let last_reply = self.reached_by(self.majority(), uptime, |peer| peer.last_reply);
-        uptime > last_reply + self.scaled(QUORUM_TIMEOUT)
+        uptime > last_reply + self.scaled(timeout)
     }
 
     fn reset_election_timer(&mut self) {
@@ -270,6 +284,12 @@ impl Raft {
     }
 
     fn start_election(&mut self) {
+        if !self.may_lead() {
+            self.become_follower(None);
+            self.reset_election_timer();
+            return;
+        }
+
         let term = self.storage.term() + 1;
         self.storage.set_term_and_vote(term, Some(&self.id));
         self.role = Role::Candidate { voters: Vec::new() };
@@ -278,13 +298,13 @@ impl Raft {
         self.on_vote(&self.id.clone());
     }
 
-    /// Sends or resends `request_vote` to the peers that have not voted for this node.
+    /// Sends or resends `request_vote` to the members that have not voted for this node.
     fn request_votes(&mut self) {
         self.heartbeat_deadline = self.now + self.scaled(HEARTBEAT_INTERVAL);
         let Role::Candidate { voters } = &self.role else {
             return;
         };
-        let mut undecided = self.peers.clone();
+        let mut undecided = self.members_except(&self.id);
         undecided.retain(|peer| !voters.contains(peer));
 
         let end = self.storage.log_end();
@@ -305,7 +325,7 @@ impl Raft {
         };
         let up_to_date = match self.variant {
             Variant::NoLogCheck => true,
-            Variant::LongestLog => candidate_end.index >= self.storage.log().len(),
+            Variant::LongestLog => candidate_end.index >= self.storage.last_index(),
             _ => candidate_end >= self.storage.log_end(),
         };
 
@@ -321,6 +341,9 @@ impl Raft {
     }
 
     fn on_vote(&mut self, voter: &str) {
+        if !self.is_member(voter) {
+            return;
+        }
         let majority = self.majority();
         let Role::Candidate { voters } = &mut self.role else {
             return;
@@ -342,19 +365,21 @@ impl Raft {
         self.progress.clear();
         for peer in &self.peers {
             let progress = Progress {
-                sent: self.storage.log().len(),
+                sent: self.storage.last_index(),
                 last_reply: self.now - self.started,
                 ..Progress::default()
             };
             self.progress.insert(peer.clone(), progress);
         }
 
-        // Reads outside the log must wait for an entry of this term to commit.
-        if !self.variant.logs_reads() && self.variant != Variant::EarlyReadIndex {
+        // Reads outside the log and changes of membership must wait for an entry of this term to commit.
+        let needs_no_op = !self.variant.logs_reads() || self.variant.has_operator();
+        if needs_no_op && self.variant != Variant::EarlyReadIndex {
             let term = self.storage.term();
             self.storage.push(Entry {
                 term,
                 command: None,
+                members: None,
             });
         }
         self.start_round();
@@ -370,7 +395,7 @@ impl Raft {
             number: self.round.number + 1,
             time: self.lease_clock(),
         };
-        for peer in self.peers.clone() {
+        for peer in self.members_except(&self.id) {
             self.replicate(&peer);
         }
     }
@@ -382,22 +407,32 @@ impl Raft {
         let Some(progress) = self.progress.get_mut(peer) else {
             return;
         };
-        let log = self.storage.log();
+        let last_index = self.storage.last_index();
         let prev_index = progress.sent;
+
+        // If the snapshot is lost, the peer rejects the next probe.
+        if prev_index < self.storage.snapshot().last_index {
+            let snapshot = self.storage.snapshot().clone();
+            progress.sent = snapshot.last_index;
+            progress.pipelining = false;
+            let round = self.round;
+            self.send(peer, Rpc::InstallSnapshot { snapshot, round });
+            return;
+        }
 
         // Pipelining assumes that the entries arrive. A probe repeats until the peer answers it.
         let end = if progress.pipelining {
-            progress.sent = log.len();
-            log.len()
+            progress.sent = last_index;
+            last_index
         } else {
-            log.len().min(prev_index + PROBE_ENTRIES)
+            last_index.min(prev_index + PROBE_ENTRIES)
         };
 
         let append = Append {
             prev_index,
             // `prev_index` is within the log, so the default is never used.
             prev_term: self.storage.term_at(prev_index).unwrap_or(0),
-            entries: log[prev_index..end].to_vec(),
+            entries: self.storage.entries(prev_index, end).to_vec(),
             commit: self.commit,
             round: self.round,
         };
@@ -409,12 +444,20 @@ impl Raft {
         self.become_follower(Some(leader));
         self.last_leader_contact = self.now;
 
+        // Compacted entries are committed, so they match the leader's.
+        let round = append.round;
+        if append.prev_index < self.storage.snapshot().last_index {
+            let index = self.storage.snapshot().last_index;
+            self.send(leader, Rpc::AppendOk { index, round });
+            return;
+        }
+
         let is_match = match self.storage.term_at(append.prev_index) {
             Some(term) => term == append.prev_term || self.variant == Variant::NoPrevTerm,
             None => false,
         };
         if !is_match {
-            self.reject(leader, append.prev_index, append.round);
+            self.reject(leader, append.prev_index, round);
             return;
         }
 
@@ -422,12 +465,11 @@ impl Raft {
 
         // Entries after `index` may differ from the leader's, so they cannot be committed yet.
         let committable = match self.variant {
-            Variant::CommitUnmatched => self.storage.log().len(),
+            Variant::CommitUnmatched => self.storage.last_index(),
             _ => index,
         };
         self.commit = self.commit.max(append.commit.min(committable));
 
-        let round = append.round;
         self.send(leader, Rpc::AppendOk { index, round });
     }
 
@@ -451,10 +493,13 @@ impl Raft {
 
     /// Asks the leader to retry at the end of the log, or before the conflicting term.
     fn reject(&mut self, leader: &str, prev_index: usize, round: Round) {
-        let log = self.storage.log();
         let retry_index = match self.storage.term_at(prev_index) {
-            Some(term) => log[..prev_index].partition_point(|entry| entry.term < term),
-            None => log.len(),
+            Some(term) => {
+                let compacted = self.storage.snapshot().last_index;
+                let entries = self.storage.entries(compacted, prev_index);
+                compacted + entries.partition_point(|entry| entry.term < term)
+            }
+            None => self.storage.last_index(),
         };
 
         let rejection = Rpc::AppendRejected {
@@ -470,7 +515,7 @@ impl Raft {
             return;
         };
 
-        let last_index = self.storage.log().len();
+        let last_index = self.storage.last_index();
         let index = index.min(last_index);
         progress.matched = match self.variant {
             Variant::AckWholeLog => last_index,
@@ -504,10 +549,10 @@ impl Raft {
     fn advance_commit(&mut self) {
         let replicas = match self.variant {
             Variant::MinorityCommit => (self.majority() - 1).max(1),
-            Variant::UnanimousCommit => self.peers.len() + 1,
+            Variant::UnanimousCommit => self.storage.members().len(),
             _ => self.majority(),
         };
-        let index = self.reached_by(replicas, self.storage.log().len(), |peer| peer.matched);
+        let index = self.reached_by(replicas, self.storage.last_index(), |peer| peer.matched);
 
         // An entry of an earlier term could still be overwritten (section 5.4.2).
         if self.is_in_current_term(index) || self.variant == Variant::Figure8 {
@@ -518,7 +563,7 @@ impl Raft {
 
 // Client requests.
 impl Raft {
-    /// Submits a client's request if this node leads, and otherwise forwards it to the leader.
+    /// Handles a request of a client or of the operator.
     fn on_request(&mut self, client: String, request: Request) {
         let msg_id = request.msg_id;
         self.waiting.insert(client.clone(), msg_id);
@@ -528,6 +573,33 @@ impl Raft {
             request,
         };
 
+        match &command.request.operation {
+            Operation::Read { .. } | Operation::Write { .. } | Operation::Cas { .. } => {
+                self.route(command);
+            }
+            _ if !self.variant.has_operator() => {
+                let reply = error(ErrorCode::NotSupported, "this variant has no actions");
+                self.respond(command, reply);
+            }
+            Operation::AddNode { node } => {
+                let mut members = self.members_except(node);
+                members.push(node.clone());
+                self.change_members(command, members);
+            }
+            Operation::RemoveNode { node } => {
+                let members = self.members_except(node);
+                self.change_members(command, members);
+            }
+            // Each node compacts its log on its own.
+            Operation::Compact => {
+                let reply = self.execute(&Operation::Compact);
+                self.respond(command, reply);
+            }
+        }
+    }
+
+    /// Submits a command if this node leads, and otherwise forwards it to the leader.
+    fn route(&mut self, command: Command) {
         match &self.role {
             Role::Leader => self.submit(command),
             Role::Follower {
@@ -538,7 +610,7 @@ impl Raft {
             // The failure is definite, provided that the client's request was not duplicated.
             _ => {
                 let reply = error(ErrorCode::TemporarilyUnavailable, "no known leader");
-                self.reply(&command.client, msg_id, reply);
+                self.respond(command, reply);
             }
         }
     }
@@ -548,23 +620,28 @@ impl Raft {
         let is_read = matches!(command.request.operation, Operation::Read { .. });
         if is_read && !self.variant.logs_reads() {
             self.start_read(command);
-            return;
+        } else {
+            self.propose(command, None);
         }
+    }
 
+    /// Appends a command to the leader's log, with the new `members` if it changes them.
+    fn propose(&mut self, command: Command, members: Option<Vec<String>>) {
         let term = self.storage.term();
         self.storage.push(Entry {
             term,
             command: Some(command.clone()),
+            members,
         });
-        let index = self.storage.log().len();
+        let index = self.storage.last_index();
         self.proposals.insert(index, Proposal { term, command });
         self.start_round();
     }
 
     /// Applies the committed entries.
     fn apply(&mut self) {
-        while self.applied < self.commit.min(self.storage.log().len()) {
-            let entry = self.storage.log()[self.applied].clone();
+        while self.applied < self.commit.min(self.storage.last_index()) {
+            let entry = self.storage.entries(self.applied, self.applied + 1)[0].clone();
             self.applied += 1;
             let proposal = self.proposals.remove(&self.applied);
             self.apply_entry(entry, proposal);
@@ -621,6 +698,13 @@ impl Raft {
                 Some(_) => error(ErrorCode::PreconditionFailed, "value does not match"),
                 None => error(ErrorCode::KeyDoesNotExist, "key does not exist"),
             },
+            // A change of membership took effect when it was appended.
+            Operation::AddNode { .. } => json!({"type": "add-node_ok"}),
+            Operation::RemoveNode { .. } => json!({"type": "remove-node_ok"}),
+            Operation::Compact => {
+                self.compact();
+                json!({"type": "compact_ok"})
+            }
         }
     }
 
@@ -716,6 +800,110 @@ impl Raft {
     }
 }
 
+// Membership changes.
+impl Raft {
+    /// Proposes a configuration that differs from the latest by at most one node, or refuses to.
+    ///
+    /// A follower does not forward the request, because a duplicate could succeed after a refusal.
+    /// An unchanged configuration is proposed too, because this leader may have been deposed.
+    fn change_members(&mut self, command: Command, members: Vec<String>) {
+        if let Some(reason) = self.obstacle_to_change(&members) {
+            self.respond(command, error(ErrorCode::TemporarilyUnavailable, reason));
+            return;
+        }
+
+        // A new member has had no reason to reply so far.
+        for (peer, progress) in &mut self.progress {
+            if !self.storage.members().contains(peer) {
+                progress.last_reply = self.now - self.started;
+            }
+        }
+        self.propose(command, Some(members));
+    }
+
+    fn obstacle_to_change(&self, members: &[String]) -> Option<&'static str> {
+        if !self.is_leader() {
+            Some("not the leader")
+        } else if !self.is_in_current_term(self.commit) {
+            // A competing change of an earlier leader could still win (Ongaro, "bug in
+            // single-server membership changes", raft-dev, 2015).
+            Some("no entry of this term is committed yet")
+        } else if self.is_changing() && self.variant != Variant::OverlappingChanges {
+            // Configurations that differ by two nodes can have disjoint majorities.
+            Some("another change is in progress")
+        } else if members.is_empty() {
+            Some("the last member cannot leave")
+        } else {
+            None
+        }
+    }
+
+    /// Returns `true` if the latest configuration is not known to be committed.
+    fn is_changing(&self) -> bool {
+        self.storage.has_change_after(self.commit)
+    }
+
+    /// Returns `true` if this node may lead or run for election. Until its removal is committed, it
+    /// may be the only node whose log can win.
+    fn may_lead(&self) -> bool {
+        self.is_member(&self.id) || self.is_changing()
+    }
+
+    fn is_member(&self, node: &str) -> bool {
+        self.storage.members().iter().any(|member| member == node)
+    }
+
+    fn members_except(&self, node: &str) -> Vec<String> {
+        let mut members = self.storage.members().to_vec();
+        members.retain(|member| member != node);
+        members
+    }
+}
+
+// Snapshots.
+impl Raft {
+    /// Replaces the applied entries with a snapshot.
+    fn compact(&mut self) {
+        // Only a seeded bug removes an applied entry.
+        let Some(last_term) = self.storage.term_at(self.applied) else {
+            return;
+        };
+        let members = match self.variant {
+            Variant::SnapshotWithoutMembers => None,
+            _ => Some(self.storage.members_at(self.applied).to_vec()),
+        };
+        self.storage.set_snapshot(Snapshot {
+            last_index: self.applied,
+            last_term,
+            members,
+            values: self.values.clone(),
+            executed: self.executed.clone(),
+        });
+    }
+
+    fn on_snapshot(&mut self, leader: &str, snapshot: Snapshot, round: Round) {
+        self.become_follower(Some(leader));
+        self.last_leader_contact = self.now;
+
+        let index = snapshot.last_index;
+        if index > self.applied {
+            self.storage.set_snapshot(snapshot);
+            self.restore_snapshot();
+        }
+        self.send(leader, Rpc::AppendOk { index, round });
+    }
+
+    /// Resets the state machine to the stored snapshot.
+    fn restore_snapshot(&mut self) {
+        let snapshot = self.storage.snapshot();
+        self.values.clone_from(&snapshot.values);
+        self.executed.clone_from(&snapshot.executed);
+        self.applied = snapshot.last_index;
+        self.commit = self.commit.max(self.applied);
+        self.proposals.retain(|&index, _| index > self.applied);
+    }
+}
+
 // Helpers.
 impl Raft {
     fn is_leader(&self) -> bool {
@@ -727,13 +915,23 @@ impl Raft {
     }
 
     fn majority(&self) -> usize {
-        let nodes = self.peers.len() + 1;
-        nodes / 2 + 1
+        self.storage.members().len() / 2 + 1
     }
 
-    /// Returns the highest value that `count` nodes have reached. The leader's value is `own`.
+    /// Returns the highest value that `count` members have reached. The leader's value is `own`.
     fn reached_by<T: Copy + Ord>(&self, count: usize, own: T, value: fn(&Progress) -> T) -> T {
-        let mut values: Vec<T> = self.progress.values().map(value).chain([own]).collect();
+        let mut values: Vec<T> = self
+            .storage
+            .members()
+            .iter()
+            .map(|member| {
+                if *member == self.id {
+                    own
+                } else {
+                    value(&self.progress[member])
+                }
+            })
+            .collect();
         values.sort_unstable();
         values[values.len() - count]
     }

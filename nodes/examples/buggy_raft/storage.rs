@@ -1,13 +1,14 @@
 //! Raft's persistent state.
 //!
-//! The state is one file of JSON lines: `[term, vote]`, followed by one line per log entry. New
-//! entries are appended. Any other change replaces the file atomically.
+//! The state is one file of JSON lines: `[term, vote]`, the snapshot if there is one, and one line
+//! per later log entry. New entries are appended. Any other change replaces the file atomically.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::PathBuf;
 
-use crate::message::Entry;
+use crate::message::{Entry, Snapshot};
 use crate::variant::Variant;
 
 const STATE: &str = "state";
@@ -29,13 +30,20 @@ struct StateFile {
     entry_count: usize,
 }
 
-/// The term, vote and log. Changes are durable after [`Storage::sync`].
+/// The term, vote, snapshot and log. Changes are durable after [`Storage::sync`].
 pub(crate) struct Storage {
     variant: Variant,
     directory: PathBuf,
     term: u64,
     vote: Option<String>,
+    /// The snapshot, whose `last_index` is 0 until the first compaction.
+    snapshot: Snapshot,
+    /// The entries after the snapshot.
     log: Vec<Entry>,
+    /// The configuration that applies if neither the log nor the snapshot has one.
+    founders: Vec<String>,
+    /// The configurations in `log`, by index.
+    changes: BTreeMap<usize, Vec<String>>,
     /// The open file, or `None` if the file must be replaced.
     file: Option<StateFile>,
 }
@@ -45,34 +53,50 @@ impl Storage {
     ///
     /// The first sync replaces the file. This removes the torn line, and persists any data that the
     /// previous incarnation wrote but did not sync.
-    pub(crate) fn open(directory: PathBuf, variant: Variant) -> io::Result<Storage> {
+    pub(crate) fn open(
+        directory: PathBuf,
+        variant: Variant,
+        founders: Vec<String>,
+    ) -> io::Result<Storage> {
         let bytes = match fs::read(directory.join(STATE)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
             result => result?,
         };
 
-        let mut lines = bytes.split(|&byte| byte == b'\n');
+        let mut lines = bytes.split(|&byte| byte == b'\n').peekable();
         let header = lines
             .next()
             .and_then(|line| serde_json::from_slice(line).ok());
         let (mut term, mut vote) = header.unwrap_or((0, None));
-        let log = lines
-            .map_while(|line| serde_json::from_slice(line).ok())
-            .collect();
+        let snapshot = lines
+            .peek()
+            .and_then(|line| serde_json::from_slice(line).ok());
 
         match variant {
             Variant::VolatileTerm => term = 0,
             Variant::VolatileVote => vote = None,
             _ => {}
         }
-        Ok(Storage {
+        let mut storage = Storage {
             variant,
             directory,
             term,
             vote,
-            log,
+            snapshot: Snapshot::default(),
+            log: Vec::new(),
+            founders,
+            changes: BTreeMap::new(),
             file: None,
-        })
+        };
+
+        if let Some(snapshot) = snapshot {
+            storage.set_snapshot(snapshot);
+            lines.next();
+        }
+        for entry in lines.map_while(|line| serde_json::from_slice(line).ok()) {
+            storage.push(entry);
+        }
+        Ok(storage)
     }
 
     pub(crate) fn term(&self) -> u64 {
@@ -83,23 +107,55 @@ impl Storage {
         self.vote.as_deref()
     }
 
-    pub(crate) fn log(&self) -> &[Entry] {
-        &self.log
+    pub(crate) fn snapshot(&self) -> &Snapshot {
+        &self.snapshot
     }
 
-    /// Returns the term of the entry at `index`, 0 for index 0, or `None` beyond the log.
+    pub(crate) fn last_index(&self) -> usize {
+        self.snapshot.last_index + self.log.len()
+    }
+
+    /// Returns the entries after `prev_index` up to `last_index`, which must all be in the log.
+    pub(crate) fn entries(&self, prev_index: usize, last_index: usize) -> &[Entry] {
+        let compacted = self.snapshot.last_index;
+        &self.log[prev_index - compacted..last_index - compacted]
+    }
+
+    /// Returns the term of the entry at `index`, 0 for index 0, or `None` before the snapshot's last
+    /// entry and beyond the log.
     pub(crate) fn term_at(&self, index: usize) -> Option<u64> {
-        match index {
-            0 => Some(0),
-            _ => self.log.get(index - 1).map(|entry| entry.term),
+        match index.checked_sub(self.snapshot.last_index)? {
+            0 => Some(self.snapshot.last_term),
+            offset => self.log.get(offset - 1).map(|entry| entry.term),
         }
+    }
+
+    /// Returns the latest configuration, whether or not it is committed.
+    pub(crate) fn members(&self) -> &[String] {
+        self.members_at(self.last_index())
+    }
+
+    /// Returns the configuration as of `index`, which must not precede the snapshot.
+    pub(crate) fn members_at(&self, index: usize) -> &[String] {
+        match self.changes.range(..=index).next_back() {
+            Some((_, members)) => members,
+            None => self.snapshot.members.as_ref().unwrap_or(&self.founders),
+        }
+    }
+
+    /// Returns `true` if an entry after `index` has a configuration.
+    pub(crate) fn has_change_after(&self, index: usize) -> bool {
+        self.changes.range(index + 1..).next().is_some()
     }
 
     /// Returns the term and index of the last entry.
     pub(crate) fn log_end(&self) -> LogEnd {
         LogEnd {
-            term: self.log.last().map_or(0, |entry| entry.term),
-            index: self.log.len(),
+            term: self
+                .log
+                .last()
+                .map_or(self.snapshot.last_term, |entry| entry.term),
+            index: self.last_index(),
         }
     }
 
@@ -112,15 +168,33 @@ impl Storage {
     }
 
     pub(crate) fn push(&mut self, entry: Entry) {
+        if let Some(members) = &entry.members {
+            self.changes.insert(self.last_index() + 1, members.clone());
+        }
         self.log.push(entry);
     }
 
-    /// Removes the entries after `index`.
+    /// Removes the entries after `index`, which must not precede the snapshot.
     pub(crate) fn truncate(&mut self, index: usize) {
-        if index < self.log.len() {
-            self.log.truncate(index);
+        if index < self.last_index() {
+            self.log.truncate(index - self.snapshot.last_index);
+            self.changes.retain(|&change, _| change <= index);
             self.file = None;
         }
+    }
+
+    /// Replaces the start of the log with `snapshot`, which must not be older than the current one.
+    /// Later entries remain only if they follow the snapshot's last entry.
+    pub(crate) fn set_snapshot(&mut self, snapshot: Snapshot) {
+        let index = snapshot.last_index;
+        if self.term_at(index) == Some(snapshot.last_term) {
+            self.log.drain(..index - self.snapshot.last_index);
+            self.changes.retain(|&change, _| change > index);
+        } else {
+            self.truncate(self.snapshot.last_index);
+        }
+        self.snapshot = snapshot;
+        self.file = None;
     }
 
     /// Makes all changes durable.
@@ -146,6 +220,9 @@ impl Storage {
     /// Writes the whole state to a new file, and returns the file.
     fn replace(&self) -> io::Result<StateFile> {
         let mut contents = encode(&[(self.term, &self.vote)])?;
+        if self.snapshot.last_index > 0 {
+            contents.extend(encode(&[&self.snapshot])?);
+        }
         contents.extend(encode(&self.log)?);
 
         let in_place = self.variant == Variant::RewriteInPlace;

@@ -13,6 +13,9 @@ pub(crate) enum Variant {
     LogReads,
     /// Correct. Reads use a read index (section 6.4 of Ongaro's dissertation).
     ReadIndex,
+    /// Correct. Like `log-reads`, and an operator can add or remove one node at a time (chapter 4)
+    /// and compact a node's log (chapter 5). A new member counts at once, without first catching up.
+    Membership,
 
     // Elections.
     /// As a follower, votes for several candidates in one term. Two candidates both win, and commit
@@ -92,17 +95,32 @@ pub(crate) enum Variant {
     LeaseFromReply,
     /// Measures leases with the wall clock. The clock of an isolated leader steps back.
     WallClockLease,
+
+    // Membership changes and snapshots.
+    /// Starts a change of membership before the previous change is committed. A leader that is cut
+    /// off with two spares adds both, and commits entries without the other members.
+    OverlappingChanges,
+    /// Omits the configuration from snapshots. A node compacts its log after the cluster has grown
+    /// from three nodes to five, and then takes two of the first three for a majority.
+    SnapshotWithoutMembers,
 }
 
 impl Variant {
-    /// Returns `true` if reads are log entries. Only the other variants need a no-op entry at the
-    /// start of a term.
+    /// Returns `true` if reads are log entries.
     pub(crate) fn logs_reads(self) -> bool {
         let reads_state = matches!(
             self,
             Self::ReadIndex | Self::LocalReads | Self::EarlyReadIndex
         );
         !reads_state && !self.uses_leases()
+    }
+
+    /// Returns `true` if the node supports changes of membership and compaction.
+    pub(crate) fn has_operator(self) -> bool {
+        matches!(
+            self,
+            Self::Membership | Self::OverlappingChanges | Self::SnapshotWithoutMembers
+        )
     }
 
     /// Returns `true` if a leader with a lease reads without contacting its followers.

@@ -29,6 +29,11 @@ pub(crate) trait Protocol: Sized {
     /// The choice of a bug, which is the first argument of the program.
     type Variant: DeserializeOwned;
 
+    /// Returns the operator actions that `init_ok` lists.
+    fn actions(_variant: &Self::Variant) -> &'static [&'static str] {
+        &[]
+    }
+
     /// Restores the node from its data directory.
     fn start(setup: Setup<Self::Variant>) -> Result<Self>;
 
@@ -53,6 +58,9 @@ pub(crate) struct Setup<V> {
     pub(crate) id: String,
     /// The IDs of all nodes, including this one.
     pub(crate) nodes: Vec<String>,
+    /// The nodes that were members when the cluster first started.
+    #[allow(dead_code, reason = "only some examples change their membership")]
+    pub(crate) members: Vec<String>,
     /// The directory that survives restarts.
     pub(crate) directory: PathBuf,
     /// An outbox that already holds `init_ok`.
@@ -97,6 +105,7 @@ struct Init {
     msg_id: u64,
     node_id: String,
     node_ids: Vec<String>,
+    members: Option<Vec<String>>,
 }
 
 /// Runs a node until its input ends. The arguments of the program are `VARIANT [TIMER_SCALE]`.
@@ -111,7 +120,8 @@ pub(crate) fn run<P: Protocol>() -> Result<()> {
     let mut input = BufReader::with_capacity(INPUT_BUFFER_BYTES, io::stdin());
     let mut line = String::new();
     input.read_line(&mut line)?;
-    let mut node = P::start(setup(serde_json::from_str(&line)?, variant, timer_scale))?;
+    let init = serde_json::from_str(&line)?;
+    let mut node = P::start(setup::<P>(init, variant, timer_scale))?;
 
     loop {
         node.flush()?;
@@ -142,12 +152,20 @@ fn parse_timer_scale(argument: Option<String>) -> Result<f64> {
     }
 }
 
-fn setup<V>(init: Envelope<Init>, variant: V, timer_scale: f64) -> Setup<V> {
+fn setup<P: Protocol>(
+    init: Envelope<Init>,
+    variant: P::Variant,
+    timer_scale: f64,
+) -> Setup<P::Variant> {
     let mut outbox = Outbox {
         id: init.body.node_id.clone(),
         lines: Vec::new(),
     };
-    let reply = json!({"type": "init_ok", "in_reply_to": init.body.msg_id});
+    let mut reply = json!({"type": "init_ok", "in_reply_to": init.body.msg_id});
+    let actions = P::actions(&variant);
+    if !actions.is_empty() {
+        reply["actions"] = actions.into();
+    }
     outbox.push(&init.src, reply);
 
     let directory = std::env::var_os("SWELKIE_DATA").unwrap_or_else(|| ".".into());
@@ -155,7 +173,8 @@ fn setup<V>(init: Envelope<Init>, variant: V, timer_scale: f64) -> Setup<V> {
         variant,
         timer_scale,
         id: init.body.node_id,
-        nodes: init.body.node_ids,
+        nodes: init.body.node_ids.clone(),
+        members: init.body.members.unwrap_or(init.body.node_ids),
         directory: directory.into(),
         outbox,
         now: Instant::now(),

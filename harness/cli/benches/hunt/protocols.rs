@@ -13,7 +13,7 @@ pub(crate) const PROTOCOLS: &[Protocol] = &[
     Protocol {
         example: "buggy_raft",
         workload: "lin-kv",
-        correct: &["log-reads", "read-index"],
+        correct: &["log-reads", "read-index", "membership"],
         bugs: &[
             "double-vote",
             "no-log-check",
@@ -39,6 +39,8 @@ pub(crate) const PROTOCOLS: &[Protocol] = &[
             "early-read-index",
             "lease-from-reply",
             "wall-clock-lease",
+            "overlapping-changes",
+            "snapshot-without-members",
         ],
     },
     Protocol {

@@ -3,11 +3,11 @@
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
-/// The variants without a bug.
+/// The variants with fixed members and without a bug.
 pub(crate) const CORRECT: [&str; 2] = ["log-reads", "read-index"];
 
-/// Each safety bug, and the schedule under `tests/raft_schedules` that exposes it. Bugs without a
-/// schedule need a kill between two system calls.
+/// Each safety bug with fixed members, and the schedule under `tests/raft_schedules` that exposes
+/// it. Bugs without a schedule need a kill between two system calls.
 pub(crate) const BUGS: [(&str, Option<&str>); 24] = [
     ("double-vote", Some("two-candidates")),
     ("no-log-check", Some("lagging-follower")),

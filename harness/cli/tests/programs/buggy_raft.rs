@@ -70,6 +70,32 @@ fn correct_variants_are_valid() {
     }
 }
 
+/// Asserts that a schedule for three members and two spares exposes `bug`, and that the correct
+/// variant survives it.
+fn assert_operator_exposes(bug: &str, schedule: &str) {
+    let [buggy, correct] = [bug, "membership"].map(|variant| {
+        run(&format!(
+            "test -w lin-kv --sim --node-count 5 --spares 2 --time-limit 2 --rate 50 --latency 5 \
+             --concurrency 8n --key-count 1 --unique-values --seed 1 --no-store --json \
+             --faults tests/raft_schedules/{schedule}.toml {variant} --bin"
+        ))
+    });
+    assert!(violates_safety(&buggy), "{schedule} does not expose {bug}");
+    assert_eq!(correct["validity"], "valid", "{}", correct["anomalies"]);
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn operator_exposes_overlapping_changes() {
+    assert_operator_exposes("overlapping-changes", "growing-minority");
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn operator_exposes_snapshots_without_members() {
+    assert_operator_exposes("snapshot-without-members", "compacted-minority");
+}
+
 /// Simulates `variant` without other faults than that of the majority phase.
 fn simulate_majority(variant: &str, seed: u64) -> Value {
     run(&format!(
