@@ -6,7 +6,7 @@
 //! majority. The operator has its own random stream, so it changes nothing about the runs of nodes
 //! that list no actions.
 
-use std::ops::RangeInclusive;
+use std::ops::{Range, RangeInclusive};
 use std::time::Duration;
 
 use rand::RngExt as _;
@@ -26,6 +26,8 @@ const PARTITION_CHANCE: f64 = 0.5;
 /// The probability that the operator's faults have the run to themselves. Other faults often leave
 /// nobody to accept a request.
 const ALONE_CHANCE: f64 = 0.4;
+/// The part of the run by which the bursts have ended.
+const END_FRACTION: f64 = 0.85;
 const BURSTS: RangeInclusive<usize> = 1..=5;
 const REQUESTS_PER_BURST: RangeInclusive<usize> = 1..=3;
 
@@ -88,27 +90,19 @@ impl Operator {
     pub(super) fn draw_faults(mut self, run: &Setting) -> Vec<FaultTable> {
         let mut faults = self.draw_orderly_changes(run);
         let earliest = if faults.is_empty() { 0.05 } else { 0.4 };
-        let spares = if faults.is_empty() { self.spares } else { 0 };
+        let has_spares = faults.is_empty() && self.spares > 0;
+
+        // Partitions that overlap, or that last until the time limit, would leave runs undecided.
+        let end = run.time_limit * END_FRACTION;
+        let mut at = run.time_limit * self.rng.random_range(earliest..0.5);
         for _ in 0..self.rng.random_range(BURSTS) {
-            let mut at = run.time_limit * self.rng.random_range(earliest..0.8);
+            let length =
+                run.profile.time_scale.as_secs_f64() * log_uniform(&mut self.rng, 2.0, 10.0);
+            faults.extend(self.draw_burst(at..end.min(at + length), has_spares, run));
 
-            // Without targets, the operator looks for a member that accepts the request.
-            let mut targets = Selection::AllLinks;
-            if self.may_partition && self.rng.random_bool(PARTITION_CHANCE) {
-                faults.push(self.draw_partition(at, spares, run));
-                targets = Selection::targets(["busiest"]);
-            }
-
-            for _ in 0..self.rng.random_range(REQUESTS_PER_BURST) {
-                faults.push(FaultTable::new(
-                    FaultKind::Operator,
-                    round_time(at),
-                    targets.clone(),
-                ));
-                at += run.scale * log_uniform(&mut self.rng, 0.01, 1.0);
-                if round_time(at) >= round_time(run.time_limit) {
-                    break;
-                }
+            at += length * self.rng.random_range(1.0..2.0);
+            if at >= end {
+                break;
             }
         }
 
@@ -129,12 +123,7 @@ impl Operator {
 
         let mut faults: Vec<FaultTable> = Vec::new();
         for &change in changes {
-            let Some(request) = run
-                .profile
-                .actions
-                .iter()
-                .find(|action| action.change() == Some(change))
-            else {
+            let Some(request) = listed(change, run) else {
                 continue;
             };
             for number in 1..=self.spares {
@@ -155,24 +144,58 @@ impl Operator {
         faults
     }
 
-    /// Cuts off the busiest node, together with the remaining `spares` or with one initial member.
-    fn draw_partition(&mut self, at: f64, spares: usize, run: &Setting) -> FaultTable {
-        let (founders, others) = run.nodes.split_at(run.nodes.len() - self.spares);
-        let mut side = vec!["busiest".to_owned()];
-        if spares > 0 && self.rng.random_bool(0.7) {
-            side.extend_from_slice(others);
-        } else {
-            side.push(pick(&mut self.rng, founders));
+    /// Draws requests in quick succession, which may follow a partition that lasts for the `period`.
+    fn draw_burst(
+        &mut self,
+        period: Range<f64>,
+        has_spares: bool,
+        run: &Setting,
+    ) -> Vec<FaultTable> {
+        let start = round_time(period.start);
+        let mut faults = Vec::new();
+
+        // Without targets, the operator looks for a member that accepts the request.
+        let mut request = FaultTable::new(FaultKind::Operator, start, Selection::AllLinks);
+        if self.may_partition && self.rng.random_bool(PARTITION_CHANCE) {
+            // A minority can become a majority by adding the spares on its side, or by removing others.
+            let (founders, spares) = run.nodes.split_at(run.nodes.len() - self.spares);
+            let mut side = vec!["busiest".to_owned()];
+            let change = if has_spares {
+                side.extend_from_slice(spares);
+                Change::Add
+            } else {
+                side.push(pick(&mut self.rng, founders));
+                Change::Remove
+            };
+
+            let duration = round_time((period.end - period.start).max(0.001));
+            faults.push(FaultTable {
+                duration: Some(HumanDuration(duration).into()),
+                ..FaultTable::new(FaultKind::Partition, start, Selection::targets(side))
+            });
+
+            request = FaultTable::new(FaultKind::Operator, start, Selection::targets(["busiest"]));
+            if self.rng.random_bool(0.6) {
+                request.request = listed(change, run).cloned();
+            }
         }
 
-        let duration = run.profile.time_scale.as_secs_f64() * log_uniform(&mut self.rng, 2.0, 10.0);
-        FaultTable {
-            duration: Some(HumanDuration(round_time(duration)).into()),
-            ..FaultTable::new(
-                FaultKind::Partition,
-                round_time(at),
-                Selection::targets(side),
-            )
+        let mut at = period.start;
+        for _ in 0..self.rng.random_range(REQUESTS_PER_BURST) {
+            request.at = Some(HumanDuration(round_time(at)).into());
+            faults.push(request.clone());
+            at = period
+                .end
+                .min(at + run.scale * log_uniform(&mut self.rng, 0.01, 1.0));
         }
+        faults
     }
+}
+
+/// Returns the request for `change`, if the nodes list it.
+fn listed<'a>(change: Change, run: &Setting<'a>) -> Option<&'a Request> {
+    run.profile
+        .actions
+        .iter()
+        .find(|action| action.change() == Some(change))
 }
