@@ -6,7 +6,7 @@
 //! | `failed-but-visible` | an item was dequeued although its enqueue definitely failed | invalid |
 //! | `duplicate` | an item was dequeued twice, and [`Duplicates`] forbids that | invalid |
 //! | `lost` | more acknowledged items are missing than dequeues are indeterminate | invalid |
-//! | `incomplete-drain` | the queue may still hold items | unknown |
+//! | `incomplete-drain` | the queue may still hold items, or the drain may have dropped some | unknown |
 //! | `no-operations` | items were acknowledged, but none of them was dequeued | unknown |
 //!
 //! An indeterminate dequeue may take effect at any later time, so it can have removed any one item.
@@ -24,7 +24,7 @@ use serde_json::value::RawValue;
 use swelkie_protocol::text::{counted, list, short};
 
 use crate::catalog::{MetricCatalog, MetricKind};
-use crate::history::{History, Operation, Outcome, Value};
+use crate::history::{History, Operation, Outcome, Phase, Value};
 use crate::kinds::AnomalyKind;
 use crate::liveness;
 use crate::set::Duplicates;
@@ -258,11 +258,30 @@ fn is_indeterminate(operation: &Operation) -> bool {
 
 /// Reports as many `missing` items as the indeterminate dequeues cannot have removed.
 fn check_missing(history: &History, missing: &[&Item], verdict: &mut Verdict) {
-    let excuses = history
+    let indeterminate = history
         .operations
         .iter()
-        .filter(|operation| operation.f == DEQUEUE && is_indeterminate(operation))
+        .filter(|operation| operation.f == DEQUEUE && is_indeterminate(operation));
+    let excuses = indeterminate.clone().count();
+
+    // The drain retries after an error, so its own dequeues could excuse any number of losses.
+    let in_main_phase = indeterminate
+        .filter(|operation| operation.phase == Phase::Main)
         .count();
+    if in_main_phase < missing.len() && missing.len() <= excuses {
+        let text = format!(
+            "{} missing, which only indeterminate dequeues after the time limit can explain",
+            counted(
+                missing.len() as u64,
+                "acknowledged item is",
+                "acknowledged items are"
+            )
+        );
+        verdict.add_anomaly(
+            Validity::Unknown,
+            Anomaly::new(AnomalyKind::IncompleteDrain, text).provisional(),
+        );
+    }
 
     let mut context = String::new();
     if excuses > 0 {

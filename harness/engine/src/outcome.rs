@@ -8,6 +8,7 @@ use swelkie_protocol::{NodeId, Time};
 use swelkie_workloads::Workload;
 
 use crate::clients::{LateConvergence, ProgressRecord};
+use crate::io::Exit;
 use crate::lifecycle::Membership;
 use crate::messaging::{Directory, Traffic};
 use crate::nemesis::{FaultRecord, MessageTypes, UnfiredFault};
@@ -71,6 +72,8 @@ pub struct FinishedRun {
     /// had socket traffic and may have been waiting for that peer, so they were stopped without
     /// blame.
     pub stranded: Vec<usize>,
+    /// The exits of servers that were restarted while they joined, each with its node.
+    pub failed_joins: Vec<(usize, Exit)>,
     /// The nodes that the simulator has made slower than they would be natively, other than in a
     /// first startup that has succeeded.
     pub throttled: Vec<NodeId>,

@@ -1,9 +1,9 @@
 //! Reports the changes of membership that bear on a verdict.
 
-use swelkie_checkers::Anomaly;
+use swelkie_checkers::{Anomaly, Outcome};
 use swelkie_engine::{Answer, EndReason, FinishedRun};
 use swelkie_faults::FaultKind;
-use swelkie_protocol::text::list;
+use swelkie_protocol::text::{counted, list};
 use swelkie_store::report::{Warning, WarningKind};
 
 use crate::propagation::is_missing_value;
@@ -32,8 +32,50 @@ pub(super) fn describe_changes(run: &FinishedRun, anomaly: &Anomaly) -> Option<S
     (!changes.is_empty()).then(|| format!("Confirmed changes: {}.", list(&changes, MAX_LISTED)))
 }
 
+/// Returns the warnings about nodes that joined or left.
+pub(super) fn warnings(run: &FinishedRun) -> impl Iterator<Item = Warning> {
+    [uncertain_nodes(run), failed_joins(run), unread_joiners(run)]
+        .into_iter()
+        .flatten()
+}
+
+/// Warns about the servers that exited while they joined, which is not a crash.
+fn failed_joins(run: &FinishedRun) -> Option<Warning> {
+    let (node, exit) = run.failed_joins.first()?;
+    let text = format!(
+        "{} {exit} while it joined, and was restarted; see its log ({} in this run)",
+        run.nodes[*node],
+        counted(run.failed_joins.len() as u64, "such exit", "such exits")
+    );
+    Some(Warning::new(WarningKind::Schedule, text).about("failed-join"))
+}
+
+/// Warns about the new members whose state should have been read, but that served nothing.
+fn unread_joiners(run: &FinishedRun) -> Option<Warning> {
+    if run.workload.properties().final_state.is_none() || run.end_reason != EndReason::Complete {
+        return None;
+    }
+
+    let node = run
+        .membership
+        .members()
+        .filter(|&node| !run.membership.is_founder(node))
+        .find(|&node| {
+            !run.history.operations.iter().any(|operation| {
+                operation.node == node
+                    && operation.outcome == Outcome::Ok
+                    && run.workload.role(operation).reads()
+            })
+        })?;
+    let text = format!(
+        "no read succeeded on {}, so it is unknown whether it caught up after it joined",
+        run.nodes[node]
+    );
+    Some(Warning::new(WarningKind::Schedule, text).about("unread-joiner"))
+}
+
 /// Warns about the nodes that were not checked because their membership is unknown.
-pub(super) fn warning(run: &FinishedRun) -> Option<Warning> {
+fn uncertain_nodes(run: &FinishedRun) -> Option<Warning> {
     let names: Vec<&str> = run
         .membership
         .uncertain()

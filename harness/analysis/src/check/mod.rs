@@ -152,6 +152,7 @@ pub fn check_run(
 
     let mut warnings = warnings::of_run(run, requirements, &verdict);
     warnings.extend(sockets::warnings(run, &verdict));
+    warnings.extend(membership::warnings(run));
     warnings.extend(throttling::warning(run, &verdict));
     warnings.extend(analysis_warnings(&analysis));
 

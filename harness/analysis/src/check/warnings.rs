@@ -39,7 +39,6 @@ pub(super) fn of_run(
         ineffective_link_faults(run, &faults, requirements),
         ineffective_disk_errors(&faults),
         ineffective_requests(run),
-        super::membership::warning(run),
         unstarted_faults(&faults),
         harness_stalls(&run.suspensions),
         requirements

@@ -90,7 +90,7 @@ impl NodeFiles {
         if let Some(source) = &self.initial_data
             && (is_first || wipe)
         {
-            copy_entries(source, &self.data_dir)
+            copy_entries(source, source, &self.data_dir)
                 .map_err(|error| Error::with_path("failed to copy", source, error))?;
         }
         Ok(())
@@ -99,19 +99,34 @@ impl NodeFiles {
 
 /// Copies the directories, files and symbolic links in `source` to the directory `target`, with their
 /// permissions. Root also keeps their owners, which servers that drop their privileges check.
-fn copy_entries(source: &Path, target: &Path) -> io::Result<()> {
+///
+/// Fails on a link that leaves `root`, whose target all nodes and runs would share.
+fn copy_entries(root: &Path, source: &Path, target: &Path) -> io::Result<()> {
     for entry in fs::read_dir(source)? {
         let entry = entry?;
+        let path = entry.path();
         let metadata = entry.metadata()?;
         let copy = target.join(entry.file_name());
         if metadata.is_dir() {
             fs::create_dir(&copy)?;
-            copy_entries(&entry.path(), &copy)?;
-            fs::set_permissions(&copy, metadata.permissions())?;
+            copy_entries(root, &path, &copy)?;
         } else if metadata.is_symlink() {
-            symlink(fs::read_link(entry.path())?, &copy)?;
+            let link = fs::read_link(&path)?;
+            if link.is_absolute()
+                || path
+                    .canonicalize()
+                    .is_ok_and(|resolved| !resolved.starts_with(root))
+            {
+                return Err(io::Error::other(format!(
+                    "expected {} to be a relative link within the directory",
+                    path.display()
+                )));
+            }
+            symlink(link, &copy)?;
         } else if metadata.is_file() {
-            fs::copy(entry.path(), &copy)?;
+            // `fs::copy` fails if the tracer's timer interrupts it.
+            fs::write(&copy, fs::read(&path)?)?;
+            fs::set_permissions(&copy, metadata.permissions())?;
         } else {
             continue;
         }
@@ -120,7 +135,7 @@ fn copy_entries(source: &Path, target: &Path) -> io::Result<()> {
             lchown(&copy, Some(metadata.uid()), Some(metadata.gid()))?;
         }
     }
-    Ok(())
+    fs::set_permissions(target, source.metadata()?.permissions())
 }
 
 /// Creates the stderr logs and the shared directory. Returns each node's files and that directory.

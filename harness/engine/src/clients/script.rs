@@ -6,7 +6,7 @@ use swelkie_faults::ScheduledOperation;
 use swelkie_protocol::Time;
 
 use super::slots::Slots;
-use crate::lifecycle::Membership;
+use crate::lifecycle::Fleet;
 
 /// The listed operations that have not been invoked yet.
 ///
@@ -22,15 +22,10 @@ impl Script {
     }
 
     /// Returns the time at which the next operation is due, or `None` while it waits for a client.
-    pub(crate) fn next_invocation(
-        &self,
-        zero: Time,
-        slots: &Slots,
-        membership: &Membership,
-    ) -> Option<Time> {
+    pub(crate) fn next_invocation(&self, zero: Time, slots: &Slots, fleet: &Fleet) -> Option<Time> {
         let operation = self.0.front()?;
-        let is_waiting = membership.contains(operation.node)
-            && idle_slot(operation.node, slots, membership).is_none();
+        let is_waiting =
+            fleet.has_clients(operation.node) && idle_slot(operation.node, slots, fleet).is_none();
         (!is_waiting).then(|| zero + operation.at)
     }
 
@@ -38,15 +33,15 @@ impl Script {
     pub(crate) fn pop(
         &mut self,
         slots: &Slots,
-        membership: &Membership,
+        fleet: &Fleet,
     ) -> Option<(usize, ScheduledOperation)> {
         let operation = self.0.pop_front()?;
-        Some((idle_slot(operation.node, slots, membership)?, operation))
+        Some((idle_slot(operation.node, slots, fleet)?, operation))
     }
 }
 
-fn idle_slot(node: usize, slots: &Slots, membership: &Membership) -> Option<usize> {
+fn idle_slot(node: usize, slots: &Slots, fleet: &Fleet) -> Option<usize> {
     let free = slots.free().iter().copied();
-    free.filter(|&slot| membership.node_of_client(slot) == node)
+    free.filter(|&slot| fleet.node_of_client(slot) == node)
         .min()
 }

@@ -32,12 +32,27 @@ impl Engine {
                 {
                     fleet.note_peer_traffic([node, to.node]);
                 }
+                if let Command::Listen {
+                    port,
+                    is_loopback: false,
+                    ..
+                } = command
+                    && fleet.has_servers()
+                {
+                    fleet.note_listener(now, node, port);
+                }
                 if involves_peers(&command) {
                     fleet.note_peer_socket(node, &mut self.cx);
                     self.apply_effects(now);
                 }
             }
-            Process::Adapter(_) => {}
+            Process::Adapter(node) => {
+                if let Command::Connect { to, .. } | Command::SendDatagram { to, .. } = &command
+                    && to.node == node
+                {
+                    fleet.note_adapter_contact(node, to.port);
+                }
+            }
             // A client program has no address in the cluster.
             Process::Node(_) | Process::Program(_) => return,
         }

@@ -238,7 +238,7 @@ impl Engine {
     fn scheduled_deadline(&self) -> Option<Time> {
         let script = self.script.as_ref()?;
         let zero = self.stages.milestones.zero?;
-        let due = script.next_invocation(zero, self.operations.slots(), self.membership());
+        let due = script.next_invocation(zero, self.operations.slots(), &self.cluster.fleet);
         Some(due.unwrap_or(Time::MAX))
     }
 
@@ -248,9 +248,7 @@ impl Engine {
         let Some(script) = &mut self.script else {
             return;
         };
-        let Some((slot, operation)) =
-            script.pop(operations.slots(), self.cluster.fleet.membership())
-        else {
+        let Some((slot, operation)) = script.pop(operations.slots(), &self.cluster.fleet) else {
             return;
         };
 
@@ -439,7 +437,7 @@ impl Engine {
         };
         match programs.next_final_step() {
             Some((_, FinalStep::Start)) => {
-                programs.start_final_phase(now, &mut self.cx);
+                programs.start_final_phase(now, self.cluster.fleet.membership(), &mut self.cx);
                 self.pacer.restart(now, ClientPrograms::FINAL_RATE);
             }
             Some((time, FinalStep::End)) if time == deadline => {
@@ -597,6 +595,7 @@ impl Engine {
             unfired: nemesis.unfired,
             message_types: nemesis.message_types,
             sockets: self.socket_usage,
+            failed_joins: cluster.fleet.failed_joins().to_vec(),
             stranded: cluster.fleet.stranded().to_vec(),
             throttled,
             restarts: cluster.fleet.restarts(),

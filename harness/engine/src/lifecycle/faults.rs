@@ -142,7 +142,7 @@ impl Fleet {
     /// Restarts a node if no fault keeps it down any longer.
     pub(super) fn restart_if_released(&mut self, node: usize, cx: &mut Context) {
         let state = &self.nodes[node];
-        if state.kills > 0 || state.stays_down || self.is_withheld(node) {
+        if state.kills > 0 || state.stays_down || state.is_suspended || self.is_withheld(node) {
             return;
         }
 

@@ -126,17 +126,6 @@ impl Membership {
         )
     }
 
-    /// Returns the node of the client in `slot`. The members share the clients of the other nodes.
-    pub(crate) fn node_of_client(&self, slot: usize) -> usize {
-        let usual = slot % self.entries.len();
-        if self.contains(usual) {
-            return usual;
-        }
-
-        let members: Vec<usize> = self.members().collect();
-        members[slot % members.len()]
-    }
-
     /// Returns the reason why `change` cannot be requested for `node` now, as a verb phrase.
     pub(crate) fn obstacle(&self, change: Change, node: usize) -> Option<&'static str> {
         let entry = self.entries[node];
@@ -211,6 +200,28 @@ impl Fleet {
         &self.membership
     }
 
+    /// Returns `true` if the node is a member, unless its server has yet to become ready.
+    pub(crate) fn has_clients(&self, node: usize) -> bool {
+        self.membership.contains(node) && !self.is_joining_server(node)
+    }
+
+    /// Returns the node of the client in `slot`. The members share the clients of the other nodes.
+    pub(crate) fn node_of_client(&self, slot: usize) -> usize {
+        let usual = slot % self.len();
+        if self.has_clients(usual) {
+            return usual;
+        }
+
+        let others: Vec<usize> = (0..self.len())
+            .filter(|&node| self.has_clients(node))
+            .collect();
+        if others.is_empty() {
+            usual
+        } else {
+            others[slot % others.len()]
+        }
+    }
+
     /// Returns the actions that `node` or its adapter listed in its latest `init_ok`.
     pub(crate) fn actions(&self, node: usize) -> &[Request] {
         &self.nodes[node].actions
@@ -248,11 +259,21 @@ impl Fleet {
         self.mark_disturbed(now, &[node]);
         cx.emit(Effect::MembershipChanged { node });
 
-        if was_withheld {
-            self.restart_if_released(node, cx);
-        } else if self.membership.entries[node].standing == Standing::Removed {
+        match self.membership.entries[node].standing {
+            Standing::Joining | Standing::Leaving => {}
             // The process keeps running, because a removed node may still disturb the members.
-            self.keep_down(node, cx);
+            Standing::Removed => self.keep_down(node, cx),
+            Standing::Member | Standing::Spare => {
+                if let Some((time, exit, stderr_tail)) = self.nodes[node].departure.take() {
+                    cx.record_violation(time, node, ViolationKind::Crashed, || {
+                        format!("{exit}, although its removal was refused")
+                    });
+                    cx.violations.attach_stderr(node, &stderr_tail);
+                    self.crash(node, ViolationKind::Crashed, cx);
+                } else if std::mem::take(&mut self.nodes[node].is_suspended) || was_withheld {
+                    self.restart_if_released(node, cx);
+                }
+            }
         }
     }
 
@@ -261,25 +282,13 @@ impl Fleet {
         self.membership.is_uncertain(node) || self.membership.may_have_left(node)
     }
 
-    /// Takes a node down for good, without blaming it.
-    pub(super) fn retire(&mut self, node: usize, cx: &mut Context) {
-        // The node may know of its removal, whatever the operator is told.
-        if self.membership.may_have_left(node) {
-            self.membership.entries[node].unconfirmed = Some(Change::Remove);
-        }
-
-        self.keep_down(node, cx);
+    /// Takes a node down without blaming it, until a change of its membership has a definite outcome.
+    pub(super) fn suspend(&mut self, node: usize, cx: &mut Context) {
+        self.nodes[node].is_suspended = true;
         let takedown = Takedown {
             termination: Termination::Forced,
             awaits_replies: false,
         };
         self.take_down(node, takedown, cx);
-    }
-
-    /// Handles the exit of a node that may have been removed.
-    pub(super) fn on_exit_after_removal(&mut self, node: usize, cx: &mut Context) {
-        self.membership.entries[node].unconfirmed = Some(Change::Remove);
-        self.keep_down(node, cx);
-        self.mark_exited(node, cx);
     }
 }

@@ -27,7 +27,7 @@ use swelkie_protocol::Time;
 
 use crate::config::{Config, Interface};
 use crate::context::Context;
-use crate::io::Output;
+use crate::io::{Exit, Output};
 use crate::messaging::Packet;
 use control::ControlClient;
 use servers::ServerTimers;
@@ -69,6 +69,7 @@ pub(crate) struct Fleet {
     failed_startup: Option<FailedStartup>,
     /// The nodes that were stopped because they may have been waiting for a peer that is gone.
     stranded: Vec<usize>,
+    failed_joins: Vec<(usize, Exit)>,
     queued_bytes: u64,
     restarts: u64,
 }
@@ -94,6 +95,7 @@ impl Fleet {
             is_first_startup: true,
             failed_startup: None,
             stranded: Vec::new(),
+            failed_joins: Vec::new(),
             queued_bytes: 0,
             restarts: 0,
         }
@@ -195,7 +197,9 @@ impl Fleet {
     /// Iterates over the [lost](Fleet::is_lost) nodes on which the members may depend.
     pub(crate) fn lost_members(&self) -> impl Iterator<Item = usize> {
         let possible = self.membership.members().chain(self.membership.uncertain());
-        possible.filter(|&node| self.is_lost(node) || self.is_withheld(node))
+        possible.filter(|&node| {
+            self.is_lost(node) || self.is_withheld(node) || self.nodes[node].is_suspended
+        })
     }
 
     /// Returns `true` if the node must work and be up to date at the end of the run.

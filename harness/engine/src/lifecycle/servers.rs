@@ -7,8 +7,8 @@
 //! An adapter starts with the first process of its server, gets one `init`, and outlives every
 //! fault. If it fails, it is killed, and its exit ends the run without blaming the server.
 //!
-//! A server is up once its adapter has answered `init`. Nothing reports the end of a restart, so a
-//! restarted server gets as much time as the first startup took.
+//! A server is up once its adapter has answered `init`. A restarted server is up once it listens
+//! for the adapter again, and has had as much time as the first startup took.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -22,13 +22,16 @@ use super::state::NodeStatus;
 use super::{ControlReply, Fleet, Reception, stdio};
 use crate::config::Interface;
 use crate::context::Context;
-use crate::io::{Input, Output};
+use crate::io::{Exit, Input, Output};
 use crate::messaging::Packet;
 use crate::stage::EndReason;
-use crate::violations::MAX_QUOTED_MESSAGE;
+use crate::violations::{MAX_QUOTED_MESSAGE, ViolationKind};
 
 /// The time after which a server that exited while it joined is started again.
 const REJOIN_DELAY: Duration = Duration::from_secs(1);
+
+/// The interval at which a restarted server is checked.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 const INIT_MSG_ID: u64 = 1;
 const TOPOLOGY_MSG_ID: u64 = 2;
@@ -49,10 +52,24 @@ pub(super) enum AdapterStatus {
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Timer {
-    /// This incarnation of the server has had the time to start.
-    Booted(u32),
+    /// This incarnation of the server may be up.
+    Booted {
+        incarnation: u32,
+        started: Time,
+    },
     Rejoin,
     AdapterTimeout,
+}
+
+/// The ports through which an adapter found its server to be ready.
+#[derive(Default)]
+pub(super) struct ClientPorts {
+    /// The ports on which the server has listened before it was ready.
+    opened: BTreeSet<u16>,
+    /// Those of `opened` that the adapter has contacted.
+    used: BTreeSet<u16>,
+    /// The time since which the current process has listened on one of `used`.
+    pub open_since: Option<Time>,
 }
 
 /// The timers of all servers and adapters.
@@ -109,9 +126,18 @@ impl Fleet {
                 });
             }
             AdapterStatus::Ready => {
+                if state.ports.used.is_empty() {
+                    state.ports.open_since = Some(now);
+                }
                 let booted = now + self.timers.boot_time;
-                self.timers
-                    .set(booted, node, Timer::Booted(state.incarnation));
+                self.timers.set(
+                    booted,
+                    node,
+                    Timer::Booted {
+                        incarnation: state.incarnation,
+                        started: now,
+                    },
+                );
             }
             AdapterStatus::Init | AdapterStatus::Topology | AdapterStatus::Failed(_) => {}
         }
@@ -124,7 +150,8 @@ impl Fleet {
 
     /// Restarts a server that has exited while it joined, as a service manager would. Such a server
     /// may give up if it cannot reach the members, or if they have changed again.
-    pub(super) fn rejoin_later(&mut self, now: Time, node: usize, cx: &mut Context) {
+    pub(super) fn rejoin_later(&mut self, now: Time, node: usize, exit: Exit, cx: &mut Context) {
+        self.failed_joins.push((node, exit));
         self.nodes[node].kills += 1;
         self.mark_exited(node, cx);
         self.timers.set(now + REJOIN_DELAY, node, Timer::Rejoin);
@@ -136,9 +163,21 @@ impl Fleet {
             return;
         };
         match timer {
-            Timer::Booted(incarnation) => {
-                if self.incarnation(node) == incarnation {
-                    self.on_server_ready(now, node, cx);
+            Timer::Booted {
+                incarnation,
+                started,
+            } => {
+                let state = &self.nodes[node];
+                if state.incarnation != incarnation || state.status != NodeStatus::Init {
+                    return;
+                }
+
+                if state.ports.open_since.is_some() {
+                    self.mark_up(now, node, cx);
+                } else if now < started.max(last_fault) + self.init_timeout {
+                    self.timers.set(now + POLL_INTERVAL, node, timer);
+                } else {
+                    self.on_restart_timeout(now, node, cx);
                 }
             }
             Timer::Rejoin => self.release(node, cx),
@@ -146,10 +185,57 @@ impl Fleet {
         }
     }
 
-    fn on_server_ready(&mut self, now: Time, node: usize, cx: &mut Context) {
-        if self.nodes[node].status == NodeStatus::Init {
-            self.mark_up(now, node, cx);
+    fn on_restart_timeout(&mut self, now: Time, node: usize, cx: &mut Context) {
+        if self.may_refuse_init(node) {
+            self.suspend(node, cx);
+        } else if self.lost_members().count() > 0 {
+            self.strand(node, cx);
+        } else {
+            let port = self.nodes[node]
+                .ports
+                .used
+                .first()
+                .expect("the server is waited for");
+            cx.record_violation(now, node, ViolationKind::InitTimeout, || {
+                format!(
+                    "restarted, but did not listen on port {port} within {} of the last fault (use \
+                     --init-timeout to wait longer)",
+                    exact_duration(self.init_timeout)
+                )
+            });
+            self.crash(node, ViolationKind::InitTimeout, cx);
         }
+    }
+
+    /// Records that a server listens on a `port` that other hosts can reach.
+    pub(crate) fn note_listener(&mut self, now: Time, node: usize, port: u16) {
+        let state = &mut self.nodes[node];
+        if state.adapter != AdapterStatus::Ready {
+            state.ports.opened.insert(port);
+        } else if state.ports.used.contains(&port) {
+            state.ports.open_since.get_or_insert(now);
+        }
+    }
+
+    /// Records that an adapter has contacted a `port` of its own server.
+    pub(crate) fn note_adapter_contact(&mut self, node: usize, port: u16) {
+        let state = &mut self.nodes[node];
+        if state.adapter != AdapterStatus::Ready && state.ports.opened.contains(&port) {
+            state.ports.used.insert(port);
+        }
+    }
+
+    /// Returns `true` if one process of the server has been open to its adapter since `time`.
+    pub(crate) fn has_served_since(&self, node: usize, time: Time) -> bool {
+        self.nodes[node]
+            .ports
+            .open_since
+            .is_some_and(|since| since <= time)
+    }
+
+    /// Returns the exits of servers that were restarted while they joined, each with its node.
+    pub(crate) fn failed_joins(&self) -> &[(usize, Exit)] {
+        &self.failed_joins
     }
 
     fn on_adapter_timeout(&mut self, now: Time, node: usize, last_fault: Time, cx: &mut Context) {
@@ -173,7 +259,7 @@ impl Fleet {
 
         // The exit of the server brings its log, which may show why it was not ready.
         if self.is_alive(node) {
-            self.retire(node, cx);
+            self.suspend(node, cx);
         }
         let problem = format!(
             "did not reply to {request} within {} (use --init-timeout to wait longer)",
@@ -228,7 +314,10 @@ impl Fleet {
         } else {
             self.nodes[node].adapter = AdapterStatus::Ready;
             self.nodes[node].unready_tail.clear();
-            self.on_server_ready(now, node, cx);
+            if self.nodes[node].status == NodeStatus::Init {
+                self.nodes[node].ports.open_since = Some(now);
+                self.mark_up(now, node, cx);
+            }
         }
         ControlReply::Awaited
     }

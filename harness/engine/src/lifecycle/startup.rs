@@ -174,7 +174,7 @@ impl Fleet {
             NodeStatus::Init | NodeStatus::Topology
                 if kind == "error" && self.may_refuse_init(node) =>
             {
-                self.retire(node, cx)
+                self.suspend(node, cx)
             }
             NodeStatus::Init if kind == "init_ok" => {
                 self.record_actions(now, packet, cx);
@@ -299,11 +299,10 @@ impl Fleet {
             self.control.postpone(node, last_fault + self.init_timeout);
         } else if is_restarting && self.may_refuse_init(node) {
             self.control.close(request);
-            self.retire(node, cx);
+            self.suspend(node, cx);
         } else if may_await_peers && state.has_peer_traffic && self.lost_members().count() > 0 {
             self.control.close(request);
-            self.stranded.push(node);
-            self.retire(node, cx);
+            self.strand(node, cx);
         } else if self.has_no_output(node, cx) {
             // The reply may be stuck in an unflushed buffer. Closing stdin makes the node flush it.
             self.nodes[node].stdin = Stdin::Closed;
@@ -313,6 +312,13 @@ impl Fleet {
             self.control.close(request);
             self.time_out(now, node, cx);
         }
+    }
+
+    /// Stops a node for good without blaming it, because the peers that it needs may be gone.
+    pub(super) fn strand(&mut self, node: usize, cx: &mut Context) {
+        self.stranded.push(node);
+        self.keep_down(node, cx);
+        self.suspend(node, cx);
     }
 
     /// Returns `true` if a node in its first `init` has written nothing and still has its stdin.
@@ -378,6 +384,7 @@ impl Fleet {
         state.is_paused = false;
         state.is_stopping = false;
         state.partial_line = None;
+        state.ports.open_since = None;
         if !matches!(state.adapter, AdapterStatus::Absent | AdapterStatus::Ready) {
             stderr_tail.clone_into(&mut state.unready_tail);
         }
@@ -395,19 +402,24 @@ impl Fleet {
             NodeStatus::Crashed => {}
             _ if is_on_disk_error => return self.on_exit_on_disk_error(node, exit, cx),
             _ if self.membership.may_have_left(node) => {
-                return self.on_exit_after_removal(node, cx);
+                self.nodes[node].departure = Some((now, exit, stderr_tail.to_owned()));
+                self.keep_down(node, cx);
+                return self.mark_exited(node, cx);
             }
-            _ if self.is_joining_server(node) => return self.rejoin_later(now, node, cx),
+            // A server that gives up does not do so with a signal.
+            _ if self.is_joining_server(node) && matches!(exit, Exit::Code(_)) => {
+                return self.rejoin_later(now, node, exit, cx);
+            }
             // The engine closed stdin after `init` timed out, so this exit is not a crash.
             NodeStatus::Init if state.stdin != Stdin::Open => self.time_out(now, node, cx),
             NodeStatus::Spawning | NodeStatus::Init | NodeStatus::Topology | NodeStatus::Up => {
-                let rule = if self.has_servers() {
-                    "a server must keep running in the foreground"
-                } else {
-                    "a node must keep running until EOF on stdin"
+                let rule = match (self.has_servers(), exit) {
+                    (false, _) => "; a node must keep running until EOF on stdin",
+                    (true, Exit::Code(0)) => "; a server must keep running in the foreground",
+                    (true, _) => "",
                 };
                 cx.record_violation(now, node, ViolationKind::Crashed, || {
-                    format!("{exit} unexpectedly; {rule}")
+                    format!("{exit} unexpectedly{rule}")
                 });
                 self.crash(node, ViolationKind::Crashed, cx);
             }
@@ -447,7 +459,7 @@ impl Fleet {
 
     /// Marks a node as permanently crashed after a violation of this `kind`, and kills the node if
     /// it is still running. During the first startup, this ends the run.
-    fn crash(&mut self, node: usize, kind: ViolationKind, cx: &mut Context) {
+    pub(super) fn crash(&mut self, node: usize, kind: ViolationKind, cx: &mut Context) {
         self.set_status(node, NodeStatus::Crashed);
         cx.emit(Effect::NodeLost { node });
         cx.emit(Effect::DropQueued { node });

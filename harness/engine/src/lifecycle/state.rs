@@ -17,7 +17,8 @@ use swelkie_protocol::Time;
 
 use super::dead_threads::DeadThread;
 use super::disk_errors::LatestDiskError;
-use super::servers::AdapterStatus;
+use super::servers::{AdapterStatus, ClientPorts};
+use crate::io::Exit;
 use crate::messaging::Packet;
 
 /// A stage in a node's life cycle.
@@ -85,6 +86,11 @@ pub(super) struct NodeState {
     pub incarnation: u32,
     pub was_spawned: bool,
     pub adapter: AdapterStatus,
+    pub ports: ClientPorts,
+    /// `true` if the node is held down until its membership is known.
+    pub is_suspended: bool,
+    /// The exit of a node whose removal was requested, with its time and the end of its stderr.
+    pub departure: Option<(Time, Exit, String)>,
     /// The end of the log of a server's latest process, if that has exited and was never ready.
     pub unready_tail: String,
     /// The actions that the latest `init_ok` listed.

@@ -44,7 +44,7 @@ pub(crate) struct Operator {
 
 /// The progress of one activation's request.
 struct Call {
-    body: Body,
+    request: Request,
     /// `true` if the schedule has chosen the recipients.
     has_targets: bool,
     /// The change of membership and its subject.
@@ -166,7 +166,7 @@ impl Nemesis {
 
         let is_retry = self.operator.has_retried;
         let call = Call {
-            body: Body::encode(request.fields()).with_field("msg_id", "1"),
+            request,
             has_targets: !nodes.is_empty(),
             change,
             awaited: BTreeMap::new(),
@@ -198,7 +198,8 @@ impl Nemesis {
 
         let call = self.call_mut(index);
         call.awaited.insert(client, node);
-        cx.send(client, Endpoint(node as u32), call.body.clone());
+        let body = Body::encode(&call.request).with_field("msg_id", "1");
+        cx.send(client, Endpoint(node as u32), body);
         self.wait_until(index, now + self.operator.timeout);
     }
 
@@ -224,7 +225,7 @@ impl Nemesis {
         };
 
         cx.record_client_delivery(now, packet);
-        let (answer, detail) = interpret(&packet.payload.body);
+        let (answer, detail) = interpret(&self.call_mut(index).request, &packet.payload.body);
         self.note_answer(index, node, answer, detail);
         self.continue_call(now, index, fleet, cx);
     }
@@ -405,11 +406,13 @@ fn no_candidate(change: Change) -> &'static str {
 }
 
 /// Returns the meaning of a reply, and a description of it unless it is a success.
-fn interpret(reply: &Body) -> (Answer, String) {
+fn interpret(request: &Request, reply: &Body) -> (Answer, String) {
     let fields: serde_json::Value = reply.parse().unwrap_or_default();
     let code = fields["code"].as_u64().map(ErrorCode::from_code);
     let answer = match fields["type"].as_str() {
-        Some(kind) if kind.ends_with("_ok") => return (Answer::Accepted, String::new()),
+        Some(kind) if kind.strip_suffix("_ok") == Some(request.name()) => {
+            return (Answer::Accepted, String::new());
+        }
         Some("error") if code.is_some_and(|code| code.is_definite()) => Answer::Refused,
         _ => Answer::Unknown,
     };

@@ -210,3 +210,41 @@ fn later_fault_waits_for_the_outcome() {
     assert_eq!(faults[1].affected, 3);
     assert_eq!(faults[2].start, Some(seconds(3)));
 }
+
+#[test]
+fn exit_during_a_refused_removal_is_a_crash() {
+    // The pause of the only target keeps the request pending, while the subject exits on a restart.
+    let faults = [
+        r#"{ kind = "pause", targets = "n1", at = "3s", for = "3s" }"#,
+        &REMOVE.replace("at =", r#"targets = "n1", at ="#),
+        r#"{ kind = "restart", targets = "n0", at = "5s" }"#,
+    ];
+    let run = run(with_spare(&faults), |delivery| {
+        if delivery.is("remove-node") {
+            refuse()
+        } else if delivery.is("init") && delivery.time == seconds(5) {
+            Reaction::Exit
+        } else {
+            obey(delivery)
+        }
+    });
+    let mut violations = run.outcome.violations.iter();
+    assert!(
+        violations.any(|violation| violation.kind == ViolationKind::Crashed && violation.node == 0)
+    );
+}
+
+#[test]
+fn node_that_refused_init_while_it_joined_restarts_as_a_member() {
+    let restart = r#"{ kind = "restart", targets = "n3", at = "3s" }"#;
+    let run = run(with_spare(&[ADD, restart]), |delivery| {
+        if delivery.is("add-node") && delivery.time < seconds(10) {
+            Reaction::Reply(json!({"type": "not_ok"}))
+        } else if delivery.is("init") && delivery.time == seconds(3) {
+            refuse()
+        } else {
+            obey(delivery)
+        }
+    });
+    assert_eq!(run.outcome.progress.unwrap().nodes, [0, 1, 2, 3]);
+}

@@ -83,3 +83,21 @@ fn hanging_adapters_excuse_the_servers() {
         Some(Excuse::SilentAdapters)
     );
 }
+
+#[test]
+fn clients_wait_until_a_new_server_is_ready() {
+    let run = run(servers(&[ADD]), |delivery| {
+        if delivery.node == 7 {
+            Reaction::Ignore
+        } else {
+            obey(delivery)
+        }
+    });
+    assert!(
+        run.outcome
+            .history
+            .operations
+            .iter()
+            .all(|operation| operation.node != 3)
+    );
+}

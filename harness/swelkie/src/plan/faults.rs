@@ -2,7 +2,8 @@
 
 use std::borrow::Cow;
 
-use swelkie_faults::{Nemesis, NemesisError, Participants, RandomOptions, ScheduleSpec};
+use swelkie_engine::Interface;
+use swelkie_faults::{FaultKind, Nemesis, NemesisError, Participants, RandomOptions, ScheduleSpec};
 use swelkie_protocol::diagnostic::Diagnostic;
 use swelkie_spec::{Faults, Key, RunSpec};
 
@@ -25,6 +26,15 @@ impl ResolvedFaults {
         let mut plan = swelkie_faults::resolve_with(&schedule, &random, &cluster, seed)
             .map_err(UsageError::Schedule)?;
         check_supported(spec, &plan)?;
+        let mut faults = plan.schedule.faults.iter();
+        if spec.interface() == Interface::None
+            && faults.any(|fault| fault.scope.action == FaultKind::Operator)
+        {
+            return Err(UsageError::invalid(
+                Key::Server,
+                "an operator's requests reach a server through a client adapter; pass one with --bin",
+            ));
+        }
 
         if let Some(faults) = &spec.faults
             && schedule.is_empty()

@@ -119,7 +119,7 @@ impl Operations {
 
     /// Moves an idle client of the generator to its node in the current membership.
     pub(crate) fn follow_membership(&mut self, slot: usize, cluster: &Cluster, cx: &mut Context) {
-        let node = cluster.fleet.membership().node_of_client(slot);
+        let node = cluster.fleet.node_of_client(slot);
         self.slots.move_to(slot, node, &mut cx.directory);
     }
 

@@ -4,7 +4,7 @@ use serde::Deserialize;
 use swelkie_checkers::{CauseKind, Operation, Outcome, Value};
 use swelkie_protocol::text::excerpt;
 use swelkie_protocol::{Body, ErrorCode, Time};
-use swelkie_workloads::{Reply, ReplyFields};
+use swelkie_workloads::{FinalState, Reply, ReplyFields};
 
 use super::{Failure, Operations};
 use crate::clients::slots::HeldResult;
@@ -85,7 +85,7 @@ impl Operations {
             Err(Failure {
                 outcome: Outcome::Fail,
                 kind: CauseKind::NodeDown,
-                text: "the server restarted during the read".to_owned(),
+                text: "the server was down during the read".to_owned(),
             })
         } else if is_follow_up {
             self.accept_follow_up(now, &reply, cx)
@@ -104,7 +104,7 @@ impl Operations {
         }
     }
 
-    /// Returns `true` if either of two incarnations of a server may have answered the slot's read.
+    /// Returns `true` if another server or a later incarnation may have answered the slot's read.
     /// The checkers of sets expect the reads of one incarnation to be monotonic.
     fn is_read_across_restart(&self, slot: usize, cluster: &Cluster) -> bool {
         let Some(pending) = &self.slots.get(slot).pending else {
@@ -112,8 +112,10 @@ impl Operations {
         };
         let operation = &self.history.operations[pending.op];
         cluster.fleet.has_servers()
-            && operation.incarnation != cluster.fleet.incarnation(operation.node)
-            && self.workload.properties().final_state.is_some()
+            && !cluster
+                .fleet
+                .has_served_since(operation.node, Time(operation.invoked))
+            && self.workload.properties().final_state == Some(FinalState::Snapshot)
             && self.workload.is_read_only(&pending.invocation)
     }
 

@@ -44,6 +44,7 @@ use crate::cluster::Cluster;
 use crate::config::{Config, Recovery};
 use crate::context::Context;
 use crate::io::{Exit, Input, Output};
+use crate::lifecycle::Membership;
 use crate::messaging::{Packet, wire};
 use crate::stage::EndReason;
 use names::OperationNames;
@@ -477,11 +478,23 @@ impl ClientPrograms {
     }
 
     /// Performs [`FinalStep::Start`].
-    pub(crate) fn start_final_phase(&mut self, now: Time, cx: &mut Context) {
+    pub(crate) fn start_final_phase(
+        &mut self,
+        now: Time,
+        membership: &Membership,
+        cx: &mut Context,
+    ) {
         self.ready.clear();
         self.next_final_step = Some((now + self.config.recovery.timeout, FinalStep::End));
 
-        let request = Body::encode(&json!({"type": "final", "msg_id": 2}));
+        let mut request = json!({"type": "final", "msg_id": 2});
+        if !membership.is_fixed() {
+            request["members"] = membership
+                .members()
+                .map(|node| cx.directory.node_name(node).as_str())
+                .collect();
+        }
+        let request = Body::encode(&request);
         for program in &mut self.programs {
             if program.status == Status::Main {
                 program.status = Status::Notified;

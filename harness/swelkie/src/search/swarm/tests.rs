@@ -160,6 +160,41 @@ fn every_draw_can_be_planned() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn operators_need_actions_and_client_resets_need_adapters() {
+    assert_eq!(
+        count(&plans(200, 40), |plan| kinds(plan)
+            .contains(&FaultKind::Operator)
+            || kinds(plan).contains(&FaultKind::Reset)),
+        0
+    );
+
+    let profile = &Profile {
+        actions: ["add-node", "remove-node"]
+            .map(|name| swelkie_faults::Request::named(name).unwrap())
+            .to_vec(),
+        ..profile(200)
+    };
+    for node_count in [None, Some(1), Some(3)] {
+        let given = &RunSpec {
+            server: Some("/bin/cat".into()),
+            node_count,
+            ..program("lin-kv").build()
+        };
+        let plans: Vec<Plan> = (0..40)
+            .map(|seed| Plan::new(&Swarm { given, profile }.draw(Stage::Swarm, seed).spec).unwrap())
+            .collect();
+
+        assert!(count(&plans, |plan| kinds(plan).contains(&FaultKind::Operator)) > 0);
+        assert!(count(&plans, |plan| kinds(plan).contains(&FaultKind::Reset)) > 0);
+        assert_eq!(
+            count(&plans, |plan| plan.spec().spares.is_some()) > 0,
+            node_count != Some(1)
+        );
+    }
+}
+
+#[test]
 fn resets_need_connections() {
     let given = &program("lin-kv").build();
     for (has_connections, expected) in [(false, 0..1), (true, 20..50)] {
