@@ -59,6 +59,11 @@ pub struct EngineOptions {
     /// The maximum number of operations, all of which are kept in memory. Reaching it ends the main
     /// phase early.
     pub max_operations: usize,
+    /// The number of [events](crate::EventCount) after which the run is cut short.
+    pub max_events: Option<u64>,
+    /// A limit on the retries of the progress phase, and on its load. With it, a lack of progress is
+    /// only a suspicion, which a run without the limit must confirm.
+    pub max_progress_wait: Duration,
     /// `true` to empty a node's data directory when it restarts.
     pub wipe: bool,
     /// The maximum number of copies of one message in flight from one node to another. Exceeding it
@@ -90,6 +95,8 @@ impl Default for EngineOptions {
     fn default() -> EngineOptions {
         EngineOptions {
             max_operations: 10_000_000,
+            max_events: None,
+            max_progress_wait: Duration::MAX,
             wipe: false,
             storm_limit: crate::storm::DEFAULT_LIMIT,
             spawn_limit: 32,

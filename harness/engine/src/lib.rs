@@ -102,7 +102,7 @@ mod violations;
 
 pub use clients::{Excuse, LateConvergence, ProgressRecord};
 pub use config::{Config, EngineOptions, Interface, JournalConfig, NetworkConfig, Rate, Recovery};
-pub use engine::Engine;
+pub use engine::{Engine, EventCount};
 pub use io::{Exit, Input, Output};
 pub use journal::{Journal, Omitted};
 pub use lifecycle::{Membership, listed_actions};

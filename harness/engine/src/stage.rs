@@ -73,6 +73,8 @@ pub enum EndReason {
         /// The last lines of the node's stderr.
         stderr_tail: String,
     },
+    /// The run exceeded its [limit](crate::EngineOptions::max_events) of events.
+    EventLimit,
     /// A client program or an adapter crashed, broke the protocol or missed a deadline.
     ClientFailed {
         /// A description of the failure, which starts with the client's id.
@@ -105,6 +107,7 @@ impl EndReason {
             EndReason::Interrupted { .. }
                 | EndReason::ReaperExited { .. }
                 | EndReason::SimulatorLimit { .. }
+                | EndReason::EventLimit
                 | EndReason::ClientFailed { .. }
                 | EndReason::Storm(_)
                 | EndReason::Overload { .. }

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 use swelkie_checkers::node_assertions::NodeAssertion;
 use swelkie_checkers::{Anomaly, Metrics, Validity};
-use swelkie_engine::{FaultRecord, Milestones, ViolationKind};
+use swelkie_engine::{EventCount, FaultRecord, Milestones, ViolationKind};
 use swelkie_spec::RunSpec;
 
 use crate::ExitStatus;
@@ -266,6 +266,9 @@ pub struct RunInfo {
     pub started: String,
     /// The wall-clock duration in seconds, including the checks and the writing of files.
     pub wall_s: f64,
+    /// The cost of the run in events. It is not stored.
+    #[serde(skip)]
+    pub events: EventCount,
     /// The run's directory, or `None` if the run was not stored.
     pub directory: Option<PathBuf>,
     /// The absolute path of the directory in which Swelkie was started, if it is known.

@@ -40,6 +40,10 @@ pub enum WarningKind {
     TruncatedJournal,
     /// The run reached the maximum number of operations.
     OperationLimit,
+    /// A hunt cut the run short because it had too many events.
+    EventLimit,
+    /// The nodes recovered only when a hunt gave them more time.
+    SlowRecovery,
     /// Some operations never completed.
     PendingOperations,
     /// The nodes converged too late for Maelstrom's single final read.

@@ -172,6 +172,9 @@ impl Tracer {
     pub fn set_clock(&mut self, _: usize, _: u64, _: i128, _: i64) {
         match self.0 {}
     }
+    pub fn take_call_count(&mut self) -> u64 {
+        match self.0 {}
+    }
     pub fn nondeterminism(&self) -> &BTreeMap<Nondeterminism, u64> {
         match self.0 {}
     }

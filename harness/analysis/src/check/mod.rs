@@ -213,6 +213,8 @@ fn add_evidence(run: &FinishedRun, analysis: &mut JournalAnalysis, anomaly: &mut
         && let Some(path) = propagation.explain(anomaly, &run.faults, run.milestones.healed)
     {
         let _ = write!(anomaly.text, "\n{path}");
+    } else if let Some(crash) = takedowns::describe_crash(run, anomaly) {
+        let _ = write!(anomaly.text, "\n{crash}");
     }
     if let Some(changes) = membership::describe_changes(run, anomaly) {
         let _ = write!(anomaly.text, "\n{changes}");
@@ -271,6 +273,7 @@ fn can_evaluate_assertions(run: &FinishedRun) -> bool {
         EndReason::Interrupted { .. }
             | EndReason::ReaperExited { .. }
             | EndReason::SimulatorLimit { .. }
+            | EndReason::EventLimit
             | EndReason::ClientFailed { .. }
     );
     run.milestones.zero.is_some() && !was_cut_short

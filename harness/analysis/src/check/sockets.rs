@@ -193,6 +193,7 @@ fn may_be_limited(run: &FinishedRun) -> bool {
         EndReason::Interrupted { .. }
             | EndReason::ReaperExited { .. }
             | EndReason::SimulatorLimit { .. }
+            | EndReason::EventLimit
             | EndReason::SpawnFailed { .. }
     );
     // The network's baseline loss has no record.

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use swelkie_checkers::{Anomaly, AnomalyKind, Operation};
-use swelkie_engine::FinishedRun;
+use swelkie_engine::{FinishedRun, ViolationKind};
 use swelkie_protocol::Time;
 use swelkie_protocol::text::{list, short};
 
@@ -12,6 +12,21 @@ use crate::propagation::is_missing_value;
 
 /// The maximum number of faults, nodes or undone changes in a list.
 const MAX_LISTED: usize = 3;
+
+/// Returns a sentence about the crash of the node that was known to have a lost value, if it crashed.
+pub(super) fn describe_crash(run: &FinishedRun, anomaly: &Anomaly) -> Option<String> {
+    if anomaly.kind != AnomalyKind::Lost {
+        return None;
+    }
+    let origin = run.history.operations.get(*anomaly.operations.first()?)?;
+    let crash = run.violations.iter().find(|violation| {
+        violation.kind == ViolationKind::Crashed && violation.node == origin.node
+    })?;
+    Some(format!(
+        "{} had the value, but crashed at {}.",
+        run.nodes[origin.node], crash.first_time
+    ))
+}
 
 /// Returns a sentence about the faults that took nodes down between the operations of `anomaly`, if
 /// there are any.

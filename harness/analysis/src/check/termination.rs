@@ -42,6 +42,11 @@ pub(super) fn check(run: &FinishedRun) -> Verdict {
             anomaly.time = Some(end.nanos());
             verdict.add_anomaly(Validity::Unknown, anomaly);
         }
+        EndReason::EventLimit => {
+            let text = format!("the run reached its limit of events at {end}");
+            let anomaly = Anomaly::new(AnomalyKind::Interrupted, text);
+            verdict.add_anomaly(Validity::Unknown, anomaly);
+        }
         EndReason::ClientFailed {
             description,
             stderr_tail,

@@ -39,7 +39,7 @@ limits the kinds of fault, and --stress-count the number of seeds. Each finding 
 file, which you can commit as a regression test.
 
 Exit status: 0 no failure was found, 1 a failure was found, 2 most runs with faults had no
-verdict or the budget was too short for any fault, 130 or 143 interrupted.";
+verdict or too few runs fit the budget, 130 or 143 interrupted.";
 
 const NO_TRACER: &str = "programs cannot be simulated on this platform, so this hunt runs them \
 live; that is slower, and a finding may not reproduce every time\n\
@@ -64,6 +64,9 @@ pub(crate) struct HuntArguments {
     /// or 5m for live runs]
     #[arg(long, value_name = "TIME", value_parser = parse::positive_seconds)]
     budget: Option<Duration>,
+    /// Stop searching after the first run that fails, and shrink it
+    #[arg(long)]
+    fail_fast: bool,
     /// Run the nodes in real time instead of simulating them; profiling and the reruns of findings
     /// add to the budget
     #[arg(long, conflicts_with = Key::Sim.name())]
@@ -93,6 +96,7 @@ impl HuntArguments {
                 jobs: self.runner.jobs,
             },
             stress: self.flags.stress,
+            fail_fast: self.fail_fast,
             shard: self.runner.shard,
             harness: harness.clone(),
         }

@@ -83,7 +83,7 @@ fn caveat(report: &HuntReport, shard_problems: &[ShardProblem]) -> &'static str 
     } else if !shard_problems.is_empty() {
         "; the shards are incomplete, see the warnings"
     } else if report.is_budget_too_short {
-        "; no run with faults finished, so raise --budget"
+        "; too few runs with faults finished, so raise --budget"
     } else if report.findings.is_empty() && lacks_verdicts {
         "; most runs with faults had no verdict"
     } else {
@@ -186,9 +186,12 @@ fn notes(finding: &Finding, spec: &RunSpec) -> Vec<String> {
     }
     if !finding.symptoms.is_empty() {
         let symptoms = finding.symptoms.iter().join(", ");
-        notes.push(format!(
-            "similar anomalies, not reported separately: {symptoms}"
-        ));
+        let relation = if finding.is_crash() {
+            "found with this crash, from which they may follow"
+        } else {
+            "related anomalies, not reported separately"
+        };
+        notes.push(format!("{relation}: {symptoms}"));
     }
     notes
 }

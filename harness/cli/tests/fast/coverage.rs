@@ -58,7 +58,7 @@ fn every_command_warns_once() {
         format!("test {OPTIONS}"),
         format!("test {OPTIONS} --test-count 3"),
         format!("compare {OPTIONS} --stress-count 3"),
-        format!("hunt {OPTIONS} --budget 100ms"),
+        format!("hunt {OPTIONS} --stress-count 2"),
         "suite suite.toml -w echo --builtin echo --sim".to_owned(),
     ];
     let formats = |line: String| ["", "-q", "--json"].map(|flag| format!("{line} {flag}"));

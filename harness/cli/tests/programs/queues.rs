@@ -19,7 +19,7 @@ fn drain_continues_until_the_verdict_is_known() {
         ("slow", 1, None, "dequeued all 3"),
         ("hides", 10, None, "dequeued all 3"),
         ("hides", 1, None, "lost"),
-        ("flaky", 10, None, "dequeued 1 of 3"),
+        ("flaky", 10, None, "incomplete-drain"),
         ("endless", 1, None, "incomplete-drain"),
         ("redelivers", 10, Some(Duplicates::Forbid), "duplicate"),
     ] {

@@ -92,6 +92,19 @@ fn explained_and_unexplained_runs_are_one_finding() {
 }
 
 #[test]
+fn fail_fast_ends_the_search_at_the_same_run_with_any_jobs() {
+    let directory = tempfile::tempdir().unwrap();
+    for jobs in [1, 4] {
+        let flags = format!(
+            "-w echo --builtin broken-echo-garbles --stress-count 5 --fail-fast --jobs {jobs}"
+        );
+        let results = hunt(directory.path(), &flags);
+        assert_eq!(results["coverage"]["runs"], 1);
+        assert!(only_finding(&results)["shrink_command"].is_null());
+    }
+}
+
+#[test]
 fn unfinished_shrinking_is_labeled() {
     let directory = tempfile::tempdir().unwrap();
     let flags = "-w broadcast --builtin broken-never-gossip --budget 1us --jobs 1";

@@ -103,6 +103,8 @@ impl<'a> Driver<'a> {
 
             self.step()?;
             self.check_overload();
+            self.engine
+                .count_events(self.now, self.tracer.take_call_count());
         }
     }
 

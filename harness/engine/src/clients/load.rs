@@ -37,7 +37,10 @@ impl LoadConfig {
             Rate::PerSecond(rate) => rate.clamp(MIN_RATE, MAX_RATE),
             Rate::Max => MAX_RATE,
         };
-        let duration = config.time_limit.max(config.recovery.timeout);
+        let duration = config
+            .time_limit
+            .max(config.recovery.timeout)
+            .min(config.options.max_progress_wait);
         LoadConfig {
             rate: Rate::PerSecond(rate),
             duration: duration.min(Duration::from_secs_f64(MAX_OPERATIONS / rate)),

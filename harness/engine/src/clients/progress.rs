@@ -88,6 +88,7 @@ pub(crate) struct ProgressConfig {
     is_simulated: bool,
     /// See [`ProgressRecord::base_timeout`].
     base_timeout: Duration,
+    max_timeout: Duration,
     /// The mean latency between nodes.
     latency: Duration,
     /// `true` if the network loses messages even without faults.
@@ -110,6 +111,7 @@ impl ProgressConfig {
         ProgressConfig {
             is_simulated: config.simulated,
             base_timeout,
+            max_timeout: config.options.max_progress_wait,
             latency: config.network.mean_latency(),
             is_lossy: permanent_faults.any(|(_, fault)| loses_messages(fault)),
             load: LoadConfig::new(config),
@@ -125,7 +127,8 @@ impl ProgressConfig {
         // A node whose clock has stepped back may wait until the clock has caught up.
         let catch_up = cluster.nemesis.largest_clock_step().saturating_mul(2);
         let slow_network = self.latency.saturating_mul(LINK_LATENCIES);
-        self.base_timeout.max(catch_up).max(slow_network)
+        let timeout = self.base_timeout.max(catch_up).max(slow_network);
+        timeout.min(self.max_timeout)
     }
 }
 

@@ -38,6 +38,8 @@ use crate::storm::{StormDetector, StormEvidence};
 const INITIAL_BACKOFF: Duration = Duration::from_millis(5);
 /// The maximum backoff between rounds while the nodes have not converged.
 const MAX_BACKOFF: Duration = Duration::from_millis(500);
+/// The divisor of the time since the phase began that replaces [`MAX_BACKOFF`] in a long recovery.
+const LATE_BACKOFF_DIVISOR: u32 = 100;
 /// The maximum time by which messages in flight can extend recovery.
 const MAX_EXTENSION: Duration = Duration::from_secs(60);
 /// Number of retries that a failed final read gets even after recovery has ended (about 2 s).
@@ -49,6 +51,7 @@ pub(crate) struct RecoveryPhase {
     is_simulated: bool,
     /// The time for which the final reads must stay correct.
     agreement: Duration,
+    start: Time,
     /// The latest time at which a new round can start.
     deadline: Time,
     /// The client slot of each node.
@@ -120,6 +123,7 @@ impl RecoveryPhase {
             config,
             is_simulated,
             agreement,
+            start: now,
             deadline,
             readers: operations.add_clients(cx),
             next_reads: Some(if config.fixed { deadline } else { now }),
@@ -450,7 +454,8 @@ impl RecoveryPhase {
             self.recovered = None;
 
             // The backoff may have grown past its limit while the reads were correct.
-            self.backoff = self.backoff.min(MAX_BACKOFF);
+            let limit = MAX_BACKOFF.max((now - self.start) / LATE_BACKOFF_DIVISOR);
+            self.backoff = self.backoff.min(limit);
         }
 
         self.schedule_round(now)

@@ -5,6 +5,7 @@
 //! which part runs the clients.
 
 mod disk;
+mod events;
 mod routing;
 mod segments;
 mod stages;
@@ -32,6 +33,8 @@ use crate::stage::{EndReason, Stage};
 use routing::Router;
 use stages::Stages;
 
+pub use events::EventCount;
+
 /// The state machine of one run. See the [crate documentation](crate) for how to drive it.
 pub struct Engine {
     cx: Context,
@@ -50,6 +53,8 @@ pub struct Engine {
     /// The nodes and client programs that the simulator has throttled, each with the last such time.
     throttled: BTreeMap<usize, Time>,
     downtimes: Vec<Downtime>,
+    events: EventCount,
+    max_events: Option<u64>,
     outputs: VecDeque<Output>,
 }
 
@@ -69,6 +74,7 @@ impl Engine {
         let pacer = Pacer::new(config.rate, config.seed.fork("arrivals"));
         let script = Script::new(&config.schedule.operations);
         let stages = Stages::new(&config);
+        let max_events = config.options.max_events;
         let program_config = ProgramConfig::new(&config);
         let operations = Operations::new(config, &cluster, &mut cx);
         let programs =
@@ -88,6 +94,8 @@ impl Engine {
             suspensions: Vec::new(),
             throttled: BTreeMap::new(),
             downtimes: Vec::new(),
+            events: EventCount::default(),
+            max_events,
             outputs: VecDeque::new(),
         }
     }
@@ -115,6 +123,7 @@ impl Engine {
 
         self.dispatch(now, input);
         self.advance(now);
+        self.count_events(now, 1);
     }
 
     /// Passes an event to the adapter, the client program or the part of the engine that it concerns.

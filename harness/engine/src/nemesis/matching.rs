@@ -48,6 +48,9 @@ impl<'a> Fields<'a> {
                 .data()
                 .zip(expected.as_str())
                 .is_some_and(|(data, text)| memmem::find(data, text.as_bytes()).is_some()),
+            (Some(segment), "hex") => expected
+                .as_str()
+                .is_some_and(|digits| segment.starts_with_hex(digits)),
             _ => {
                 let actual = self.values.get(key);
                 actual.is_some_and(|actual| value_matches(expected, actual))

@@ -1,5 +1,7 @@
 //! What the sockets of two nodes send to each other, and how the journal describes it.
 
+use std::fmt::Write as _;
+
 use bytes::Bytes;
 use serde::Serialize;
 use swelkie_network::Endpoint;
@@ -11,6 +13,8 @@ use crate::messaging::Directory;
 
 /// The number of bytes of a payload that its description shows.
 const PREVIEW_LEN: usize = 200;
+/// The number of bytes of a binary payload that its description also shows in hexadecimal.
+const HEX_LEN: usize = 32;
 
 /// A TCP segment or a UDP datagram.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -129,6 +133,8 @@ struct Description {
     bytes: Option<usize>,
     #[serde(skip_serializing_if = "Option::is_none")]
     text: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    hex: Option<String>,
 }
 
 impl Segment {
@@ -150,6 +156,19 @@ impl Segment {
             ) => Some(data),
             Content::Tcp(..) | Content::PortUnreachable => None,
         }
+    }
+
+    /// Returns `true` if the data starts with these hexadecimal `digits`. A `?` matches any digit.
+    pub(crate) fn starts_with_hex(&self, digits: &str) -> bool {
+        let Some(data) = self.data() else {
+            return false;
+        };
+        let mut nibbles = data.iter().flat_map(|byte| [byte >> 4, byte & 0xf]);
+        digits.chars().all(|digit| {
+            nibbles
+                .next()
+                .is_some_and(|nibble| digit == '?' || digit.to_digit(16) == Some(nibble.into()))
+        })
     }
 
     pub(crate) fn is_retransmission(&self) -> bool {
@@ -207,6 +226,7 @@ impl Segment {
             retransmission: self.is_retransmission(),
             bytes: self.data().map(Bytes::len),
             text: self.data().map(|data| preview(data)),
+            hex: self.data().and_then(|data| binary_preview(data)),
         })
     }
 }
@@ -215,13 +235,34 @@ impl Segment {
 fn preview(data: &[u8]) -> String {
     let shown = data.iter().take(PREVIEW_LEN);
     let mut text: String = shown
-        .map(|&byte| match byte {
-            b' '..=b'~' | b'\t' | b'\r' | b'\n' => char::from(byte),
-            _ => '.',
+        .map(|&byte| {
+            if is_printable(byte) {
+                char::from(byte)
+            } else {
+                '.'
+            }
         })
         .collect();
     if data.len() > PREVIEW_LEN {
         text.push('…');
     }
     text
+}
+
+/// Returns the start of `data` in hexadecimal, unless [`preview`] shows all of those bytes.
+fn binary_preview(data: &[u8]) -> Option<String> {
+    let shown = &data[..data.len().min(HEX_LEN)];
+    if shown.iter().copied().all(is_printable) {
+        return None;
+    }
+
+    let mut hex = String::with_capacity(2 * shown.len());
+    for byte in shown {
+        let _ = write!(hex, "{byte:02x}");
+    }
+    Some(hex)
+}
+
+fn is_printable(byte: u8) -> bool {
+    matches!(byte, b' '..=b'~' | b'\t' | b'\r' | b'\n')
 }

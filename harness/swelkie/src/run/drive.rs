@@ -8,7 +8,7 @@ use swelkie_drivers::programs::{self, Hooks, NodeSettings, ProgramSettings};
 use swelkie_drivers::sim::{Limits, Simulation};
 use swelkie_drivers::trace::Trace;
 use swelkie_drivers::{live, traced};
-use swelkie_engine::{Config, Engine, FinishedRun, Input, LoggedPanic};
+use swelkie_engine::{Config, Engine, EventCount, FinishedRun, Input, LoggedPanic};
 use swelkie_nodes::registry::ParsedSpec;
 use swelkie_store::report::{MergedTrace, VirtualTime};
 use swelkie_store::report::{Warning, WarningKind};
@@ -22,6 +22,7 @@ use crate::plan::{Nodes, Resolved};
 /// The results of a run that has not been checked yet.
 pub(super) struct Execution {
     pub outcome: FinishedRun,
+    pub events: EventCount,
     /// The panic message of each node, if any.
     pub panics: Vec<Option<LoggedPanic>>,
     /// Excerpts of the stacks of unresponsive nodes, by node index.
@@ -67,6 +68,7 @@ pub(super) fn execute(
     let driver = result?;
 
     let mut execution = Execution {
+        events: engine.event_count(),
         outcome: engine.into_outcome(),
         panics: driver.panics,
         stacks: driver.stacks,

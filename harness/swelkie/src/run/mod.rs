@@ -20,7 +20,7 @@ use swelkie_analysis::check::{self, CheckResult};
 use swelkie_checkers::AnomalyKind;
 use swelkie_spec::RunSpec;
 use swelkie_store::report::Report;
-use tracing::{info, info_span};
+use tracing::{debug, info, info_span};
 
 use self::drive::Execution;
 use self::files::RunFiles;
@@ -77,6 +77,7 @@ impl Plan {
         record_execution(&mut report, &resolved, execution);
         files.publish(&mut report, stopwatch);
 
+        debug!(events = report.run.events.total, "cost of the run");
         info!(validity = ?report.validity, "run finished");
         Ok(report)
     }
@@ -123,6 +124,7 @@ fn record_execution(report: &mut Report, resolved: &Resolved, execution: Executi
     report.links = check::links(&outcome);
     report.milestones = outcome.milestones;
     report.faults = outcome.faults;
+    report.run.events = execution.events;
     report.run.trace = execution.trace;
     report.run.virtual_time = execution.virtual_time;
 }

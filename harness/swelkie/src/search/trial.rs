@@ -49,13 +49,38 @@ pub(super) fn run_trial(
     harness: &Harness,
     watcher: &mut dyn Watcher,
 ) -> Result<Report, RunError> {
-    run_strict_trial(spec, Strictness::Fatal, harness, watcher)
+    run_trial_with(spec, Rules::default(), harness, watcher)
 }
 
-/// Like [`run_trial`], but judges the run with at least this `strictness`.
-pub(super) fn run_strict_trial(
+/// The ways in which a trial differs from the run that its specification describes.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Rules {
+    /// The lowest strictness with which the run is judged.
+    pub strictness: Strictness,
+    /// See [`swelkie_engine::EngineOptions::max_events`].
+    pub max_events: Option<u64>,
+    /// See [`swelkie_engine::EngineOptions::max_progress_wait`].
+    pub max_progress_wait: Option<Duration>,
+}
+
+impl Rules {
+    /// Plans a run under these rules.
+    pub(super) fn plan(self, spec: &RunSpec, harness: &Harness) -> Result<Plan, RunError> {
+        let mut plan = Plan::with_harness(spec, harness)?;
+        let requirements = &mut plan.resolved.requirements;
+        requirements.strictness = requirements.strictness.max(self.strictness);
+
+        let options = &mut plan.config.options;
+        options.max_events = self.max_events;
+        options.max_progress_wait = self.max_progress_wait.unwrap_or(Duration::MAX);
+        Ok(plan)
+    }
+}
+
+/// Like [`run_trial`], but under other `rules`.
+pub(super) fn run_trial_with(
     mut spec: RunSpec,
-    strictness: Strictness,
+    rules: Rules,
     harness: &Harness,
     watcher: &mut dyn Watcher,
 ) -> Result<Report, RunError> {
@@ -68,10 +93,7 @@ pub(super) fn run_strict_trial(
     spec.keep = Some(Keep::None);
     spec.no_report = Some(true);
 
-    let mut plan = Plan::with_harness(&spec, harness)?;
-    let requirements = &mut plan.resolved.requirements;
-    requirements.strictness = requirements.strictness.max(strictness);
-    run_unimpeded(plan, watcher)
+    run_unimpeded(rules.plan(&spec, harness)?, watcher)
 }
 
 /// Executes a run, and returns an error if one of its files could not be written.

@@ -172,6 +172,7 @@ fn report_round_trips() {
             fault.affected_nodes.clear();
         }
         report.milestones.limit = Time::ZERO;
+        report.run.events = swelkie_engine::EventCount::default();
         format!("{report:#?}")
     };
     let read = strip(&read);

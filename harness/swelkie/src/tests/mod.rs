@@ -3,5 +3,6 @@
 mod archive;
 mod interruption;
 mod links;
+mod patience;
 mod recovery;
 mod storms;

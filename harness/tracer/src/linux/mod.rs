@@ -107,6 +107,8 @@ pub struct Tracer {
     busy_waits: u32,
     /// The number of times that the running thread was found asleep in the kernel.
     native_waits: u32,
+    /// The number of system calls handled since [`Tracer::take_call_count`].
+    call_count: u64,
     stagnation: Stagnation,
     /// `true` if `pidfd_getfd` is unavailable, so the tracer cannot poll tracees' file descriptors.
     pidfd_getfd_denied: bool,
@@ -137,6 +139,7 @@ impl Tracer {
             nondeterminism: BTreeMap::new(),
             busy_waits: 0,
             native_waits: 0,
+            call_count: 0,
             stagnation: Stagnation::default(),
             pidfd_getfd_denied: false,
             uses_sockets: false,
@@ -464,6 +467,11 @@ impl Tracer {
     #[must_use]
     pub fn nondeterminism(&self) -> &BTreeMap<Nondeterminism, u64> {
         &self.nondeterminism
+    }
+
+    /// Returns the number of system calls that the scheduler has handled, and resets that number.
+    pub fn take_call_count(&mut self) -> u64 {
+        std::mem::take(&mut self.call_count)
     }
 
     fn record_nondeterminism(&mut self, source: Nondeterminism) {

@@ -329,13 +329,16 @@ fn datagram_is_delivered_or_refused() {
 }
 
 #[test]
-fn description_shows_only_printable_bytes() {
+fn unprintable_bytes_are_shown_and_matched_in_hexadecimal() {
     let segment = Segment {
         from: LISTENER,
         to: LISTENER,
         content: Content::Datagram(Bytes::from_static(b"\"a\"\r\n\x1b[2J\xff")),
     };
-    let expected =
-        r#"{"type":"udp","src_port":80,"dest_port":80,"bytes":10,"text":"\"a\"\r\n.[2J."}"#;
+    let expected = r#"{"type":"udp","src_port":80,"dest_port":80,"bytes":10,"text":"\"a\"\r\n.[2J.","hex":"2261220d0a1b5b324aff"}"#;
     assert_eq!(segment.describe().as_bytes(), expected);
+
+    assert!(segment.starts_with_hex("22????0D"));
+    assert!(!segment.starts_with_hex("61"));
+    assert!(!segment.starts_with_hex(&"??".repeat(11)));
 }

@@ -1,8 +1,31 @@
-//! Divides the wall time of a hunt among profiling, the search and shrinking.
+//! Divides the wall time of a hunt among profiling, the search and shrinking, and bounds the cost
+//! of one run.
 
 use std::time::Duration;
 
+use swelkie_engine::Rate;
+use swelkie_spec::RunSpec;
+use swelkie_store::report::Report;
+
 use super::failure::Failure;
+use crate::search::profile::Cost;
+
+// The range of the limit on the events of one run of programs, with a budget of up to a minute.
+const MIN_EVENTS: f64 = 100_000.0;
+const MAX_EVENTS: f64 = 600_000.0;
+/// That limit for nodes in this process, whose events are much cheaper.
+const IN_PROCESS_EVENTS: f64 = 12_000_000.0;
+/// The factor by which a run may have more events than its profile predicts.
+const TOLERANCE: f64 = 5.0;
+const EVENTS_PER_OPERATION: f64 = 100.0;
+/// The number of recovery times that it takes to show that a cluster makes no progress.
+const RECOVERIES_PER_STALL: f64 = 12.0;
+/// The factor by which any run may have more events than the run without faults.
+const BASELINES_PER_RUN: u64 = 10;
+
+// The range of the factor by which a failure to converge gets more time to recover.
+pub(super) const MIN_RECOVERY_FACTOR: u64 = 3;
+const MAX_RECOVERY_FACTOR: u64 = 10;
 
 /// The number of budgets that profiling may take.
 const PROFILING_BUDGETS: u32 = 3;
@@ -14,6 +37,43 @@ pub(super) fn profiling_limit(requested: Duration) -> Duration {
     requested
         .saturating_mul(PROFILING_BUDGETS)
         .max(MIN_PROFILING_LIMIT)
+}
+
+/// Returns the number of events after which a run is cut short. Live runs have no limit.
+pub(super) fn event_limit(run: &RunSpec, cost: Cost, requested: Duration) -> Option<u64> {
+    let minutes = (requested.as_secs_f64() / 60.0).max(1.0);
+    let limit = if run.simulates_programs() {
+        // The lower bound grows slowly, so that a storm takes a smaller share of a larger budget.
+        (TOLERANCE * predicted_events(run, cost))
+            .clamp(MIN_EVENTS * minutes.sqrt(), MAX_EVENTS * minutes) as u64
+    } else {
+        (IN_PROCESS_EVENTS * minutes) as u64
+    };
+    run.sim()
+        .then_some(limit.max(cost.total * BASELINES_PER_RUN))
+}
+
+/// Estimates the events of a run that lasts as long as it can, but has no storm of messages.
+fn predicted_events(run: &RunSpec, cost: Cost) -> f64 {
+    let time_limit = run.time_limit().as_secs_f64();
+    let recovery = run.recovery().timeout.as_secs_f64();
+    let per_second = cost.per_second as f64;
+    if !run.has_operations() {
+        return cost.startup as f64 + per_second * (time_limit + recovery);
+    }
+
+    let Rate::PerSecond(rate) = run.rate() else {
+        return f64::INFINITY;
+    };
+    let seconds = time_limit + RECOVERIES_PER_STALL * recovery;
+    cost.startup as f64 + per_second * seconds + EVENTS_PER_OPERATION * rate * time_limit
+}
+
+/// Returns the recovery time that confirms a failure to converge. An expensive run gets less.
+pub(super) fn long_recovery(failed: &Report, event_limit: u64) -> Duration {
+    let affordable = event_limit / failed.run.events.total.max(1);
+    let factor = affordable.clamp(MIN_RECOVERY_FACTOR, MAX_RECOVERY_FACTOR);
+    failed.spec.recovery().timeout.saturating_mul(factor as u32)
 }
 
 /// The time for the search and for shrinking together.
@@ -44,28 +104,15 @@ impl SearchBudget {
     }
 }
 
-/// Returns the time for shrinking the first of the `pending` failures, of which the expected ones
-/// come last. Those get only the time that the others leave.
-pub(super) fn shrinking_share(remaining: Duration, pending: &[&Failure]) -> Duration {
-    let unexpected = pending.iter().filter(|failure| !failure.is_expected());
-    let sharing = match unexpected.count() {
-        0 => pending.len(),
-        count => count,
-    };
-    remaining / u32::try_from(sharing).unwrap_or(u32::MAX)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::search::Hazard;
 
     fn failure(hazard: Option<Hazard>) -> Failure {
-        let fields = serde_json::json!({
-            "key": "lost", "rank": 0, "is_explained": false, "hazard": hazard,
-            "family": {"kind": "lost"},
-        });
-        serde_json::from_value(fields).unwrap()
+        let mut failure = Failure::of_kind("lost");
+        failure.hazard = hazard;
+        failure
     }
 
     #[test]
@@ -86,17 +133,5 @@ mod tests {
             let time = budget.search_time(failures.iter().copied());
             assert_eq!(time, Duration::from_secs(seconds));
         }
-    }
-
-    #[test]
-    fn expected_failure_takes_no_time_from_others() {
-        let bug = failure(None);
-        let expected = failure(Some(Hazard::DisklessCrash));
-        let remaining = Duration::from_secs(20);
-        assert_eq!(
-            shrinking_share(remaining, &[&bug, &bug, &expected]),
-            remaining / 2
-        );
-        assert_eq!(shrinking_share(remaining, &[&expected]), remaining);
     }
 }

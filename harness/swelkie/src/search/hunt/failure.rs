@@ -1,15 +1,17 @@
 //! Decides which causes of failure a hunt reports, and which of them are the same bug.
 //!
 //! A bug that shows in every run must not hide a rare one. Each safety violation is therefore
-//! reported whatever else went wrong in its run, and is merged only with another description of
-//! the same anomaly.
+//! reported whatever else went wrong in its run. It is merged only with another description of the
+//! same anomaly, or with a failure of the same runs, and the finding then still names it.
+
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use swelkie_checkers::counterexample::Counterexample;
-use swelkie_checkers::{AnomalyKind, Crash};
+use swelkie_checkers::{Anomaly, AnomalyKind, Crash};
 use swelkie_engine::ViolationKind;
 use swelkie_store::ExitStatus;
-use swelkie_store::report::{Cause, Report};
+use swelkie_store::report::{Cause, Reason, Report};
 
 use super::hazard::Hazard;
 
@@ -47,6 +49,11 @@ pub(super) struct Failure {
     pub is_explained: bool,
     /// The hazard without which the run does not have this failure, if any.
     pub hazard: Option<Hazard>,
+    /// `true` for a failure to converge, which a longer recovery might resolve.
+    pub may_be_late: bool,
+    /// The longer recovery time that did not resolve the failure, if one was tried.
+    pub outlasted_recovery: Option<Duration>,
+    reason: Option<Reason>,
     family: Family,
     /// The crash, or the panic that preceded a stall.
     crash: Option<Crash>,
@@ -68,13 +75,78 @@ impl Failure {
         self.family == Family::Kind(ViolationKind::DeadThread.as_str().into())
     }
 
+    /// Returns `true` if a process or one of its threads has died.
+    pub(super) fn is_crash(&self) -> bool {
+        self.is_process_crash()
+            || (self.crash.is_some() && !self.is_liveness())
+            || self.is_dead_thread()
+    }
+
+    pub(super) fn is_process_crash(&self) -> bool {
+        self.family == Family::Kind(ViolationKind::Crashed.as_str().into())
+    }
+
+    /// Returns `true` if the failure identifies a place in the node's code.
+    pub(super) fn is_reported_by_node(&self) -> bool {
+        self.is_crash() || self.family == Family::Kind(AnomalyKind::NodeAssertion)
+    }
+
+    /// Returns `true` if the failure is to be expected in a run in which a node has crashed.
+    pub(super) fn may_follow_crash(&self) -> bool {
+        self.may_be_late
+            && !self.is_reported_by_node()
+            && matches!(
+                self.reason,
+                None | Some(Reason::NotReplicated | Reason::NoRoute)
+            )
+    }
+
+    /// Returns `true` if `other` may stand for this failure, provided that they share their runs.
+    pub(super) fn can_be_filed_under(&self, other: &Failure) -> bool {
+        let loses_reason =
+            self.reason.is_some() && self.reason != other.reason && !other.is_reported_by_node();
+        let has_own_location = self.is_reported_by_node() || self.crash.is_some();
+        self.hazard == other.hazard
+            && !has_own_location
+            && !loses_reason
+            && !self.is_graver_than(other)
+    }
+
+    fn is_graver_than(&self, other: &Failure) -> bool {
+        other.is_liveness() && !self.is_liveness()
+    }
+
+    /// Creates the failure of a kind of anomaly without a proved cause.
+    #[cfg(test)]
+    pub(super) fn of_kind(kind: &str) -> Failure {
+        Failure {
+            key: kind.to_owned(),
+            rank: 0,
+            is_explained: false,
+            hazard: None,
+            may_be_late: false,
+            outlasted_recovery: None,
+            reason: None,
+            family: Family::Kind(kind.into()),
+            crash: None,
+        }
+    }
+
     fn all(report: &Report) -> impl Iterator<Item = Failure> {
-        let causes = report.invalidating_causes().enumerate();
-        causes.map(|(rank, cause)| Failure {
+        // A node that asserts convergence as it exits cannot know that its run was cut short.
+        let is_cut_short = report.run.events.exceeded_limit.is_some();
+        let causes = report.invalidating_causes().filter(move |cause| {
+            !(is_cut_short
+                && anomalies_of(cause, report).any(|anomaly| is_final_assertion(anomaly, report)))
+        });
+        causes.enumerate().map(|(rank, cause)| Failure {
             key: cause.key.clone(),
             rank,
             is_explained: cause.text.is_some() || cause.is_node_assertion(),
             hazard: None,
+            may_be_late: may_be_late(cause, report),
+            outlasted_recovery: None,
+            reason: cause.reason,
             family: Family::of(cause, report),
             crash: crash_of(cause, report),
         })
@@ -93,7 +165,7 @@ impl Failure {
         self.hazard == Some(Hazard::DisklessCrash)
     }
 
-    fn is_liveness(&self) -> bool {
+    pub(super) fn is_liveness(&self) -> bool {
         self.liveness_rank().is_some()
     }
 
@@ -124,16 +196,12 @@ impl Failure {
     /// Returns `true` if another run would have shown this failure, and does not. A run that is
     /// undecided or fails in another way may only hide the failure.
     pub(super) fn is_ruled_out_by(&self, report: &Report) -> bool {
-        // These failures show without any client, so their minimized runs may have no operations.
-        let is_crash = self.crash.is_some() && !self.is_liveness();
-        let is_reported_by_node =
-            is_crash || self.family == Family::Kind(AnomalyKind::NodeAssertion);
-
         let mut kinds = report.anomalies.iter().map(|anomaly| &anomaly.kind);
         match report.exit_status {
             ExitStatus::Success => true,
             ExitStatus::Inconclusive => {
-                is_reported_by_node && kinds.all(AnomalyKind::is_unexercised)
+                // These failures need no client, so their minimized runs may have no operations.
+                self.is_reported_by_node() && kinds.all(AnomalyKind::is_unexercised)
             }
             _ => false,
         }
@@ -158,6 +226,10 @@ impl Failure {
 
     /// Returns `true` if this failure is probably the bug that `other` describes at least as well.
     pub(super) fn is_symptom_of(&self, other: &Failure) -> bool {
+        if self.is_graver_than(other) {
+            return false;
+        }
+
         // Removing link faults changes the course of a run, which can hide any rare failure. If the
         // same failure also occurred without them, they were probably a coincidence.
         let is_on_links = matches!(
@@ -168,6 +240,34 @@ impl Failure {
         let is_same_crash = self.crash.is_some() && self.crash == other.crash;
         is_same_crash || ((self.hazard == other.hazard || is_coincidence) && self.resembles(other))
     }
+}
+
+fn anomalies_of<'a>(cause: &'a Cause, report: &'a Report) -> impl Iterator<Item = &'a Anomaly> {
+    cause
+        .anomalies
+        .iter()
+        .filter_map(|&index| report.anomalies.get(index))
+}
+
+/// Returns `true` if all anomalies of `cause` may concern only the state at the end of the run.
+fn may_be_late(cause: &Cause, report: &Report) -> bool {
+    // The finding of the user's checker comes last. Only a fixed recovery waits on its behalf.
+    let spec = &report.spec;
+    let is_last = cause
+        .anomalies
+        .iter()
+        .any(|index| index + 1 == report.anomalies.len());
+    let may_be_from_checker = spec.checker.is_some() && is_last;
+
+    (may_be_from_checker && spec.recovery().fixed)
+        || anomalies_of(cause, report)
+            .all(|anomaly| anomaly.provisional || is_final_assertion(anomaly, report))
+}
+
+/// Returns `true` for an assertion that first failed while its node was shutting down.
+fn is_final_assertion(anomaly: &Anomaly, report: &Report) -> bool {
+    anomaly.kind == AnomalyKind::NodeAssertion
+        && anomaly.time >= Some(report.milestones.end.nanos())
 }
 
 fn crash_of(cause: &Cause, report: &Report) -> Option<Crash> {

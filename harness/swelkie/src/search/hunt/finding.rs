@@ -22,7 +22,7 @@ use crate::plan::Plan;
 use crate::search::observer::{Observer, StopWatcher};
 use crate::search::shrink::{FailingRun, Setup, Shrunk, Trials, shows_cause};
 use crate::search::swarm::{Stage, Swarm};
-use crate::search::trial::run_parallel;
+use crate::search::trial::{Rules, run_parallel};
 use crate::suite::lock;
 
 /// The number of times that a live finding is repeated, to measure how often it reproduces.
@@ -54,7 +54,7 @@ pub struct Finding {
     pub needs_hazard: bool,
     /// `true` if repetitions of the minimized run showed that it does not fail with `--fifo`.
     pub needs_reordering: bool,
-    /// The keys of other causes that are similar anomalies, not reported separately.
+    /// The keys of related causes, which are similar or occurred in the same runs.
     pub symptoms: BTreeSet<String>,
     /// How often a live run failed again. `None` for a simulation, or after an interrupt.
     pub reproduction: Option<Reproduction>,
@@ -71,6 +71,12 @@ impl Finding {
     #[must_use]
     pub fn is_dead_thread(&self) -> bool {
         self.failure.is_dead_thread()
+    }
+
+    /// Returns `true` if the cause is the death of a process or of one of its threads.
+    #[must_use]
+    pub fn is_crash(&self) -> bool {
+        self.failure.is_crash()
     }
 
     /// Returns the number of runs with this cause.
@@ -140,7 +146,7 @@ impl Investigator<'_> {
         let hazard = lead.failure.hazard;
         let needs_hazard = hazard.is_some_and(|hazard| has_faults_of(&shrunk.minimized, hazard));
         let is_hazard_disproved = hazard.is_some() && !needs_hazard;
-        if is_hazard_disproved && self.occurred_without_hazard(cause) {
+        if is_hazard_disproved && self.is_named_without_hazard(lead) {
             return Ok(());
         }
 
@@ -180,7 +186,12 @@ impl Investigator<'_> {
         if !shrunk.spec.sim() {
             return self.repeat_live(shrunk);
         }
-        let report = Plan::with_harness(&shrunk.spec, self.harness)?.run(&mut ())?;
+        // A run that failed before the search cut it short might never end.
+        let rules = Rules {
+            max_events: shrunk.minimized.report.run.events.exceeded_limit,
+            ..Rules::default()
+        };
+        let report = rules.plan(&shrunk.spec, self.harness)?.run(&mut ())?;
         Ok((report, None))
     }
 
@@ -201,6 +212,8 @@ impl Investigator<'_> {
     ) -> Result<(Shrunk, Option<RunError>), RunError> {
         let run = lead.first_run;
         let mut spec = self.swarm.draw(self.stages[run.stage], run.seed).spec;
+        // The search may have extended the drawn time.
+        spec.recovery = lead.report.spec.recovery;
         if lead.failure.is_dead_thread() {
             spec.strict = Some(true);
         }
@@ -209,14 +222,15 @@ impl Investigator<'_> {
             setup: Setup::from_plan(&Plan::with_harness(&spec, self.harness)?),
             report: lead.report.clone(),
         };
-        let trials = Trials::new(
+        let mut trials = Trials::new(
             &lead.failure.key,
             self.harness,
             self.jobs,
             budget,
             self.observer,
         );
-        Ok(Shrunk::find(original, &trials, file))
+        trials.long_recovery = lead.failure.outlasted_recovery;
+        Ok(Shrunk::find(original, trials, file))
     }
 
     /// Tests whether a minimized run needs reordering, in a quarter of the `budget` for shrinking.
@@ -244,9 +258,15 @@ impl Investigator<'_> {
         experiment.needs_reordering()
     }
 
-    fn occurred_without_hazard(&self, cause: &str) -> bool {
-        let mut failures = self.leads.iter().map(|lead| &lead.failure);
-        failures.any(|failure| failure.hazard.is_none() && failure.key == cause)
+    /// Returns `true` if the leads without a hazard name every cause that `lead` names.
+    fn is_named_without_hazard(&self, lead: &Lead) -> bool {
+        let named: BTreeSet<&String> = self
+            .leads
+            .iter()
+            .filter(|other| other.failure.hazard.is_none())
+            .flat_map(Lead::keys)
+            .collect();
+        lead.keys().all(|key| named.contains(key))
     }
 
     /// Repeats and stores a minimized live run. Returns the report to show, and how many

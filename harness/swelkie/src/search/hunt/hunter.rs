@@ -9,11 +9,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use swelkie_analysis::check::Strictness;
+use swelkie_checkers::Validity;
+use swelkie_protocol::text::grouped;
+use swelkie_protocol::units::short_duration;
 use swelkie_spec::RunSpec;
 use swelkie_store::ExitStatus;
-use swelkie_store::report::{Report, WarningKind};
+use swelkie_store::report::{Report, Warning, WarningKind};
 
-use super::budget::SearchBudget;
+use super::budget::{MIN_RECOVERY_FACTOR, SearchBudget, event_limit, long_recovery};
 use super::failure::Failure;
 use super::hazard::Hazard;
 use super::leads::{self, Lead, RunId};
@@ -22,10 +25,10 @@ use crate::harness::Harness;
 use crate::plan::Plan;
 use crate::run::Watcher;
 use crate::search::coverage::Coverage;
-use crate::search::observer::{Event, Observer};
+use crate::search::observer::{Event, Observer, StopWatcher};
 use crate::search::shrink::{FailingRun, Setup};
 use crate::search::swarm::{Stage, Swarm};
-use crate::search::trial::run_strict_trial;
+use crate::search::trial::{Rules, run_trial_with};
 use crate::suite::{Executor, RunResult, TestCase, lock};
 
 /// The results of the runs so far.
@@ -68,6 +71,7 @@ pub(super) struct Hunter<'a> {
     observer: &'a dyn Observer,
     start: Instant,
     budget: SearchBudget,
+    fail_fast: bool,
     state: Mutex<State>,
     /// `true` if a run could not be started, which ends the hunt.
     has_error: AtomicBool,
@@ -85,6 +89,7 @@ impl<'a> Hunter<'a> {
         stages: &'a [Stage],
         harness: &'a Harness,
         budget: SearchBudget,
+        fail_fast: bool,
         observer: &'a dyn Observer,
     ) -> Hunter<'a> {
         Hunter {
@@ -94,6 +99,7 @@ impl<'a> Hunter<'a> {
             observer,
             start: Instant::now(),
             budget,
+            fail_fast,
             state: Mutex::default(),
             has_error: AtomicBool::new(false),
             defers_crashes: AtomicBool::new(false),
@@ -119,9 +125,12 @@ impl<'a> Hunter<'a> {
         kinds.iter().any(|kind| kind.terminates())
     }
 
-    /// Returns `true` if `run` has a hazard that one of the `leads` says to avoid. Omitting such
+    /// Returns `true` if the `leads` have ended the search, or say to avoid a hazard of `run`. Omitting
     /// runs, instead of changing their faults, keeps the meaning of a seed independent of other runs.
     fn is_avoided(&self, run: RunId, leads: &[Lead]) -> bool {
+        if self.fail_fast && !leads.is_empty() {
+            return true;
+        }
         // The faults that the user asked for are never avoided.
         if self.swarm.given.nemesis.is_some() {
             return false;
@@ -149,7 +158,7 @@ impl<'a> Hunter<'a> {
         });
         let tally = Tally {
             coverage: state.tally.coverage,
-            leads: leads::merge_symptoms(state.tally.leads),
+            leads: leads::merge(state.tally.leads),
         };
         (runs, tally)
     }
@@ -184,8 +193,92 @@ impl<'a> Hunter<'a> {
         }
     }
 
-    fn run_trial(&self, spec: RunSpec, watcher: &mut dyn Watcher) -> Result<Report, RunError> {
-        run_strict_trial(spec, Strictness::DeadThreads, self.harness, watcher)
+    fn run_trial(
+        &self,
+        spec: RunSpec,
+        max_events: Option<u64>,
+        watcher: &mut dyn Watcher,
+    ) -> Result<Report, RunError> {
+        let rules = Rules {
+            strictness: Strictness::DeadThreads,
+            max_events,
+            ..Rules::default()
+        };
+        let mut report = run_trial_with(spec, rules, self.harness, watcher)?;
+
+        if let Some(limit) = report.run.events.exceeded_limit
+            && Failure::reportable(&report).is_empty()
+        {
+            report.validity = Validity::Unknown;
+            report.exit_status = ExitStatus::Inconclusive;
+            report.headline = format!("too many events with seed {}", report.spec.seed().0);
+            let text = format!(
+                "a run was cut short at {}, after {} events; a much larger --budget allows more",
+                report.milestones.end,
+                grouped(limit)
+            );
+            report.warnings = vec![Warning::new(WarningKind::EventLimit, text)];
+        }
+        Ok(report)
+    }
+
+    /// Executes a run, and repeats it with a longer recovery if the nodes may only be late. Returns
+    /// the report that counts, and its failures.
+    fn run_patiently(
+        &self,
+        mut spec: RunSpec,
+        watcher: &mut dyn Watcher,
+    ) -> Result<(Report, Vec<Failure>), RunError> {
+        let max_events = event_limit(&spec, self.swarm.profile.cost, self.budget.requested);
+        let report = self.run_trial(spec.clone(), max_events, watcher)?;
+        let mut failures = Failure::reportable(&report);
+
+        // A live run would not repeat itself.
+        let Some(max_events) = max_events else {
+            return Ok((report, failures));
+        };
+        if self.swarm.given.recovery.is_some()
+            || !failures.iter().any(|failure| failure.may_be_late)
+        {
+            return Ok((report, failures));
+        }
+
+        // The budget must not cancel the only evidence of a bug.
+        let mut watcher = StopWatcher(|| {
+            let has_failure = lock(&self.state).has_failure;
+            if has_failure {
+                watcher.stop()
+            } else {
+                self.observer.stop()
+            }
+        });
+        let recovery = long_recovery(&report, max_events);
+        spec.recovery = Some(recovery);
+        let longer_limit = max_events.saturating_mul(MIN_RECOVERY_FACTOR + 1);
+        let mut longer = self.run_trial(spec, Some(longer_limit), &mut watcher)?;
+
+        // Prefer the shorter run, which is faster to shrink.
+        failures.retain(|failure| !failure.may_be_late || failure.occurs_in(&longer));
+        for failure in failures.iter_mut().filter(|failure| failure.may_be_late) {
+            failure.outlasted_recovery = Some(recovery);
+        }
+        if !failures.is_empty() {
+            return Ok((report, failures));
+        }
+
+        if longer.exit_status == ExitStatus::Success {
+            let text = format!(
+                "slow recovery: a run failed with {} to recover, but passed with {}; to require a \
+                 time, set --recovery",
+                short_duration(report.spec.recovery().timeout),
+                short_duration(recovery)
+            );
+            longer
+                .warnings
+                .push(Warning::new(WarningKind::SlowRecovery, text));
+        }
+        let failures = Failure::reportable(&longer);
+        Ok((longer, failures))
     }
 
     /// Executes a run. Returns its report and its failures.
@@ -195,17 +288,17 @@ impl<'a> Hunter<'a> {
         watcher: &mut dyn Watcher,
     ) -> Result<(Report, Vec<Failure>), RunError> {
         let stage = self.stages[run.stage];
-        let spec = self.swarm.draw(stage, run.seed).spec;
-        let mut report = self.run_trial(spec.clone(), watcher)?;
+        let mut spec = self.swarm.draw(stage, run.seed).spec;
+        let (mut report, failures) = self.run_patiently(spec.clone(), watcher)?;
         report
             .warnings
             .retain(|warning| self.concerns_user(warning.kind, stage));
 
-        let failures = Failure::reportable(&report);
         if failures.is_empty() {
             return Ok((report, failures));
         }
 
+        spec.recovery = report.spec.recovery;
         let setup = Setup::from_plan(&Plan::with_harness(&spec, self.harness)?);
         self.find_hazards(FailingRun { setup, report }, failures, watcher)
     }
@@ -231,7 +324,7 @@ impl<'a> Hunter<'a> {
                 continue;
             };
 
-            let control = self.run_trial(harmless.trial_spec(), watcher)?;
+            let (control, _) = self.run_patiently(harmless.trial_spec(), watcher)?;
             match control.exit_status {
                 ExitStatus::Success | ExitStatus::Failure | ExitStatus::Inconclusive => {
                     attribute_to_hazard(&mut failures, hazard, &control);
@@ -295,9 +388,13 @@ impl<'a> Hunter<'a> {
         let known_count = tally.leads.len();
         tally.coverage.merge(&completed.coverage);
         if let Some(report) = &completed.report {
-            for failure in completed.failures {
-                leads::record(&mut tally.leads, failure, run, report, completed.after);
-            }
+            leads::record(
+                &mut tally.leads,
+                completed.failures,
+                run,
+                report,
+                completed.after,
+            );
         }
 
         // New leads are appended, so these are the causes that this run showed first.
@@ -363,8 +460,42 @@ impl Executor for Hunter<'_> {
     }
 
     fn is_finished(&self) -> bool {
-        let search_time = lock(&self.state).search_time;
-        let is_expired = search_time.is_some_and(|time| self.start.elapsed() >= time);
-        is_expired || self.has_error.load(Ordering::Relaxed)
+        let state = lock(&self.state);
+        let has_failed_fast = self.fail_fast && !state.tally.leads.is_empty();
+        let is_expired = state
+            .search_time
+            .is_some_and(|time| self.start.elapsed() >= time);
+        is_expired || has_failed_fast || self.has_error.load(Ordering::Relaxed)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::search::profile::Profile;
+
+    #[test]
+    fn run_with_too_many_events_is_undecided() {
+        // This run would lose values if it reached its end.
+        let given = &RunSpec::builder("broadcast")
+            .builtin("broken-never-gossip")
+            .sim(true)
+            .seed(7)
+            .build();
+        let swarm = Swarm {
+            given,
+            profile: &Profile::default(),
+        };
+        let harness = Harness::default();
+        let budget = SearchBudget {
+            available: Duration::ZERO,
+            requested: Duration::ZERO,
+        };
+        let hunter = Hunter::new(swarm, &[], &harness, budget, false, &());
+
+        let report = hunter.run_trial(given.clone(), Some(100), &mut ()).unwrap();
+        assert_eq!(report.exit_status, ExitStatus::Inconclusive);
+        assert_eq!(report.headline, "too many events with seed 7");
+        assert_eq!(report.run.events.total, 101);
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use itertools::iproduct;
 use serde::{Deserialize, Serialize};
 use swelkie_store::report::Report;
 
@@ -32,10 +33,36 @@ pub(super) struct Lead {
     pub symptoms: BTreeSet<String>,
 }
 
-/// Adds a `failure` of `run` to the lead with the same cause, or else appends a new lead.
+/// Adds the `failures` of `run` to the leads. A crashed node takes its values with it, so their loss
+/// is a symptom of the crash.
 pub(super) fn record(
     leads: &mut Vec<Lead>,
+    mut failures: Vec<Failure>,
+    run: RunId,
+    report: &Report,
+    time: Duration,
+) {
+    let mut consequences = BTreeSet::new();
+    if failures.iter().any(Failure::is_process_crash) {
+        let losses = failures.extract_if(.., |failure| failure.may_follow_crash());
+        consequences.extend(losses.map(|failure| failure.key));
+    }
+
+    for failure in failures {
+        let symptoms = if failure.is_process_crash() {
+            consequences.clone()
+        } else {
+            BTreeSet::new()
+        };
+        record_failure(leads, failure, symptoms, run, report, time);
+    }
+}
+
+/// Adds a `failure` of `run` to the lead with the same cause, or else appends a new lead.
+fn record_failure(
+    leads: &mut Vec<Lead>,
     failure: Failure,
+    symptoms: BTreeSet<String>,
     run: RunId,
     report: &Report,
     time: Duration,
@@ -50,64 +77,199 @@ pub(super) fn record(
             report: report.clone(),
             found_after: time,
             runs: BTreeSet::from([run]),
-            symptoms: BTreeSet::new(),
+            symptoms,
         });
         return;
     };
 
     lead.runs.insert(run);
+    lead.symptoms.extend(symptoms);
+    lead.symptoms
+        .extend([lead.failure.key.clone(), failure.key.clone()]);
     // A run that waited for the second pass can have an earlier id.
     if run < lead.first_run {
         lead.failure = failure;
         lead.first_run = run;
         lead.report = report.clone();
     }
+    lead.symptoms.remove(&lead.failure.key);
 }
 
-/// Merges each lead into the lead of which it is a [symptom](Failure::is_symptom_of).
-///
-/// Returns the remaining leads in the [order of the report](report_order).
-pub(super) fn merge_symptoms(mut leads: Vec<Lead>) -> Vec<Lead> {
-    // The best description of a bug comes first, so that it absorbs the others.
-    leads.sort_by_key(|lead| precedence(&lead.failure, lead.first_run));
+/// A failure with the runs that showed it: a lead, or a finding of one shard.
+pub(super) trait Group {
+    fn failure(&self) -> &Failure;
+    fn first_run(&self) -> RunId;
+    fn runs(&self) -> &BTreeSet<RunId>;
+    /// Adds the runs of `other`, and lists its keys as symptoms.
+    fn absorb(&mut self, other: Self);
+}
 
-    let mut merged: Vec<Lead> = Vec::new();
-    for lead in leads {
-        match merged
-            .iter_mut()
-            .find(|cause| lead.failure.is_symptom_of(&cause.failure))
-        {
-            Some(cause) => cause.absorb(lead),
-            None => merged.push(lead),
+/// Keeps one group per bug, as far as that can be told. Returns the groups in the order of their
+/// first runs, but with expected failures last.
+pub(super) fn merge<G: Group>(mut groups: Vec<G>) -> Vec<G> {
+    // The best description of a bug comes first, so that it absorbs the others.
+    groups.sort_by_key(|group| {
+        let failure = group.failure();
+        (
+            failure.hazard.is_some(),
+            failure.is_liveness(),
+            !failure.is_explained,
+            group.first_run(),
+            failure.rank,
+        )
+    });
+
+    let mut merged: Vec<G> = Vec::new();
+    for group in groups {
+        let failure = group.failure();
+        let similar = merged.iter_mut().find(|known| {
+            failure.is_same_finding(known.failure()) || failure.is_symptom_of(known.failure())
+        });
+        match similar {
+            Some(known) => known.absorb(group),
+            None => merged.push(group),
         }
     }
 
-    merged.sort_by_key(|lead| report_order(&lead.failure, lead.first_run));
+    while let Some((head, companion)) = iproduct!(0..merged.len(), 0..merged.len())
+        .find(|&(head, other)| head != other && accompanies(&merged[other], &merged[head]))
+    {
+        let absorbed = merged.remove(companion);
+        merged[head - usize::from(companion < head)].absorb(absorbed);
+    }
+
+    merged.sort_by_key(|group| {
+        let failure = group.failure();
+        (failure.is_expected(), group.first_run(), failure.rank)
+    });
     merged
 }
 
-/// Returns a sort key by which the best description of a bug comes first: one without a hazard, then
-/// one with a proved cause, then the earliest.
-pub(super) fn precedence(failure: &Failure, first_run: RunId) -> impl Ord + use<> {
-    (
-        failure.hazard.is_some(),
-        !failure.is_explained,
-        first_run,
-        failure.rank,
-    )
+/// Returns `true` if `group` occurs in the runs of `head`, and can be filed under it.
+fn accompanies(group: &impl Group, head: &impl Group) -> bool {
+    // A failure that needs no fault is in every run, so sharing its runs means nothing.
+    let is_coincidence = head.first_run().is_fault_free() != group.first_run().is_fault_free();
+    if is_coincidence || !group.failure().can_be_filed_under(head.failure()) {
+        return false;
+    }
+
+    let shared = group.runs().intersection(head.runs()).count();
+    if head.failure().is_reported_by_node() {
+        // One run without the crash or the assertion shows that the anomaly has another cause.
+        shared == group.runs().len()
+    } else {
+        2 * shared > group.runs().len()
+    }
 }
 
-/// Returns a sort key that orders failures by their first runs, but puts expected ones last.
-pub(super) fn report_order(failure: &Failure, first_run: RunId) -> impl Ord + use<> {
-    (failure.is_expected(), first_run, failure.rank)
+impl RunId {
+    fn is_fault_free(self) -> bool {
+        self.stage == 0
+    }
 }
 
 impl Lead {
-    fn absorb(&mut self, symptom: Lead) {
-        self.runs.extend(symptom.runs);
-        self.found_after = self.found_after.min(symptom.found_after);
-        if symptom.failure.key != self.failure.key {
-            self.symptoms.insert(symptom.failure.key);
+    /// Returns the key of the cause, and then those of its symptoms.
+    pub(super) fn keys(&self) -> impl Iterator<Item = &String> {
+        std::iter::once(&self.failure.key).chain(&self.symptoms)
+    }
+}
+
+impl Group for Lead {
+    fn failure(&self) -> &Failure {
+        &self.failure
+    }
+
+    fn first_run(&self) -> RunId {
+        self.first_run
+    }
+
+    fn runs(&self) -> &BTreeSet<RunId> {
+        &self.runs
+    }
+
+    fn absorb(&mut self, other: Lead) {
+        self.runs.extend(other.runs);
+        self.found_after = self.found_after.min(other.found_after);
+        self.symptoms.extend(other.symptoms);
+        self.symptoms.insert(other.failure.key);
+        self.symptoms.remove(&self.failure.key);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use itertools::Itertools as _;
+    use swelkie_spec::RunSpec;
+    use swelkie_store::report::RunInfo;
+
+    use super::*;
+
+    /// Returns the kinds in each finding, given those in each run. The first run has no faults.
+    fn findings(runs: &[&str]) -> Vec<String> {
+        let report = Report::in_progress(RunSpec::default(), RunInfo::default());
+        let mut leads = Vec::new();
+        for (stage, kinds) in runs.iter().enumerate() {
+            let mut failures = kinds.split_whitespace().map(Failure::of_kind).collect_vec();
+            for failure in &mut failures {
+                failure.may_be_late = failure.key == "lost";
+            }
+            record(
+                &mut leads,
+                failures,
+                RunId { stage, seed: 0 },
+                &report,
+                Duration::ZERO,
+            );
         }
+        merge(leads)
+            .iter()
+            .map(|lead| lead.keys().join(" "))
+            .collect()
+    }
+
+    #[test]
+    fn anomalies_of_the_same_runs_are_one_finding() {
+        let runs = [
+            "",
+            "unseen lost-write",
+            "lost-write",
+            "lost-write poll-skip",
+            "duplicate",
+        ];
+        assert_eq!(
+            findings(&runs),
+            ["lost-write poll-skip unseen", "duplicate"]
+        );
+    }
+
+    #[test]
+    fn failure_of_every_run_absorbs_no_rarer_one() {
+        assert_eq!(
+            findings(&["duplicate", "duplicate lost"]),
+            ["duplicate", "lost"]
+        );
+    }
+
+    #[test]
+    fn crashes_and_assertions_stay_apart() {
+        assert_eq!(
+            findings(&["", "node-assertion crashed"]),
+            ["node-assertion", "crashed"]
+        );
+    }
+
+    #[test]
+    fn safety_is_never_filed_under_liveness() {
+        let runs = ["", "no-progress duplicate", "no-progress", "no-progress"];
+        assert_eq!(findings(&runs), ["duplicate", "no-progress"]);
+    }
+
+    #[test]
+    fn loss_is_filed_under_a_crash_only_in_the_runs_of_that_crash() {
+        assert_eq!(
+            findings(&["", "crashed lost", "lost"]),
+            ["crashed lost", "lost"]
+        );
     }
 }

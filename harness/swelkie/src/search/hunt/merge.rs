@@ -1,7 +1,10 @@
 //! Combines the reports of a hunt's shards.
 
-use super::leads::{precedence, report_order};
-use super::{Finding, HuntReport};
+use std::collections::BTreeSet;
+
+use super::failure::Failure;
+use super::leads::{self, Group, RunId};
+use super::{Finding, HuntReport, is_enough};
 
 impl HuntReport {
     /// Combines the reports of disjoint shards of one hunt. Findings are combined by the rules that
@@ -16,34 +19,25 @@ impl HuntReport {
             merged.runs.extend(shard.runs);
         }
 
-        // The budget was long enough if any shard finished a run with faults.
-        merged.is_budget_too_short &= merged.coverage.runs_with_faults == 0;
-        merged.findings = combine_equal(merged.findings);
+        // The budget was long enough if the shards together finished enough runs.
+        merged.is_budget_too_short &= merged.findings.is_empty() && !is_enough(&merged.coverage);
+        merged.findings = leads::merge(merged.findings);
         merged.runs.sort_by_key(|run| (run.test, run.seed));
         merged
     }
 }
 
-/// Keeps one finding per bug. Returns them in the order of the report.
-fn combine_equal(mut findings: Vec<Finding>) -> Vec<Finding> {
-    findings.sort_by_key(|finding| precedence(&finding.failure, finding.first_run));
-
-    let mut combined: Vec<Finding> = Vec::new();
-    for finding in findings {
-        match combined.iter_mut().find(|known| known.covers(&finding)) {
-            Some(known) => known.absorb(finding),
-            None => combined.push(finding),
-        }
+impl Group for Finding {
+    fn failure(&self) -> &Failure {
+        &self.failure
     }
 
-    combined.sort_by_key(|finding| report_order(&finding.failure, finding.first_run));
-    combined
-}
+    fn first_run(&self) -> RunId {
+        self.first_run
+    }
 
-impl Finding {
-    /// Returns `true` if `other` is similar anomalies, not reported separately, and describes it no better.
-    fn covers(&self, other: &Finding) -> bool {
-        other.failure.is_same_finding(&self.failure) || other.failure.is_symptom_of(&self.failure)
+    fn runs(&self) -> &BTreeSet<RunId> {
+        &self.runs
     }
 
     fn absorb(&mut self, other: Finding) {
@@ -51,9 +45,7 @@ impl Finding {
         self.found_after = self.found_after.min(other.found_after);
 
         self.symptoms.extend(other.symptoms);
-        if !other.failure.is_same_finding(&self.failure) {
-            self.symptoms.insert(other.failure.key);
-        }
+        self.symptoms.insert(other.failure.key);
         self.symptoms.remove(&self.failure.key);
     }
 }

@@ -26,7 +26,7 @@ use serde::{Deserialize, Serialize};
 use swelkie_spec::RunSpec;
 use swelkie_store::ExitStatus;
 
-use self::budget::{SearchBudget, profiling_limit, shrinking_share};
+use self::budget::{SearchBudget, profiling_limit};
 use self::finding::Investigator;
 use self::hunter::{Hunter, Tally};
 use super::coverage::Coverage;
@@ -39,7 +39,7 @@ use crate::harness::Harness;
 use crate::paths::create_numbered_directory;
 use crate::plan::Plan;
 use crate::shards::Shard;
-use crate::suite::{self, RunResult, Seeds, Stress, SuiteLimits, TestCase};
+use crate::suite::{self, RunOutcome, RunResult, Seeds, Stress, SuiteLimits, TestCase};
 
 pub use finding::{Finding, Reproduction};
 pub use hazard::Hazard;
@@ -49,6 +49,9 @@ const PROFILE_SEED: u64 = 0;
 
 /// The divisor of the search's time that gives the time of its pass without crashes.
 const CRASH_FREE_DIVISOR: u32 = 3;
+
+/// The number of runs below which the absence of findings means too little.
+const MIN_RUNS: u64 = 10;
 
 /// The extent of a hunt.
 #[derive(Clone, Debug, Default)]
@@ -60,6 +63,8 @@ pub struct HuntOptions {
     /// the result does not depend on the speed of the machine or on the number of jobs. For a node
     /// that stores nothing, the runs without crashes must fit the first third of the search.
     pub stress: Stress,
+    /// `true` to end the search with the first run that fails.
+    pub fail_fast: bool,
     /// The share of the runs to execute, or `None` for all.
     pub shard: Option<Shard>,
     /// The settings for all runs, including the registry of nodes.
@@ -82,6 +87,7 @@ pub fn hunt(spec: &RunSpec, options: HuntOptions) -> Result<HuntReport, RunError
 pub struct Hunt {
     spec: RunSpec,
     options: SearchOptions,
+    fail_fast: bool,
     harness: Harness,
     stages: Vec<Stage>,
     tests: Vec<TestCase>,
@@ -126,6 +132,7 @@ impl Hunt {
         Ok(Hunt {
             spec,
             options: options.search,
+            fail_fast: options.fail_fast,
             harness: options.harness,
             stages,
             tests,
@@ -162,8 +169,7 @@ impl Hunt {
         let budget = self.budget(start);
 
         let (runs, tally) = self.search(swarm, budget.remaining(), observer);
-        let is_budget_too_short =
-            budget.remaining().is_zero() && self.missed_all_faults(swarm, &tally);
+        let is_budget_too_short = self.has_too_few_runs(swarm, &runs, &tally);
         let mut report = HuntReport {
             findings: Vec::new(),
             is_budget_too_short,
@@ -243,7 +249,14 @@ impl Hunt {
             available: budget,
             requested: self.options.budget(&self.spec),
         };
-        let hunter = Hunter::new(swarm, &self.stages, &self.harness, budget, observer);
+        let hunter = Hunter::new(
+            swarm,
+            &self.stages,
+            &self.harness,
+            budget,
+            self.fail_fast,
+            observer,
+        );
         if !swarm.profile.is_diskless || self.spec.nemesis.is_some() {
             let runs = self.execute(&self.tests, &hunter, observer);
             return hunter.finish(runs);
@@ -290,7 +303,7 @@ impl Hunt {
     ) -> Vec<RunResult> {
         let limits = SuiteLimits {
             jobs: self.options.jobs(&self.spec),
-            // The hunter enforces the budget, so that unstarted runs are not reported as skipped.
+            // The hunter ends the search, so that unstarted runs are not reported as skipped.
             budget: None,
             fail_fast: false,
             reports: false,
@@ -299,17 +312,32 @@ impl Hunt {
         suite::run_suite_with(tests, &limits, hunter, &mut LineForwarder(observer))
     }
 
-    /// Returns `true` if every completed run passed without faults, although there were faults to
-    /// inject. Failing runs are the slowest, so a short budget cancels exactly those.
-    fn missed_all_faults(&self, swarm: Swarm, tally: &Tally) -> bool {
-        tally.leads.is_empty()
-            && tally.coverage.undecided.runs == 0
-            && tally.coverage.runs_with_faults == 0
-            && !swarm
-                .draw(Stage::Swarm, self.spec.seed().0)
-                .kinds
-                .is_empty()
+    /// Returns `true` if the search found nothing, but ran out of time before that meant much.
+    fn has_too_few_runs(&self, swarm: Swarm, runs: &[RunResult], tally: &Tally) -> bool {
+        let coverage = &tally.coverage;
+        let requested = self
+            .tests
+            .iter()
+            .try_fold(0, |sum, test| test.len()?.checked_add(sum));
+        let has_error = runs
+            .iter()
+            .any(|run| matches!(run.outcome, RunOutcome::Error { .. }));
+        if !tally.leads.is_empty() || has_error || requested == Some(coverage.runs) {
+            return false;
+        }
+
+        let drawn = swarm.draw(Stage::Swarm, self.spec.seed().0);
+        if drawn.kinds.is_empty() {
+            coverage.runs < MIN_RUNS
+        } else {
+            !is_enough(coverage)
+        }
     }
+}
+
+/// Returns `true` if a search that can inject faults has made enough runs to pass.
+fn is_enough(coverage: &Coverage) -> bool {
+    coverage.runs >= MIN_RUNS && coverage.runs_with_faults > 0
 }
 
 /// Creates an unused directory in `store` for the hunt that starts at `seed`, such as `hunt/7-1`.
@@ -347,21 +375,15 @@ fn stage_test(stage: Stage, first_run: &RunSpec, options: &HuntOptions) -> TestC
     test
 }
 
-/// Investigates the leads in order, and adds the findings to `report`. Each lead gets a share of the
-/// time that remains.
+/// Investigates the leads in order, and adds the findings to `report`. Each lead may use all of the
+/// time that remains, because one minimized run helps more than several large ones.
 fn investigate_all(
     investigator: &Investigator,
     budget: Budget,
     report: &mut HuntReport,
 ) -> Result<(), RunError> {
-    let failures = investigator
-        .leads
-        .iter()
-        .map(|lead| &lead.failure)
-        .collect_vec();
-    for index in 0..failures.len() {
-        let share = shrinking_share(budget.remaining(), &failures[index..]);
-        if let Err(error) = investigator.investigate(index, share, report) {
+    for index in 0..investigator.leads.len() {
+        if let Err(error) = investigator.investigate(index, budget.remaining(), report) {
             if report.findings.is_empty() {
                 return Err(error);
             }
@@ -403,7 +425,7 @@ pub struct HuntReport {
     pub findings: Vec<Finding>,
     /// The statistics of the search.
     pub coverage: Coverage,
-    /// `true` if the budget was exhausted before any run with faults had finished.
+    /// `true` if the time ran out before enough runs had finished.
     pub is_budget_too_short: bool,
     /// The directory with the regression tests, or `None` if there is no finding.
     pub directory: Option<PathBuf>,
@@ -475,8 +497,7 @@ impl HuntReport {
         }
         if self.findings.is_empty() {
             let first_problem = self.runs.iter().find(|run| !run.passed());
-            let reason =
-                first_problem.map_or("no run with faults finished", RunResult::description);
+            let reason = first_problem.map_or("too few runs finished", RunResult::description);
             panic!("the hunt is inconclusive: {reason}");
         }
         let mut findings = self.findings.iter().map(|finding| {
@@ -487,5 +508,39 @@ impl HuntReport {
             )
         });
         panic!("the hunt found failures:\n  {}", findings.join("\n  "));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn few_runs_pass_only_if_the_user_asked_for_them() {
+        let spec = RunSpec::builder("echo").builtin("echo").build();
+        // Three simple runs precede the drawn ones.
+        for (count, runs, is_too_few) in [
+            (None, 4, true),
+            (Some(50), 4, true),
+            (Some(1), 4, false),
+            (None, 10, false),
+        ] {
+            let mut options = HuntOptions::default();
+            options.stress.count = count;
+            let hunt = Hunt::new(&spec, options).unwrap();
+            let swarm = Swarm {
+                given: &hunt.spec,
+                profile: &Profile::default(),
+            };
+
+            let mut tally = Tally::default();
+            tally.coverage.runs = runs;
+            tally.coverage.runs_with_faults = runs - 1;
+            assert_eq!(
+                hunt.has_too_few_runs(swarm, &[], &tally),
+                is_too_few,
+                "{runs} of {count:?}"
+            );
+        }
     }
 }

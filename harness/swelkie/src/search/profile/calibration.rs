@@ -1,11 +1,13 @@
 //! The runs from which a profile is derived. Their verdicts are not findings.
 
+use std::collections::BTreeSet;
 use std::fs;
+use std::io::BufReader;
 use std::path::Path;
 use std::time::Duration;
 
 use itertools::Itertools as _;
-use swelkie_engine::Rate;
+use swelkie_engine::{EventCount, Rate};
 use swelkie_faults::FaultKind;
 use swelkie_faults::format::{FaultTable, Selection};
 use swelkie_protocol::Time;
@@ -16,15 +18,16 @@ use swelkie_store::archive::Archive;
 
 use super::delays::Delays;
 use super::journal::Traffic;
-use super::outage::{Attempt, Outage, Service};
-use super::{Profile, median};
+use super::logs::Logs;
+use super::outage::{Attempt, Outage, Service, local_operations, rejects_requests};
+use super::{Cost, MIN_TIMER_INTERVALS, Profile, median};
 use crate::error::{RunError, UsageError};
 use crate::harness::Harness;
 use crate::plan::Plan;
 use crate::run::Watcher;
 use crate::search::trial::run_trial;
 
-/// The factor by which the time limit grows when an undecided run is repeated.
+/// The factor by which the time limit grows when a run that showed too little is repeated.
 const RETRY_TIME_FACTOR: u32 = 6;
 /// The factor by which pauses grow if the cluster did not fail over during the first ones.
 const RETRY_PAUSE_FACTOR: u32 = 8;
@@ -61,6 +64,10 @@ pub(super) struct Baseline {
     pub rejects_requests: bool,
     /// See [`Profile::is_diskless`].
     pub is_diskless: bool,
+    pub cost: Cost,
+    /// The operations that say nothing about outages. See [`local_operations`].
+    local_operations: BTreeSet<String>,
+    logs: Logs,
 }
 
 /// The behavior of a cluster that loses one node at a time.
@@ -71,6 +78,8 @@ pub(super) struct Losses {
     /// The typical time until the other nodes serve their clients again. It is `None` if they never
     /// stop to do so, or if they cannot do without some node.
     pub failover: Option<Duration>,
+    /// See [`Profile::rare_logs`].
+    pub rare_logs: BTreeSet<String>,
 }
 
 /// The parts of a run's records that a profile is derived from.
@@ -78,6 +87,9 @@ struct Records {
     exit_status: ExitStatus,
     /// The time at which operations began.
     zero: Time,
+    end: Time,
+    events: EventCount,
+    logs: Logs,
     has_reached_limit: bool,
     traffic: Traffic,
     attempts: Vec<Attempt>,
@@ -135,7 +147,8 @@ impl<'a> Calibration<'a> {
     }
 
     /// Executes a run without faults. If it is undecided, for example because no leader was elected
-    /// in time, it is repeated once with a longer time limit.
+    /// in time, or if the timers of sockets hardly fired, it is repeated once
+    /// with a longer time limit.
     pub(super) fn run_baseline(&mut self) -> Result<Baseline, RunError> {
         let mut spec = self.fault_free.clone();
         let mut records = self.run(spec.clone())?;
@@ -143,29 +156,43 @@ impl<'a> Calibration<'a> {
         if records.exit_status == ExitStatus::Inconclusive && records.has_reached_limit {
             spec.time_limit = Some(spec.time_limit() * RETRY_TIME_FACTOR);
             records = self.run(spec)?;
+        } else if records.has_reached_limit
+            && !records.traffic.segments.is_empty()
+            && records.traffic.timer_intervals.len() < MIN_TIMER_INTERVALS
+        {
+            spec.time_limit = Some(spec.time_limit() * RETRY_TIME_FACTOR);
+            spec.recovery = Some(spec.recovery().timeout * RETRY_TIME_FACTOR);
+            if let Some(Rate::PerSecond(rate)) = &mut spec.rate {
+                *rate /= f64::from(RETRY_TIME_FACTOR);
+            }
+            records = self.run(spec)?;
         }
 
+        let local_operations = local_operations(&records.attempts);
+        records
+            .attempts
+            .retain(|attempt| !local_operations.contains(&attempt.f));
         let second_half = &records.attempts[records.attempts.len() / 2..];
         let response_times = second_half
             .iter()
             .filter(|attempt| attempt.service == Service::Served)
             .map(|attempt| attempt.duration)
             .collect_vec();
-        let failures = second_half
-            .iter()
-            .filter(|attempt| attempt.service == Service::Disturbed);
-        let rejects_requests = 3 * failures.count() > second_half.len();
         let has_no_violation = matches!(
             records.exit_status,
             ExitStatus::Success | ExitStatus::Inconclusive
         );
 
+        let startup_time = records.startup_time(patience(&response_times));
         Ok(Baseline {
             exit_status: records.exit_status,
             is_working: records.has_reached_limit && has_no_violation,
-            startup_time: records.startup_time(patience(&response_times)),
+            startup_time,
             response_times,
-            rejects_requests,
+            rejects_requests: rejects_requests(&records.attempts),
+            cost: records.cost(startup_time),
+            local_operations,
+            logs: records.logs,
             is_diskless: self.fault_free.has_programs() && !records.uses_disk,
             traffic: records.traffic,
         })
@@ -200,6 +227,10 @@ impl<'a> Calibration<'a> {
         for length in lengths.dedup().filter(|length| !length.is_zero()) {
             let pauses = plan_pauses(nodes, baseline.startup_time, length);
             let records = self.run(self.pausing_spec(&pauses))?;
+            let first_fault = records.zero + pauses[0].start;
+            losses
+                .rare_logs
+                .extend(records.logs.rare(first_fault, &baseline.logs));
 
             let mut first_missed = None;
             for pause in pauses {
@@ -310,7 +341,15 @@ impl<'a> Calibration<'a> {
 
         let report = &archive.report;
         let nodes = spec.nodes();
+        let end = report.milestones.end;
+        let logs = match archive.events_file() {
+            Ok(file) => Logs::read(BufReader::new(file), &nodes, end),
+            Err(_) => Logs::default(),
+        };
         Ok(Records {
+            end,
+            events: report.run.events,
+            logs,
             exit_status: report.exit_status,
             zero: report.milestones.zero.unwrap_or_default(),
             has_reached_limit: report.milestones.healed.is_some(),
@@ -322,6 +361,16 @@ impl<'a> Calibration<'a> {
 }
 
 impl Records {
+    fn cost(&self, startup_time: Duration) -> Cost {
+        let EventCount { total, startup, .. } = self.events;
+        let seconds = self.end.since(self.zero + startup_time).as_secs_f64();
+        Cost {
+            total,
+            startup,
+            per_second: ((total - startup) as f64 / seconds) as u64,
+        }
+    }
+
     /// Returns the time until the cluster served its clients, and none of them was still waiting
     /// for an earlier request.
     fn startup_time(&self, patience: Duration) -> Duration {
@@ -354,6 +403,7 @@ impl Records {
             .attempts
             .iter()
             .filter(|attempt| attempt.node != pause.node && (start..end).contains(&attempt.invoked))
+            .filter(|attempt| !baseline.local_operations.contains(&attempt.f))
             .cloned()
             .collect_vec();
 

@@ -12,6 +12,7 @@ use swelkie_spec::RunSpec;
 use swelkie_store::journal::{Event, InFlight, Lines, Record, SentMessage};
 
 use super::MessageRole;
+use super::kinds::{MessageKind, Segment, TagOffsets};
 
 /// The maximum number of message types that one run contributes.
 const MAX_TYPES: usize = 64;
@@ -29,9 +30,9 @@ const LIVE_REACTION_TIME: Duration = Duration::from_millis(30);
 #[derive(Debug, Default)]
 pub(super) struct Traffic {
     /// The number of messages of each type to nodes and services.
-    pub peer_messages: BTreeMap<String, u64>,
+    pub peer_messages: BTreeMap<MessageKind, u64>,
     /// The number of messages of each type to clients, except during startup.
-    pub replies: BTreeMap<String, u64>,
+    pub replies: BTreeMap<MessageKind, u64>,
     /// The names of the services that have replied.
     pub services: BTreeSet<String>,
     /// The operator actions that the nodes have listed.
@@ -44,10 +45,12 @@ pub(super) struct Traffic {
     pub first_timer: Option<Duration>,
     /// The intervals between the consecutive timers of each node.
     pub timer_intervals: Vec<Duration>,
+    /// The data on sockets, which is not in any count until it is [classified](Traffic::classify).
+    pub segments: Vec<Segment>,
     /// The number of messages of each type to other nodes.
-    node_messages: BTreeMap<String, u64>,
+    node_messages: BTreeMap<MessageKind, u64>,
     /// The number of those messages that directly followed a delivery from their recipient.
-    responses: BTreeMap<String, u64>,
+    responses: BTreeMap<MessageKind, u64>,
 }
 
 impl Traffic {
@@ -62,13 +65,28 @@ impl Traffic {
         }
 
         let mut traffic = reader.traffic;
-        traffic.replies.remove("init_ok");
-        traffic.replies.remove("topology_ok");
+        traffic.replies.remove(&"init_ok".into());
+        traffic.replies.remove(&"topology_ok".into());
         Ok(traffic)
     }
 
+    /// Adds the segments to the counts of messages.
+    pub(super) fn classify(&mut self, offsets: &TagOffsets) {
+        for segment in std::mem::take(&mut self.segments) {
+            self.count_between_nodes(offsets.classify(&segment).as_ref(), segment.is_response);
+        }
+    }
+
+    fn count_between_nodes(&mut self, kind: Option<&MessageKind>, is_response: bool) {
+        count(&mut self.peer_messages, kind);
+        count(&mut self.node_messages, kind);
+        if is_response {
+            count(&mut self.responses, kind);
+        }
+    }
+
     /// Returns the role of each type of message between nodes.
-    pub(super) fn roles(&self) -> BTreeMap<String, MessageRole> {
+    pub(super) fn roles(&self) -> BTreeMap<MessageKind, MessageRole> {
         let mut roles = BTreeMap::new();
         for (kind, &count) in &self.node_messages {
             // Up to half of a broadcast goes to the node that prompted it.
@@ -92,9 +110,6 @@ struct JournalReader {
     /// The messages that are on their way to a node.
     in_flight: InFlight<Route>,
     reaction_time: Duration,
-    /// `true` if socket traffic counts toward timers. A server has many unrelated timers, whose
-    /// mixture says less about it than the operations of its clients do, if there are any.
-    times_segments: bool,
 }
 
 /// The ends of a message to a node, as indices of nodes.
@@ -125,7 +140,6 @@ impl JournalReader {
             nodes: vec![NodeActivity::default(); names.len()],
             names,
             in_flight: InFlight::default(),
-            times_segments: !spec.has_operations(),
             reaction_time: if spec.sim() {
                 REACTION_TIME
             } else {
@@ -171,6 +185,14 @@ impl JournalReader {
         // retransmissions like timers.
         if let Some(segment) = message.segment() {
             self.traffic.has_connections |= segment.kind == SegmentKind::TcpAccept;
+            // An exchange on a new connection is timed by its request for the connection.
+            if segment.kind == SegmentKind::TcpConnect
+                && !segment.retransmission
+                && self.traffic.has_connections
+                && let Some(started) = self.nodes[sender].started
+            {
+                self.detect_timer(sender, started, Time(record.time));
+            }
             if segment.bytes == 0 || segment.retransmission {
                 return;
             }
@@ -179,26 +201,31 @@ impl JournalReader {
         let now = Time(record.time);
         let started = *self.nodes[sender].started.get_or_insert(now);
 
-        let kind = plain_type(message.body.unwrap_or_default());
-        let kind = kind.as_deref();
+        let body = message.body.unwrap_or_default();
+        let kind = plain_type(body).map(MessageKind::Typed);
+        let kind = kind.as_ref();
         if recipient.is_none() && is_client(&message.dest) {
             count(&mut self.traffic.replies, kind);
-            if kind == Some("init_ok") {
+            if kind == Some(&"init_ok".into()) {
                 self.add_actions(message);
             }
             return;
         }
 
-        count(&mut self.traffic.peer_messages, kind);
-        if !message.is_segment || self.times_segments {
-            self.detect_timer(sender, started, now);
-        }
-        if recipient.is_some_and(|recipient| recipient != sender) {
-            self.traffic.has_peer_traffic = true;
-            count(&mut self.traffic.node_messages, kind);
-            if self.nodes[sender].last_sender == recipient {
-                count(&mut self.traffic.responses, kind);
-            }
+        self.detect_timer(sender, started, now);
+        let Some(peer) = recipient.filter(|&recipient| recipient != sender) else {
+            count(&mut self.traffic.peer_messages, kind);
+            return;
+        };
+
+        self.traffic.has_peer_traffic = true;
+        let is_response = self.nodes[sender].last_sender == recipient;
+        if message.is_segment {
+            self.traffic
+                .segments
+                .extend(Segment::parse(body, [sender, peer], is_response));
+        } else {
+            self.traffic.count_between_nodes(kind, is_response);
         }
     }
 
@@ -247,11 +274,11 @@ fn plain_type(body: &[u8]) -> Option<String> {
 }
 
 /// Counts a message, unless it has no usable type or there are too many types.
-fn count(counts: &mut BTreeMap<String, u64>, kind: Option<&str>) {
+fn count(counts: &mut BTreeMap<MessageKind, u64>, kind: Option<&MessageKind>) {
     if let Some(kind) = kind
         && (counts.len() < MAX_TYPES || counts.contains_key(kind))
     {
-        *counts.entry(kind.to_owned()).or_default() += 1;
+        *counts.entry(kind.clone()).or_default() += 1;
     }
 }
 
@@ -264,8 +291,8 @@ mod tests {
         let journal = [
             r#""type":"tcp-connect""#,
             r#""type":"tcp-accept""#,
-            r#""type":"tcp-data","bytes":5"#,
-            r#""type":"tcp-data","bytes":5,"retransmission":true"#,
+            r#""type":"tcp-data","bytes":5,"text":"hello""#,
+            r#""type":"tcp-data","bytes":5,"text":"hello","retransmission":true"#,
         ]
         .map(|fields| {
             let route = r#""src":"n0","dest":"n1","socket":true"#;
@@ -276,7 +303,24 @@ mod tests {
         let spec = RunSpec::builder("lin-kv").node_count(2).build();
         let traffic = Traffic::read(&spec, journal.as_bytes()).unwrap();
         assert!(traffic.has_connections && traffic.has_peer_traffic);
-        assert_eq!(traffic.peer_messages, [("tcp-data".to_owned(), 1)].into());
+        assert_eq!(traffic.segments.len(), 1);
+    }
+
+    #[test]
+    fn sends_on_sockets_show_timers() {
+        let journal = [0, 3, 6]
+            .map(|seconds: u64| {
+                let time = seconds * 1_000_000_000;
+                let route = r#""src":"n0","dest":"n1","socket":true"#;
+                let body = r#"{"type":"udp","bytes":1,"text":"a"}"#;
+                format!(r#"{{"time":{time},"event":"send","id":{seconds},{route},"body":{body}}}"#)
+                    + "\n"
+            })
+            .concat();
+
+        let spec = RunSpec::builder("g-set").node_count(2).build();
+        let traffic = Traffic::read(&spec, journal.as_bytes()).unwrap();
+        assert_eq!(traffic.timer_intervals, [Duration::from_secs(3)]);
     }
 
     #[test]

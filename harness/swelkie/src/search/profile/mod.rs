@@ -12,6 +12,8 @@
 mod calibration;
 mod delays;
 mod journal;
+mod kinds;
+mod logs;
 mod outage;
 #[cfg(test)]
 mod tests;
@@ -24,14 +26,16 @@ use swelkie_spec::RunSpec;
 use swelkie_store::ExitStatus;
 use tracing::info;
 
-use self::calibration::{Baseline, Calibration};
+use self::calibration::{Baseline, Calibration, Losses};
 use self::delays::Delays;
 use self::journal::Traffic;
+use self::kinds::TagOffsets;
 use crate::error::{RunError, UsageError};
 use crate::harness::Harness;
 use crate::run::Watcher;
 
 pub(super) use calibration::{BACKLOG_OPERATIONS, MAX_LIVE_RECOVERY};
+pub(super) use kinds::MessageKind;
 
 /// The factor by which a rare type of message is less frequent than the most common type.
 const RARITY: u64 = 25;
@@ -47,8 +51,8 @@ const PERIODS_PER_TIMEOUT: u32 = 4;
 const DETECTION_SHARE: f64 = 0.7;
 /// The factor by which an election timeout may differ from the failover that it explains.
 const ELECTION_TOLERANCE: u32 = 3;
-/// The number of intervals that it takes to tell a retry timer from coincidences.
-const MIN_RETRY_INTERVALS: usize = 8;
+/// The number of intervals that it takes to tell a timer from coincidences.
+const MIN_TIMER_INTERVALS: usize = 8;
 
 /// The properties of a node to which a hunt adapts its runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,11 +74,11 @@ pub(super) struct Profile {
     pub recovery_time: Duration,
     /// The number of messages of each type that nodes sent to other nodes or services in a run
     /// without faults. It is zero for a type that appeared only under faults.
-    pub peer_messages: BTreeMap<String, u64>,
+    pub peer_messages: BTreeMap<MessageKind, u64>,
     /// The role of each type of message that a node sent to another node.
-    pub roles: BTreeMap<String, MessageRole>,
+    pub roles: BTreeMap<MessageKind, MessageRole>,
     /// The number of messages of each type that nodes sent to clients, except during startup.
-    pub replies: BTreeMap<String, u64>,
+    pub replies: BTreeMap<MessageKind, u64>,
     /// The names of the services that nodes have used.
     pub services: BTreeSet<String>,
     /// `true` if any node sent a message to another node.
@@ -85,6 +89,20 @@ pub(super) struct Profile {
     pub is_diskless: bool,
     /// The operator actions that the nodes list.
     pub actions: Vec<Request>,
+    /// `true` if the nodes send each other data through sockets.
+    pub uses_sockets: bool,
+    /// A regular expression for each kind of line that the nodes log rarely.
+    pub rare_logs: Vec<String>,
+    pub cost: Cost,
+}
+
+/// The cost of a run without faults, in [events](swelkie_engine::EventCount).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Cost {
+    pub total: u64,
+    pub startup: u64,
+    /// The number of events in each second after the startup.
+    pub per_second: u64,
 }
 
 /// The part that a type of message plays in an exchange between nodes.
@@ -114,6 +132,9 @@ impl Default for Profile {
             has_connections: false,
             is_diskless: false,
             actions: Vec::new(),
+            uses_sockets: false,
+            rare_logs: Vec::new(),
+            cost: Cost::default(),
         }
     }
 }
@@ -147,28 +168,38 @@ impl Profile {
         watcher: &mut dyn Watcher,
     ) -> Result<Profile, RunError> {
         let mut calibration = Calibration::new(given, first_run, harness, watcher)?;
-        let baseline = calibration.run_baseline()?;
+        let mut baseline = calibration.run_baseline()?;
         let mut timing = Timing::new(&baseline);
         let mut profile = Profile {
             startup_time: baseline.startup_time,
             is_diskless: baseline.is_diskless,
+            cost: baseline.cost,
             ..Profile::unmeasured(given)?
         };
-        profile.add_usual_traffic(&baseline.traffic);
 
         // Every message of a live run costs real time, so silent nodes get no further run there.
         let is_cluster = first_run.nodes().len() > 1;
-        let may_cooperate = first_run.sim() || profile.has_peer_traffic;
+        let may_cooperate = first_run.sim() || baseline.traffic.has_peer_traffic;
+        let mut losses = Losses::default();
         if is_cluster && may_cooperate && baseline.is_working {
-            let losses = calibration.run_losses(&baseline, timing.longest_expected_failover())?;
-            for traffic in &losses.traffic {
-                profile.add_fault_traffic(traffic);
-            }
+            losses = calibration.run_losses(&baseline, timing.longest_expected_failover())?;
             if let Some(traffic) = losses.traffic.last() {
                 timing.add_retry_timers(traffic);
             }
             timing.failover = losses.failover;
         }
+
+        // The run that pauses each node has the most kinds of traffic.
+        let varied = losses.traffic.first().unwrap_or(&baseline.traffic);
+        let offsets = TagOffsets::infer(varied.segments.iter());
+        profile.uses_sockets = !varied.segments.is_empty();
+        baseline.traffic.classify(&offsets);
+        profile.add_usual_traffic(&baseline.traffic);
+        for traffic in &mut losses.traffic {
+            traffic.classify(&offsets);
+            profile.add_fault_traffic(traffic);
+        }
+        profile.rare_logs = Vec::from_iter(losses.rare_logs);
 
         let min_scale = if first_run.sim() {
             MIN_TIME_SCALE
@@ -216,7 +247,7 @@ impl Profile {
 
     /// Returns the types that are much rarer than the most common one, or that appear only under
     /// faults. Such messages usually change the state of the cluster, as a vote does.
-    pub(super) fn rare_messages(&self) -> Vec<&String> {
+    pub(super) fn rare_messages(&self) -> Vec<&MessageKind> {
         let most_common = self.peer_messages.values().copied().max().unwrap_or(0);
         self.peer_messages
             .iter()
@@ -226,7 +257,7 @@ impl Profile {
     }
 
     /// Returns the types of the requests between nodes, or none if no type of message answers them.
-    pub(super) fn requests(&self) -> Vec<&String> {
+    pub(super) fn requests(&self) -> Vec<&MessageKind> {
         if !self
             .roles
             .values()
@@ -242,7 +273,7 @@ impl Profile {
     }
 
     /// Returns the number of messages of this type in a run without faults.
-    pub(super) fn count_of(&self, kind: &str) -> u64 {
+    pub(super) fn count_of(&self, kind: &MessageKind) -> u64 {
         self.peer_messages.get(kind).copied().unwrap_or(0)
     }
 
@@ -295,7 +326,7 @@ impl Timing {
     /// A retry timer rarely has anything to send without faults, so its period seems much too long.
     /// With faults, one timer per message seems much too short, so there is a lower limit.
     fn add_retry_timers(&mut self, traffic: &Traffic) {
-        if traffic.timer_intervals.len() >= MIN_RETRY_INTERVALS
+        if traffic.timer_intervals.len() >= MIN_TIMER_INTERVALS
             && let Some(interval) = median(&traffic.timer_intervals)
         {
             let retry = interval.max(Profile::DEFAULT_TIME_SCALE);

@@ -8,6 +8,7 @@
 //! Some operations succeed during an outage, such as local reads, and some fail without one. The
 //! end of an outage is therefore estimated as a change point, with a cumulative sum (Page, 1954).
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use itertools::Itertools as _;
@@ -41,6 +42,8 @@ pub(super) enum Service {
 #[derive(Clone, Debug)]
 pub(super) struct Attempt {
     pub node: String,
+    /// The name of the operation, such as `read`.
+    pub f: String,
     pub invoked: Time,
     /// The time until the operation completed in any way.
     pub duration: Duration,
@@ -63,6 +66,7 @@ impl Attempt {
         let invoked = Time(operation.invoked);
         Some(Attempt {
             node: operation.node.clone(),
+            f: operation.f.clone(),
             invoked,
             duration: Time(operation.completed?) - invoked,
             service,
@@ -149,6 +153,39 @@ impl Outage {
     }
 }
 
+/// Returns `true` if more than a third of the later half of `attempts` failed.
+pub(super) fn rejects_requests(attempts: &[Attempt]) -> bool {
+    let second_half = &attempts[attempts.len() / 2..];
+    let failures = second_half
+        .iter()
+        .filter(|attempt| attempt.service == Service::Disturbed);
+    3 * failures.count() > second_half.len()
+}
+
+/// Returns the names of the operations that were always served in a run without faults, although the
+/// cluster [rejects](rejects_requests) the others. Such operations need no leader, so their success
+/// does not end an outage.
+pub(super) fn local_operations(attempts: &[Attempt]) -> BTreeSet<String> {
+    let mut local: BTreeSet<String> = attempts.iter().map(|attempt| attempt.f.clone()).collect();
+    for attempt in attempts
+        .iter()
+        .filter(|attempt| attempt.service != Service::Served)
+    {
+        local.remove(&attempt.f);
+    }
+
+    let mut others = attempts.to_vec();
+    others.retain(|attempt| !local.contains(&attempt.f));
+    let can_succeed = others
+        .iter()
+        .any(|attempt| attempt.service == Service::Served);
+    if can_succeed && rejects_requests(&others) {
+        local
+    } else {
+        BTreeSet::new()
+    }
+}
+
 fn count(services: &[Service], wanted: Service) -> usize {
     services
         .iter()
@@ -164,6 +201,7 @@ mod tests {
     fn find(outcomes: &str) -> Outage {
         let attempts = outcomes.chars().map(|outcome| Attempt {
             node: "n0".to_owned(),
+            f: "write".to_owned(),
             invoked: Time::ZERO,
             duration: Duration::from_secs(if outcome == '~' { 2 } else { 1 }),
             service: match outcome {
@@ -181,6 +219,27 @@ mod tests {
         assert_eq!(find("-----++++++++"), after_five);
         assert_eq!(find("~~~~~++++++++"), after_five);
         assert_eq!(find("+-++-++++++-++++++++++"), after_five);
+    }
+
+    #[test]
+    fn reads_are_local_if_followers_reject_only_writes() {
+        let mut attempts = (0..60)
+            .map(|index| Attempt {
+                node: "n0".to_owned(),
+                f: ["write", "read"][index % 2].to_owned(),
+                invoked: Time::ZERO,
+                duration: Duration::ZERO,
+                service: if matches!(index % 6, 0 | 2) {
+                    Service::Disturbed
+                } else {
+                    Service::Served
+                },
+            })
+            .collect_vec();
+        assert!(local_operations(&attempts).iter().eq(["read"]));
+
+        attempts[1].service = Service::Disturbed;
+        assert!(local_operations(&attempts).is_empty());
     }
 
     #[test]

@@ -27,9 +27,9 @@ fn time_scale_follows_the_election_timeout() {
         assert!(profile.has_failover, "{timeout:?}: {profile:?}");
         assert!(profile.startup_time >= timeout, "{profile:?}");
 
-        assert!(profile.rare_messages().iter().any(|kind| *kind == "vote"));
-        assert_eq!(profile.roles["vote"], MessageRole::Response);
-        assert_eq!(profile.roles["candidacy"], MessageRole::Request);
+        assert!(profile.rare_messages().contains(&&"vote".into()));
+        assert_eq!(profile.roles[&"vote".into()], MessageRole::Response);
+        assert_eq!(profile.roles[&"candidacy".into()], MessageRole::Request);
     }
 }
 
@@ -80,7 +80,12 @@ fn node_without_timers_has_the_default_scale() {
     assert_eq!(profile.time_scale, Profile::DEFAULT_TIME_SCALE);
     assert_eq!(profile.startup_time, Duration::ZERO);
     assert!(!profile.has_failover);
-    assert!(profile.replies.keys().eq(["broadcast_ok", "read_ok"]));
+    assert!(
+        profile
+            .replies
+            .keys()
+            .eq(&["broadcast_ok", "read_ok"].map(MessageKind::from))
+    );
 }
 
 #[test]
@@ -113,12 +118,12 @@ fn timer_that_rarely_sends_is_measured_under_faults() {
 fn messages_that_need_faults_are_rare() {
     let mut profile = Profile::default();
     let mut traffic = Traffic::default();
-    traffic.peer_messages.insert("prepare".to_owned(), 20);
+    traffic.peer_messages.insert("prepare".into(), 20);
     profile.add_usual_traffic(&traffic);
 
-    traffic.peer_messages.insert("inquire".to_owned(), 500);
+    traffic.peer_messages.insert("inquire".into(), 500);
     profile.add_fault_traffic(&traffic);
-    assert_eq!(profile.rare_messages(), ["inquire"]);
+    assert_eq!(profile.rare_messages(), [&MessageKind::from("inquire")]);
 }
 
 #[test]

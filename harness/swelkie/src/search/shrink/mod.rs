@@ -166,7 +166,7 @@ pub fn shrink(
     };
 
     let file = relative_to_current_dir(&run.directory).join(REGRESSION_TEST);
-    let (shrunk, error) = Shrunk::find(original, &trials, file);
+    let (shrunk, error) = Shrunk::find(original, trials, file);
     let project = project_directory(run).map_err(RunError::from)?;
     shrunk.save(&project).map_err(RunError::from)?;
     match error {
@@ -236,17 +236,31 @@ impl Shrunk {
     /// Also returns the error that stopped shrinking, if any.
     pub(super) fn find(
         original: FailingRun,
-        trials: &Trials,
+        mut trials: Trials,
         regression_test: PathBuf,
     ) -> (Shrunk, Option<RunError>) {
-        let minimized = shrinker::shrink(trials, original.clone());
+        trials.limit_cost(&original);
+        trials.is_hasty = true;
+        let mut smaller = shrinker::shrink(&trials, &original);
+        let mut is_complete = !trials.should_stop();
+        if let Some(unconfirmed) = smaller {
+            smaller = trials.confirm(unconfirmed);
+            if smaller.is_none() {
+                // The search has strayed to a run that is only slow, so it starts over patiently.
+                trials.is_hasty = false;
+                smaller = shrinker::shrink(&trials, &original);
+                is_complete = !trials.should_stop();
+            }
+        }
+
+        let minimized = smaller.unwrap_or_else(|| original.clone());
         let shrunk = Shrunk {
             cause: trials.cause.to_owned(),
             spec: minimized.setup.complete_spec(),
             regression_test,
             original,
             minimized,
-            is_complete: !trials.should_stop(),
+            is_complete,
             runs: trials.runs(),
         };
         (shrunk, trials.take_error())

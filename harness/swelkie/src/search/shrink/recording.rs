@@ -10,7 +10,6 @@ use swelkie_store::archive::{Archive, Messages, Operations, Window};
 use super::setup::Setup;
 use crate::error::RunError;
 use crate::harness::Harness;
-use crate::plan::Plan;
 use crate::run::Watcher;
 use crate::scratch;
 use crate::search::trial::run_unimpeded;
@@ -41,7 +40,7 @@ impl Recording {
             no_messages: None,
             ..setup.trial_spec()
         };
-        let report = run_unimpeded(Plan::with_harness(&spec, harness)?, watcher)?;
+        let report = run_unimpeded(setup.hasty_rules().plan(&spec, harness)?, watcher)?;
 
         // Nothing can be scheduled in a run whose nodes did not start.
         let zero = report.milestones.zero.unwrap_or(Time::MAX);

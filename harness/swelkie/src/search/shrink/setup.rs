@@ -14,6 +14,10 @@ use swelkie_store::report::Report;
 
 use crate::plan::{Plan, ResolvedFaults};
 use crate::search::Hazard;
+use crate::search::trial::Rules;
+
+/// The shortest time for which a candidate waits for progress, however short its recovery is.
+const MIN_PROGRESS_WAIT: Duration = Duration::from_secs(5);
 
 /// A specification whose faults and latency are resolved.
 #[derive(Clone)]
@@ -61,6 +65,16 @@ impl Setup {
         RunSpec {
             faults: Some(file.into()),
             ..self.spec.clone()
+        }
+    }
+
+    /// Returns the rules for a candidate. A simulation would spend most of its time on proving that
+    /// a stuck cluster stays stuck, so it gives up early.
+    pub(super) fn hasty_rules(&self) -> Rules {
+        let wait = (self.spec.recovery().timeout / 2).max(MIN_PROGRESS_WAIT);
+        Rules {
+            max_progress_wait: self.spec.sim().then_some(wait),
+            ..Rules::default()
         }
     }
 

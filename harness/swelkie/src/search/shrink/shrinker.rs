@@ -88,19 +88,31 @@ impl Effort {
     };
 }
 
-/// Shrinks `failing` until no step has an effect or the `trials` must stop.
-pub(super) fn shrink(trials: &Trials, mut failing: FailingRun) -> FailingRun {
+/// Shrinks `original` until no step has an effect or the `trials` must stop. Returns `None` if no
+/// smaller run fails.
+pub(super) fn shrink(trials: &Trials, original: &FailingRun) -> Option<FailingRun> {
+    let mut failing = original.clone();
+
+    // With fewer faults, clients wait less and invoke more. Such a run is a useful step, because
+    // later steps remove operations, but it must not be the result.
+    let mut smallest = None;
+    let mut on_change = |run: &FailingRun| {
+        if run.operation_count() <= original.operation_count() {
+            smallest = Some(run.clone());
+        }
+    };
+
     // A live run fails only by luck, so one attempt says little.
     let is_simulated = failing.setup.spec.sim();
     if is_simulated {
         let effort = Effort::QUICK;
-        Shrinker { trials, effort }.repeat_steps(&mut failing);
+        Shrinker { trials, effort }.repeat_steps(&mut failing, &mut on_change);
     }
     if !(is_simulated && is_small(&failing)) {
         let effort = Effort::THOROUGH;
-        Shrinker { trials, effort }.repeat_steps(&mut failing);
+        Shrinker { trials, effort }.repeat_steps(&mut failing, &mut on_change);
     }
-    failing
+    smallest
 }
 
 fn is_small(run: &FailingRun) -> bool {
@@ -173,7 +185,7 @@ struct Shrinker<'a> {
 impl Shrinker<'_> {
     /// Cycles through the steps, because one can enable an earlier one, until all others have been
     /// tried since the last one that had an effect.
-    fn repeat_steps(self, failing: &mut FailingRun) {
+    fn repeat_steps(self, failing: &mut FailingRun, on_change: &mut impl FnMut(&FailingRun)) {
         let mut untried = STEPS.len();
         for step in STEPS.into_iter().cycle() {
             if untried == 0 || self.trials.should_stop() {
@@ -181,6 +193,7 @@ impl Shrinker<'_> {
             }
             untried -= 1;
             if self.apply(step, failing) {
+                on_change(failing);
                 untried = STEPS.len();
             }
         }

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use swelkie_checkers::stats;
 use swelkie_protocol::{Seed, Time};
+use swelkie_spec::RunSpec;
 use swelkie_store::report::Report;
 
 use super::messages::is_drawn;
@@ -17,11 +18,16 @@ use crate::harness::Harness;
 use crate::plan::Plan;
 use crate::run::Watcher;
 use crate::search::observer::{Event, Observer, StopWatcher};
-use crate::search::trial::{run_parallel, run_trial};
+use crate::search::trial::{Rules, run_parallel, run_trial, run_trial_with};
 use crate::suite::lock;
 
 /// The number of attempts at a candidate whose failure may depend on luck.
 pub(super) const ATTEMPTS: u64 = 3;
+
+/// The factor by which a candidate may have more events than the original run.
+const MAX_EVENT_GROWTH: u64 = 3;
+/// The number of events that any candidate may have.
+const MIN_EVENT_LIMIT: u64 = 50_000;
 
 /// The runs of one search for a smaller run that fails with a given cause.
 ///
@@ -30,6 +36,12 @@ pub(super) const ATTEMPTS: u64 = 3;
 pub(in crate::search) struct Trials<'a> {
     /// The key of the cause that every candidate must show.
     pub cause: &'a str,
+    /// A longer recovery time with which the result must also fail.
+    pub long_recovery: Option<Duration>,
+    /// `true` while candidates wait only briefly, so that the result must be [confirmed](Trials::confirm).
+    pub(super) is_hasty: bool,
+    /// The number of events after which a candidate is rejected.
+    max_events: Option<u64>,
     harness: &'a Harness,
     jobs: usize,
     budget: Duration,
@@ -109,6 +121,9 @@ impl<'a> Trials<'a> {
     ) -> Trials<'a> {
         Trials {
             cause,
+            long_recovery: None,
+            is_hasty: false,
+            max_events: None,
             harness,
             jobs,
             budget,
@@ -149,6 +164,46 @@ impl<'a> Trials<'a> {
                 None
             }
         }
+    }
+
+    /// Rejects the candidates that cost much more than `original`. Without latency, for example, an
+    /// endless exchange of messages would use up the whole budget.
+    pub(super) fn limit_cost(&mut self, original: &FailingRun) {
+        let limit = MAX_EVENT_GROWTH * original.report.run.events.total;
+        self.max_events = original
+            .setup
+            .spec
+            .sim()
+            .then_some(limit.max(MIN_EVENT_LIMIT));
+    }
+
+    /// Returns the result of a hasty search, or `None` if more time lets its cluster recover.
+    ///
+    /// The budget does not cancel these runs, because all of the search would be lost.
+    pub(super) fn confirm(&self, mut failing: FailingRun) -> Option<FailingRun> {
+        let watcher = &mut StopWatcher(|| self.observer.stop());
+        if may_have_given_up_early(&failing) {
+            failing.report = self.rerun(failing.setup.trial_spec(), watcher)?;
+        }
+        self.outlasts_long_recovery(&failing.setup, watcher)
+            .then_some(failing)
+    }
+
+    fn outlasts_long_recovery(&self, setup: &Setup, watcher: &mut dyn Watcher) -> bool {
+        if self.long_recovery.is_none() {
+            return true;
+        }
+        let spec = RunSpec {
+            recovery: self.long_recovery,
+            ..setup.trial_spec()
+        };
+        self.rerun(spec, watcher).is_some()
+    }
+
+    /// Returns the report of a run, if the run completes and shows the cause.
+    fn rerun(&self, spec: RunSpec, watcher: &mut dyn Watcher) -> Option<Report> {
+        let report = self.accept(run_trial(spec, self.harness, watcher))?;
+        shows_cause(&report, self.cause).then_some(report)
     }
 
     /// Reruns `setup` to confirm the failure, preferring simulation if the failure occurs there.
@@ -258,7 +313,13 @@ impl<'a> Trials<'a> {
         }
 
         let spec = setup.trial_spec();
-        let result = run_trial(spec.clone(), self.harness, &mut self.watcher());
+        let mut rules = if self.is_hasty {
+            setup.hasty_rules()
+        } else {
+            Rules::default()
+        };
+        rules.max_events = self.max_events;
+        let result = run_trial_with(spec.clone(), rules, self.harness, &mut self.watcher());
         let Some(report) = self.accept(result) else {
             return Attempt::NotRun;
         };
@@ -272,7 +333,11 @@ impl<'a> Trials<'a> {
             Goal::FailAndExercise => exercises_workload(&report),
             Goal::FailBeforeHeal => fails_before_heal(&report),
         };
-        if !(is_useful && shows_cause(&report, self.cause)) {
+        let is_complete = report.run.events.exceeded_limit.is_none();
+        if !(is_complete && is_useful && shows_cause(&report, self.cause)) {
+            return Attempt::Rejected(key);
+        }
+        if !self.is_hasty && !self.outlasts_long_recovery(setup, &mut self.watcher()) {
             return Attempt::Rejected(key);
         }
 
@@ -306,6 +371,16 @@ fn setup_for_attempt(candidate: &Setup, attempt: usize) -> Setup {
 /// Returns `true` if a run is invalid, and has the cause with this `key`.
 pub(in crate::search) fn shows_cause(report: &Report, key: &str) -> bool {
     report.invalidating_causes().any(|cause| cause.matches(key))
+}
+
+/// Returns `true` if [haste](Setup::hasty_rules) may have changed the course of a run.
+fn may_have_given_up_early(FailingRun { setup, report }: &FailingRun) -> bool {
+    let Some(wait) = setup.hasty_rules().max_progress_wait else {
+        return false;
+    };
+    let milestones = &report.milestones;
+    setup.spec.engine_options().majority_phase
+        || milestones.end.since(milestones.end_of_recovery()) >= wait
 }
 
 fn fails_before_heal(report: &Report) -> bool {

@@ -24,6 +24,14 @@ const FAULT_SCALES_PER_RUN: f64 = 15.0;
 /// The shortest fault scale, in time scales. Nodes must have the time to restart between crashes.
 const MIN_FAULT_SCALE: f64 = 0.1;
 
+/// The number of events below which a startup is cheap, however little the nodes do afterwards.
+const CHEAP_STARTUP_EVENTS: u64 = 10_000;
+/// The factor by which the rest of a typical run should cost more than an expensive startup.
+const WORK_PER_STARTUP: f64 = 4.0;
+const TYPICAL_PACES: f64 = 30.0;
+/// The largest factor by which an expensive startup lengthens a run.
+const MAX_LENGTHENING: f64 = 4.0;
+
 /// The smallest number of operations of a scenario.
 const MIN_OPERATIONS: f64 = 25.0;
 /// The smallest number of operations of a bulk run.
@@ -177,11 +185,28 @@ impl Swarm<'_> {
             }
         }
 
+        let factor = self.lengthening(shape);
         Extent {
-            length: paces * self.pace(),
-            operations,
+            length: factor * paces * self.pace(),
+            operations: factor * operations,
             latency,
         }
+    }
+
+    /// Returns the whole factor by which a run is longer, so that less of a hunt goes into startups.
+    fn lengthening(self, shape: Shape) -> f64 {
+        // The other shapes are defined by their size.
+        let repeats_faults = matches!(shape, Shape::Steady | Shape::Scenario(_));
+        let is_adjustable = repeats_faults && self.given.sim() && self.given.time_limit.is_none();
+        let cost = self.profile.cost;
+        if !is_adjustable || cost.startup < CHEAP_STARTUP_EVENTS {
+            return 1.0;
+        }
+
+        let typical_work = cost.per_second as f64 * TYPICAL_PACES * self.pace();
+        (WORK_PER_STARTUP * cost.startup as f64 / typical_work)
+            .round()
+            .clamp(1.0, MAX_LENGTHENING)
     }
 
     /// Returns the ranges of the length of a scenario in paces, and of its operations per pace.

@@ -94,7 +94,7 @@ pub(super) struct Mix {
     pub long_outage: Option<FaultKind>,
     /// Faults that each repeat throughout the run.
     pub series: Vec<FaultKind>,
-    /// Faults that each react to a rare type of message.
+    /// Faults that each react to a rare type of message or log line.
     pub reactions: Vec<FaultKind>,
     /// A pattern of faults that replaces the outages, crashes and reactions.
     pub scenario: Option<Scenario>,
@@ -171,7 +171,7 @@ impl Mix {
             self.series.extend(chooser.choose(chance, &OUTAGES));
         }
         self.series.extend(chooser.choose(CRASH_CHANCE, &CRASHES));
-        if !run.profile.rare_messages().is_empty() {
+        if !run.profile.rare_messages().is_empty() || !run.profile.rare_logs.is_empty() {
             for chance in REACTION_CHANCES {
                 self.reactions.extend(chooser.choose(chance, &REACTIONS));
             }

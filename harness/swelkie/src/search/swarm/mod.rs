@@ -457,7 +457,12 @@ impl Swarm<'_> {
         /// The largest fraction of the time between two operations that one sync may take.
         const MAX_FRACTION_OF_OPERATION: f64 = 0.1;
 
-        let limit_for_timers = self.message_scale() / SYNCS_PER_MESSAGE_SCALE;
+        // A server may sync hundreds of times as it starts, and `--init-timeout` does not scale.
+        let mut scale = self.message_scale();
+        if self.profile.uses_sockets {
+            scale = scale.min(Profile::DEFAULT_TIME_SCALE.as_secs_f64());
+        }
+        let limit_for_timers = scale / SYNCS_PER_MESSAGE_SCALE;
         let limit_for_load = MAX_FRACTION_OF_OPERATION / load.rate;
         round_time(limit_for_timers.min(limit_for_load) * log_uniform(rng, 0.1, 1.0))
     }

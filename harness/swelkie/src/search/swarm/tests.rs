@@ -6,7 +6,7 @@ use swelkie_faults::{Action, ProcessFault};
 
 use super::*;
 use crate::plan::Plan;
-use crate::search::profile::MessageRole;
+use crate::search::profile::{Cost, MessageRole};
 
 fn program(workload: &str) -> swelkie_spec::RunSpecBuilder {
     RunSpec::builder(workload).bin("/bin/cat").sim(true)
@@ -288,6 +288,40 @@ fn some_runs_contend_for_one_key_and_a_few_are_large() {
         .iter()
         .filter(|spec| operations_in(spec, spec.time_limit()) > 1000.0);
     assert!((1..20).contains(&large.count()));
+}
+
+#[test]
+fn only_an_expensive_startup_lengthens_runs() {
+    let [usual, idle, busy, expensive] =
+        [(0, 100), (3000, 100), (50_000, 100_000), (50_000, 10_000)].map(
+            |(startup, per_second)| {
+                let profile = Profile {
+                    cost: Cost {
+                        total: 0,
+                        startup,
+                        per_second,
+                    },
+                    ..profile(200)
+                };
+                let specs = specs(&program("lin-kv").build(), &profile);
+                specs.iter().map(RunSpec::time_limit).sum::<Duration>()
+            },
+        );
+    assert_eq!([idle, busy], [usual; 2]);
+    assert!(expensive > 2 * usual, "{expensive:?}, {usual:?}");
+}
+
+#[test]
+fn some_runs_react_to_rare_log_lines() {
+    let profile = Profile {
+        rare_logs: vec!["became.*leader".to_owned()],
+        ..Profile::default()
+    };
+    let given = RunSpec::builder("lin-kv").builtin("raft").sim(true).build();
+    assert!(specs(&given, &profile).iter().any(|spec| {
+        let schedule = Plan::new(spec).unwrap().schedule_toml();
+        schedule.contains(r#"log = "became.*leader""#)
+    }));
 }
 
 #[test]

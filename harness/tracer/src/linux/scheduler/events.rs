@@ -74,6 +74,7 @@ impl Tracer {
             return Flow::Descheduled;
         }
 
+        self.call_count += 1;
         self.throttle_if_cyclic(&call);
 
         // Output is charged by the line.

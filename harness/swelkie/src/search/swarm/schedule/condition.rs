@@ -6,7 +6,7 @@ use itertools::Itertools as _;
 use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 use swelkie_faults::FaultKind;
-use swelkie_faults::format::{Drift, Pattern, Selection};
+use swelkie_faults::format::{Drift, Selection};
 use swelkie_network::Latency;
 
 use super::{Aim, GAP_SCALES, ScheduleBuilder, Start};
@@ -20,7 +20,7 @@ impl ScheduleBuilder<'_> {
     pub(super) fn add_condition(&mut self, kind: FaultKind) {
         let messages = self.run.profile.roles.keys().collect_vec();
         let pattern = match messages.choose(self.rng) {
-            Some(message) if self.rng.random_bool(0.35) => Some(Pattern::of_type(message)),
+            Some(message) if self.rng.random_bool(0.35) => Some(message.pattern()),
             _ => None,
         };
         self.add(kind, 0.0, self.end, Selection::AllLinks).pattern = pattern;

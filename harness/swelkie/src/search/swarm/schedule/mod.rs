@@ -13,9 +13,7 @@ use std::ops::Range;
 use itertools::Itertools as _;
 use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
-use swelkie_faults::format::{
-    Document, FaultTable, NameList, Pattern, Selection, Spanned, TriggerTable,
-};
+use swelkie_faults::format::{Document, FaultTable, NameList, Selection, Spanned, TriggerTable};
 use swelkie_faults::{FaultKind, ScheduleSpec};
 use swelkie_protocol::units::HumanDuration;
 use swelkie_protocol::{CrashPoint, Rng};
@@ -24,7 +22,7 @@ use super::disk::DiskFaults;
 use super::load::Shape;
 use super::mix::Mix;
 use super::random::{log_uniform, pick, pick_weighted, round_time};
-use crate::search::profile::Profile;
+use crate::search::profile::{MessageKind, Profile};
 
 /// The maximum number of faults in one pattern, even if the user asks for a very long run.
 const MAX_REPETITIONS: usize = 60;
@@ -65,12 +63,14 @@ const GAP_SCALES: Range<f64> = 1.0..4.0;
 enum Start {
     Time,
     /// A node sends a message of this type to anyone.
-    Sent(String),
+    Sent(MessageKind),
     /// A node sends a message of this type to a node.
-    SentToNode(String),
+    SentToNode(MessageKind),
     /// A node receives a message of this type from a node.
-    Delivered(String),
+    Delivered(MessageKind),
     Disk(CrashPoint),
+    /// A node logs a line that matches this regular expression.
+    Logged(String),
 }
 
 impl Start {
@@ -89,20 +89,21 @@ impl Start {
         match self {
             Start::Time => return None,
             Start::Sent(message) => {
-                trigger.sent = Some(Pattern::of_type(message));
+                trigger.sent = Some(message.pattern());
                 trigger.from = nodes;
             }
             Start::SentToNode(message) => {
-                trigger.sent = Some(Pattern::of_type(message));
+                trigger.sent = Some(message.pattern());
                 trigger.from.clone_from(&nodes);
                 trigger.to = nodes;
             }
             Start::Delivered(message) => {
-                trigger.delivered = Some(Pattern::of_type(message));
+                trigger.delivered = Some(message.pattern());
                 trigger.from.clone_from(&nodes);
                 trigger.to = nodes;
             }
             Start::Disk(point) => trigger.disk = Some(*point),
+            Start::Logged(regex) => trigger.log = Some(regex.clone().into()),
         }
         Some(trigger)
     }
@@ -112,7 +113,7 @@ impl Start {
         match self {
             Start::SentToNode(_) => Some("receiver"),
             Start::Delivered(_) => Some("sender"),
-            Start::Time | Start::Sent(_) | Start::Disk(_) => None,
+            Start::Time | Start::Sent(_) | Start::Disk(_) | Start::Logged(_) => None,
         }
     }
 }
@@ -386,7 +387,7 @@ impl<'a> ScheduleBuilder<'a> {
     }
 
     /// Returns the event in which a node sends a message of this type.
-    fn send_of(&self, message: String) -> Start {
+    fn send_of(&self, message: MessageKind) -> Start {
         if self.run.profile.roles.contains_key(&message) {
             Start::SentToNode(message)
         } else {
@@ -410,7 +411,9 @@ impl<'a> ScheduleBuilder<'a> {
     /// Returns the name of the node at which `start` happens. For a time, that is the busiest node.
     fn subject(&mut self, start: &Start) -> String {
         match start {
-            Start::Sent(_) | Start::SentToNode(_) | Start::Disk(_) => "sender".to_owned(),
+            Start::Sent(_) | Start::SentToNode(_) | Start::Disk(_) | Start::Logged(_) => {
+                "sender".to_owned()
+            }
             Start::Delivered(_) => "receiver".to_owned(),
             Start::Time if self.run.profile.has_peer_traffic => "busiest".to_owned(),
             Start::Time => pick(self.rng, self.run.nodes),

@@ -9,7 +9,7 @@ use swelkie_faults::format::{FaultTable, NameList, Selection};
 use swelkie_network::Latency;
 
 use super::{ALL_NODES, Aim, MAX_REPETITIONS, SKIPPED_EVENTS, ScheduleBuilder, Start};
-use crate::search::profile::MessageRole;
+use crate::search::profile::{MessageKind, MessageRole};
 use crate::search::swarm::random::{log_uniform, pick, pick_weighted, round_time};
 
 /// The factor by which a response is more likely to be a trigger than another message. A response
@@ -18,6 +18,10 @@ const RESPONSE_WEIGHT: f64 = 3.0;
 
 /// The probability that a link fault reacts to the send of a rare message, not to its delivery.
 const SEND_REACTION_CHANCE: f64 = 0.25;
+/// The probability that a reaction waits for a rare log line, if there are also rare messages.
+const LOG_REACTION_CHANCE: f64 = 0.4;
+/// The maximum number of faults in a reaction to a log line. Each of them searches every line.
+const MAX_LOG_STRIKES: usize = 8;
 /// The probability that each link fault of a reaction ends when the next one starts.
 const HANDOVER_CHANCE: f64 = 0.4;
 /// The number of messages that a link fault lets pass after it has reacted to a rare message.
@@ -47,13 +51,20 @@ struct Strike {
 }
 
 impl ScheduleBuilder<'_> {
-    /// Adds a fault for most messages of one rare type, such as a vote.
+    /// Adds a fault for most messages of one rare type, such as a vote, or for a rare log line.
     ///
     /// A crash restarts the sender almost immediately. A link fault lets a few more messages pass,
     /// so it can cut off a new leader at any step of its first exchange.
     pub(super) fn add_reaction(&mut self, kind: FaultKind) {
         let profile = self.run.profile;
-        let message = self.draw_message(&profile.rare_messages());
+        let rare = profile.rare_messages();
+        if !profile.rare_logs.is_empty()
+            && (rare.is_empty() || self.rng.random_bool(LOG_REACTION_CHANCE))
+        {
+            return self.add_log_reaction(kind);
+        }
+
+        let message = self.draw_message(&rare);
         let role = profile.roles.get(&message).copied();
         let is_delivery =
             !kind.terminates() && role.is_some() && !self.rng.random_bool(SEND_REACTION_CHANCE);
@@ -63,11 +74,7 @@ impl ScheduleBuilder<'_> {
             self.send_of(message)
         };
 
-        let strike = if kind.terminates() {
-            self.draw_crash(kind, Aim::Subject)
-        } else {
-            self.draw_outage(kind, Aim::Subject, OUTAGE_SCALES, PASSING_MESSAGES)
-        };
+        let strike = self.draw_reaction(kind);
 
         // If each leader is cut off only until the next is elected, there is always a quorum, and
         // leadership moves as fast as it can.
@@ -84,6 +91,27 @@ impl ScheduleBuilder<'_> {
             if hands_over {
                 fault.until = start.trigger(0);
             }
+        }
+    }
+
+    fn add_log_reaction(&mut self, kind: FaultKind) {
+        let start = Start::Logged(pick(self.rng, &self.run.profile.rare_logs));
+        let strike = self.draw_reaction(kind);
+        let probability = pick(self.rng, &[0.5, 1.0]);
+        for occurrence in self
+            .draw_occurrences(probability)
+            .into_iter()
+            .take(MAX_LOG_STRIKES)
+        {
+            self.add_strike(&strike, &start, 0.0, occurrence);
+        }
+    }
+
+    fn draw_reaction(&mut self, kind: FaultKind) -> Strike {
+        if kind.terminates() {
+            self.draw_crash(kind, Aim::Subject)
+        } else {
+            self.draw_outage(kind, Aim::Subject, OUTAGE_SCALES, PASSING_MESSAGES)
         }
     }
 
@@ -160,10 +188,10 @@ impl ScheduleBuilder<'_> {
     /// those types, and `true` if they are the rare ones.
     pub(super) fn draw_rare_or_common<'m>(
         &mut self,
-        messages: &[&'m String],
-    ) -> (Vec<&'m String>, bool) {
+        messages: &[&'m MessageKind],
+    ) -> (Vec<&'m MessageKind>, bool) {
         let all_rare = self.run.profile.rare_messages();
-        let (rare, common): (Vec<&String>, Vec<&String>) = messages
+        let (rare, common): (Vec<&MessageKind>, Vec<&MessageKind>) = messages
             .iter()
             .copied()
             .partition(|kind| all_rare.contains(kind));
@@ -195,7 +223,7 @@ impl ScheduleBuilder<'_> {
     }
 
     /// Draws one of `messages`, with a preference for responses.
-    pub(super) fn draw_message(&mut self, messages: &[&String]) -> String {
+    pub(super) fn draw_message(&mut self, messages: &[&MessageKind]) -> MessageKind {
         let roles = &self.run.profile.roles;
         let weighted = messages
             .iter()

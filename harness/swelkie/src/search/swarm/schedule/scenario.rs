@@ -7,14 +7,14 @@ use itertools::{Itertools as _, iproduct};
 use rand::RngExt as _;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
 use swelkie_faults::FaultKind;
-use swelkie_faults::format::{FaultTable, NameList, Pattern, Selection, Spanned};
+use swelkie_faults::format::{FaultTable, NameList, Selection, Spanned};
 use swelkie_network::Latency;
 use swelkie_protocol::CrashPoint;
 use swelkie_protocol::units::Percentage;
 
 use super::reaction::CRASH_SCALES;
 use super::{ALL_NODES, MAX_REPETITIONS, ScheduleBuilder, Start};
-use crate::search::profile::MessageRole;
+use crate::search::profile::{MessageKind, MessageRole};
 use crate::search::swarm::random::{log_uniform, pick, pick_weighted, round_time};
 use crate::search::swarm::scenario::Scenario;
 
@@ -252,7 +252,7 @@ impl ScheduleBuilder<'_> {
     }
 
     /// Returns the most common type of message with this `role`.
-    fn most_common(&self, role: MessageRole) -> Option<String> {
+    fn most_common(&self, role: MessageRole) -> Option<MessageKind> {
         let profile = self.run.profile;
         let (message, _) = profile
             .roles
@@ -311,7 +311,7 @@ impl ScheduleBuilder<'_> {
             let delay = Latency::exponential(round_time(self.vary(typical_delay)));
 
             let fault = self.add(FaultKind::Reorder, 0.0, self.end, link);
-            fault.pattern = Some(Pattern::of_type(message));
+            fault.pattern = Some(message.pattern());
             fault.probability = Some(Percentage(1.0));
             fault.delay = Some(delay);
         }
