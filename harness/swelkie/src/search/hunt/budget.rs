@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use swelkie_engine::Rate;
+use swelkie_protocol::Time;
 use swelkie_spec::RunSpec;
 use swelkie_store::report::Report;
 
@@ -69,6 +70,18 @@ fn predicted_events(run: &RunSpec, cost: Cost) -> f64 {
     cost.startup as f64 + per_second * seconds + EVENTS_PER_OPERATION * rate * time_limit
 }
 
+/// Returns `true` if a run without clients was cut short because its nodes were far busier than
+/// without faults, rather than because the run was long.
+pub(super) fn is_storm(report: &Report, cost: Cost) -> bool {
+    let events = report.run.events;
+    let starts = 1 + report.metrics.count_of("nodes.restarts");
+    let seconds = report.milestones.end.since(Time::ZERO).as_secs_f64();
+    let usual = (starts * cost.startup) as f64 + seconds * cost.per_second as f64;
+    events.exceeded_limit.is_some()
+        && !report.spec.has_operations()
+        && events.total as f64 > TOLERANCE * usual
+}
+
 /// Returns the recovery time that confirms a failure to converge. An expensive run gets less.
 pub(super) fn long_recovery(failed: &Report, event_limit: u64) -> Duration {
     let affordable = event_limit / failed.run.events.total.max(1);
@@ -113,6 +126,21 @@ mod tests {
         let mut failure = Failure::of_kind("lost");
         failure.hazard = hazard;
         failure
+    }
+
+    #[test]
+    fn long_run_of_an_expensive_node_is_no_storm() {
+        let mut report = Report::in_progress(RunSpec::builder("none").build(), Default::default());
+        report.milestones.end = Time::ZERO + Duration::from_secs(100);
+        report.run.events.total = 600_001;
+        report.run.events.exceeded_limit = Some(600_000);
+        for (per_second, expected) in [(100, true), (4000, false)] {
+            let cost = Cost {
+                per_second,
+                ..Cost::default()
+            };
+            assert_eq!(is_storm(&report, cost), expected);
+        }
     }
 
     #[test]

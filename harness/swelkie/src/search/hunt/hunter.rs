@@ -16,7 +16,7 @@ use swelkie_spec::RunSpec;
 use swelkie_store::ExitStatus;
 use swelkie_store::report::{Report, Warning, WarningKind};
 
-use super::budget::{MIN_RECOVERY_FACTOR, SearchBudget, event_limit, long_recovery};
+use super::budget::{MIN_RECOVERY_FACTOR, SearchBudget, event_limit, is_storm, long_recovery};
 use super::failure::Failure;
 use super::hazard::Hazard;
 use super::leads::{self, Lead, RunId};
@@ -222,6 +222,41 @@ impl<'a> Hunter<'a> {
         Ok(report)
     }
 
+    /// Executes a run, with as much time to recover as it takes to judge it. Returns the report that
+    /// counts, and its failures.
+    ///
+    /// A cluster that has not converged may cause a growing storm, so that no long run of it ends.
+    /// Such a cluster is not waiting for a slow timer, and a shorter run serves as the evidence.
+    fn judge(
+        &self,
+        mut spec: RunSpec,
+        watcher: &mut dyn Watcher,
+    ) -> Result<(Report, Vec<Failure>), RunError> {
+        let (report, failures) = self.run_patiently(spec.clone(), watcher)?;
+        let end = report.milestones.end;
+        let waited = end.since(report.milestones.settled.unwrap_or(end));
+        let recovery = Duration::from_secs_f64(self.swarm.min_recovery().ceil());
+        let is_diverging = failures.is_empty()
+            && self.swarm.given.recovery.is_none()
+            && waited > recovery
+            && is_storm(&report, self.swarm.profile.cost);
+        if !is_diverging {
+            return Ok((report, failures));
+        }
+
+        spec.recovery = Some(recovery);
+        let shorter = self.run_trial(spec, report.run.events.exceeded_limit, watcher)?;
+        let mut lasting = Failure::reportable(&shorter);
+        lasting.retain(|failure| report.causes.iter().any(|cause| cause.key == failure.key));
+        if lasting.is_empty() {
+            return Ok((report, failures));
+        }
+        for failure in &mut lasting {
+            failure.outlasted_recovery = Some(waited);
+        }
+        Ok((shorter, lasting))
+    }
+
     /// Executes a run, and repeats it with a longer recovery if the nodes may only be late. Returns
     /// the report that counts, and its failures.
     fn run_patiently(
@@ -289,7 +324,7 @@ impl<'a> Hunter<'a> {
     ) -> Result<(Report, Vec<Failure>), RunError> {
         let stage = self.stages[run.stage];
         let mut spec = self.swarm.draw(stage, run.seed).spec;
-        let (mut report, failures) = self.run_patiently(spec.clone(), watcher)?;
+        let (mut report, failures) = self.judge(spec.clone(), watcher)?;
         report
             .warnings
             .retain(|warning| self.concerns_user(warning.kind, stage));
@@ -324,7 +359,7 @@ impl<'a> Hunter<'a> {
                 continue;
             };
 
-            let (control, _) = self.run_patiently(harmless.trial_spec(), watcher)?;
+            let (control, _) = self.judge(harmless.trial_spec(), watcher)?;
             match control.exit_status {
                 ExitStatus::Success | ExitStatus::Failure | ExitStatus::Inconclusive => {
                     attribute_to_hazard(&mut failures, hazard, &control);

@@ -388,10 +388,15 @@ impl Swarm<'_> {
         }
     }
 
+    /// Returns the shortest time for recovery that any run allows.
+    pub(super) fn min_recovery(self) -> f64 {
+        (20.0 * self.scale()).max(10.0)
+    }
+
     /// Returns the time that a correct node may need to recover from the faults of `mix`.
     fn recovery(self, load: &Load, mix: &Mix) -> f64 {
         let scale = self.scale();
-        let mut recovery = (50.0 * self.pace()).max(20.0 * scale).max(10.0);
+        let mut recovery = (50.0 * self.pace()).max(self.min_recovery());
         // Retries with exponential backoff can pause for about as long as the faults have lasted.
         recovery += 2.0 * load.time_limit;
 
