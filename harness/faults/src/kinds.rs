@@ -499,6 +499,11 @@ impl FaultKind {
         !matches!(self.default_effect(), FaultEffect::Link(_))
     }
 
+    /// Returns `true` if such a fault must have `targets`.
+    pub(crate) fn requires_targets(self) -> bool {
+        self.process_fault().is_some()
+    }
+
     /// Returns `true` if this kind ends the processes of its targets, even if they restart at once.
     #[must_use]
     pub fn terminates(self) -> bool {

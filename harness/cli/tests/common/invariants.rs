@@ -277,6 +277,7 @@ fn rounds(files: &RunFiles) -> BTreeSet<u64> {
         let is_retry = line.op.is_some_and(|op| retries.contains_key(&op));
         let continues_round = match line.f.as_str() {
             "poll" => true,
+            "dequeue" => follows_item(files, line),
             "txn" => !first_values.contains(&&line.value),
             _ => false,
         };
@@ -290,6 +291,15 @@ fn rounds(files: &RunFiles) -> BTreeSet<u64> {
         asked.insert(&line.node, line.time);
     }
     starts
+}
+
+/// Returns `true` if the previous dequeue of the drain on the node of `line` returned an item.
+fn follows_item(files: &RunFiles, line: &HistoryEntry) -> bool {
+    let previous = files
+        .history
+        .iter()
+        .rfind(|other| other.recovery && other.node == line.node && other.op < line.op);
+    previous.is_some_and(|previous| previous.kind == "ok" && !previous.value.is_null())
 }
 
 fn operation_metrics_match(files: &RunFiles) -> Result<(), String> {

@@ -246,7 +246,9 @@ fn case() -> impl Strategy<Value = Case> {
 /// Returns the fault kinds that apply to both simulated built-in nodes and real processes.
 fn kinds() -> Vec<FaultKind> {
     let kinds = FaultKind::ALL.into_iter();
-    kinds.filter(|kind| !kind.requires_simulation()).collect()
+    kinds
+        .filter(|kind| !kind.requires_simulation() && *kind != FaultKind::Operator)
+        .collect()
 }
 
 fn entry() -> impl Strategy<Value = Entry> {

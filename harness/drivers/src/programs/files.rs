@@ -1,8 +1,8 @@
 //! The data directory and the logs of a node.
 
-use std::fs::{self, Permissions};
+use std::fs::{self, Metadata, Permissions};
 use std::io;
-use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, lchown, symlink};
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown, symlink};
 use std::path::{Path, PathBuf};
 
 use swelkie_protocol::NodeId;
@@ -97,8 +97,7 @@ impl NodeFiles {
     }
 }
 
-/// Copies the directories, files and symbolic links in `source` to the directory `target`, with their
-/// permissions. Root also keeps their owners, which servers that drop their privileges check.
+/// Copies the directories, files and symbolic links in `source` to the directory `target`.
 ///
 /// Fails on a link that leaves `root`, whose target all nodes and runs would share.
 fn copy_entries(root: &Path, source: &Path, target: &Path) -> io::Result<()> {
@@ -126,16 +125,19 @@ fn copy_entries(root: &Path, source: &Path, target: &Path) -> io::Result<()> {
         } else if metadata.is_file() {
             // `fs::copy` fails if the tracer's timer interrupts it.
             fs::write(&copy, fs::read(&path)?)?;
-            fs::set_permissions(&copy, metadata.permissions())?;
-        } else {
-            continue;
-        }
-
-        if rustix::process::geteuid().is_root() {
-            lchown(&copy, Some(metadata.uid()), Some(metadata.gid()))?;
+            copy_access(&metadata, &copy)?;
         }
     }
-    fs::set_permissions(target, source.metadata()?.permissions())
+    copy_access(&source.metadata()?, target)
+}
+
+/// Gives `copy` the permissions of the `original`. Root also keeps the owner, which servers that drop
+/// their privileges need.
+fn copy_access(original: &Metadata, copy: &Path) -> io::Result<()> {
+    if rustix::process::geteuid().is_root() {
+        chown(copy, Some(original.uid()), Some(original.gid()))?;
+    }
+    fs::set_permissions(copy, original.permissions())
 }
 
 /// Creates the stderr logs and the shared directory. Returns each node's files and that directory.
@@ -147,6 +149,7 @@ pub(crate) fn create_node_files(
 
     let nodes_dir = run_dir.join("nodes");
     fs::create_dir_all(&run_dir)
+        .and_then(|()| allow_search(&run_dir))
         .and_then(|()| create_directories(&nodes_dir))
         .map_err(|error| Error::with_path("failed to create", &nodes_dir, error))?;
     let shared_dir = run_dir.join("shared");
@@ -189,6 +192,17 @@ fn create_directories(path: &Path) -> io::Result<()> {
     }
     fs::create_dir(path)?;
     fs::set_permissions(path, Permissions::from_mode(0o755))
+}
+
+/// Lets every user pass through `directory` whatever the umask, for nodes that drop root's privileges.
+fn allow_search(directory: &Path) -> io::Result<()> {
+    if !rustix::process::geteuid().is_root() {
+        return Ok(());
+    }
+    fs::set_permissions(
+        directory,
+        Permissions::from_mode(directory.metadata()?.mode() | 0o111),
+    )
 }
 
 fn move_aside(data_dir: &Path) -> io::Result<()> {

@@ -41,7 +41,7 @@ fn rule_for(kind: FaultKind, properties: &Map<String, Value>) -> Value {
         // Each clock key is optional, but a fault without any would have no effect.
         rule["anyOf"] = each_required(CLOCK_KEYS);
     }
-    if kind.targets_processes() {
+    if kind.requires_targets() {
         required.push("targets");
     }
     rule["required"] = json!(required);

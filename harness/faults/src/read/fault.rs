@@ -25,7 +25,7 @@ pub(super) fn read(mut table: FaultTable) -> Result<FaultEntry, Diagnostic> {
 
     let kind = *table.kind.get_ref();
     let selection = selection::read(table.take_selector())?;
-    if selection == Selection::AllLinks && kind.targets_processes() && kind != FaultKind::Operator {
+    if selection == Selection::AllLinks && kind.requires_targets() {
         let example = if table.on.is_some() { "sender" } else { "one" };
         let help = format!("add targets = \"{example}\"");
         return Err(missing_key(&table, kind.selector_keys()).with_help(help));

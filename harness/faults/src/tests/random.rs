@@ -272,7 +272,7 @@ fn every_kind_starts_and_heals() {
             for kind in kinds {
                 let end = |fault: &Fault| match fault.duration {
                     Some(duration) => fault.at + duration,
-                    None if matches!(kind, "restart" | "reset") => fault.at,
+                    None if matches!(kind, "restart" | "reset" | "operator") => fault.at,
                     None => limit,
                 };
                 let inside =

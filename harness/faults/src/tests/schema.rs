@@ -58,6 +58,7 @@ fn example(key: &str) -> &'static str {
         "clock" => "{ ahead = '5s', drift = '1%' }",
         "disk-error" => "{ error = 'eio', call = 'sync', probability = '25%' }",
         "error" => "'short-write'",
+        "request" => "{ type = 'compact' }",
         "call" => "'sync'",
         "targets" | "from" | "to" => "'one'",
         "between" => "['n0', ['n1', 'n2']]",
@@ -105,7 +106,7 @@ fn minimal_keys(kind: FaultKind) -> Vec<&'static str> {
     if kind == FaultKind::Clock {
         keys.push("behind");
     }
-    if kind.targets_processes() {
+    if kind.requires_targets() {
         keys.push(kind.selector_keys()[0]);
     }
     keys

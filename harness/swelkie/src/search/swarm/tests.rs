@@ -72,7 +72,9 @@ fn runs_vary_and_cover_every_kind() {
         covered.len(),
         FaultKind::ALL
             .into_iter()
-            .filter(|kind| !is_opt_in(*kind) && *kind != FaultKind::Reset)
+            .filter(
+                |kind| !is_opt_in(*kind) && !matches!(kind, FaultKind::Reset | FaultKind::Operator)
+            )
             .count(),
         "{covered:?}"
     );
