@@ -9,11 +9,9 @@ adapter=$2
 shift 2
 [ $# -gt 0 ] || set -- --seed 1 --stress-count 2
 cd "$(dirname "$0")"
-root=$(realpath ../..)
+. ./environment.sh
 
-# Debian installs nats-server in /usr/sbin.
-export PATH=$PATH:/usr/sbin PYTHONPATH=$root/target/server-clients
-
+[ ! -x "$adapter/prepare.sh" ] || "$adapter/prepare.sh"
 if [ -f "$adapter/Cargo.toml" ]; then
     cargo build --quiet --locked --manifest-path "$adapter/Cargo.toml" --target-dir "$adapter/target"
 fi

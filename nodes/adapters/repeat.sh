@@ -6,12 +6,11 @@ set -euo pipefail
 swelkie=$(realpath "$1")
 adapter=$2
 cd "$(dirname "$0")"
-root=$(realpath ../..)
+. ./environment.sh
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-# Debian installs nats-server in /usr/sbin.
-export PATH=$PATH:/usr/sbin PYTHONPATH=$root/target/server-clients
+[ ! -x "$adapter/prepare.sh" ] || "$adapter/prepare.sh"
 cores=($(python3 -c 'import os; print(*sorted(os.sched_getaffinity(0)))'))
 
 # `run DIRECTORY CORE` runs the suite in that directory, and lists the digests of its records.

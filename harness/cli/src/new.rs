@@ -23,7 +23,11 @@ pub(crate) const EXAMPLES: &str = "\
 Examples:
   swelkie new my-node
   swelkie new my-node --language go
+  swelkie new my-cluster --server
   swelkie new my-strategy --strategy";
+
+/// The runtime of both Python nodes and adapters.
+const PYTHON_RUNTIME: &str = include_str!("../templates/python/runtime.py");
 
 /// The arguments of `swelkie new`.
 #[derive(Args, Debug)]
@@ -34,6 +38,9 @@ pub(crate) struct NewArguments {
     /// Write the node in this language
     #[arg(long, default_value = "python")]
     language: Language,
+    /// Test an existing server instead, with a start script and a client adapter in Python
+    #[arg(long, conflicts_with_all = ["language", "strategy", "source"])]
+    server: bool,
     /// Write a gossip strategy in Rust instead, as a crate that has all commands of Swelkie
     #[arg(long, conflicts_with = "language")]
     strategy: bool,
@@ -100,10 +107,29 @@ fn python_project() -> Project {
     Project {
         files: vec![
             ProjectFile::new("node.py", include_str!("../templates/python/node.py")).executable(),
-            ProjectFile::new("runtime.py", include_str!("../templates/python/runtime.py")),
+            ProjectFile::new("runtime.py", PYTHON_RUNTIME),
             ProjectFile::new("suite.toml", include_str!("../templates/python/suite.toml")),
         ],
         next_commands: vec![suite_command()],
+    }
+}
+
+fn server_project() -> Project {
+    Project {
+        files: vec![
+            ProjectFile::new("server.sh", include_str!("../templates/server/server.sh"))
+                .executable(),
+            ProjectFile::new("adapter.py", include_str!("../templates/server/adapter.py"))
+                .executable(),
+            ProjectFile::new("runtime.py", PYTHON_RUNTIME),
+            ProjectFile::new(
+                "example_server.py",
+                include_str!("../templates/server/example_server.py"),
+            ),
+            ProjectFile::new("suite.toml", include_str!("../templates/server/suite.toml")),
+        ],
+        // Servers run only in simulation, so the suite itself sets `sim`.
+        next_commands: vec!["swelkie suite suite.toml"],
     }
 }
 
@@ -188,6 +214,7 @@ pub(crate) fn run(arguments: &NewArguments) -> Result<ExitStatus> {
     let directory = &arguments.directory;
     let project = match arguments.language {
         _ if arguments.strategy => strategy_project(arguments.source.as_deref())?,
+        _ if arguments.server => server_project(),
         Language::Python => python_project(),
         Language::Go => go_project(),
         Language::Rust => rust_project(),

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A lin-kv node that starts an etcd server and forwards requests to its HTTP API.
+"""lin-kv and operator actions on etcd, through its HTTP API.
 
 With the argument `serializable`, etcd answers reads from its local state, which may be stale.
 """
@@ -7,89 +7,102 @@ With the argument `serializable`, etcd answers reads from its local state, which
 import base64
 import http.client
 import json
-import os
-import subprocess
+import random
 import sys
-import threading
-import time
+
+from runtime import ABORT, KEY_DOES_NOT_EXIST, PRECONDITION_FAILED, Adapter, RPCError
 
 SERIALIZABLE = sys.argv[1:] == ["serializable"]
-TIMEOUT = 1.0  # Seconds to wait for etcd's response.
-UNAVAILABLE = (OSError, http.client.HTTPException)
 
 
-def start_etcd(name, names):
-    server = subprocess.Popen([
-        "etcd", "--name", name, "--data-dir", "etcd",
-        "--listen-peer-urls", "http://0.0.0.0:2380",
-        "--initial-advertise-peer-urls", f"http://{name}:2380",
-        "--initial-cluster", ",".join(f"{peer}=http://{peer}:2380" for peer in names),
-    ], stdin=subprocess.DEVNULL, stdout=sys.stderr)
-    # If etcd crashes, so does this node.
-    threading.Thread(target=lambda: os._exit(server.wait() or 1), daemon=True).start()
+def connect(host):
+    etcd = http.client.HTTPConnection(host, 2379, timeout=1)
+    etcd.connect()
+    return etcd
 
-    while True:
-        try:
-            return call("range", {"key": encode("ready")})
-        except UNAVAILABLE:
-            time.sleep(0.1)
+
+def call(etcd, method, **request):
+    etcd.request("POST", f"/v3/{method}", json.dumps(request))
+    response = json.load(etcd.getresponse())
+    if "error" in response:
+        raise http.client.HTTPException(response["error"])
+    return response
 
 
 def encode(value):
     return base64.b64encode(json.dumps(value).encode()).decode()
 
 
-def call(method, request):
-    connection = http.client.HTTPConnection("127.0.0.1", 2379, timeout=TIMEOUT)
-    try:
-        connection.request("POST", f"/v3/kv/{method}", json.dumps(request).encode())
-        response = connection.getresponse()
-        if response.status != 200:
-            raise http.client.HTTPException(response.read().decode())
-        return json.load(response)
-    finally:
-        connection.close()
+adapter = Adapter(connect)
 
 
-def execute(body):
+@adapter.on("init")
+def init(etcd, body):
+    latest_revision(etcd)
+
+
+@adapter.on("read")
+def read(etcd, body):
+    found = call(etcd, "kv/range", key=encode(body["key"]), serializable=SERIALIZABLE)
+    if "kvs" not in found:
+        raise RPCError(KEY_DOES_NOT_EXIST, "no such key")
+    return {"value": json.loads(base64.b64decode(found["kvs"][0]["value"]))}
+
+
+@adapter.on("write")
+def write(etcd, body):
+    call(etcd, "kv/put", key=encode(body["key"]), value=encode(body["value"]))
+
+
+@adapter.on("cas")
+def cas(etcd, body):
     key = encode(body["key"])
-    if body["type"] == "write":
-        call("put", {"key": key, "value": encode(body["value"])})
-        return {"type": "write_ok"}
-
-    if body["type"] == "read":
-        found = call("range", {"key": key, "serializable": SERIALIZABLE}).get("kvs")
-        if not found:
-            return {"type": "error", "code": 20}
-        return {"type": "read_ok", "value": json.loads(base64.b64decode(found[0]["value"]))}
-
-    result = call("txn", {
-        "compare": [{"key": key, "target": "VALUE", "value": encode(body["from"])}],
-        "success": [{"request_put": {"key": key, "value": encode(body["to"])}}],
-        "failure": [{"request_range": {"key": key}}],
-    })
-    if result.get("succeeded"):
-        return {"type": "cas_ok"}
-    exists = "kvs" in result["responses"][0]["response_range"]
-    return {"type": "error", "code": 22 if exists else 20}
+    compare = {"key": key, "target": "VALUE", "value": encode(body["from"])}
+    put = {"request_put": {"key": key, "value": encode(body["to"])}}
+    get = {"request_range": {"key": key}}
+    result = call(etcd, "kv/txn", compare=[compare], success=[put], failure=[get])
+    if not result.get("succeeded"):
+        exists = "kvs" in result["responses"][0]["response_range"]
+        raise RPCError(PRECONDITION_FAILED if exists else KEY_DOES_NOT_EXIST, "no match")
 
 
-def reply(request, body):
-    body["in_reply_to"] = request["body"]["msg_id"]
-    line = json.dumps({"src": request["dest"], "dest": request["src"], "body": body}) + "\n"
-    os.write(1, line.encode())  # One call per line, so that the lines of two threads cannot mix.
+def latest_revision(etcd):
+    """Wait until this member has applied everything that is committed, and return the revision."""
+    return call(etcd, "kv/range", key=encode("any"))["header"]["revision"]
 
 
-def serve(request):
-    try:
-        reply(request, execute(request["body"]))
-    except UNAVAILABLE as error:
-        # The request may still take effect. Error 13 says so.
-        reply(request, {"type": "error", "code": 13, "text": str(error)})
+def member_ids(etcd):
+    """Return the ID for each peer URL, from this member's own state."""
+    members = call(etcd, "cluster/member/list")["members"]
+    return {member["peerURLs"][0]: member["ID"] for member in members}
 
 
-init = json.loads(sys.stdin.readline())
-start_etcd(init["body"]["node_id"], init["body"]["node_ids"])
-reply(init, {"type": "init_ok"})
-for line in sys.stdin:
-    threading.Thread(target=serve, args=[json.loads(line)], daemon=True).start()
+@adapter.action("add-node")
+def add_node(etcd, body):
+    url = f"http://{body['node']}:2380"
+    if url not in member_ids(etcd):
+        call(etcd, "cluster/member/add", peerURLs=[url])
+
+
+@adapter.action("remove-node")
+def remove_node(etcd, body):
+    latest_revision(etcd)  # A stale list could lack a node that was just added.
+    if member := member_ids(etcd).get(f"http://{body['node']}:2380"):
+        call(etcd, "cluster/member/remove", ID=member)
+
+
+@adapter.action("transfer-leadership")
+def transfer_leadership(etcd, body):
+    status = call(etcd, "maintenance/status")
+    if status.get("leader") != status["header"]["member_id"]:
+        raise RPCError(ABORT, "not the leader")
+    followers = [member for member in member_ids(etcd).values() if member != status["leader"]]
+    call(etcd, "maintenance/transfer-leadership", targetID=random.choice(followers))
+
+
+@adapter.action("compact")
+def compact(etcd, body):
+    call(etcd, "kv/compaction", revision=latest_revision(etcd), physical=True)
+
+
+adapter.run()

@@ -1,12 +1,15 @@
 """A small runtime for nodes that speak Maelstrom's protocol. It is yours to change.
 
 Handlers and timers are asyncio tasks on one thread. They interleave only at an `await`, so state
-needs no lock, but it can change during any `await`.
+needs no lock, but it can change during any `await`. An `Adapter` may also have blocking handlers.
 
 Stdout carries the messages. To print anything else, use `log`.
 """
 
 import asyncio
+import concurrent.futures
+import contextlib
+import inspect
 import itertools
 import json
 import os
@@ -30,6 +33,7 @@ TXN_CONFLICT = 30
 
 RPC_TIMEOUT = 1.0  # Seconds to wait for a reply, by default.
 EXIT_TIMEOUT = 0.5  # Seconds to wait for running handlers at the end of the input.
+READY_INTERVAL = 0.2  # Seconds between an adapter's attempts at `init`.
 
 
 class Message(NamedTuple):
@@ -221,6 +225,113 @@ def _print_traceback(error, handler):
     if frames:
         report.stack[:] = frames
     log("".join(report.format()).rstrip())
+
+
+class Adapter:
+    """The client of one server, for `swelkie test --server`. Register handlers, then call `run`.
+
+    `connect(host)` returns a connection to the server. Each handler gets a connection that no other
+    handler is using. `connect` and the handlers run in threads, unless they are async functions.
+    """
+
+    def __init__(self, connect):
+        self._connect = connect
+        self._idle_connections = []
+        self._handlers = {"init": lambda connection, body: None}
+        self._actions = []
+        # With a limit, stuck requests could keep later ones from starting.
+        self._threads = concurrent.futures.ThreadPoolExecutor(max_workers=sys.maxsize)
+
+        self._node = Node()
+        self._node.on("init")(self._initialize)
+        self._node.on("topology")(_acknowledge)
+
+    def on(self, request_type):
+        """Register the decorated function as the handler of a request type.
+
+        The handler receives a connection and the request's body. It returns the fields of the
+        reply, or raises `RPCError`. Any other exception counts as CRASH: the request may or may not
+        take effect. After CRASH, TIMEOUT or TEMPORARILY_UNAVAILABLE, the connection is closed.
+        `init` is retried until it succeeds.
+        """
+
+        def register(handler):
+            self._handlers[request_type] = handler
+            if request_type != "init":
+                self._node.on(request_type)(self._forward)
+            return handler
+
+        return register
+
+    def action(self, request_type):
+        """Like `on`, but also offer the request to `--nemesis operator` and `swelkie hunt`."""
+        self._actions.append(request_type)
+        return self.on(request_type)
+
+    def run(self):
+        """Handle requests until the end of the input, and exit."""
+        self._node.run()
+        os._exit(0)  # A normal exit would wait for stuck threads.
+
+    async def _initialize(self, request):
+        last_error = None
+        while True:
+            try:
+                await self._forward(request)
+                return {"actions": self._actions}
+            except RPCError as error:
+                if error.text != last_error:
+                    log(f"waiting for {self._node.id}: {error.text}")
+                last_error = error.text
+            await asyncio.sleep(READY_INTERVAL)
+
+    async def _forward(self, request):
+        if self._idle_connections:
+            connection = self._idle_connections.pop()
+        else:
+            # The request has not been sent yet, so an error is definite.
+            connection = await self._call(TEMPORARILY_UNAVAILABLE, self._connect, self._node.id)
+
+        handler = self._handlers[request.body["type"]]
+        try:
+            fields = await self._call(CRASH, handler, connection, request.body)
+        except RPCError as error:
+            if error.code not in (CRASH, TIMEOUT, TEMPORARILY_UNAVAILABLE):
+                self._idle_connections.append(connection)
+            elif hasattr(connection, "close"):
+                self._node.spawn(self._call(CRASH, connection.close))
+            raise
+
+        self._idle_connections.append(connection)
+        return fields
+
+    async def _call(self, error_code, function, *arguments):
+        """Call a blocking or async function, and give its unexpected exceptions `error_code`."""
+        if inspect.iscoroutinefunction(function):
+            with _failing_as(error_code):
+                return await function(*arguments)
+
+        guarded = _failing_as(error_code)(lambda: function(*arguments))
+        return await asyncio.wrap_future(self._threads.submit(guarded))
+
+
+@contextlib.contextmanager
+def _failing_as(code):
+    try:
+        yield
+    except RPCError:
+        raise
+    except Exception as error:
+        raise RPCError(code, _describe(error)) from None
+
+
+def _describe(error):
+    """Describe an exception in one line, with the last line of the main program that it passed."""
+    place = ""
+    for frame, line in traceback.walk_tb(error.__traceback__):
+        if frame.f_globals.get("__name__") == "__main__":
+            place = f" ({os.path.basename(frame.f_code.co_filename)}:{line})"
+    return " ".join(f"{type(error).__name__}: {error}{place}".split())
 
 
 class KV:

@@ -274,5 +274,46 @@ class Rust(TemplateTests, unittest.TestCase):
     )
 
 
+class Adapter(unittest.TestCase):
+    """Tests the `Adapter` of the Python runtime, through adapter.py."""
+
+    def setUp(self):
+        runtime = TESTS.parent / "python"
+        self.node = NodeProcess(["env", f"PYTHONPATH={runtime}", TESTS / "adapter.py"])
+        self.addCleanup(self.node.stop)
+        self.init_ok = self.call("init", node_id="n0", node_ids=["n0"])
+
+    def call(self, message_type, **fields):
+        self.node.request(message_type, **fields)
+        return self.node.receive("c1")
+
+    def test_init_is_retried_and_lists_the_actions(self):
+        self.assertEqual(self.init_ok["actions"], ["identify"])
+
+    def test_connection_is_reused_until_it_fails(self):
+        self.assertEqual(self.call("reject", code=22)["code"], 22)
+        self.assertEqual(self.call("identify")["number"], 2)
+
+        error = self.call("throw")
+        self.assertEqual(error["code"], 13)
+        self.assertRegex(error["text"], r"TimeoutError: too slow \(adapter.py:\d+\)")
+
+        # The third connection is refused, which is a definite error.
+        self.assertEqual(self.call("identify")["code"], 11)
+        self.assertEqual(self.call("identify")["number"], 4)
+        self.call("reject", code=11)
+        self.assertEqual(self.call("identify")["number"], 5)
+
+    def test_stuck_handlers_delay_neither_requests_nor_the_exit(self):
+        # A default thread pool has at most 32 threads.
+        for _ in range(40):
+            self.node.request("hang")
+        self.assertEqual(self.node.receive("c1")["code"], 11)  # The third connection.
+        self.assertEqual(self.call("reject", code=22)["code"], 22)
+
+        self.node.process.stdin.close()
+        self.assertEqual(self.node.process.wait(PATIENCE), 0)
+
+
 if __name__ == "__main__":
     unittest.main()

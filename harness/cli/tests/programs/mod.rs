@@ -20,6 +20,7 @@ mod queues;
 mod recipes;
 mod registers;
 mod replay;
+mod servers;
 mod simulator_limits;
 mod sockets;
 mod stacks;

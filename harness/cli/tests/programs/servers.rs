@@ -1,0 +1,222 @@
+//! Tests of `--server` and `--initial-data`, and of the project of `swelkie new --server`.
+
+use serde_json::Value;
+
+use crate::common::project::{Finished, Project};
+
+/// The arguments of a short run without requests.
+const IDLE_RUN: &str = "-w none --time-limit 3 --recovery 1";
+
+fn template() -> Project {
+    let project = Project::new();
+    let created = project.run("new . --server");
+    assert_eq!(created.status, 0, "{created}");
+    project
+}
+
+/// Simulates the project's `server.sh`, and prints the results as JSON.
+fn simulate(project: &Project, arguments: &str) -> Finished {
+    project.run(&format!(
+        "test --server ./server.sh --sim --seed 1 --no-report --json {arguments}"
+    ))
+}
+
+fn log(project: &Project, host: &str) -> String {
+    project.read(&format!("store/latest/nodes/{host}.stderr.log"))
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn template_passes_its_suite_and_offers_its_action() {
+    let project = template();
+    let run = project.run(
+        "suite suite.toml --only 'no faults' --node-count 1 --nemesis operator --seed 1 \
+         --keep all --no-report",
+    );
+    assert_eq!(run.status, 0, "{run}");
+
+    let results: Value = serde_json::from_str(&project.read("store/latest/results.json")).unwrap();
+    let fault = &results["faults"][0];
+    assert_eq!(fault["request"]["type"], "compact", "{fault}");
+    assert_eq!(fault["notes"][0]["answer"], "accepted", "{fault}");
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn server_gets_its_variables_and_logs_both_streams_without_an_adapter() {
+    let project = Project::new();
+    project.write_script(
+        "server.sh",
+        r#"echo "$SWELKIE_NODE/$SWELKIE_NODES/$SWELKIE_MEMBERS/${SWELKIE_JOINED-unset}/$COLOR/$1"
+        [ . -ef "$SWELKIE_DATA" ] && echo "in the data directory" >&2
+        echo "stdout again"
+        exec sleep 1000"#,
+    );
+
+    let options = "--node-count 3 --spares 1 --env COLOR=red --checker true -- argument";
+    let run = simulate(&project, &format!("{IDLE_RUN} {options}"));
+    assert_eq!(run.status, 0, "{run}");
+    assert_eq!(
+        log(&project, "n1"),
+        "n1/n0 n1 n2/n0 n1/unset/red/argument\nin the data directory\nstdout again\n"
+    );
+    assert_eq!(log(&project, "n2"), "");
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn only_the_exit_of_a_server_is_a_crash() {
+    let project = Project::new();
+    project.write_script("server.sh", "sleep 2; echo last words of the server");
+    project.write_script(
+        "adapter.sh",
+        "sleep 1; echo last words of the adapter >&2; exit 1",
+    );
+
+    for (adapter, validity, words) in [
+        ("", "invalid", "last words of the server"),
+        ("--bin ./adapter.sh", "unknown", "last words of the adapter"),
+    ] {
+        let run = simulate(&project, &format!("{IDLE_RUN} --node-count 1 {adapter}"));
+        let results = run.json();
+        assert_eq!(results["validity"], validity, "{run}");
+        assert!(results["anomalies"].to_string().contains(words), "{run}");
+    }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn sockets_of_adapters_use_the_links_of_clients() {
+    let project = template();
+    project.write(
+        "faults.toml",
+        r#"
+        fault = [
+            { kind = "partition", targets = ["n0"], at = "0s", for = "3s" },
+            { kind = "partition", between = ["n0", "clients"], at = "3s", for = "2s" },
+        ]
+        operation = [
+            { at = "0.5s", node = "n0", f = "write", value = "[0, 1]" },
+            { at = "1s", node = "n1", f = "write", value = "[0, 2]" },
+            { at = "3.5s", node = "n0", f = "write", value = "[0, 3]" },
+        ]"#,
+    );
+    let run = simulate(
+        &project,
+        "-w lin-kv --bin ./adapter.py --node-count 2 --client-latency 50 --rpc-timeout 2 \
+         --time-limit 5 --faults faults.toml",
+    );
+
+    let writes: Vec<Value> = project
+        .read("store/latest/history.jsonl")
+        .lines()
+        .map(|line| serde_json::from_str::<Value>(line).unwrap())
+        .filter(|event| event["f"] == "write")
+        .take(6)
+        .collect();
+    // The example's n1 forwards to n0, so its write shows that the first partition had an effect.
+    let types: Vec<&str> = writes
+        .iter()
+        .filter_map(|event| event["type"].as_str())
+        .collect();
+    assert_eq!(
+        types,
+        ["invoke", "ok", "invoke", "info", "invoke", "info"],
+        "{run}"
+    );
+
+    // The last request reached the adapter, whose own socket timed out.
+    assert!(log(&project, "c0").contains("timed out"), "{run}");
+
+    // The first write reuses the connection of `init`, and takes one round trip.
+    let nanoseconds = writes[1]["time"].as_u64().unwrap() - writes[0]["time"].as_u64().unwrap();
+    assert!(
+        (100..150).contains(&(nanoseconds / 1_000_000)),
+        "{nanoseconds} ns"
+    );
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn initial_data_is_copied_reproducibly_and_restored_by_a_wipe() {
+    let project = Project::new();
+    project.write("initial/table/row", "original\n");
+    project.write_script(
+        "server.sh",
+        "stat -c '%n %i %x %y %z' table table/row
+        cat table/row
+        echo changed > table/row
+        exec sleep 1000",
+    );
+    project.write(
+        "faults.toml",
+        r#"fault = [
+            { kind = "restart", targets = "all", at = "1s" },
+            { kind = "restart", targets = "all", at = "2s", wipe = true },
+        ]"#,
+    );
+
+    let arguments =
+        format!("{IDLE_RUN} --node-count 1 --initial-data initial --faults faults.toml");
+    let run = simulate(&project, &arguments);
+    let first = log(&project, "n0");
+    let contents: Vec<&str> = first
+        .lines()
+        .filter(|line| !line.starts_with("table"))
+        .collect();
+    assert_eq!(contents, ["original", "changed", "original"], "{run}");
+    assert_eq!(project.read("initial/table/row"), "original\n");
+
+    assert_eq!(simulate(&project, &arguments).status, run.status);
+    assert_eq!(log(&project, "n0"), first);
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn spare_that_exits_while_joining_is_restarted() {
+    let project = template();
+    let script = project.read("server.sh").replace(
+        "\nexec ",
+        r#"
+        echo "$SWELKIE_INCARNATION/$SWELKIE_MEMBERS/${SWELKIE_JOINED-}"
+        [ "$SWELKIE_NODE/$SWELKIE_INCARNATION" != n1/0 ] || exit 1
+        exec "#,
+    );
+    project.write("server.sh", &script);
+    let adapter = project
+        .read("adapter.py")
+        .replace("\"compact\"", "\"add-node\"");
+    project.write("adapter.py", &adapter);
+    project.write(
+        "faults.toml",
+        r#"fault = [{ kind = "operator", request = { type = "add-node" }, at = "500ms" }]"#,
+    );
+
+    let run = simulate(
+        &project,
+        "-w lin-kv --bin ./adapter.py --node-count 2 --spares 1 --time-limit 3 --faults faults.toml",
+    );
+    assert_eq!(run.status, 0, "{run}");
+    assert_eq!(
+        log(&project, "n1"),
+        "0/n0 n1/1\n1/n0 n1/1\nn1 is listening on port 7000\n"
+    );
+}
+
+#[test]
+fn misuse_is_rejected() {
+    let project = Project::new();
+    for (arguments, advice) in [
+        ("-w none", "add --sim"),
+        ("-w echo --sim", "pass one with --bin"),
+        ("-w echo --sim --builtin echo", "--builtin"),
+        ("-w none --sim --host-network", "remove --host-network"),
+        ("-w none --sim --node-count 2 --spares 2", "less than 2"),
+        ("-w none --sim --initial-data missing", "--initial-data"),
+        ("-w none --sim --initial-data .", "does not contain"),
+    ] {
+        let run = project.run(&format!("test --server true {arguments}"));
+        assert_eq!(run.status, 254, "{arguments}: {run}");
+        assert!(run.stderr.contains(advice), "{arguments}: {run}");
+    }
+}
