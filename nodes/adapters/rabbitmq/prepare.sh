@@ -1,5 +1,5 @@
 #!/bin/sh
-# Creates the directory `data` for --initial-data, with a link to each Erlang module. Otherwise,
+# Creates the directory `data`, with a link to each Erlang module. Otherwise,
 # RabbitMQ searches dozens of directories for each module, and system calls are slow in simulation.
 set -eu
 cd "$(dirname "$0")"
