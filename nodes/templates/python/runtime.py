@@ -298,8 +298,12 @@ class Adapter:
         except RPCError as error:
             if error.code not in (CRASH, TIMEOUT, TEMPORARILY_UNAVAILABLE):
                 self._idle_connections.append(connection)
-            elif hasattr(connection, "close"):
-                self._node.spawn(self._call(CRASH, connection.close))
+            else:
+                # The server may have restarted, which has broken the idle connections too.
+                for suspect in [connection, *self._idle_connections]:
+                    if hasattr(suspect, "close"):
+                        self._node.spawn(self._call(CRASH, suspect.close))
+                self._idle_connections.clear()
             raise
 
         self._idle_connections.append(connection)
