@@ -98,7 +98,7 @@ fn set_targets(
 
     match action {
         Action::Process { nodes, .. } | Action::Operator { nodes, .. } => {
-            *nodes = cluster.nodes_in(&sets[0])
+            *nodes = cluster.nodes_in(&sets[0]);
         }
         Action::Link { links, .. } => {
             *links = select_links(selector, &sets, kind, cluster);

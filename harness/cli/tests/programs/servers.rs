@@ -220,3 +220,40 @@ fn misuse_is_rejected() {
         assert!(run.stderr.contains(advice), "{arguments}: {run}");
     }
 }
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn restarted_server_must_listen_again() {
+    for (delay, status) in [(8, 0), (1000, 1)] {
+        let project = template();
+        let wait = format!("\n[ $SWELKIE_INCARNATION = 0 ] || sleep {delay}\nexec ");
+        project.write(
+            "server.sh",
+            &project.read("server.sh").replace("\nexec ", &wait),
+        );
+        project.write(
+            "faults.toml",
+            r#"fault = [{ kind = "kill", targets = "n0", at = "2s" }]"#,
+        );
+
+        let options = "--bin ./adapter.py --node-count 1 --faults faults.toml --checker true";
+        let run = simulate(&project, &format!("{IDLE_RUN} {options}"));
+        assert_eq!(run.status, status, "{run}");
+    }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn initial_data_must_not_lead_out_of_its_directory() {
+    let project = template();
+    let data = tempfile::tempdir().unwrap();
+    std::os::unix::fs::symlink("..", data.path().join("wal")).unwrap();
+
+    for (directory, error) in [
+        (data.path().to_str().unwrap(), "a relative link"),
+        (".", "does not contain"),
+    ] {
+        let run = simulate(&project, &format!("{IDLE_RUN} --initial-data {directory}"));
+        assert!(run.to_string().contains(error), "{run}");
+    }
+}

@@ -90,7 +90,7 @@ impl NodeFiles {
         if let Some(source) = &self.initial_data
             && (is_first || wipe)
         {
-            copy_entries(source, source, &self.data_dir)
+            copy_entries(source, &self.data_dir)
                 .map_err(|error| Error::with_path("failed to copy", source, error))?;
         }
         Ok(())
@@ -98,9 +98,7 @@ impl NodeFiles {
 }
 
 /// Copies the directories, files and symbolic links in `source` to the directory `target`.
-///
-/// Fails on a link that leaves `root`, whose target all nodes and runs would share.
-fn copy_entries(root: &Path, source: &Path, target: &Path) -> io::Result<()> {
+fn copy_entries(source: &Path, target: &Path) -> io::Result<()> {
     for entry in fs::read_dir(source)? {
         let entry = entry?;
         let path = entry.path();
@@ -108,20 +106,9 @@ fn copy_entries(root: &Path, source: &Path, target: &Path) -> io::Result<()> {
         let copy = target.join(entry.file_name());
         if metadata.is_dir() {
             fs::create_dir(&copy)?;
-            copy_entries(root, &path, &copy)?;
+            copy_entries(&path, &copy)?;
         } else if metadata.is_symlink() {
-            let link = fs::read_link(&path)?;
-            if link.is_absolute()
-                || path
-                    .canonicalize()
-                    .is_ok_and(|resolved| !resolved.starts_with(root))
-            {
-                return Err(io::Error::other(format!(
-                    "expected {} to be a relative link within the directory",
-                    path.display()
-                )));
-            }
-            symlink(link, &copy)?;
+            symlink(fs::read_link(&path)?, &copy)?;
         } else if metadata.is_file() {
             // `fs::copy` fails if the tracer's timer interrupts it.
             fs::write(&copy, fs::read(&path)?)?;

@@ -364,7 +364,7 @@ impl Fleet {
                 );
             }
             Input::Runaway { description, .. } => {
-                self.fail_adapter(node, format!("was stopped: {description}"), cx)
+                self.fail_adapter(node, format!("was stopped: {description}"), cx);
             }
             Input::PartialLine { prefix, len, .. } => self.on_partial_line(now, node, &prefix, len),
             Input::DiscardedLine {

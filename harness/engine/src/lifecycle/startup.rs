@@ -174,7 +174,7 @@ impl Fleet {
             NodeStatus::Init | NodeStatus::Topology
                 if kind == "error" && self.may_refuse_init(node) =>
             {
-                self.suspend(node, cx)
+                self.suspend(node, cx);
             }
             NodeStatus::Init if kind == "init_ok" => {
                 self.record_actions(now, packet, cx);

@@ -390,7 +390,7 @@ fn draw_action<'a>(
         }
         match action.change() {
             Some(change) if fleet.membership().candidates(change).is_empty() => {
-                reason = no_candidate(change)
+                reason = no_candidate(change);
             }
             _ => possible.push(action),
         }

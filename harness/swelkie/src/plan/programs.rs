@@ -153,7 +153,36 @@ fn initial_data(spec: &RunSpec) -> Result<Option<PathBuf>, UsageError> {
             ));
         }
     }
+
+    if let Some(link) = find_outside_link(&directory, &directory) {
+        let reason = format!(
+            "expected {} to be a relative link within the directory, because all nodes would \
+             share its target",
+            link.display()
+        );
+        return Err(UsageError::invalid_value(
+            Key::InitialData,
+            path.display(),
+            reason,
+        ));
+    }
     Ok(Some(directory))
+}
+
+/// Returns a symbolic link below `directory` whose copy would not point into the copy of `root`.
+fn find_outside_link(root: &Path, directory: &Path) -> Option<PathBuf> {
+    directory.read_dir().ok()?.flatten().find_map(|entry| {
+        let kind = entry.file_type().ok()?;
+        let path = entry.path();
+        if kind.is_dir() {
+            return find_outside_link(root, &path);
+        }
+
+        let is_outside = kind.is_symlink()
+            && (path.read_link().ok()?.is_absolute()
+                || !path.canonicalize().ok()?.starts_with(root));
+        is_outside.then_some(path)
+    })
 }
 
 fn bin_command(spec: &RunSpec, node: &str, harness: &Harness) -> Result<NodeCommand, UsageError> {
