@@ -135,9 +135,9 @@ pub(crate) fn create_node_files(
         .map_err(|error| Error::with_path("failed to resolve", &settings.run_dir, error))?;
 
     let nodes_dir = run_dir.join("nodes");
-    fs::create_dir_all(&run_dir)
-        .and_then(|()| allow_search(&run_dir))
-        .and_then(|()| create_directories(&nodes_dir))
+    // The store may have created this directory, with the umask.
+    fs::create_dir_all(&nodes_dir)
+        .and_then(|()| fs::set_permissions(&nodes_dir, Permissions::from_mode(0o755)))
         .map_err(|error| Error::with_path("failed to create", &nodes_dir, error))?;
     let shared_dir = run_dir.join("shared");
     create_data_dir(&shared_dir, true)
@@ -179,17 +179,6 @@ fn create_directories(path: &Path) -> io::Result<()> {
     }
     fs::create_dir(path)?;
     fs::set_permissions(path, Permissions::from_mode(0o755))
-}
-
-/// Lets every user pass through `directory` whatever the umask, for nodes that drop root's privileges.
-fn allow_search(directory: &Path) -> io::Result<()> {
-    if !rustix::process::geteuid().is_root() {
-        return Ok(());
-    }
-    fs::set_permissions(
-        directory,
-        Permissions::from_mode(directory.metadata()?.mode() | 0o111),
-    )
 }
 
 fn move_aside(data_dir: &Path) -> io::Result<()> {
