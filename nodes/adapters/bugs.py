@@ -5,15 +5,17 @@ Prints each hunt to stderr, and a Markdown table to stdout. Fails if a fixed ver
 but not if a hunt misses a bug. Needs Python 3.11, pip and Cargo.
 """
 
-import argparse, functools, json, os, re, shutil, subprocess, sys, tomllib
+import argparse, functools, json, os, re, shutil, signal, subprocess, sys, tempfile, tomllib
+from collections import Counter
+from operator import itemgetter
 from pathlib import Path
-from statistics import median_high
 
 ADAPTERS = Path(__file__).resolve().parent
 TARGET = Path(os.environ.get("CARGO_TARGET_DIR", ADAPTERS / "../../target")).resolve()
 WORK = TARGET / "published-bugs"
 # The runs of a hunt have consecutive seeds, which must not overlap with those of the next hunt.
 SEED_SPACING = 10_000
+INCOMPLETE = 2
 
 @functools.cache
 def install(adapter, library, version, features):
@@ -44,61 +46,75 @@ def node_flags(bug, version):
     program = install(bug.get("adapter", library), library, version, bug.get("features", ""))
     return ["-w", bug["workload"], *program, *bug.get("flags", "").split()]
 
-# Bugs with the same version and flags share their hunts.
+def command(subcommand, *flags):
+    return [options.swelkie, subcommand, "--json", "--store", WORK / "store", *flags]
+
+# Bugs of the same version share their hunts.
 @functools.cache
-def swelkie(subcommand, *flags, stdin=""):
-    """Return the exit status of a command and its JSON results."""
-    command = [options.swelkie, subcommand, "--json", "--quiet", "--store", WORK / "store", *flags]
-    process = subprocess.run(command, input=stdin, capture_output=True, text=True)
-    if process.returncode not in (0, 1, 2):
-        sys.exit(f"error: `swelkie {subcommand}` exited with {process.returncode}\n{process.stderr}")
-    return process.returncode, json.loads(process.stdout)
+def run_hunt(*flags, until):
+    """Return the exit status of a hunt and its results. Interrupt it once it has the causes in `until`."""
+    with tempfile.TemporaryFile() as output:
+        process = subprocess.Popen(command("hunt", *flags), stdout=output, stderr=subprocess.PIPE, text=True)
+        progress = ""
+        for line in process.stderr:
+            progress += line
+            if until and all(cause in progress for cause in until):
+                process.terminate()
+                until = ()
 
-def hunt(name, bug, version):
-    """Return the number of hunts with a verdict, and the minimized runs that show the bug."""
+        if process.wait() not in (0, 1, INCOMPLETE, 128 + signal.SIGTERM):
+            sys.exit(f"error: `swelkie hunt` exited with {process.returncode}\n{progress}")
+        output.seek(0)
+        return process.returncode, json.load(output)
+
+def hunt(name, bug, version, index, until=()):
+    """Return the exit status of a hunt, and its finding of the bug or `None`."""
+    seed = index * SEED_SPACING
     flags = ["--nemesis", bug["nemesis"]] if "nemesis" in bug else []
-    flags += [*options.hunt_flags.split(), *node_flags(bug, version)]
+    flags += [f"--seed={seed}", *options.hunt_flags.split(), *node_flags(bug, version)]
+    status, report = run_hunt(*flags, until=until)
 
-    decided, runs = 0, []
-    for index in range(1, options.seeds + 1):
-        seed = index * SEED_SPACING
-        status, report = swelkie("hunt", f"--seed={seed}", *flags)
-        findings = {finding["cause"]: finding for finding in report["findings"]}
-        summary = f"{', '.join(findings) or 'nothing'} in {report['coverage']['runs']} runs"
-        print(f"{name}, {version}, seed {seed}: {summary}", file=sys.stderr)
-
-        if status != 2:
-            decided += 1
-        if finding := findings.get(bug["cause"]):
-            runs.append(json.loads(Path(finding["run"]["directory"], "results.json").read_text()))
-    return decided, runs
+    findings = {finding["cause"]: finding for finding in report["findings"]}
+    summary = f"{', '.join(findings) or 'nothing'} in {report['coverage']['runs']} runs"
+    print(f"{name}, {version}, seed {seed}: {summary}", file=sys.stderr)
+    return status, findings.get(bug["cause"])
 
 def measure(name, bug):
     """Print the row of a bug. Return whether the fixed version was tested and lacks the finding."""
-    _, runs = hunt(name, bug, bug["buggy"])
-    decided, fixed_runs = hunt(name, bug, bug["fixed"])
+    release = itemgetter("library", "buggy")
+    causes = tuple(other["cause"] for other in bugs.values() if release(other) == release(bug))
 
-    size = ""
-    if runs:
-        faults = median_high(run["planned_faults"] for run in runs)
-        operations = median_high(run["metrics"]["ops.count"] for run in runs)
-        size = f"{faults}, {operations}"
+    # Only the first finding is minimized, and only its seed is repeated on the fixed version.
+    findings = {}
+    for index in range(1, options.seeds + 1):
+        _, finding = hunt(name, bug, bug["buggy"], index, until=causes if findings else ())
+        if finding:
+            findings[index] = finding
+    first = min(findings, default=1)
+    fixed_status, fixed_finding = hunt(name, bug, bug["fixed"], first)
+
+    patterns = Counter(finding["pattern"] for finding in findings.values())
     cells = [
         f"{bug['library']} {bug['buggy']}",
         f"[{bug['summary']}]({bug['reference']})",
-        f"{len(runs)} of {options.seeds}",
-        size,
-        f"{len(fixed_runs)} of {decided} in {bug['fixed']}",
+        f"{len(findings)} of {options.seeds}",
+        findings[first]["minimized"] if findings else "",
+        ", ".join(pattern for pattern, _ in patterns.most_common()),
     ]
     print("|", " | ".join(cells), "|", flush=True)
-    return decided > 0 and not fixed_runs
+    return fixed_status != INCOMPLETE and not fixed_finding
 
 def run_example(name, bug, version):
     flags = ["--sim", "--faults=-", *bug["example"]["flags"].split(), *node_flags(bug, version)]
-    status, results = swelkie("test", *flags, stdin=bug["example"]["schedule"])
+    schedule = bug["example"]["schedule"]
+    process = subprocess.run(command("test", *flags), input=schedule, capture_output=True, text=True)
+    if process.returncode not in (0, 1, INCOMPLETE):
+        sys.exit(f"error: `swelkie test` exited with {process.returncode}\n{process.stderr}")
+
+    results = json.loads(process.stdout)
     causes = [cause["key"] for cause in results["causes"]]
     print(f"{name}, {version}:", results["validity"], *causes, flush=True)
-    return status, causes
+    return process.returncode, causes
 
 def check_example(name, bug):
     """Return whether the example shows the bug, and is valid with the fixed version."""
@@ -109,7 +125,7 @@ def check_example(name, bug):
 parser = argparse.ArgumentParser(description=__doc__)
 parser.add_argument("swelkie", help="measure this binary")
 parser.add_argument("filter", nargs="?", default="", help="select the bugs whose names match")
-parser.add_argument("--seeds", type=int, default=5, help="hunt this many times in each version")
+parser.add_argument("--seeds", type=int, default=5, help="hunt this many times for each bug")
 parser.add_argument("--hunt-flags", default="", help="add flags, as in --hunt-flags='--budget 20s'")
 parser.add_argument("--profile", default="release", help="build adapters with this Cargo profile")
 parser.add_argument("--examples", action="store_true", help="run each bug's example, and no hunts")
@@ -121,7 +137,7 @@ if not bugs:
     parser.error(f"no bug matches `{options.filter}`")
 
 if not options.examples:
-    print("| Library | Bug | Found | Median minimized run (faults, operations) | After the fix |")
+    print("| Library | Bug | Found | Minimized run | Found by |")
     print("|---|---|---|---|---|")
 check = check_example if options.examples else measure
 if failed := [name for name, bug in bugs.items() if not check(name, bug)]:

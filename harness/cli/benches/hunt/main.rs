@@ -111,8 +111,8 @@ fn main() -> Result<()> {
     let cases = options.cases();
     ensure!(!cases.is_empty(), "no case matches `{}`", options.filter);
 
-    println!("| Case | Found | Median CPU time | Median minimized run |");
-    println!("|---|---|---|---|");
+    println!("| Case | Found | Median CPU time | Median minimized run | Found by |");
+    println!("|---|---|---|---|---|");
 
     let mut all_hunts = Vec::new();
     for case in cases {
@@ -134,7 +134,17 @@ fn print_row(name: &str, hunts: &[Hunt]) {
     let found = hunts.iter().filter(|hunt| hunt.cause.is_some()).count();
     let time = median_time(hunts).map_or(String::new(), |seconds| format!("{seconds:.1} s"));
     let size = median_size(hunts).map_or(String::new(), |size| size.to_string());
-    println!("| {name} | {found} of {} | {time} | {size} |", hunts.len());
+    let patterns = hunts
+        .iter()
+        .filter_map(|hunt| hunt.pattern.as_ref())
+        .sorted()
+        .dedup_with_count()
+        .map(|(count, pattern)| format!("{count} {pattern}"))
+        .join(", ");
+    println!(
+        "| {name} | {found} of {} | {time} | {size} | {patterns} |",
+        hunts.len()
+    );
 }
 
 /// Returns the median CPU seconds until a finding, or `None` if that hunt missed the bug. A miss

@@ -23,6 +23,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 pub(crate) struct Hunt {
     /// The key of the first finding, or `None` after a miss.
     pub(crate) cause: Option<String>,
+    /// The scenario or the shape of the run with that finding.
+    pub(crate) pattern: Option<String>,
     /// The CPU time of Swelkie and the nodes, until the finding or the end of the budget.
     pub(crate) cpu_seconds: f64,
     /// The size of the finding after shrinking, if shrinking was requested.
@@ -83,6 +85,7 @@ pub(crate) fn hunt(case: &Case, seed: u64, options: &Options) -> Result<Hunt> {
 
         let hunt = Hunt {
             cause: first_cause(&sandbox.read("stderr")?),
+            pattern: None,
             cpu_seconds: cpu_seconds(&child)?,
             minimized: None,
         };
@@ -91,10 +94,12 @@ pub(crate) fn hunt(case: &Case, seed: u64, options: &Options) -> Result<Hunt> {
         }
     };
     terminate(child)?;
+    if hunt.cause.is_none() {
+        return Ok(hunt);
+    }
 
-    if let Some(budget) = options.shrink
-        && hunt.cause.is_some()
-    {
+    hunt.pattern = Some(sandbox.printed("/findings/0/pattern")?);
+    if let Some(budget) = options.shrink {
         let run = sandbox.printed_path("/findings/0/run/directory")?;
         let minimized = sandbox.shrink(run, budget)?;
         hunt.minimized = Some(read_size(&minimized)?);
@@ -134,13 +139,17 @@ impl Sandbox {
         Ok(fs::read_to_string(self.directory.path().join(name))?)
     }
 
-    /// Returns the path at `pointer` in the JSON that the latest command printed.
-    fn printed_path(&self, pointer: &str) -> Result<PathBuf> {
+    /// Returns the string at `pointer` in the JSON that the latest command printed.
+    fn printed(&self, pointer: &str) -> Result<String> {
         let json: Value = serde_json::from_str(&self.read("stdout")?).unwrap_or_default();
         match json.pointer(pointer).and_then(Value::as_str) {
-            Some(path) => Ok(self.directory.path().join(path)),
+            Some(text) => Ok(text.to_owned()),
             None => bail!("swelkie printed no {pointer}:\n{}", self.read("stderr")?),
         }
+    }
+
+    fn printed_path(&self, pointer: &str) -> Result<PathBuf> {
+        Ok(self.directory.path().join(self.printed(pointer)?))
     }
 
     /// Shrinks the stored `run` for at most `budget` CPU seconds. Returns the directory of the

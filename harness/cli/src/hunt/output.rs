@@ -248,6 +248,7 @@ fn finding_json(finding: &Finding, text: &HuntFinding) -> Value {
     json!({
         "cause": finding.cause(),
         "runs": finding.run_count(),
+        "pattern": finding.pattern,
         "original": finding.original_size,
         "minimized": finding.minimized_size,
         "shrink_command": text.shrink_command,

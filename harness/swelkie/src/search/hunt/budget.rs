@@ -70,16 +70,17 @@ fn predicted_events(run: &RunSpec, cost: Cost) -> f64 {
     cost.startup as f64 + per_second * seconds + EVENTS_PER_OPERATION * rate * time_limit
 }
 
-/// Returns `true` if a run without clients was cut short because its nodes were far busier than
-/// without faults, rather than because the run was long.
+/// Returns `true` if a run was cut short because its nodes were far busier than without faults,
+/// rather than because the run was long.
 pub(super) fn is_storm(report: &Report, cost: Cost) -> bool {
     let events = report.run.events;
     let starts = 1 + report.metrics.count_of("nodes.restarts");
     let seconds = report.milestones.end.since(Time::ZERO).as_secs_f64();
-    let usual = (starts * cost.startup) as f64 + seconds * cost.per_second as f64;
-    events.exceeded_limit.is_some()
-        && !report.spec.has_operations()
-        && events.total as f64 > TOLERANCE * usual
+    let operations = report.metrics.count_of("ops.count");
+    let usual = (starts * cost.startup) as f64
+        + seconds * cost.per_second as f64
+        + EVENTS_PER_OPERATION * operations as f64;
+    events.exceeded_limit.is_some() && events.total as f64 > TOLERANCE * usual
 }
 
 /// Returns the recovery time that confirms a failure to converge. An expensive run gets less.

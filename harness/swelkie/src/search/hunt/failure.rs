@@ -224,19 +224,22 @@ impl Failure {
         }
     }
 
+    /// Returns `true` if the hazard was probably a coincidence, provided that the failure also occurs
+    /// without it. Removing link faults changes the course of a run, which can hide any rare failure.
+    pub(super) fn has_doubtful_hazard(&self) -> bool {
+        matches!(
+            self.hazard,
+            Some(Hazard::Duplication | Hazard::ServiceFault)
+        )
+    }
+
     /// Returns `true` if this failure is probably the bug that `other` describes at least as well.
     pub(super) fn is_symptom_of(&self, other: &Failure) -> bool {
         if self.is_graver_than(other) {
             return false;
         }
 
-        // Removing link faults changes the course of a run, which can hide any rare failure. If the
-        // same failure also occurred without them, they were probably a coincidence.
-        let is_on_links = matches!(
-            self.hazard,
-            Some(Hazard::Duplication | Hazard::ServiceFault)
-        );
-        let is_coincidence = is_on_links && other.hazard.is_none();
+        let is_coincidence = self.has_doubtful_hazard() && other.hazard.is_none();
         let is_same_crash = self.crash.is_some() && self.crash == other.crash;
         is_same_crash || ((self.hazard == other.hazard || is_coincidence) && self.resembles(other))
     }

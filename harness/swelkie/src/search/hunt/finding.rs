@@ -13,6 +13,7 @@ use swelkie_store::report::Report;
 use super::HuntReport;
 use super::failure::Failure;
 use super::hazard::Hazard;
+use super::hunter::as_judged;
 use super::leads::{Lead, RunId};
 use super::ordering::OrderExperiment;
 use crate::error::RunError;
@@ -37,6 +38,8 @@ pub struct Finding {
     pub(super) first_run: RunId,
     /// The runs with this cause.
     pub(super) runs: BTreeSet<RunId>,
+    /// The name of the scenario or the shape of the first run, such as `bridge`.
+    pub pattern: String,
     /// A description of the size of the first run, such as `7 faults, 5 nodes, 200 operations`.
     pub original_size: String,
     /// A description of the size of the minimized run.
@@ -163,10 +166,12 @@ impl Investigator<'_> {
                 false
             });
 
+        let RunId { stage, seed } = lead.first_run;
         hunt.findings.push(Finding {
             failure: lead.failure.clone(),
             first_run: lead.first_run,
             runs: lead.runs.clone(),
+            pattern: self.swarm.draw(self.stages[stage], seed).pattern.to_owned(),
             original_size: shrunk.original.to_string(),
             minimized_size: shrunk.minimized.to_string(),
             is_minimized: shrunk.is_complete,
@@ -211,9 +216,8 @@ impl Investigator<'_> {
         file: PathBuf,
     ) -> Result<(Shrunk, Option<RunError>), RunError> {
         let run = lead.first_run;
-        let mut spec = self.swarm.draw(self.stages[run.stage], run.seed).spec;
-        // The search may have extended the drawn time.
-        spec.recovery = lead.report.spec.recovery;
+        let drawn = self.swarm.draw(self.stages[run.stage], run.seed).spec;
+        let mut spec = as_judged(drawn, &lead.report);
         if lead.failure.is_dead_thread() {
             spec.strict = Some(true);
         }

@@ -15,6 +15,7 @@ use swelkie_protocol::units::short_duration;
 use swelkie_spec::RunSpec;
 use swelkie_store::ExitStatus;
 use swelkie_store::report::{Report, Warning, WarningKind};
+use tracing::info;
 
 use super::budget::{MIN_RECOVERY_FACTOR, SearchBudget, event_limit, is_storm, long_recovery};
 use super::failure::Failure;
@@ -27,7 +28,7 @@ use crate::run::Watcher;
 use crate::search::coverage::Coverage;
 use crate::search::observer::{Event, Observer, StopWatcher};
 use crate::search::shrink::{FailingRun, Setup};
-use crate::search::swarm::{Stage, Swarm};
+use crate::search::swarm::{Draw, Stage, Swarm};
 use crate::search::trial::{Rules, run_trial_with};
 use crate::suite::{Executor, RunResult, TestCase, lock};
 
@@ -193,6 +194,10 @@ impl<'a> Hunter<'a> {
         }
     }
 
+    fn event_limit(&self, spec: &RunSpec) -> Option<u64> {
+        event_limit(spec, self.swarm.profile.cost, self.budget.requested)
+    }
+
     fn run_trial(
         &self,
         spec: RunSpec,
@@ -222,39 +227,64 @@ impl<'a> Hunter<'a> {
         Ok(report)
     }
 
-    /// Executes a run, with as much time to recover as it takes to judge it. Returns the report that
-    /// counts, and its failures.
-    ///
-    /// A cluster that has not converged may cause a growing storm, so that no long run of it ends.
-    /// Such a cluster is not waiting for a slow timer, and a shorter run serves as the evidence.
+    /// Executes a run, with the latency and the time to recover that it takes to judge it. Returns
+    /// the report that counts, and its failures.
     fn judge(
         &self,
         mut spec: RunSpec,
+        max_events: Option<u64>,
         watcher: &mut dyn Watcher,
     ) -> Result<(Report, Vec<Failure>), RunError> {
-        let (report, failures) = self.run_patiently(spec.clone(), watcher)?;
-        let end = report.milestones.end;
-        let waited = end.since(report.milestones.settled.unwrap_or(end));
-        let recovery = Duration::from_secs_f64(self.swarm.min_recovery().ceil());
-        let is_diverging = failures.is_empty()
-            && self.swarm.given.recovery.is_none()
-            && waited > recovery
-            && is_storm(&report, self.swarm.profile.cost);
-        if !is_diverging {
+        let (report, failures) = self.run_patiently(spec.clone(), max_events, watcher)?;
+        if !failures.is_empty() || !is_storm(&report, self.swarm.profile.cost) {
             return Ok((report, failures));
         }
 
-        spec.recovery = Some(recovery);
-        let shorter = self.run_trial(spec, report.run.events.exceeded_limit, watcher)?;
-        let mut lasting = Failure::reportable(&shorter);
-        lasting.retain(|failure| report.causes.iter().any(|cause| cause.key == failure.key));
-        if lasting.is_empty() {
-            return Ok((report, failures));
+        // Messages that cause each other make fewer rounds on a slower network.
+        let mut storm = report.clone();
+        if self.swarm.given.latency.is_none() {
+            spec.latency = Some(self.swarm.max_latency());
+            let (slower, failures) = self.run_patiently(spec.clone(), max_events, watcher)?;
+            if !failures.is_empty() {
+                return Ok((slower, failures));
+            }
+            storm = slower;
         }
+
+        let evidence = self.end_storm_early(spec, &storm, watcher)?;
+        Ok(evidence.unwrap_or((report, failures)))
+    }
+
+    /// Repeats a run without clients that was cut short by a `storm` late in its recovery. Returns
+    /// a run that ends before the cut, and the failures that both have, if there are any.
+    ///
+    /// A cluster that has not converged may cause a growing storm, so that no long run of it ends.
+    /// Such a cluster is not waiting for a slow timer.
+    fn end_storm_early(
+        &self,
+        mut spec: RunSpec,
+        storm: &Report,
+        watcher: &mut dyn Watcher,
+    ) -> Result<Option<(Report, Vec<Failure>)>, RunError> {
+        let end = storm.milestones.end;
+        let waited = end.since(storm.milestones.settled.unwrap_or(end));
+        let recovery = Duration::from_secs_f64(self.swarm.min_recovery().ceil());
+        let is_diverging = !spec.has_operations()
+            && self.swarm.given.recovery.is_none()
+            && waited > recovery
+            && is_storm(storm, self.swarm.profile.cost);
+        if !is_diverging {
+            return Ok(None);
+        }
+
+        spec.recovery = Some(recovery);
+        let shorter = self.run_trial(spec, storm.run.events.exceeded_limit, watcher)?;
+        let mut lasting = Failure::reportable(&shorter);
+        lasting.retain(|failure| storm.causes.iter().any(|cause| cause.key == failure.key));
         for failure in &mut lasting {
             failure.outlasted_recovery = Some(waited);
         }
-        Ok((shorter, lasting))
+        Ok((!lasting.is_empty()).then_some((shorter, lasting)))
     }
 
     /// Executes a run, and repeats it with a longer recovery if the nodes may only be late. Returns
@@ -262,9 +292,9 @@ impl<'a> Hunter<'a> {
     fn run_patiently(
         &self,
         mut spec: RunSpec,
+        max_events: Option<u64>,
         watcher: &mut dyn Watcher,
     ) -> Result<(Report, Vec<Failure>), RunError> {
-        let max_events = event_limit(&spec, self.swarm.profile.cost, self.budget.requested);
         let report = self.run_trial(spec.clone(), max_events, watcher)?;
         let mut failures = Failure::reportable(&report);
 
@@ -323,17 +353,18 @@ impl<'a> Hunter<'a> {
         watcher: &mut dyn Watcher,
     ) -> Result<(Report, Vec<Failure>), RunError> {
         let stage = self.stages[run.stage];
-        let mut spec = self.swarm.draw(stage, run.seed).spec;
-        let (mut report, failures) = self.judge(spec.clone(), watcher)?;
+        let Draw { spec, pattern, .. } = self.swarm.draw(stage, run.seed);
+        let (mut report, failures) = self.judge(spec.clone(), self.event_limit(&spec), watcher)?;
         report
             .warnings
             .retain(|warning| self.concerns_user(warning.kind, stage));
+        info!(seed = run.seed, pattern, events = report.run.events.total, result = ?report.headline, "drawn run finished");
 
         if failures.is_empty() {
             return Ok((report, failures));
         }
 
-        spec.recovery = report.spec.recovery;
+        let spec = as_judged(spec, &report);
         let setup = Setup::from_plan(&Plan::with_harness(&spec, self.harness)?);
         self.find_hazards(FailingRun { setup, report }, failures, watcher)
     }
@@ -359,7 +390,9 @@ impl<'a> Hunter<'a> {
                 continue;
             };
 
-            let (control, _) = self.judge(harmless.trial_spec(), watcher)?;
+            let spec = harmless.trial_spec();
+            let max_events = self.event_limit(&spec);
+            let (control, _) = self.judge(spec, max_events, watcher)?;
             match control.exit_status {
                 ExitStatus::Success | ExitStatus::Failure | ExitStatus::Inconclusive => {
                     attribute_to_hazard(&mut failures, hazard, &control);
@@ -446,6 +479,15 @@ impl<'a> Hunter<'a> {
     }
 }
 
+/// Returns a `drawn` run with the changes under which the search has produced its `report`.
+pub(super) fn as_judged(drawn: RunSpec, report: &Report) -> RunSpec {
+    RunSpec {
+        recovery: report.spec.recovery,
+        latency: report.spec.latency,
+        ..drawn
+    }
+}
+
 /// Marks the `failures` that do not occur in `control`, the same run without `hazard`.
 fn attribute_to_hazard(failures: &mut [Failure], hazard: Hazard, control: &Report) {
     for failure in failures {
@@ -509,16 +551,22 @@ mod tests {
     use super::*;
     use crate::search::profile::Profile;
 
-    #[test]
-    fn run_with_too_many_events_is_undecided() {
-        // This run would lose values if it reached its end.
-        let given = &RunSpec::builder("broadcast")
-            .builtin("broken-never-gossip")
-            .sim(true)
-            .seed(7)
-            .build();
+    /// A node that bounces a message off its peer forever, and asserts its argument as it exits.
+    const BOUNCER: &str = r#"
+        $| = 1;
+        while (<STDIN>) {
+            my ($me, $from, $id) = (/"dest":"(\w+)"/, /"src":"(\w+)"/, /"msg_id":(\d+)/);
+            my $peer = $me eq "n0" ? "n1" : "n0";
+            print qq({"src":"$me","dest":"$from","body":{"type":"init_ok","in_reply_to":$id}}\n) if /init/;
+            print qq({"src":"$me","dest":"$peer","body":{"type":"ball"}}\n);
+        }
+        print STDERR qq({"assert":"always","name":"converged","ok":$ARGV[0]}\n);
+    "#;
+
+    /// Judges a `drawn` run in a hunt without options.
+    fn judge(drawn: RunSpec, max_events: u64) -> (Report, Vec<Failure>) {
         let swarm = Swarm {
-            given,
+            given: &RunSpec::default(),
             profile: &Profile::default(),
         };
         let harness = Harness::default();
@@ -527,10 +575,44 @@ mod tests {
             requested: Duration::ZERO,
         };
         let hunter = Hunter::new(swarm, &[], &harness, budget, false, &());
+        hunter.judge(drawn, Some(max_events), &mut ()).unwrap()
+    }
 
-        let report = hunter.run_trial(given.clone(), Some(100), &mut ()).unwrap();
+    #[test]
+    fn run_with_too_many_events_is_undecided() {
+        // This run would lose values if it reached its end.
+        let drawn = RunSpec::builder("broadcast")
+            .builtin("broken-never-gossip")
+            .sim(true)
+            .seed(7)
+            .build();
+
+        let (report, _) = judge(drawn, 100);
         assert_eq!(report.exit_status, ExitStatus::Inconclusive);
         assert_eq!(report.headline, "too many events with seed 7");
         assert_eq!(report.run.events.total, 101);
+    }
+
+    #[test]
+    #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+    fn storm_hides_no_failure_and_is_none() {
+        for (has_converged, expected) in [
+            ("false", ExitStatus::Failure),
+            ("true", ExitStatus::Inconclusive),
+        ] {
+            let drawn = RunSpec::builder("none")
+                .bin("perl")
+                .args(["-e", BOUNCER, has_converged])
+                .sim(true)
+                .seed(1)
+                .node_count(2)
+                .latency(Duration::from_millis(1))
+                .time_limit(Duration::from_secs(1))
+                .recovery(Duration::from_secs(100))
+                .build();
+
+            let (report, _) = judge(drawn, 8000);
+            assert_eq!(report.exit_status, expected, "{}", report.headline);
+        }
     }
 }

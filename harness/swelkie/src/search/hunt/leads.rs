@@ -48,7 +48,15 @@ pub(super) fn record(
         consequences.extend(losses.map(|failure| failure.key));
     }
 
-    for failure in failures {
+    for mut failure in failures {
+        // A coincidence must not make the rest of the search avoid the hazard.
+        let is_known_without_hazard = leads.iter().any(|lead| {
+            lead.first_run < run && lead.failure.key == failure.key && lead.failure.hazard.is_none()
+        });
+        if failure.has_doubtful_hazard() && is_known_without_hazard {
+            failure.hazard = None;
+        }
+
         let symptoms = if failure.is_process_crash() {
             consequences.clone()
         } else {
@@ -204,6 +212,7 @@ mod tests {
     use swelkie_store::report::RunInfo;
 
     use super::*;
+    use crate::search::Hazard;
 
     /// Returns the kinds in each finding, given those in each run. The first run has no faults.
     fn findings(runs: &[&str]) -> Vec<String> {
@@ -249,6 +258,19 @@ mod tests {
             findings(&["duplicate", "duplicate lost"]),
             ["duplicate", "lost"]
         );
+    }
+
+    #[test]
+    fn known_failure_is_no_reason_to_avoid_a_hazard() {
+        let report = Report::in_progress(RunSpec::default(), RunInfo::default());
+        let mut leads = Vec::new();
+        for (seed, hazard) in [(1, None), (2, Some(Hazard::Duplication))] {
+            let mut failure = Failure::of_kind("lost");
+            failure.hazard = hazard;
+            let run = RunId { stage: 1, seed };
+            record(&mut leads, vec![failure], run, &report, Duration::ZERO);
+        }
+        assert!(leads.iter().map(|lead| lead.failure.hazard).eq([None]));
     }
 
     #[test]

@@ -28,6 +28,8 @@ pub(super) const ATTEMPTS: u64 = 3;
 const MAX_EVENT_GROWTH: u64 = 3;
 /// The number of events that any candidate may have.
 const MIN_EVENT_LIMIT: u64 = 50_000;
+/// The factor by which those limits grow when a candidate is confirmed with a longer wait.
+const MAX_RERUN_GROWTH: u64 = 10;
 
 /// The runs of one search for a smaller run that fails with a given cause.
 ///
@@ -202,8 +204,13 @@ impl<'a> Trials<'a> {
 
     /// Returns the report of a run, if the run completes and shows the cause.
     fn rerun(&self, spec: RunSpec, watcher: &mut dyn Watcher) -> Option<Report> {
-        let report = self.accept(run_trial(spec, self.harness, watcher))?;
-        shows_cause(&report, self.cause).then_some(report)
+        let rules = Rules {
+            max_events: self.max_events.map(|limit| limit * MAX_RERUN_GROWTH),
+            ..Rules::default()
+        };
+        let report = self.accept(run_trial_with(spec, rules, self.harness, watcher))?;
+        let is_complete = report.run.events.exceeded_limit.is_none();
+        (is_complete && shows_cause(&report, self.cause)).then_some(report)
     }
 
     /// Reruns `setup` to confirm the failure, preferring simulation if the failure occurs there.

@@ -69,6 +69,26 @@ pub(super) enum Shape {
     Scenario(Scenario),
 }
 
+impl Shape {
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Shape::Steady => "steady",
+            Shape::Brief => "brief",
+            Shape::Burst => "burst",
+            Shape::Bulk => "bulk",
+            Shape::LongOutage => "long-outage",
+            Shape::Scenario(Scenario::Bridge { .. }) => "bridge",
+            Shape::Scenario(Scenario::CrashLoop { .. }) => "crash-loop",
+            Shape::Scenario(Scenario::Churn { .. }) => "churn",
+            Shape::Scenario(Scenario::Cascade { .. }) => "cascade",
+            Shape::Scenario(Scenario::Flapping { .. }) => "flapping",
+            Shape::Scenario(Scenario::Jitter) => "jitter",
+            Shape::Scenario(Scenario::LateResponses { .. }) => "late-responses",
+            Shape::Scenario(Scenario::DoubleFault { .. }) => "double-fault",
+        }
+    }
+}
+
 /// The drawn parameters of a run, other than its faults.
 pub(super) struct Load {
     pub shape: Shape,
@@ -264,6 +284,11 @@ impl Swarm<'_> {
             latency: extent.latency,
             fault_scale,
         }
+    }
+
+    /// Returns the highest mean latency that a run may be drawn with.
+    pub(in crate::search) fn max_latency(self) -> Duration {
+        round_time(LATENCY_SCALES.end * self.message_scale())
     }
 
     /// Returns the timeout for the requests of a slow node, or `None` to keep the default.

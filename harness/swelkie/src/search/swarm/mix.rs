@@ -206,6 +206,8 @@ fn suits(kind: FaultKind, run: &Setting) -> bool {
         Duplicate => run.nodes.len() > SMALL_CLUSTER,
         // A sequence number wraps if there are many operations while the clock is behind.
         Clock => run.shape == Shape::Bulk,
+        // Outages cause elections and repairs, of which loss then leaves any step unfinished.
+        Loss => !matches!(run.shape, Shape::Scenario(_)),
         // A node may drop what it has acknowledged if an older request arrives late.
         Reorder => matches!(run.shape, Shape::Scenario(Scenario::DoubleFault { .. })),
         _ => false,

@@ -18,8 +18,7 @@
 //!
 //! A correct node must pass every run. Conditions that outlast the final heal (latency and disk
 //! latency) therefore stay far below the time scale, link faults spare clients other than adapters,
-//! clock rates stay
-//! within 5%, and no fault wipes a disk.
+//! clock rates stay within 5%, and no fault wipes a disk.
 
 mod adapters;
 mod disk;
@@ -139,6 +138,8 @@ pub(super) struct Draw {
     pub kinds: Vec<FaultKind>,
     /// `true` if the run has a fault between nodes and services.
     pub has_service_fault: bool,
+    /// The name of the scenario or the shape of the run, for display.
+    pub pattern: &'static str,
 }
 
 /// The inputs that all runs of a hunt are drawn from.
@@ -176,6 +177,12 @@ impl Swarm<'_> {
             _ => self.draw_mix(stage, &setting, rng),
         };
 
+        let pattern = match (stage, &operator) {
+            (Stage::FaultFree | Stage::Single(_), _) => "simple",
+            (Stage::Swarm, Some(operator)) if operator.is_alone => "operator",
+            (Stage::Swarm, _) => load.shape.name(),
+        };
+
         let mut spec = self.draw_options(stage, &load, &mix, nodes.len(), rng);
         spec.seed = Some(Seed(seed));
 
@@ -202,6 +209,7 @@ impl Swarm<'_> {
                 spec,
                 kinds,
                 has_service_fault,
+                pattern,
             };
         }
 
@@ -224,6 +232,7 @@ impl Swarm<'_> {
             spec,
             kinds,
             has_service_fault,
+            pattern,
         }
     }
 

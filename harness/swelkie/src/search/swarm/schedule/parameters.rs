@@ -12,7 +12,7 @@ use super::{MAX_CLOCK_STEP, ScheduleBuilder};
 use crate::search::swarm::random::{log_uniform, pick, round_time};
 
 // The ranges of the faults' parameters. A name ends with the unit, where a scale is a time scale.
-const LOSS_PERCENT: Range<f64> = 5.0..70.0;
+const LOSS_PERCENT: Range<f64> = 12.0..60.0;
 const DUPLICATE_PERCENT: Range<f64> = 30.0..100.0;
 const REORDER_PERCENT: Range<f64> = 5.0..70.0;
 const REORDER_DELAY_SCALES: Range<f64> = 0.2..6.0;
