@@ -277,7 +277,7 @@ fn check_examples(is_selected: fn(&Example) -> bool) -> usize {
 
 #[test]
 fn links_resolve_and_summary_is_complete() {
-    let link = Regex::new(r"\]\(([^)#:]+)\)").unwrap();
+    let link = Regex::new(r"\]\(([^)#:]+)[)#]").unwrap();
     let source = Regex::new(r"\b(harness|workloads|checkers)/[\w./-]*").unwrap();
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let pages = pages();

@@ -127,6 +127,43 @@ fn lost_is_not_shrunk_to_late() {
     let finding = &report.findings[0];
     assert_eq!(finding.report.faults.len(), 2);
     assert_ne!(finding.minimized_size, finding.original_size);
+    assert!(finding.report.spec.recovery > Some(Duration::from_secs(60)));
+}
+
+/// An echo server that fails in the same way for two reasons: after a restart, and without a peer.
+#[derive(Default)]
+struct NeedsPeer {
+    is_broken: bool,
+}
+
+impl Node for NeedsPeer {
+    fn init(&mut self, members: &[NodeId], cx: &mut Context) {
+        self.is_broken = members.len() < 2 || cx.stored().next().is_some();
+        cx.store(&Value::Null);
+        cx.sync();
+    }
+
+    fn receive(&mut self, message: &Message, cx: &mut Context) {
+        let mut body: Value = message.body.parse().unwrap();
+        if self.is_broken {
+            body["echo"] = "wrong".into();
+        }
+        cx.reply(message, &json!({"type": "echo_ok", "echo": body["echo"]}));
+    }
+}
+
+#[test]
+fn cluster_is_not_shrunk_to_one_that_never_works() {
+    let store = tempfile::tempdir().unwrap();
+    let options = options::<NeedsPeer>();
+    let mut spec = restarts(1).node_count(3).store(store.path()).build();
+    spec.workload = Some("echo".into());
+    let report = options.harness.run(&spec).unwrap();
+
+    let stored = Archive::open(&report.run.directory.unwrap()).unwrap();
+    let shrunk = search::shrink(&stored, &options.harness, &options.search, &()).unwrap();
+    assert_eq!(shrunk.spec.nodes().len(), 2);
+    assert_eq!(shrunk.minimized.report.faults.len(), 1);
 }
 
 #[test]

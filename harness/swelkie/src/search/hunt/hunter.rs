@@ -27,7 +27,7 @@ use crate::plan::Plan;
 use crate::run::Watcher;
 use crate::search::coverage::Coverage;
 use crate::search::observer::{Event, Observer, StopWatcher};
-use crate::search::shrink::{FailingRun, Setup};
+use crate::search::shrink::{FailingRun, Setup, shows_cause};
 use crate::search::swarm::{Draw, Stage, Swarm};
 use crate::search::trial::{Rules, run_trial_with};
 use crate::suite::{Executor, RunResult, TestCase, lock};
@@ -217,8 +217,13 @@ impl<'a> Hunter<'a> {
             report.validity = Validity::Unknown;
             report.exit_status = ExitStatus::Inconclusive;
             report.headline = format!("too many events with seed {}", report.spec.seed().0);
+            let remark = if is_storm(&report, self.swarm.profile.cost) {
+                "the nodes were far busier than without faults"
+            } else {
+                "a much larger --budget allows more"
+            };
             let text = format!(
-                "a run was cut short at {}, after {} events; a much larger --budget allows more",
+                "a run was cut short at {}, after {} events; {remark}",
                 report.milestones.end,
                 grouped(limit)
             );
@@ -282,7 +287,7 @@ impl<'a> Hunter<'a> {
         let mut lasting = Failure::reportable(&shorter);
         lasting.retain(|failure| storm.causes.iter().any(|cause| cause.key == failure.key));
         for failure in &mut lasting {
-            failure.outlasted_recovery = Some(waited);
+            failure.outlasted_recovery = Some(Duration::from_secs(waited.as_secs()));
         }
         Ok((!lasting.is_empty()).then_some((shorter, lasting)))
     }
@@ -323,7 +328,7 @@ impl<'a> Hunter<'a> {
         let mut longer = self.run_trial(spec, Some(longer_limit), &mut watcher)?;
 
         // Prefer the shorter run, which is faster to shrink.
-        failures.retain(|failure| !failure.may_be_late || failure.occurs_in(&longer));
+        failures.retain(|failure| !failure.may_be_late || shows_cause(&longer, &failure.key));
         for failure in failures.iter_mut().filter(|failure| failure.may_be_late) {
             failure.outlasted_recovery = Some(recovery);
         }
@@ -552,6 +557,7 @@ mod tests {
     use crate::search::profile::Profile;
 
     /// A node that bounces a message off its peer forever, and asserts its argument as it exits.
+    #[cfg(has_tracer)]
     const BOUNCER: &str = r#"
         $| = 1;
         while (<STDIN>) {
@@ -594,7 +600,8 @@ mod tests {
     }
 
     #[test]
-    #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+    #[cfg(has_tracer)]
+    #[ignore = "needs Perl"]
     fn storm_hides_no_failure_and_is_none() {
         for (has_converged, expected) in [
             ("false", ExitStatus::Failure),
@@ -606,7 +613,7 @@ mod tests {
                 .sim(true)
                 .seed(1)
                 .node_count(2)
-                .latency(Duration::from_millis(1))
+                .latency(swelkie_network::Latency::constant(Duration::from_millis(1)))
                 .time_limit(Duration::from_secs(1))
                 .recovery(Duration::from_secs(100))
                 .build();

@@ -23,9 +23,9 @@ use super::outage::{Attempt, Outage, Service, local_operations, rejects_requests
 use super::{Cost, MIN_TIMER_INTERVALS, Profile, median};
 use crate::error::{RunError, UsageError};
 use crate::harness::Harness;
-use crate::plan::Plan;
+
 use crate::run::Watcher;
-use crate::search::trial::run_trial;
+use crate::search::trial::{Rules, run_trial_with};
 
 /// The factor by which the time limit grows when a run that showed too little is repeated.
 const RETRY_TIME_FACTOR: u32 = 6;
@@ -49,6 +49,11 @@ const RECOVERY_RUN_TIME_DIVISOR: u32 = 4;
 const MAX_RECOVERY_SCALES: u32 = 600;
 /// The longest recovery that a profile waits for in a live run, whatever the time scale.
 pub(in crate::search) const MAX_LIVE_RECOVERY: Duration = Duration::from_secs(120);
+
+/// The factor by which a run with faults may have more events than its length explains.
+const MAX_EVENT_GROWTH: u64 = 5;
+/// The number of further events that such a run may have, which allows for its operations.
+const SPARE_EVENTS: u64 = 300_000;
 
 /// The behavior of a cluster without faults.
 pub(super) struct Baseline {
@@ -110,6 +115,8 @@ pub(super) struct Calibration<'a> {
     /// The run without faults, from which the other runs are derived.
     fault_free: RunSpec,
     delays: Delays,
+    /// The cost of the run without faults, once it is known.
+    cost: Option<Cost>,
     harness: &'a Harness,
     watcher: &'a mut dyn Watcher,
 }
@@ -141,6 +148,7 @@ impl<'a> Calibration<'a> {
             given,
             fault_free,
             delays,
+            cost: None,
             harness,
             watcher,
         })
@@ -184,13 +192,15 @@ impl<'a> Calibration<'a> {
         );
 
         let startup_time = records.startup_time(patience(&response_times));
+        let cost = records.cost(startup_time);
+        self.cost = Some(cost);
         Ok(Baseline {
             exit_status: records.exit_status,
             is_working: records.has_reached_limit && has_no_violation,
             startup_time,
             response_times,
             rejects_requests: rejects_requests(&records.attempts),
-            cost: records.cost(startup_time),
+            cost,
             local_operations,
             logs: records.logs,
             is_diskless: self.fault_free.has_programs() && !records.uses_disk,
@@ -304,7 +314,8 @@ impl<'a> Calibration<'a> {
             spec.recovery = Some(MAX_LIVE_RECOVERY);
         }
 
-        let milestones = run_trial(spec, self.harness, self.watcher)?.milestones;
+        let rules = self.rules(&spec);
+        let milestones = run_trial_with(spec, rules, self.harness, self.watcher)?.milestones;
         Ok(match (milestones.healed, milestones.recovered) {
             (Some(healed), Some(recovered)) => recovered.since(healed),
             _ => Duration::ZERO,
@@ -320,13 +331,33 @@ impl<'a> Calibration<'a> {
         }
     }
 
+    /// Returns rules that end a run if its faults cause a storm of messages between programs.
+    fn rules(&self, spec: &RunSpec) -> Rules {
+        let mut rules = Rules::default();
+        if let Some(cost) = self.cost
+            && spec.simulates_programs()
+        {
+            let seconds = (spec.time_limit() + spec.recovery().timeout).as_secs();
+            let usual = cost.per_second.saturating_mul(seconds).max(cost.total);
+            rules.max_events = Some(
+                usual
+                    .saturating_mul(MAX_EVENT_GROWTH)
+                    .saturating_add(SPARE_EVENTS),
+            );
+        }
+        rules
+    }
+
     /// Executes a run in a temporary store, and reads its records.
     fn run(&mut self, mut spec: RunSpec) -> Result<Records, RunError> {
         let store = tempfile::tempdir()?;
         spec.store = Some(store.path().to_owned());
         spec.keep = Some(Keep::All);
         spec.no_report = Some(true);
-        let report = Plan::with_harness(&spec, self.harness)?.run(self.watcher)?;
+        let report = self
+            .rules(&spec)
+            .plan(&spec, self.harness)?
+            .run(self.watcher)?;
 
         let directory = report.run.directory.clone();
         let directory = directory.unwrap_or_else(|| store.path().to_owned());

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufRead};
 use std::time::Duration;
 
+use itertools::Itertools as _;
 use swelkie_engine::journal::SegmentKind;
 use swelkie_engine::listed_actions;
 use swelkie_faults::Request;
@@ -12,7 +13,7 @@ use swelkie_spec::RunSpec;
 use swelkie_store::journal::{Event, InFlight, Lines, Record, SentMessage};
 
 use super::MessageRole;
-use super::kinds::{MessageKind, Segment, TagOffsets};
+use super::kinds::{MessageKind, Segment, TagOffsets, Transmission};
 
 /// The maximum number of message types that one run contributes.
 const MAX_TYPES: usize = 64;
@@ -23,6 +24,11 @@ const MAX_TYPE_LENGTH: usize = 64;
 const REACTION_TIME: Duration = Duration::from_millis(2);
 /// The reaction time in a live run, in which computing and syncing take time.
 const LIVE_REACTION_TIME: Duration = Duration::from_millis(30);
+
+/// The number of regular intervals that make a type of message periodic.
+const MIN_PERIODS: usize = 3;
+/// The factor by which the longest of those intervals may exceed the shortest.
+const PERIOD_TOLERANCE: f64 = 1.1;
 
 /// A summary of the messages that the nodes sent in one run.
 ///
@@ -47,10 +53,8 @@ pub(super) struct Traffic {
     pub timer_intervals: Vec<Duration>,
     /// The data on sockets, which is not in any count until it is [classified](Traffic::classify).
     pub segments: Vec<Segment>,
-    /// The number of messages of each type to other nodes.
-    node_messages: BTreeMap<MessageKind, u64>,
-    /// The number of those messages that directly followed a delivery from their recipient.
-    responses: BTreeMap<MessageKind, u64>,
+    /// The messages of each type to other nodes.
+    node_messages: BTreeMap<MessageKind, Vec<Transmission>>,
 }
 
 impl Traffic {
@@ -73,25 +77,53 @@ impl Traffic {
     /// Adds the segments to the counts of messages.
     pub(super) fn classify(&mut self, offsets: &TagOffsets) {
         for segment in std::mem::take(&mut self.segments) {
-            self.count_between_nodes(offsets.classify(&segment).as_ref(), segment.is_response);
+            self.count_between_nodes(offsets.classify(&segment).as_ref(), segment.transmission);
         }
     }
 
-    fn count_between_nodes(&mut self, kind: Option<&MessageKind>, is_response: bool) {
+    fn count_between_nodes(&mut self, kind: Option<&MessageKind>, transmission: Transmission) {
         count(&mut self.peer_messages, kind);
-        count(&mut self.node_messages, kind);
-        if is_response {
-            count(&mut self.responses, kind);
+        if let Some(kind) = kind
+            && self.peer_messages.contains_key(kind)
+        {
+            self.node_messages
+                .entry(kind.clone())
+                .or_default()
+                .push(transmission);
         }
+    }
+
+    /// Returns the longest regular interval at which a node sends one type of message, or zero.
+    pub(super) fn longest_period(&self) -> Duration {
+        let mut longest = Duration::ZERO;
+        for sent in self.node_messages.values() {
+            // One sender stands for all. A broadcast counts once.
+            let [sender, _] = sent[0].link;
+            let intervals = sent
+                .iter()
+                .filter(|sent| sent.link[0] == sender)
+                .tuple_windows()
+                .map(|(earlier, later)| later.time.since(earlier.time))
+                .filter(|&interval| interval > REACTION_TIME)
+                .sorted()
+                .collect_vec();
+            if let [min, .., max] = intervals[..]
+                && intervals.len() >= MIN_PERIODS
+                && max <= min.mul_f64(PERIOD_TOLERANCE)
+            {
+                longest = longest.max(min);
+            }
+        }
+        longest
     }
 
     /// Returns the role of each type of message between nodes.
     pub(super) fn roles(&self) -> BTreeMap<MessageKind, MessageRole> {
         let mut roles = BTreeMap::new();
-        for (kind, &count) in &self.node_messages {
+        for (kind, sent) in &self.node_messages {
             // Up to half of a broadcast goes to the node that prompted it.
-            let responses = self.responses.get(kind).copied().unwrap_or(0);
-            let role = if 3 * responses > 2 * count {
+            let responses = sent.iter().filter(|sent| sent.is_response).count();
+            let role = if 3 * responses > 2 * sent.len() {
                 MessageRole::Response
             } else {
                 MessageRole::Request
@@ -219,13 +251,17 @@ impl JournalReader {
         };
 
         self.traffic.has_peer_traffic = true;
-        let is_response = self.nodes[sender].last_sender == recipient;
+        let transmission = Transmission {
+            link: [sender, peer],
+            time: now,
+            is_response: self.nodes[sender].last_sender == recipient,
+        };
         if message.is_segment {
             self.traffic
                 .segments
-                .extend(Segment::parse(body, [sender, peer], is_response));
+                .extend(Segment::parse(body, transmission));
         } else {
-            self.traffic.count_between_nodes(kind, is_response);
+            self.traffic.count_between_nodes(kind, transmission);
         }
     }
 
@@ -321,6 +357,25 @@ mod tests {
         let spec = RunSpec::builder("g-set").node_count(2).build();
         let traffic = Traffic::read(&spec, journal.as_bytes()).unwrap();
         assert_eq!(traffic.timer_intervals, [Duration::from_secs(3)]);
+    }
+
+    #[test]
+    fn frequent_messages_hide_no_slow_timer() {
+        let mut traffic = Traffic::default();
+        for (kind, times) in [
+            ("keepalive", [0, 100, 200, 300, 400]),
+            ("probe", [0, 0, 2000, 4000, 6000]),
+            ("update", [0, 3000, 8000, 12_000, 20_000]),
+        ] {
+            for millis in times {
+                let transmission = Transmission {
+                    time: Time::ZERO + Duration::from_millis(millis),
+                    ..Transmission::default()
+                };
+                traffic.count_between_nodes(Some(&kind.into()), transmission);
+            }
+        }
+        assert_eq!(traffic.longest_period(), Duration::from_secs(2));
     }
 
     #[test]

@@ -10,6 +10,7 @@ use std::ops::RangeInclusive;
 use itertools::Itertools as _;
 use serde::Deserialize;
 use swelkie_faults::Pattern;
+use swelkie_protocol::Time;
 
 /// The ports that the simulation assigns to clients, which differ from run to run.
 const EPHEMERAL_PORTS: RangeInclusive<u16> = 32_768..=60_999;
@@ -94,9 +95,16 @@ impl MessageKind {
 pub(super) struct Segment {
     channel: Channel,
     head: Vec<u8>,
+    pub transmission: Transmission,
+}
+
+/// The circumstances in which one node sent something to another.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Transmission {
     /// The indices of the sender and the recipient.
-    link: [usize; 2],
-    /// `true` if the segment directly followed a delivery from its recipient.
+    pub link: [usize; 2],
+    pub time: Time,
+    /// `true` if the message directly followed a delivery from its recipient.
     pub is_response: bool,
 }
 
@@ -111,7 +119,7 @@ struct Description {
 
 impl Segment {
     /// Reads the `body` under which a segment appears in the journal.
-    pub(super) fn parse(body: &[u8], link: [usize; 2], is_response: bool) -> Option<Segment> {
+    pub(super) fn parse(body: &[u8], transmission: Transmission) -> Option<Segment> {
         let Description {
             mut channel,
             text,
@@ -134,8 +142,7 @@ impl Segment {
         Some(Segment {
             channel,
             head,
-            link,
-            is_response,
+            transmission,
         })
     }
 
@@ -205,7 +212,10 @@ fn has_tag_at(segments: &[&Segment], offset: usize) -> bool {
     for segment in segments {
         if let Some(&value) = segment.head.get(offset) {
             tags.extend(segment.tag_at(offset));
-            by_link.entry(segment.link).or_default().push(value);
+            by_link
+                .entry(segment.transmission.link)
+                .or_default()
+                .push(value);
         }
     }
 
@@ -232,7 +242,7 @@ mod tests {
                 let mut body =
                     json!({"type": "udp", "src_port": 40_000 + index, "dest_port": 7, "text": ""});
                 body[key] = data(index).into();
-                Segment::parse(body.to_string().as_bytes(), [0, 1], false).unwrap()
+                Segment::parse(body.to_string().as_bytes(), Transmission::default()).unwrap()
             })
             .collect_vec();
 

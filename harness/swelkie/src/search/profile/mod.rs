@@ -63,6 +63,8 @@ pub(super) struct Profile {
     /// The time within which nodes may expect to hear from each other. It is shorter than the time
     /// scale if a failover takes many heartbeats.
     pub message_scale: Duration,
+    /// The period of the slowest regular type of message, or zero. Timeouts may be multiples of it.
+    pub longest_period: Duration,
     /// The mean latency of the slowest link in the user's schedule, or zero if it sets none.
     pub scheduled_latency: Duration,
     /// The time from the first operation until the cluster serves its clients.
@@ -120,6 +122,7 @@ impl Default for Profile {
         Profile {
             time_scale: Profile::DEFAULT_TIME_SCALE,
             message_scale: Profile::DEFAULT_TIME_SCALE,
+            longest_period: Duration::ZERO,
             scheduled_latency: Duration::ZERO,
             startup_time: Duration::ZERO,
             has_failover: false,
@@ -228,6 +231,7 @@ impl Profile {
         self.services.clone_from(&traffic.services);
         self.actions.clone_from(&traffic.actions);
         self.roles = traffic.roles();
+        self.longest_period = traffic.longest_period();
         self.has_peer_traffic = traffic.has_peer_traffic;
         self.has_connections = traffic.has_connections;
     }

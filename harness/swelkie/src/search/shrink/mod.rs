@@ -254,9 +254,15 @@ impl Shrunk {
         }
 
         let minimized = smaller.unwrap_or_else(|| original.clone());
+
+        // With the short recovery of the trials, a fixed node could fail the regression test, and
+        // further shrinking could end with a run that is only late.
+        let mut spec = minimized.setup.complete_spec();
+        spec.recovery = trials.long_recovery.or(spec.recovery);
+
         let shrunk = Shrunk {
             cause: trials.cause.to_owned(),
-            spec: minimized.setup.complete_spec(),
+            spec,
             regression_test,
             original,
             minimized,

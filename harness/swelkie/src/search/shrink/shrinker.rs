@@ -278,10 +278,29 @@ impl Shrinker<'_> {
             let Some((index, reduced)) = self.first_failing(failing, &candidates) else {
                 return;
             };
-            *failing = reduced;
+            if !(matches!(list, List::Nodes) && self.is_broken_cluster(&reduced, failing)) {
+                *failing = reduced;
+            }
             // Removing a fault also removes those that depend on it.
             end = starts[index].min(list.len(&failing.setup));
         }
+    }
+
+    /// Returns `true` if the `smaller` cluster fails even without faults, and the `larger` one does
+    /// not. That is another failure: the program may rely on a removed node, such as its seed.
+    fn is_broken_cluster(self, smaller: &FailingRun, larger: &FailingRun) -> bool {
+        // A canceled trial says nothing, so the larger cluster is kept.
+        (!self.needs_faults(smaller) && self.needs_faults(larger)) || self.trials.should_stop()
+    }
+
+    fn needs_faults(self, failing: &FailingRun) -> bool {
+        if failing.setup.scheduled_faults().is_empty() {
+            return false;
+        }
+        let fault_free = [failing.with_faults(Vec::new())];
+        self.trials
+            .first_failing(&fault_free, Goal::Fail, 1)
+            .is_none()
     }
 
     /// Takes a detour through the first of `expansions` that fails. An expansion describes the same

@@ -84,7 +84,6 @@ impl Shape {
             Shape::Scenario(Scenario::Flapping { .. }) => "flapping",
             Shape::Scenario(Scenario::Jitter) => "jitter",
             Shape::Scenario(Scenario::LateResponses { .. }) => "late-responses",
-            Shape::Scenario(Scenario::DoubleFault { .. }) => "double-fault",
         }
     }
 }
@@ -195,7 +194,10 @@ impl Swarm<'_> {
                 operations = log_uniform(rng, MIN_BULK_OPERATIONS, max_operations);
             }
             Shape::LongOutage => {
-                paces = log_uniform(rng, 40.0, 160.0);
+                // A fast heartbeat sets the pace, but the outage must also span ten to forty periods
+                // of the slowest timer.
+                let stretch = self.profile.longest_period.as_secs_f64() / (4.0 * self.pace());
+                paces = log_uniform(rng, 40.0, 160.0) * stretch.max(1.0);
                 operations = log_uniform(rng, 150.0, 800.0);
             }
             Shape::Scenario(scenario) => {
@@ -245,7 +247,6 @@ impl Swarm<'_> {
             // A late response misleads a node only briefly, so it takes frequent operations to
             // observe the mistake.
             Scenario::LateResponses { .. } => (15.0..30.0, 7.0..18.0),
-            Scenario::DoubleFault { .. } => (12.0..40.0, 3.0..10.0),
         }
     }
 

@@ -208,8 +208,6 @@ fn suits(kind: FaultKind, run: &Setting) -> bool {
         Clock => run.shape == Shape::Bulk,
         // Outages cause elections and repairs, of which loss then leaves any step unfinished.
         Loss => !matches!(run.shape, Shape::Scenario(_)),
-        // A node may drop what it has acknowledged if an older request arrives late.
-        Reorder => matches!(run.shape, Shape::Scenario(Scenario::DoubleFault { .. })),
         _ => false,
     }
 }

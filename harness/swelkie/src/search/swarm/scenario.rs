@@ -31,15 +31,6 @@ const FLAPPING_OUTAGES: [(FaultKind, f64); 4] =
 /// The faults that make responses late, with relative weights.
 const DELAYS: [(FaultKind, f64); 2] = [(Slow, 5.0), (Hold, 1.0)];
 
-/// The faults that remove the other end of a message in a double fault, with relative weights.
-const DOUBLE_OUTAGES: [(FaultKind, f64); 5] = [
-    (Partition, 3.0),
-    (OneWay, 3.0),
-    (Hold, 1.0),
-    (Kill, 0.7),
-    (Power, 0.7),
-];
-
 /// The probability that the node in the middle of a bridge crashes.
 const BRIDGE_CRASH_CHANCE: f64 = 0.85;
 
@@ -63,8 +54,6 @@ pub(super) enum Scenario {
     Jitter,
     /// Delays of the responses to a request.
     LateResponses { delay: FaultKind },
-    /// A crash of one end of a message, and an outage of the other end.
-    DoubleFault { crash: FaultKind, outage: FaultKind },
 }
 
 impl Scenario {
@@ -81,7 +70,6 @@ impl Scenario {
             | Scenario::Flapping { outage } => kind == outage,
             Scenario::Jitter => kind == Reorder,
             Scenario::LateResponses { delay } => kind == delay,
-            Scenario::DoubleFault { crash, outage } => kind == crash || kind == outage,
         }
     }
 }
@@ -96,13 +84,12 @@ struct Weights {
     flapping: f64,
     jitter: f64,
     late_responses: f64,
-    double_fault: f64,
 }
 
 impl Weights {
     /// A leader orders concurrent operations, so most bugs need a change of leader.
     const WITH_LEADER: Weights = Weights {
-        none: 30.0,
+        none: 36.0,
         bridge: 12.0,
         crash_loop: 3.0,
         churn: 5.0,
@@ -110,7 +97,6 @@ impl Weights {
         flapping: 20.0,
         jitter: 1.0,
         late_responses: 10.0,
-        double_fault: 12.0,
     };
 
     /// Without a leader, the nodes order operations by competing for quorums or locks.
@@ -123,7 +109,6 @@ impl Weights {
         flapping: 3.0,
         jitter: 30.0,
         late_responses: 2.0,
-        double_fault: 3.0,
     };
 
     /// If operations need no order, the timing of messages matters less than what nodes remember.
@@ -136,7 +121,6 @@ impl Weights {
         flapping: 6.0,
         jitter: 3.0,
         late_responses: 2.0,
-        double_fault: 5.0,
     };
 }
 
@@ -155,8 +139,7 @@ impl Swarm<'_> {
         let has_links = self.profile.has_peer_traffic;
 
         let mut choices = vec![(None, weights.none)];
-        let crash = chooser.pick(&CRASHES);
-        if let Some(crash) = crash {
+        if let Some(crash) = chooser.pick(&CRASHES) {
             // Operations that wait for peers would mostly time out over slow links.
             let slow_chance = if self.hints().orders_operations {
                 0.1
@@ -196,13 +179,6 @@ impl Swarm<'_> {
         {
             let scenario = Scenario::LateResponses { delay };
             choices.push((Some(scenario), weights.late_responses));
-        }
-        if !self.profile.roles.is_empty()
-            && let Some(crash) = crash
-            && let Some(outage) = chooser.pick(&DOUBLE_OUTAGES)
-        {
-            let scenario = Scenario::DoubleFault { crash, outage };
-            choices.push((Some(scenario), weights.double_fault));
         }
         pick_weighted(rng, &choices)
     }

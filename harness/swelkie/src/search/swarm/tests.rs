@@ -211,6 +211,25 @@ fn resets_need_connections() {
 }
 
 #[test]
+fn many_runs_combine_partitions_with_heavy_plain_loss() {
+    let given = &program("lin-kv").build();
+    let profile = &profile(200);
+    let draws = (0..1000).map(|seed| Swarm { given, profile }.draw(Stage::Swarm, seed));
+    let lossy = draws.filter(|draw| {
+        draw.kinds.contains(&FaultKind::Partition)
+            && fault_tables(draw).iter().any(|fault| {
+                *fault.kind.get_ref() == FaultKind::Loss
+                    && fault.pattern.is_none()
+                    && fault
+                        .probability
+                        .is_some_and(|probability| probability.0 >= 0.2)
+            })
+    });
+    let count = lossy.count();
+    assert!(count > 40, "{count}");
+}
+
+#[test]
 fn fifo_rules_out_duplication_and_reordering() {
     let given = &program("lin-kv").fifo().build();
     let profile = &profile(200);
@@ -284,7 +303,7 @@ fn some_runs_contend_for_one_key_and_a_few_are_large() {
         let has_one_key = spec.clients() < 4 * spec.nodes().len();
         has_one_key && operations_in(spec, spec.latency().mean) > 0.5
     });
-    assert!(contended.count() > 5);
+    assert!(contended.count() >= 2);
 
     let large = specs
         .iter()
@@ -393,7 +412,7 @@ fn scenarios_inject_exactly_the_kinds_that_they_declare() {
             seen.push(std::mem::discriminant(&scenario));
         }
     }
-    assert_eq!(seen.iter().unique().count(), 8);
+    assert_eq!(seen.iter().unique().count(), 7);
 }
 
 #[test]

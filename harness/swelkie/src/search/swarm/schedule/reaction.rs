@@ -29,10 +29,6 @@ const PASSING_MESSAGES: Range<u64> = 0..8;
 
 /// The probability that a pattern waits for a rare message, if a common one would also do.
 const RARE_CHANCE: f64 = 0.4;
-/// The probability that a double fault waits for the send of its message, not for the delivery.
-const SEND_DOUBLE_CHANCE: f64 = 0.75;
-/// The probability that the crash of a double fault hits the node at which the event happened.
-const SUBJECT_CRASH_CHANCE: f64 = 0.85;
 
 /// The factor by which late responses outlast a failover, so that the new leader gets work done.
 const LATE_RESPONSE_FACTOR: f64 = 1.6;
@@ -44,10 +40,7 @@ const OUTAGE_SCALES: Range<f64> = 1.0..5.0;
 /// A fault that is repeated on several occurrences of an event.
 struct Strike {
     kind: FaultKind,
-    aim: Aim,
     typical_duration: f64,
-    /// The numbers of messages that a link fault may let pass before it takes effect.
-    passing_messages: Range<u64>,
 }
 
 impl ScheduleBuilder<'_> {
@@ -87,7 +80,7 @@ impl ScheduleBuilder<'_> {
         };
 
         for occurrence in self.draw_occurrences(probability) {
-            let fault = self.add_strike(&strike, &start, 0.0, occurrence);
+            let fault = self.add_strike(&strike, &start, occurrence);
             if hands_over {
                 fault.until = start.trigger(0);
             }
@@ -103,15 +96,20 @@ impl ScheduleBuilder<'_> {
             .into_iter()
             .take(MAX_LOG_STRIKES)
         {
-            self.add_strike(&strike, &start, 0.0, occurrence);
+            self.add_strike(&strike, &start, occurrence);
         }
     }
 
     fn draw_reaction(&mut self, kind: FaultKind) -> Strike {
-        if kind.terminates() {
-            self.draw_crash(kind, Aim::Subject)
+        // A crashed node returns while the exchange is still going on.
+        let scales = if kind.terminates() {
+            CRASH_SCALES
         } else {
-            self.draw_outage(kind, Aim::Subject, OUTAGE_SCALES, PASSING_MESSAGES)
+            OUTAGE_SCALES
+        };
+        Strike {
+            kind,
+            typical_duration: self.time(scales),
         }
     }
 
@@ -141,37 +139,6 @@ impl ScheduleBuilder<'_> {
                 // A delay that outlasted the fault would let newer messages arrive first.
                 fault.delay = Some(Latency::constant(round_time(0.65 * duration)));
             }
-        }
-    }
-
-    /// Adds faults that repeatedly hit both ends of a message at once.
-    ///
-    /// Replication hides what one node forgets, for as long as another node remembers it. A brief
-    /// crash of a node that has just made a promise, together with an outage of the only node that
-    /// knows of the promise, leaves the rest of the cluster to rely on the first node's disk.
-    pub(super) fn add_double_fault(&mut self, crash: FaultKind, outage: FaultKind) {
-        let all = self.run.profile.roles.keys().collect_vec();
-        let (messages, is_rare) = self.draw_rare_or_common(&all);
-        let message = self.draw_message(&messages);
-        let start = if self.rng.random_bool(SEND_DOUBLE_CHANCE) {
-            Start::SentToNode(message)
-        } else {
-            Start::Delivered(message)
-        };
-
-        let mut aims = [Aim::Subject, Aim::Peer];
-        if !self.rng.random_bool(SUBJECT_CRASH_CHANCE) {
-            aims.reverse();
-        }
-        let passing_messages = 0..pick(self.rng, &[1, 1, 4]);
-        let crash = self.draw_crash(crash, aims[0]);
-        let scales = self.decisive_outage_scales();
-        let outage = self.draw_outage(outage, aims[1], scales, passing_messages);
-
-        // Two faults with equal triggers fire on the same event.
-        for (at, skip) in self.draw_triggers(is_rare, outage.typical_duration) {
-            self.add_strike(&crash, &start, at, skip);
-            self.add_strike(&outage, &start, at, skip);
         }
     }
 
@@ -246,45 +213,14 @@ impl ScheduleBuilder<'_> {
             .collect()
     }
 
-    /// Draws a crash from which the node returns while the exchange is still going on.
-    fn draw_crash(&mut self, kind: FaultKind, aim: Aim) -> Strike {
-        Strike {
-            kind,
-            aim,
-            typical_duration: self.time(CRASH_SCALES),
-            passing_messages: 0..1,
-        }
-    }
-
-    fn draw_outage(
-        &mut self,
-        kind: FaultKind,
-        aim: Aim,
-        scales: Range<f64>,
-        passing_messages: Range<u64>,
-    ) -> Strike {
-        Strike {
-            kind,
-            aim,
-            typical_duration: self.time(scales),
-            passing_messages,
-        }
-    }
-
-    /// Adds a fault that waits from the time `at` for `start`, and lets `skip` such events pass.
-    fn add_strike(
-        &mut self,
-        strike: &Strike,
-        start: &Start,
-        at: f64,
-        skip: usize,
-    ) -> &mut FaultTable {
+    /// Adds a fault of the node at which `start` happens, after `skip` such events have passed.
+    fn add_strike(&mut self, strike: &Strike, start: &Start, skip: usize) -> &mut FaultTable {
         let duration = self.vary(strike.typical_duration);
-        let target = self.target(strike.aim, start);
+        let target = self.subject(start);
         let selection = self.selection(strike.kind, vec![target]);
-        let passing_messages = self.rng.random_range(strike.passing_messages.clone());
+        let passing_messages = self.rng.random_range(PASSING_MESSAGES);
 
-        let fault = self.add(strike.kind, at, duration, selection);
+        let fault = self.add(strike.kind, 0.0, duration, selection);
         fault.on = start.trigger(skip);
         if passing_messages > 0 && !strike.kind.targets_processes() {
             fault.skip = Some(passing_messages);

@@ -71,7 +71,6 @@ impl ScheduleBuilder<'_> {
             Scenario::Flapping { outage } => self.add_flapping(outage),
             Scenario::Jitter => self.add_jitter(),
             Scenario::LateResponses { delay } => self.add_late_responses(delay),
-            Scenario::DoubleFault { crash, outage } => self.add_double_fault(crash, outage),
         }
     }
 
