@@ -27,7 +27,7 @@ use crate::plan::Plan;
 use crate::run::Watcher;
 use crate::search::coverage::Coverage;
 use crate::search::observer::{Event, Observer, StopWatcher};
-use crate::search::shrink::{FailingRun, Setup, shows_cause};
+use crate::search::shrink::{FailingRun, Setup};
 use crate::search::swarm::{Draw, Stage, Swarm};
 use crate::search::trial::{Rules, run_trial_with};
 use crate::suite::{Executor, RunResult, TestCase, lock};
@@ -328,7 +328,10 @@ impl<'a> Hunter<'a> {
         let mut longer = self.run_trial(spec, Some(longer_limit), &mut watcher)?;
 
         // Prefer the shorter run, which is faster to shrink.
-        failures.retain(|failure| !failure.may_be_late || shows_cause(&longer, &failure.key));
+        let lasting = Failure::reportable(&longer);
+        failures.retain(|failure| {
+            !failure.may_be_late || lasting.iter().any(|other| other.key == failure.key)
+        });
         for failure in failures.iter_mut().filter(|failure| failure.may_be_late) {
             failure.outlasted_recovery = Some(recovery);
         }
@@ -347,8 +350,7 @@ impl<'a> Hunter<'a> {
                 .warnings
                 .push(Warning::new(WarningKind::SlowRecovery, text));
         }
-        let failures = Failure::reportable(&longer);
-        Ok((longer, failures))
+        Ok((longer, lasting))
     }
 
     /// Executes a run. Returns its report and its failures.
@@ -556,17 +558,20 @@ mod tests {
     use super::*;
     use crate::search::profile::Profile;
 
-    /// A node that bounces a message off its peer forever, and asserts its argument as it exits.
+    /// A node that bounces a message off its peer forever, and asserts convergence as it exits.
+    /// Its arguments are the seconds until it speeds up, and until it converges.
     #[cfg(has_tracer)]
     const BOUNCER: &str = r#"
         $| = 1;
         while (<STDIN>) {
+            select undef, undef, undef, 0.1 if time - $^T < $ARGV[0];
             my ($me, $from, $id) = (/"dest":"(\w+)"/, /"src":"(\w+)"/, /"msg_id":(\d+)/);
             my $peer = $me eq "n0" ? "n1" : "n0";
             print qq({"src":"$me","dest":"$from","body":{"type":"init_ok","in_reply_to":$id}}\n) if /init/;
             print qq({"src":"$me","dest":"$peer","body":{"type":"ball"}}\n);
         }
-        print STDERR qq({"assert":"always","name":"converged","ok":$ARGV[0]}\n);
+        my $ok = time - $^T >= $ARGV[1] ? "true" : "false";
+        print STDERR qq({"assert":"always","name":"converged","ok":$ok}\n);
     "#;
 
     /// Judges a `drawn` run in a hunt without options.
@@ -603,19 +608,21 @@ mod tests {
     #[cfg(has_tracer)]
     #[ignore = "needs Perl"]
     fn storm_hides_no_failure_and_is_none() {
-        for (has_converged, expected) in [
-            ("false", ExitStatus::Failure),
-            ("true", ExitStatus::Inconclusive),
+        for (storm_start, convergence, recovery, expected) in [
+            ("0", "9999", 100, ExitStatus::Failure),
+            ("0", "0", 100, ExitStatus::Inconclusive),
+            // The storm cuts only the longer recovery short, before the node converges.
+            ("5", "18", 2, ExitStatus::Inconclusive),
         ] {
             let drawn = RunSpec::builder("none")
                 .bin("perl")
-                .args(["-e", BOUNCER, has_converged])
+                .args(["-e", BOUNCER, storm_start, convergence])
                 .sim(true)
                 .seed(1)
                 .node_count(2)
                 .latency(swelkie_network::Latency::constant(Duration::from_millis(1)))
                 .time_limit(Duration::from_secs(1))
-                .recovery(Duration::from_secs(100))
+                .recovery(Duration::from_secs(recovery))
                 .build();
 
             let (report, _) = judge(drawn, 8000);

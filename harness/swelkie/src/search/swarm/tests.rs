@@ -297,18 +297,25 @@ fn some_runs_contend_for_one_key_and_a_few_are_large() {
         has_failover: false,
         ..profile(200)
     };
-    let specs = specs(&program("lin-kv").build(), &profile);
+    let swarm = Swarm {
+        given: &program("lin-kv").build(),
+        profile: &profile,
+    };
+    // Both kinds of run are too rare to estimate their shares from a few hundred draws.
+    let specs: Vec<RunSpec> = (0..2000)
+        .map(|seed| swarm.draw(Stage::Swarm, seed).spec)
+        .collect();
 
     let contended = specs.iter().filter(|spec| {
         let has_one_key = spec.clients() < 4 * spec.nodes().len();
         has_one_key && operations_in(spec, spec.latency().mean) > 0.5
     });
-    assert!(contended.count() >= 2);
+    assert!(contended.count() >= 60);
 
     let large = specs
         .iter()
         .filter(|spec| operations_in(spec, spec.time_limit()) > 1000.0);
-    assert!((1..20).contains(&large.count()));
+    assert!((10..=190).contains(&large.count()));
 }
 
 #[test]
