@@ -33,7 +33,7 @@
 //!     process: 0,
 //!     slot: 0,
 //!     node: 0,
-//!     nodes: 1,
+//!     frontends: &[0],
 //!     slots: 1,
 //!     values: &mut values,
 //!     rng: &mut Seed(1).rng(),

@@ -105,7 +105,7 @@ impl LinKv {
 
     /// Returns the group of a client, after replacing its key if the key is used up.
     fn group(&mut self, cx: &GeneratorContext) -> &mut Group {
-        let group_size = (CLIENTS_PER_NODE * cx.nodes).min(cx.slots);
+        let group_size = (CLIENTS_PER_NODE * cx.frontends.len()).min(cx.slots);
         let group_count = cx.slots / group_size;
         // Leftover clients join the last group.
         let index = (cx.slot / group_size).min(group_count - 1);
@@ -174,12 +174,12 @@ fn new_group(next_key: &mut u64) -> Group {
 
 /// Returns `true` if the next operation of a client is a read.
 fn is_reader(cx: &mut GeneratorContext) -> bool {
-    if cx.slots < CLIENTS_PER_NODE * cx.nodes {
+    if cx.slots < CLIENTS_PER_NODE * cx.frontends.len() {
         // There are too few clients to give each a fixed role.
         return cx.rng.random_bool(0.5);
     }
     // Each run of one slot per node is alternately readers and writers.
-    (cx.slot / cx.nodes).is_multiple_of(2)
+    (cx.slot / cx.frontends.len()).is_multiple_of(2)
 }
 
 /// Returns an invocation whose input is `[key, argument]`. `argument` must display as JSON.
@@ -436,7 +436,7 @@ mod tests {
             process,
             slot,
             node: slot % NODES,
-            nodes: NODES,
+            frontends: &[0, 1, 2],
             slots: 4 * NODES,
             values,
             rng,

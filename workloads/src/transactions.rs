@@ -57,8 +57,8 @@ pub(crate) struct Transactions {
     max_length: usize,
     short_lived: KeyPool,
     long_lived: Option<KeyPool>,
-    /// The number of nodes, over which the final reads are distributed.
-    nodes: usize,
+    /// The indices of the nodes over which the final reads are distributed.
+    frontends: Vec<usize>,
     /// The number of writes that the progress phase has attempted.
     probe_writes: u64,
     /// The keys of adopted transactions, which replace the pools, and the values written to each.
@@ -103,7 +103,7 @@ impl Transactions {
             max_length: options.transactions.max_length.max(1),
             short_lived: KeyPool::new(short_lived),
             long_lived: (long_lived.count > 0).then(|| KeyPool::new(long_lived)),
-            nodes: 1,
+            frontends: vec![0],
             probe_writes: 0,
             adopted: BTreeMap::new(),
         }
@@ -207,7 +207,7 @@ impl Workload for Transactions {
     }
 
     fn generate(&mut self, cx: &mut GeneratorContext) -> Option<Invocation> {
-        self.nodes = cx.nodes;
+        cx.frontends.clone_into(&mut self.frontends);
         let count = cx.rng.random_range(1..=self.max_length);
         let steps: Vec<String> = (0..count).map(|_| self.generate_step(cx)).collect();
         Some(invocation(&steps))
@@ -222,7 +222,7 @@ impl Workload for Transactions {
         if f != TXN {
             return Err(AdoptError::UnknownFunction(self.schema().operations()));
         }
-        self.nodes = cx.nodes;
+        cx.frontends.clone_into(&mut self.frontends);
 
         let steps: Vec<&str> = items(value).into_iter().flatten().collect();
         if steps.is_empty() {
@@ -240,8 +240,9 @@ impl Workload for Transactions {
     }
 
     fn final_invocation(&self, node: usize, step: usize) -> Option<Invocation> {
-        // The nodes take turns reading the next `max_length` keys.
-        let first = (step * self.nodes + node) * self.max_length;
+        // The frontends take turns reading the next `max_length` keys.
+        let turn = self.frontends.binary_search(&node).unwrap_or(0);
+        let first = (step * self.frontends.len() + turn) * self.max_length;
         let reads: Vec<String> = (first..first + self.max_length)
             .map_while(|index| self.nth_key(index as u64))
             .map(read_step)

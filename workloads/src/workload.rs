@@ -46,8 +46,8 @@ pub struct GeneratorContext<'a> {
     pub slot: usize,
     /// The index of the node that the slot is bound to.
     pub node: usize,
-    /// The number of nodes.
-    pub nodes: usize,
+    /// The indices of the nodes that receive operations. The slots are bound to them in turn.
+    pub frontends: &'a [usize],
     /// The number of client slots.
     pub slots: usize,
     /// The interned values of the run.

@@ -257,8 +257,14 @@ fn remaining_flags_set_their_options() {
 fn program_takes_arguments_environment_and_overrides() {
     let line = "-w echo --bin ./node --bin n0=./old --node-count 2 --env A=b=c --cwd d --home --wrap 'strace -f' -- -x --seed 3";
     let options = options(line).unwrap();
-    assert_eq!(options.program_of("n0"), Some(Path::new("./old")));
-    assert_eq!(options.program_of("n1"), Some(Path::new("./node")));
+    assert_eq!(
+        options.path_for(options.bin(), "n0"),
+        Some(Path::new("./old"))
+    );
+    assert_eq!(
+        options.path_for(options.bin(), "n1"),
+        Some(Path::new("./node"))
+    );
     assert_eq!(options.args(), words("-x --seed 3"));
     assert_eq!(options.env, Some(vec![swelkie::Variable::new("A", "b=c")]));
     assert_eq!(options.cwd, Some(PathBuf::from("d")));
@@ -337,7 +343,10 @@ fn labels_are_parsed_and_validated() {
 #[test]
 fn per_node_programs_are_validated() {
     let options = options("-w echo --nodes a,b --bin a=./x --bin b=/y=z").unwrap();
-    assert_eq!(options.program_of("b"), Some(Path::new("/y=z")));
+    assert_eq!(
+        options.path_for(options.bin(), "b"),
+        Some(Path::new("/y=z"))
+    );
     insta::assert_snapshot!(error_for("-w echo --nodes a,b --bin a=./x"), @"
     no program for node b
     help: pass --bin b=PATH for this node, or --bin PATH for all remaining nodes
@@ -347,8 +356,8 @@ fn per_node_programs_are_validated() {
     help: if this is a file name, write ./n7=./y
     ");
     insta::assert_snapshot!(error_for("-w echo --bin ./x --bin ./y"), @"
-    --bin specifies two programs for all nodes: ./x and ./y
-    help: use NODE=PATH to set the program of one node
+    --bin has two paths for all nodes: ./x and ./y
+    help: use NODES=PATH to give different nodes different paths
     ");
 }
 

@@ -10,11 +10,12 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use rustix::event::{PollFd, PollFlags};
+use swelkie_engine::{IncarnationId, ProcessId};
 use swelkie_store::checker::{CheckerEnd, CheckerOutput};
 
 use crate::platform;
 use crate::programs::StderrLog;
-use crate::supervisor::{IncarnationId, ProcessEvent, Spawn, Supervisor};
+use crate::supervisor::{ProcessEvent, Spawn, Supervisor};
 
 /// The number of bytes of stdout that are kept.
 const MAX_STDOUT_LEN: usize = 64 << 10;
@@ -91,7 +92,7 @@ impl Checker {
     fn spawn_request(&self, run_dir: &Path) -> io::Result<Spawn> {
         Ok(Spawn {
             incarnation_id: IncarnationId {
-                node: 0,
+                process: ProcessId(0),
                 incarnation: 0,
             },
             boot: 0,

@@ -22,7 +22,7 @@ use std::cmp::Reverse;
 use std::collections::{BinaryHeap, VecDeque};
 use std::time::Duration;
 
-use swelkie_engine::{Engine, Exit, Input, Output};
+use swelkie_engine::{Engine, Exit, IncarnationId, Input, Output, ProcessId, ProcessInput};
 use swelkie_nodes::{Clocks, Effect, Host, Node, Panic, Timer, catch_panic};
 use swelkie_protocol::{Message, NodeId, Seed, Time};
 
@@ -72,6 +72,20 @@ struct SimulatedNode {
     halted: bool,
     /// Effects that were requested after that message, in order.
     deferred: VecDeque<Effect>,
+}
+
+impl SimulatedNode {
+    /// Returns the latest incarnation of this node, which has the index `node`.
+    fn id(&self, node: usize) -> IncarnationId {
+        IncarnationId {
+            process: ProcessId::of_node(node),
+            incarnation: self.incarnation,
+        }
+    }
+
+    fn input(&self, node: usize, event: ProcessInput) -> Input {
+        Input::Process(self.id(node), event)
+    }
 }
 
 /// A timer that a node has set. Timers are ordered by deadline, and then by when they were set.
@@ -169,7 +183,8 @@ impl<'a> Simulation<'a> {
     fn report_stored_data(&mut self, now: Time) {
         for (node, state) in self.nodes.iter().enumerate() {
             if !state.store.is_empty() {
-                self.engine.handle(now, Input::DataStored { node });
+                self.engine
+                    .handle(now, state.input(node, ProcessInput::DataStored));
             }
         }
     }
@@ -239,21 +254,23 @@ impl<'a> Simulation<'a> {
 
             // An output of the engine is an input to a node, and counts toward the limit per instant.
             self.inputs += 1;
+            // Every process is a node here.
             match output {
                 Output::Deliver {
-                    node, src, body, ..
+                    process: ProcessId(node),
+                    src,
+                    body,
+                    ..
                 } => {
                     let dest = self.names[node].clone();
                     self.deliver(now, node, &Message { src, dest, body });
                 }
-                Output::Start {
-                    node,
-                    incarnation,
-                    wipe,
-                } => self.start(now, node, incarnation, wipe),
-                Output::Kill { node, .. } | Output::Terminate { node } => self.kill(now, node),
-                Output::Pause { node } => self.nodes[node].paused = true,
-                Output::Resume { node } => self.resume(now, node),
+                Output::Start { id, wipe } => self.start(now, id.process.0, id.incarnation, wipe),
+                Output::Kill { process, .. } | Output::Terminate { process } => {
+                    self.kill(now, process.0);
+                }
+                Output::Pause { process } => self.nodes[process].paused = true,
+                Output::Resume { process } => self.resume(now, process.0),
                 // In-process nodes have no clock or disk faults, buffered output or sockets.
                 Output::SetClock { .. }
                 | Output::FailDiskCall { .. }
@@ -293,7 +310,7 @@ impl<'a> Simulation<'a> {
         state.paused = false;
         state.overdue.clear();
         self.engine
-            .handle(now, Input::Started { node, incarnation });
+            .handle(now, state.input(node, ProcessInput::Started));
 
         match catch_panic(|| (self.factory)(node)) {
             Ok(instance) => state.host = Some(Host::new(instance, seed, state.store.clone())),
@@ -303,33 +320,24 @@ impl<'a> Simulation<'a> {
 
     fn kill(&mut self, now: Time, node: usize) {
         if self.nodes[node].host.is_some() {
-            self.exit(now, node, Exit::Signal(libc::SIGKILL), String::new());
+            self.exit(now, node, Exit::Signal(libc::SIGKILL), "");
         }
     }
 
     /// Ends an incarnation that has panicked, with the status and stderr that a process would have.
     fn crash(&mut self, now: Time, node: usize, panic: &Panic) {
-        self.exit(now, node, Exit::Code(Panic::EXIT_CODE), panic.to_string());
+        self.exit(now, node, Exit::Code(Panic::EXIT_CODE), &panic.to_string());
     }
 
     /// Discards the current incarnation of `node` with its pending effects, and tells the engine.
-    fn exit(&mut self, now: Time, node: usize, exit: Exit, stderr_tail: String) {
+    fn exit(&mut self, now: Time, node: usize, exit: Exit, stderr: &str) {
         let state = &mut self.nodes[node];
         state.host = None;
         state.deferred.clear();
 
-        let input = Input::Exited {
-            node,
-            incarnation: state.incarnation,
-            exit,
-            crash: Some(Box::new(crash::identify(
-                exit,
-                &stderr_tail,
-                crash::LastLine::Fresh,
-            ))),
-            stderr_tail,
-        };
-        self.engine.handle(now, input);
+        let report = crash::report(exit, stderr, crash::LastLine::Fresh);
+        self.engine
+            .handle(now, state.input(node, ProcessInput::Exited(report)));
     }
 
     fn resume(&mut self, now: Time, node: usize) {
@@ -355,6 +363,7 @@ impl<'a> Simulation<'a> {
     /// deferred until the engine's outputs have been executed, so that the fault can precede them.
     fn apply_effects(&mut self, now: Time, node: usize) {
         let state = &mut self.nodes[node];
+        let id = state.id(node);
         let Some(host) = &mut state.host else { return };
 
         // Effects that an earlier halt has deferred come first. Whatever is left is deferred again.
@@ -364,7 +373,10 @@ impl<'a> Simulation<'a> {
         {
             match effect {
                 Effect::Send { dest, body } => {
-                    self.engine.handle(now, Input::Message { node, dest, body });
+                    self.engine.handle(
+                        now,
+                        Input::Process(id, ProcessInput::Message { dest, body }),
+                    );
                     if self.engine.reacts_to_output() {
                         state.halted = true;
                         self.halted.push_back(node);

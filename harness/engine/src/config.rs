@@ -12,8 +12,8 @@ use crate::services::Service;
 
 /// The configuration of an [`Engine`](crate::Engine).
 pub struct Config {
-    /// The ids of the nodes under test.
-    pub nodes: Vec<NodeId>,
+    /// The nodes under test. At least one member must be a frontend.
+    pub nodes: Vec<NodeConfig>,
     /// The workload, which generates operations and interprets replies.
     pub workload: Box<dyn Workload>,
     /// The body of the `topology` request, for workloads that send one.
@@ -28,10 +28,9 @@ pub struct Config {
     pub time_limit: Duration,
     /// The rate at which operations are invoked.
     pub rate: Rate,
-    /// Number of client slots. Slot `i` sends its requests to node `i % nodes.len()`.
+    /// Number of client slots. The slots are assigned to the frontends in turn.
     pub concurrency: usize,
-    /// `true` if each slot is a client program, which chooses its own requests and nodes. See
-    /// [`Engine::client_programs`](crate::Engine::client_programs).
+    /// `true` if each slot is a client program, which chooses its own requests and nodes.
     pub client_programs: bool,
     /// The timeout for each node's replies to `init` (counted from its own start) and `topology`.
     pub init_timeout: Duration,
@@ -53,6 +52,28 @@ pub struct Config {
     pub journal: JournalConfig,
 }
 
+impl Config {
+    /// Returns the ids of the nodes.
+    #[must_use]
+    pub fn node_names(&self) -> Vec<NodeId> {
+        self.nodes.iter().map(|node| node.name.clone()).collect()
+    }
+
+    /// Returns the time that the cluster gets to work again after the faults, on a fast network.
+    pub(crate) fn progress_timeout(&self) -> Duration {
+        /// A simulation waits for at least this many recovery timeouts.
+        const RECOVERY_TIMEOUTS: u32 = 10;
+
+        let recovery = self.recovery.timeout;
+        if !self.simulated {
+            return recovery;
+        }
+        // Exponential backoff can pause for about as long as the faults have lasted.
+        let longest_backoff = self.time_limit.saturating_mul(2);
+        longest_backoff.max(recovery.saturating_mul(RECOVERY_TIMEOUTS))
+    }
+}
+
 /// Options that are passed from the command line to the engine unchanged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EngineOptions {
@@ -69,25 +90,47 @@ pub struct EngineOptions {
     /// The maximum number of copies of one message in flight from one node to another. Exceeding it
     /// ends the run as a [message storm](crate::storm). Applies to workloads that propagate values.
     pub storm_limit: u64,
-    /// The maximum number of nodes that have been spawned but have not yet replied to `init`.
+    /// The maximum number of processes that have been spawned but have not yet replied to `init`.
     pub spawn_limit: usize,
     /// `true` to require progress of a majority of the nodes before the final heal.
     pub majority_phase: bool,
     /// The number of nodes, counted from the last, that are not members at the start. At least one node
     /// must be a member.
     pub spares: usize,
-    /// The way in which requests reach the nodes.
-    pub interface: Interface,
+    /// `true` to start a node again when it exits by itself, as a service manager does.
+    pub restart: bool,
 }
 
-/// The way in which requests reach the nodes.
+/// The configuration of one node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NodeConfig {
+    /// The node's id.
+    pub name: NodeId,
+    /// The way in which messages reach the node.
+    pub interface: Interface,
+    /// `true` if the node receives client operations, and so also final reads and probes.
+    pub is_frontend: bool,
+}
+
+/// Configures a frontend that speaks the protocol itself.
+impl From<NodeId> for NodeConfig {
+    fn from(name: NodeId) -> NodeConfig {
+        NodeConfig {
+            name,
+            interface: Interface::Stdio,
+            is_frontend: true,
+        }
+    }
+}
+
+/// The way in which messages reach a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Interface {
-    /// The nodes speak the protocol.
+    /// The node speaks the protocol.
     Stdio,
-    /// The nodes are servers. For each, an adapter on a client host speaks the protocol.
-    Adapters,
-    /// The nodes are servers, and get no requests.
+    /// The node is a server, for which an adapter on another host speaks the protocol.
+    Adapter,
+    /// The node is a server, and gets no messages.
     None,
 }
 
@@ -102,7 +145,7 @@ impl Default for EngineOptions {
             spawn_limit: 32,
             majority_phase: false,
             spares: 0,
-            interface: Interface::Stdio,
+            restart: false,
         }
     }
 }

@@ -9,7 +9,6 @@ use swelkie_protocol::{Body, Time};
 use crate::io::{Exit, Output};
 use crate::journal::Journal;
 use crate::messaging::{Directory, DropReason, Packet, Payload, Traffic};
-use crate::stage::EndReason;
 use crate::violations::{ViolationKind, ViolationLog};
 
 /// A request from one part of the engine to another, or to the driver.
@@ -22,8 +21,6 @@ pub(crate) enum Effect {
         dest: Endpoint,
         payload: Payload,
     },
-    /// End the run.
-    Finish(EndReason),
     /// Deliver the messages that were queued while the node was starting or paused.
     DeliverQueued { node: usize },
     /// Drop the messages that are queued for the node.
@@ -40,6 +37,8 @@ pub(crate) enum Effect {
     NodeLost { node: usize },
     /// The node may have become a member, or ceased to be one.
     MembershipChanged { node: usize },
+    /// The client program in this slot has exited with status 0.
+    ClientDone { slot: usize },
     /// The node started during a pause fault, and was paused at once.
     StartedPaused { node: usize },
     /// Reset the connections that this activation of a `reset` fault selects.
@@ -66,9 +65,9 @@ pub(crate) struct Context {
 }
 
 impl Context {
-    pub(crate) fn new(mut directory: Directory, journal: Journal) -> Context {
+    pub(crate) fn new(directory: Directory, journal: Journal) -> Context {
         Context {
-            control: directory.add_client(),
+            control: directory.control(),
             traffic: Traffic::new(directory.layout()),
             directory,
             journal,
@@ -90,17 +89,13 @@ impl Context {
         self.emit(Effect::Send { src, dest, payload });
     }
 
-    pub(crate) fn finish(&mut self, reason: EndReason) {
-        self.emit(Effect::Finish(reason));
-    }
-
     /// Takes the effects that were requested since the last call, in order.
     pub(crate) fn take_effects(&mut self) -> Vec<Effect> {
         std::mem::take(&mut self.effects)
     }
 
-    /// Records a protocol violation. `describe` returns the phrase that follows the node's name, and
-    /// is called only for the node's first violation of this kind.
+    /// Records a violation in the messages of `node`. `describe` returns the phrase that follows the
+    /// name of the node or its adapter, and is called only for the node's first violation of this kind.
     pub(crate) fn record_violation(
         &mut self,
         now: Time,
@@ -108,13 +103,9 @@ impl Context {
         kind: ViolationKind,
         describe: impl FnOnce() -> String,
     ) {
-        let name = self.directory.node_name(node);
-        // A server can only fail to run. Its adapter speaks the protocol.
-        let is_adapter =
-            self.directory.has_adapters() && !kind.is_fatal() && kind != ViolationKind::DeadThread;
-        let role = if is_adapter { "'s adapter" } else { "" };
+        let writer = self.directory.recorded_name(Endpoint(node as u32));
         self.violations
-            .record(kind, node, now, || format!("{name}{role} {}", describe()));
+            .record(kind, node, now, || format!("{writer} {}", describe()));
     }
 
     /// Records that a client has received a message.
@@ -137,10 +128,17 @@ impl Context {
         })
     }
 
+    /// Iterates over the nodes to which any incarnation of `node` has sent a message.
+    pub(crate) fn recipients_of(&self, node: usize) -> impl Iterator<Item = usize> {
+        let destinations = self.traffic.destinations(Endpoint(node as u32));
+        destinations
+            .filter(|&dest| self.directory.is_node(dest))
+            .map(Endpoint::index)
+    }
+
     /// Returns `true` if any incarnation of `node` has sent a request to a service.
     pub(crate) fn uses_service(&self, node: usize) -> bool {
-        let mut links = self.traffic.links();
-        links
-            .any(|(src, dest, _)| src.index() == node && self.directory.role(dest) == Role::Service)
+        let mut destinations = self.traffic.destinations(Endpoint(node as u32));
+        destinations.any(|dest| self.directory.role(dest) == Role::Service)
     }
 }

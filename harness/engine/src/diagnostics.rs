@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
+use swelkie_protocol::Time;
 use swelkie_protocol::text::excerpt;
-use swelkie_protocol::{NodeId, Time};
 use tracing::{debug, info};
 
-use crate::io::Input;
+use crate::io::ProcessInput;
+use crate::messaging::Directory;
+use crate::process::IncarnationId;
 use crate::stage::Stage;
 
 /// The maximum number of characters of stderr in an event.
@@ -16,25 +18,24 @@ pub(crate) fn log_stage(now: Time, stage: Stage) {
     info!(at = %now, phase = stage.to_string(), "phase started");
 }
 
-/// Emits an event if `input` reports the start or exit of the process called `name`.
-pub(crate) fn log_process_event(now: Time, name: &NodeId, input: &Input) {
-    let node = name.as_str();
-    match input {
-        Input::Started { incarnation, .. } => {
-            info!(at = %now, node, incarnation, "process started");
-        }
-        Input::SpawnFailed { error, .. } => {
+/// Emits an event if `event` reports the start or exit of a process.
+pub(crate) fn log_process_event(
+    now: Time,
+    directory: &Directory,
+    id: IncarnationId,
+    event: &ProcessInput,
+) {
+    let node = directory.process_name(id.process).as_str();
+    let incarnation = id.incarnation;
+    match event {
+        ProcessInput::Started => info!(at = %now, node, incarnation, "process started"),
+        ProcessInput::SpawnFailed(error) => {
             info!(at = %now, node, error, "process failed to start");
         }
-        Input::Exited {
-            incarnation,
-            exit,
-            stderr_tail,
-            ..
-        } => {
-            info!(at = %now, node, incarnation, "process {exit}");
-            if !stderr_tail.is_empty() {
-                let tail = excerpt(stderr_tail, MAX_STDERR_LEN);
+        ProcessInput::Exited(report) => {
+            info!(at = %now, node, incarnation, "process {}", report.status);
+            if !report.stderr_tail.is_empty() {
+                let tail = excerpt(&report.stderr_tail, MAX_STDERR_LEN);
                 debug!(node, "end of stderr: {tail}");
             }
         }

@@ -9,206 +9,15 @@ use swelkie_protocol::{
     Body, CallPhase, CrashPoint, DiskCall, DiskError, FailedCall, NodeId, socket,
 };
 
+use crate::process::{IncarnationId, ProcessId};
 use crate::violations::LoggedPanic;
 
 /// An event that a driver reports to the engine.
-///
-/// `incarnation` starts at 0 and increases with each [`Output::Start`] for the node. The engine
-/// uses it to ignore stale events from a process that has since been replaced.
-///
-/// Here and in [`Output`], `node` is the index of a [process](crate::Process), which may also be an
-/// adapter or a client program.
 #[derive(Clone, Debug)]
 pub enum Input {
-    /// The process was started.
-    Started {
-        /// The node's index.
-        node: usize,
-        /// The node's incarnation.
-        incarnation: u32,
-    },
-    /// The process could not be started.
-    SpawnFailed {
-        /// The node's index.
-        node: usize,
-        /// The node's incarnation.
-        incarnation: u32,
-        /// The OS error message, such as `No such file or directory (os error 2)`.
-        error: String,
-    },
-    /// The node wrote a line to stdout.
-    Line {
-        /// The node's index.
-        node: usize,
-        /// The node's incarnation.
-        incarnation: u32,
-        /// The line without its newline. Not necessarily valid UTF-8.
-        line: Bytes,
-    },
-    /// A line was discarded because stdout ended before its newline or it exceeded the length
-    /// limit.
-    DiscardedLine {
-        /// The node's index.
-        node: usize,
-        /// The node's incarnation.
-        incarnation: u32,
-        /// The first bytes of the line.
-        prefix: Bytes,
-        /// The length of the line, in bytes.
-        len: u64,
-        /// `true` if the line exceeded the limit, `false` if stdout ended.
-        too_long: bool,
-    },
-    /// The node wrote part of a line and then stalled. If it completes the line later, the driver
-    /// reports the whole line as an [`Input::Line`].
-    PartialLine {
-        /// The node's index.
-        node: usize,
-        /// The node's incarnation.
-        incarnation: u32,
-        /// The first bytes of the line.
-        prefix: Bytes,
-        /// Number of bytes written so far.
-        len: u64,
-    },
-    /// The node wrote a line to stderr. The last line of an incarnation need not have a newline.
-    /// See [`Engine::needs_all_logs`](crate::Engine::needs_all_logs) for the lines to report.
-    Log {
-        /// The node's index.
-        node: usize,
-        /// The node's incarnation.
-        incarnation: u32,
-        /// The line without its newline. Not necessarily valid UTF-8.
-        line: Bytes,
-    },
-    /// The node wrote a line to the file named by `ANTITHESIS_SDK_LOCAL_OUTPUT`.
-    AntithesisRecord {
-        /// The node's index.
-        node: usize,
-        /// The node's incarnation.
-        incarnation: u32,
-        /// The line without its newline. Not necessarily valid UTF-8.
-        line: Bytes,
-    },
-    /// The driver discarded output that may have contained assertions, so the run cannot be valid.
-    AssertionsLost {
-        /// The node's index.
-        node: usize,
-        /// The node's incarnation.
-        incarnation: u32,
-        /// The cause, as a verb phrase whose subject is the node.
-        reason: String,
-    },
-    /// The node's runtime has reported the first death of a thread or a task in this incarnation.
-    /// The driver repeats the input as more of the report arrives.
-    ThreadDied {
-        /// The node's index.
-        node: usize,
-        /// The node's incarnation.
-        incarnation: u32,
-        /// The report so far.
-        report: Box<LoggedPanic>,
-    },
-    /// The node closed its stdout but is still running.
-    StdoutClosed {
-        /// The node's index.
-        node: usize,
-        /// The node's incarnation.
-        incarnation: u32,
-    },
-    /// The node closed its stdin but is still running. Further messages to it are lost.
-    StdinClosed {
-        /// The node's index.
-        node: usize,
-        /// The node's incarnation.
-        incarnation: u32,
-    },
-    /// The process exited. The driver has already reported all of its output.
-    Exited {
-        /// The node's index.
-        node: usize,
-        /// The node's incarnation.
-        incarnation: u32,
-        /// The exit status.
-        exit: Exit,
-        /// The last few lines of stderr.
-        stderr_tail: String,
-        /// The identity that the exit has if it is a crash, if the driver can tell.
-        crash: Option<Box<Crash>>,
-    },
-    /// An in-process node sent a message.
-    Message {
-        /// The sender's index.
-        node: usize,
-        /// The recipient's id.
-        dest: NodeId,
-        /// The message body.
-        body: Body,
-    },
-    /// A simulated program used a socket. See [`socket`] for the contract.
-    Socket {
-        /// The node's index.
-        node: usize,
-        /// The node's incarnation.
-        incarnation: u32,
-        /// What the program did.
-        command: socket::Command,
-    },
-    /// A simulated program has reached a crash point while the engine
-    /// [watches its disk](crate::Engine::watches_disk). It must not run any further until the
-    /// engine's outputs have been executed.
-    CrashPoint {
-        /// The node's index.
-        node: usize,
-        /// The kind of crash point. Never [`CrashPoint::Any`] or [`CrashPoint::Call`].
-        point: CrashPoint,
-        /// The phase of a disk call. An unsynced send has always completed.
-        phase: CallPhase,
-        /// The file of a disk call, relative to the data directory and escaped for display. Empty
-        /// for the directory itself.
-        file: String,
-    },
-    /// A simulated process has changed or synced its data directory. The call is only recorded.
-    DiskCall {
-        /// The node's index.
-        node: usize,
-        /// The incarnation that made the call.
-        incarnation: u32,
-        /// The call.
-        call: DiskCall,
-    },
-    /// A disk call has failed because of an [`Output::FailDiskCall`]. The program has not seen the
-    /// error yet.
-    DiskCallFailed {
-        /// The node's index.
-        node: usize,
-        /// The `fault` of the command.
-        fault: usize,
-        /// The call and its error.
-        call: FailedCall,
-    },
-    /// The node's process has ended, and the writes that a failed sync did not store have vanished.
-    FailedWritesLost {
-        /// The node's index.
-        node: usize,
-        /// The `fault` of the [`Output::FailDiskCall`] for the sync.
-        fault: usize,
-        /// A description of the loss that is escaped for display.
-        loss: String,
-    },
-    /// A power failure has undone some of the node's unsynced changes.
-    ChangesUndone {
-        /// The node's index.
-        node: usize,
-        /// Descriptions that are escaped for display, such as `rename of a to b was undone`.
-        undone: Vec<String>,
-    },
-    /// A simulated node has stored data that would survive a restart. The driver may report this
-    /// after the run has finished.
-    DataStored {
-        /// The node's index.
-        node: usize,
-    },
+    /// Something happened to a process. The engine ignores most events of an incarnation that has
+    /// since been replaced.
+    Process(IncarnationId, ProcessInput),
     /// Time has advanced, usually to [`Engine::next_deadline`](crate::Engine::next_deadline).
     Deadline,
     /// The harness was stopped, suspended or frozen, so it neither read nor delivered messages. The
@@ -228,30 +37,6 @@ pub enum Input {
         /// A description naming the writer, the reader and the amount of data.
         description: String,
     },
-    /// A node is doing something that would never terminate. Ends the run.
-    Runaway {
-        /// The node's index.
-        node: usize,
-        /// A description naming the node and its activity.
-        description: String,
-    },
-    /// The simulator cannot run a node any further. Ends the run without blaming the node.
-    SimulatorLimit {
-        /// The node's index.
-        node: usize,
-        /// The behavior that cannot be simulated.
-        reason: String,
-        /// The last lines of the node's stderr.
-        stderr_tail: String,
-    },
-    /// A node never becomes idle. This can be legitimate, so it ends the run only during a
-    /// [message storm](crate::storm).
-    NeverIdle {
-        /// The node's index.
-        node: usize,
-        /// `true` if the simulator has made the node slower than it would be natively.
-        is_throttled: bool,
-    },
     /// The user interrupted the run. Ends the run with the history recorded so far.
     Interrupt {
         /// The signal number: 2 (`SIGINT`) or 15 (`SIGTERM`).
@@ -259,73 +44,145 @@ pub enum Input {
     },
 }
 
-impl Input {
-    /// Returns `true` if the event reports the start of a process, its failure to start or its exit.
-    pub(crate) fn is_start_or_exit(&self) -> bool {
-        matches!(
-            self,
-            Input::Started { .. } | Input::SpawnFailed { .. } | Input::Exited { .. }
-        )
-    }
+/// An event of one incarnation of a process. Lines have no newline, and need not be valid UTF-8.
+#[derive(Clone, Debug)]
+pub enum ProcessInput {
+    /// The process was started.
+    Started,
+    /// The process could not be started, with an error such as `No such file or directory`.
+    SpawnFailed(String),
+    /// The process wrote a line to stdout.
+    Line(Bytes),
+    /// A line was discarded because stdout ended before its newline or it exceeded the length
+    /// limit.
+    DiscardedLine {
+        /// The first bytes of the line.
+        prefix: Bytes,
+        /// The length of the line, in bytes.
+        len: u64,
+        /// `true` if the line exceeded the limit, `false` if stdout ended.
+        too_long: bool,
+    },
+    /// The process wrote part of a line and then stalled. If it completes the line later, the driver
+    /// reports the whole line as a [`ProcessInput::Line`].
+    PartialLine {
+        /// The first bytes of the line.
+        prefix: Bytes,
+        /// Number of bytes written so far.
+        len: u64,
+    },
+    /// The process wrote a line to stderr. See [`Engine::needs_all_logs`](crate::Engine::needs_all_logs)
+    /// for the lines to report.
+    Log(Bytes),
+    /// The process wrote a line to the file named by `ANTITHESIS_SDK_LOCAL_OUTPUT`.
+    AntithesisRecord(Bytes),
+    /// The driver discarded output that may have contained assertions, so the run cannot be valid.
+    /// The text is a verb phrase whose subject is the process.
+    AssertionsLost(String),
+    /// The runtime has reported the first death of a thread or a task in this incarnation. The driver
+    /// repeats the input as more of the report arrives.
+    ThreadDied(Box<LoggedPanic>),
+    /// The process closed its stdout but is still running.
+    StdoutClosed,
+    /// The process closed its stdin but is still running. Further messages to it are lost.
+    StdinClosed,
+    /// The process exited. The driver has already reported all of its output.
+    Exited(Box<ExitReport>),
+    /// An in-process node sent a message.
+    Message {
+        /// The recipient's id.
+        dest: NodeId,
+        /// The message body.
+        body: Body,
+    },
+    /// A simulated program used a socket. See [`socket`] for the contract.
+    Socket(socket::Command),
+    /// A simulated program has reached a crash point while the engine
+    /// [watches its disk](crate::Engine::watches_disk). It must not run any further until the
+    /// engine's outputs have been executed.
+    CrashPoint {
+        /// The kind of crash point. Never [`CrashPoint::Any`] or [`CrashPoint::Call`].
+        point: CrashPoint,
+        /// The phase of a disk call. An unsynced send has always completed.
+        phase: CallPhase,
+        /// The file of a disk call, relative to the data directory and escaped for display. Empty
+        /// for the directory itself.
+        file: String,
+    },
+    /// A simulated program has changed or synced its data directory. The call is only recorded.
+    DiskCall(DiskCall),
+    /// A disk call has failed because of an [`Output::FailDiskCall`]. The program has not seen the
+    /// error yet.
+    DiskCallFailed {
+        /// The `fault` of the command.
+        fault: usize,
+        /// The call and its error.
+        call: FailedCall,
+    },
+    /// The process has ended, and the writes that a failed sync did not store have vanished.
+    FailedWritesLost {
+        /// The `fault` of the [`Output::FailDiskCall`] for the sync.
+        fault: usize,
+        /// A description of the loss that is escaped for display.
+        loss: String,
+    },
+    /// A power failure has undone these unsynced changes, such as `rename of a to b was undone`. The
+    /// descriptions are escaped for display.
+    ChangesUndone(Vec<String>),
+    /// A simulated process has stored data that would survive a restart. The driver may report this
+    /// after the run has finished.
+    DataStored,
+    /// The process is doing something that would never terminate, which ends the run. The text is a
+    /// verb phrase whose subject is the process.
+    Runaway(String),
+    /// The simulator cannot run the process any further. Ends the run without blaming a node.
+    SimulatorLimit {
+        /// The behavior that cannot be simulated.
+        reason: String,
+        /// The last lines of stderr.
+        stderr_tail: String,
+    },
+    /// The process never becomes idle. This can be legitimate, so it ends the run only during a
+    /// [message storm](crate::storm).
+    NeverIdle {
+        /// `true` if the simulator has made the process slower than it would be natively.
+        is_throttled: bool,
+    },
+}
 
-    /// Returns the index and the incarnation of the process, if the event is about its life cycle
-    /// or its pipes.
-    pub(crate) fn incarnation(&self) -> Option<(usize, u32)> {
-        match *self {
-            Input::Started { node, incarnation }
-            | Input::SpawnFailed {
-                node, incarnation, ..
-            }
-            | Input::DiscardedLine {
-                node, incarnation, ..
-            }
-            | Input::PartialLine {
-                node, incarnation, ..
-            }
-            | Input::StdoutClosed { node, incarnation }
-            | Input::StdinClosed { node, incarnation }
-            | Input::Exited {
-                node, incarnation, ..
-            } => Some((node, incarnation)),
-            _ => None,
+/// What a driver knows about the exit of a process.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ExitReport {
+    /// The exit status.
+    pub status: Exit,
+    /// The last few lines of stderr.
+    pub stderr_tail: String,
+    /// The identity that the exit has if it is a crash, if the driver can tell.
+    pub crash: Option<Crash>,
+    /// `true` if stderr shows that a panic of Rust or Go has ended the process.
+    pub has_panicked: bool,
+}
+
+impl ExitReport {
+    /// Creates the report of a process that has written nothing to stderr.
+    #[must_use]
+    pub fn silent(status: Exit) -> ExitReport {
+        ExitReport {
+            status,
+            stderr_tail: String::new(),
+            crash: None,
+            has_panicked: false,
         }
     }
 
-    /// Returns the index of the process that the event is about, if there is one.
-    ///
-    /// Disk and socket events have a `node` but return `None`, so that they are never dispatched to
-    /// a client program.
-    pub(crate) fn process(&self) -> Option<usize> {
-        match self {
-            Input::Started { node, .. }
-            | Input::SpawnFailed { node, .. }
-            | Input::Line { node, .. }
-            | Input::DiscardedLine { node, .. }
-            | Input::PartialLine { node, .. }
-            | Input::StdoutClosed { node, .. }
-            | Input::StdinClosed { node, .. }
-            | Input::Exited { node, .. }
-            | Input::Log { node, .. }
-            | Input::AntithesisRecord { node, .. }
-            | Input::AssertionsLost { node, .. }
-            | Input::ThreadDied { node, .. }
-            | Input::Message { node, .. }
-            | Input::Runaway { node, .. }
-            | Input::SimulatorLimit { node, .. } => Some(*node),
-            Input::Deadline
-            | Input::Suspended { .. }
-            | Input::ReaperExited { .. }
-            | Input::Overload { .. }
-            | Input::NeverIdle { .. }
-            | Input::Socket { .. }
-            | Input::CrashPoint { .. }
-            | Input::DiskCall { .. }
-            | Input::DiskCallFailed { .. }
-            | Input::FailedWritesLost { .. }
-            | Input::ChangesUndone { .. }
-            | Input::DataStored { .. }
-            | Input::Interrupt { .. } => None,
-        }
+    /// Returns `true` for a fatal signal or a panic, with which no program ends on purpose.
+    #[must_use]
+    pub fn is_abnormal(&self) -> bool {
+        /// `SIGHUP`, `SIGINT` and `SIGTERM`, which ask a program to stop.
+        const POLITE_SIGNALS: [i32; 3] = [1, 2, 15];
+
+        let signal = self.status.signal();
+        self.has_panicked || signal.is_some_and(|signal| !POLITE_SIGNALS.contains(&signal))
     }
 }
 
@@ -337,6 +194,17 @@ pub enum Exit {
     Code(i32),
     /// The process was killed by this signal.
     Signal(i32),
+}
+
+impl Exit {
+    /// Returns the signal that killed the program. A wrapper script reports one as 128 plus its number.
+    pub(crate) fn signal(self) -> Option<i32> {
+        match self {
+            Exit::Signal(signal) => Some(signal),
+            Exit::Code(code @ 129..160) => Some(code - 128),
+            Exit::Code(_) => None,
+        }
+    }
 }
 
 /// Formats the status as a verb phrase, such as `was killed by signal 9 (SIGKILL)`.
@@ -366,68 +234,66 @@ impl fmt::Display for Exit {
 /// A command from the engine to the driver.
 #[derive(Clone, Debug)]
 pub enum Output {
-    /// Start the node's process.
+    /// Start a process.
     Start {
-        /// The node's index.
-        node: usize,
-        /// The incarnation of the new process.
-        incarnation: u32,
-        /// `true` to empty the node's data directory first.
+        /// The new incarnation.
+        id: IncarnationId,
+        /// `true` to empty the process's data directory first.
         wipe: bool,
     },
-    /// Send `SIGKILL` to the node and its descendants, then report [`Input::Exited`].
+    /// Send `SIGKILL` to the process and its descendants, then report [`ProcessInput::Exited`].
     Kill {
-        /// The node's index.
-        node: usize,
-        /// `true` to simulate a power failure, which may undo unsynced changes. The node may
+        /// The process.
+        process: ProcessId,
+        /// `true` to simulate a power failure, which may undo unsynced changes. The process may
         /// already be down.
         power_loss: bool,
     },
-    /// Skew the node's clocks, for the current and all later incarnations.
+    /// Skew the process's clocks, for the current and all later incarnations.
     SetClock {
-        /// The node's index.
-        node: usize,
+        /// The process.
+        process: ProcessId,
         /// The offset to add to the wall clock, in nanoseconds. Negative if the clock is behind.
         offset_ns: i128,
-        /// The fraction by which all of the node's clocks run fast, or slow if it is negative.
+        /// The fraction by which all of the process's clocks run fast, or slow if it is negative.
         /// Greater than -1.
         drift: f64,
     },
-    /// Make the write or sync fail whose start was the node's latest [`Input::CrashPoint`], and then
-    /// report [`Input::DiskCallFailed`]. Do nothing if the call cannot fail in this way.
+    /// Make the write or sync fail whose start was the process's latest [`ProcessInput::CrashPoint`], and then
+    /// report [`ProcessInput::DiskCallFailed`]. Do nothing if the call cannot fail in this way.
     FailDiskCall {
-        /// The node's index.
-        node: usize,
+        /// The process.
+        process: ProcessId,
         /// An opaque identifier of the responsible fault.
         fault: usize,
         /// The way in which the call fails.
         error: DiskError,
     },
-    /// Close the node's stdin, so that it exits and flushes any buffered output.
+    /// Close the process's stdin, so that it exits and flushes any buffered output.
     CloseStdin {
-        /// The node's index.
-        node: usize,
+        /// The process.
+        process: ProcessId,
     },
-    /// Send `SIGTERM` to the node and report [`Input::Exited`] when it exits. If that takes too
+    /// Send `SIGTERM` to the process and report [`ProcessInput::Exited`] when it exits. If that takes too
     /// long, the engine follows up with [`Output::Kill`].
     Terminate {
-        /// The node's index.
-        node: usize,
+        /// The process.
+        process: ProcessId,
     },
-    /// Send `SIGSTOP` to the node and its descendants.
+    /// Send `SIGSTOP` to the process and its descendants.
     Pause {
-        /// The node's index.
-        node: usize,
+        /// The process.
+        process: ProcessId,
     },
-    /// Send `SIGCONT` to the node and its descendants.
+    /// Send `SIGCONT` to the process and its descendants.
     Resume {
-        /// The node's index.
-        node: usize,
+        /// The process.
+        process: ProcessId,
     },
-    /// Write a message to the node's stdin, as one line.
+    /// Write a message to the process's stdin, as one line.
     Deliver {
-        /// The recipient's index.
-        node: usize,
+        /// The recipient.
+        process: ProcessId,
         /// The message's top-level `id`.
         id: u64,
         /// The `src` to show to the recipient.
@@ -435,14 +301,14 @@ pub enum Output {
         /// The message body.
         body: Body,
     },
-    /// Pass an event to the sockets of the node's process, even if the node is paused. Only follows
-    /// an [`Input::Socket`].
+    /// Pass an event to the sockets of the process, even if it is paused. Only follows
+    /// an [`ProcessInput::Socket`].
     Socket {
-        /// The node's index.
-        node: usize,
+        /// The process.
+        process: ProcessId,
         /// What happened.
         event: socket::Event,
     },
-    /// The run has ended. Close every node's stdin and kill those still running after 200 ms.
+    /// The run has ended. Close every process's stdin and kill those still running after 200 ms.
     Finished,
 }

@@ -27,7 +27,9 @@
 //! ```
 //! use std::collections::VecDeque;
 //!
-//! use swelkie_engine::{Config, Engine, Exit, FinishedRun, Input, Output};
+//! use swelkie_engine::{
+//!     Config, Engine, Exit, ExitReport, FinishedRun, IncarnationId, Input, Output, ProcessInput,
+//! };
 //! use swelkie_protocol::Time;
 //!
 //! fn run(config: Config) -> FinishedRun {
@@ -38,16 +40,14 @@
 //!         engine.handle(now, input);
 //!         while let Some(output) = engine.poll_output() {
 //!             match output {
-//!                 Output::Start { node, incarnation, .. } => {
-//!                     inputs.push_back(Input::Started { node, incarnation });
+//!                 Output::Start { id, .. } => {
+//!                     inputs.push_back(Input::Process(id, ProcessInput::Started));
 //!                 }
-//!                 Output::Kill { node, .. } => inputs.push_back(Input::Exited {
-//!                     node,
-//!                     incarnation: 0,
-//!                     exit: Exit::Signal(9),
-//!                     stderr_tail: String::new(),
-//!                     crash: None,
-//!                 }),
+//!                 Output::Kill { process, .. } => {
+//!                     let id = IncarnationId { process, incarnation: 0 };
+//!                     let report = Box::new(ExitReport::silent(Exit::Signal(9)));
+//!                     inputs.push_back(Input::Process(id, ProcessInput::Exited(report)));
+//!                 }
 //!                 _ => {}
 //!             }
 //!         }
@@ -70,14 +70,14 @@
 //! | `engine` | routes inputs, timers and messages to the parts, and moves between stages |
 //! | `clients` | invokes operations, records the history, performs final reads and probes |
 //! | `nemesis` | executes the fault schedule and evaluates its triggers |
-//! | `lifecycle` | starts, initializes, pauses and kills nodes |
+//! | `lifecycle` | starts, initializes, pauses, kills and restarts processes |
 //! | `messaging` | parses, addresses and counts messages |
 //! | `sockets` | implements TCP and UDP between nodes |
 //! | [`services`] | implements `lin-kv`, `seq-kv`, `lww-kv` and `lin-tso` |
 //! | [`journal`] | formats operations and messages as JSON lines |
 //! | [`storm`], `schema`, `violations` | detect message storms and protocol violations |
 //! | `diagnostics` | emits [`tracing`] events, which do not affect the run |
-//! | `config`, `io`, `stage`, `outcome` | define the types that a driver passes in and receives |
+//! | `config`, `io`, `process`, `stage`, `outcome` | define the types that a driver passes in and receives |
 
 #![forbid(unsafe_code)]
 
@@ -93,6 +93,7 @@ mod lifecycle;
 mod messaging;
 mod nemesis;
 mod outcome;
+mod process;
 mod schema;
 pub mod services;
 mod sockets;
@@ -101,14 +102,17 @@ pub mod storm;
 mod violations;
 
 pub use clients::{Excuse, LateConvergence, ProgressRecord};
-pub use config::{Config, EngineOptions, Interface, JournalConfig, NetworkConfig, Rate, Recovery};
+pub use config::{
+    Config, EngineOptions, Interface, JournalConfig, NetworkConfig, NodeConfig, Rate, Recovery,
+};
 pub use engine::{Engine, EventCount};
-pub use io::{Exit, Input, Output};
+pub use io::{Exit, ExitReport, Input, Output, ProcessInput};
 pub use journal::{Journal, Omitted};
-pub use lifecycle::{Membership, listed_actions};
-pub use messaging::{Directory, DropReason, Process, Traffic, Volume};
+pub use lifecycle::{ExitCircumstance, Membership, NodeExit, listed_actions};
+pub use messaging::{Directory, DropReason, Traffic, Volume};
 pub use nemesis::{Answer, FaultNote, FaultRecord, MessageTypes, NoEffectReason, UnfiredFault};
 pub use outcome::{Downtime, FinishedRun, Progress, Suspension};
+pub use process::{IncarnationId, ProcessId, ProcessKind};
 pub use sockets::{ClosedPort, Destination, FailedAttempt, SocketUsage};
 pub use stage::{EndReason, Milestones, Stage};
 pub use swelkie_checkers::Crash;

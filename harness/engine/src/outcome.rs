@@ -8,8 +8,7 @@ use swelkie_protocol::{NodeId, Time};
 use swelkie_workloads::Workload;
 
 use crate::clients::{LateConvergence, ProgressRecord};
-use crate::io::Exit;
-use crate::lifecycle::Membership;
+use crate::lifecycle::{Membership, NodeExit};
 use crate::messaging::{Directory, Traffic};
 use crate::nemesis::{FaultRecord, MessageTypes, UnfiredFault};
 use crate::sockets::SocketUsage;
@@ -42,6 +41,8 @@ pub struct FinishedRun {
     pub workload: Box<dyn Workload>,
     /// The ids of the nodes.
     pub nodes: Vec<NodeId>,
+    /// The indices of the nodes that receive client operations while they are members.
+    pub frontends: Vec<usize>,
     /// The membership at the end of the run.
     pub membership: Membership,
     /// `true` if the operations came from client programs instead of the workload.
@@ -68,16 +69,15 @@ pub struct FinishedRun {
     pub message_types: MessageTypes,
     /// The nodes' use of simulated sockets.
     pub sockets: SocketUsage,
-    /// The nodes that restarted, but did not reply to `init` while a peer was down for good. They
-    /// had socket traffic and may have been waiting for that peer, so they were stopped without
-    /// blame.
+    /// The nodes that restarted, but did not come up or kept exiting while a peer was down for good.
+    /// They may have needed that peer, so they were stopped without blame.
     pub stranded: Vec<usize>,
-    /// The exits of servers that were restarted while they joined, each with its node.
-    pub failed_joins: Vec<(usize, Exit)>,
+    /// The exits of nodes that no fault asked for, in order.
+    pub exits: Vec<NodeExit>,
     /// The nodes that the simulator has made slower than they would be natively, other than in a
     /// first startup that has succeeded.
     pub throttled: Vec<NodeId>,
-    /// Number of times that a node came up again after being killed.
+    /// Number of times that a node came up again after it had been down.
     pub restarts: u64,
     /// The periods during which nodes were down.
     pub downtimes: Vec<Downtime>,

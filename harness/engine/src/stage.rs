@@ -23,6 +23,8 @@ pub enum Stage {
     Recovering,
     /// The progress phase: clients retry the basic operations until they succeed.
     Probing,
+    /// A node has exited and been restarted, and must show that it stays up.
+    Stabilizing,
     /// The run has ended.
     Finished,
 }
@@ -37,6 +39,7 @@ impl fmt::Display for Stage {
             Stage::Draining => "draining",
             Stage::Recovering => "recovering",
             Stage::Probing => "probing",
+            Stage::Stabilizing => "stabilizing",
             Stage::Finished => "done",
         })
     }
@@ -77,7 +80,7 @@ pub enum EndReason {
     EventLimit,
     /// A client program or an adapter crashed, broke the protocol or missed a deadline.
     ClientFailed {
-        /// A description of the failure, which starts with the client's id.
+        /// A description of the failure, which starts with the name of the process.
         description: String,
         /// The last few lines of the client's stderr.
         stderr_tail: String,

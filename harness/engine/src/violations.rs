@@ -231,9 +231,9 @@ impl ViolationLog {
     }
 
     /// Attaches its identity to the crash of `node`, if the node has crashed.
-    pub(crate) fn identify_crash(&mut self, node: usize, crash: Option<Box<Crash>>) {
+    pub(crate) fn identify_crash(&mut self, node: usize, crash: Option<Crash>) {
         if let Some(violation) = self.entries.get_mut(&(ViolationKind::Crashed, node)) {
-            violation.crash = crash;
+            violation.crash = crash.map(Box::new);
         }
     }
 

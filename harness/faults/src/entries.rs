@@ -11,7 +11,7 @@ use crate::keyword::Keyword;
 use crate::kinds::{FaultEffect, FaultKind};
 use crate::nemesis::{DEFAULT_INTERVAL, Nemesis};
 use crate::plan::Origin;
-use crate::reactive::{Event, MessageFilter};
+use crate::reactive::{MessageFilter, TriggerEvent};
 
 /// The validated tables of a schedule.
 #[derive(Clone, Debug, Default)]
@@ -128,7 +128,7 @@ impl FaultEntry {
 /// The value of `on` or `until`.
 #[derive(Clone, Debug)]
 pub(crate) struct TriggerEntry {
-    pub(crate) event: Event,
+    pub(crate) event: TriggerEvent,
     pub(crate) from: Option<Spanned<NameList>>,
     pub(crate) to: Option<Spanned<NameList>>,
     pub(crate) skip: u64,

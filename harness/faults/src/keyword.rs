@@ -75,7 +75,8 @@ impl Keyword {
 }
 
 /// Returns `true` if `name` is a keyword of any kind, and so cannot be the name of a group.
-pub(crate) fn is_reserved(name: &str) -> bool {
+#[must_use]
+pub fn is_reserved(name: &str) -> bool {
     Keyword::parse(name).is_some() || SET_KEYWORDS.contains(&name)
 }
 

@@ -94,6 +94,7 @@ pub use cluster::Participants;
 pub use disk_errors::DiskErrors;
 pub use dynamic::{DynamicTargets, Members, Reference};
 pub use format::schema;
+pub use keyword::is_reserved;
 pub use kinds::{FaultKind, ProcessFault, Termination};
 pub use nemesis::{DEFAULT_INTERVAL, Nemesis, NemesisError, RandomOptions};
 pub use operator::{Change, Request};
@@ -102,7 +103,7 @@ pub use plan::{
     Fault, FaultEdge, FaultStep, NetworkPlan, Origin, PermanentFault, Plan, Schedule,
     ScheduledOperation,
 };
-pub use reactive::{Event, MessageFilter, Reactive, Trigger};
+pub use reactive::{MessageFilter, Reactive, Trigger, TriggerEvent};
 pub use resolve::{resolve, resolve_with};
 pub use scope::Scope;
 pub use spec::{ScheduleSpec, parse};

@@ -87,7 +87,7 @@ pub struct MessageFilter {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Trigger {
     /// The event to wait for.
-    pub event: Event,
+    pub event: TriggerEvent,
     /// The endpoints that may send the message, write the log line or reach the crash point. `None`
     /// allows all.
     pub from: Option<Members>,
@@ -97,7 +97,7 @@ pub struct Trigger {
     pub skip: u64,
     /// The maximum number of times that the trigger fires. At least 1.
     pub times: u32,
-    /// The longest wait for an [`Event::Disk`], after which the fault starts anyway. There is no
+    /// The longest wait for an [`TriggerEvent::Disk`], after which the fault starts anyway. There is no
     /// wait at all if none of the nodes in `from` has made a disk call yet.
     pub within: Option<Duration>,
 }
@@ -105,13 +105,13 @@ pub struct Trigger {
 impl Trigger {
     /// Returns `true` if only a simulated program can start the fault, by reaching a crash point.
     pub(crate) fn requires_simulation(&self) -> bool {
-        matches!(self.event, Event::Disk(..)) && self.within.is_none()
+        matches!(self.event, TriggerEvent::Disk(..)) && self.within.is_none()
     }
 }
 
 /// An event in a run that a [`Trigger`] can wait for.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Event {
+pub enum TriggerEvent {
     /// A matching message is sent, whether or not it arrives.
     Sent(Pattern),
     /// A matching message is handed to its recipient.
@@ -122,26 +122,26 @@ pub enum Event {
     Disk(CrashPoint, CallPhase),
 }
 
-impl Event {
+impl TriggerEvent {
     /// Returns the pattern of a message event.
     #[must_use]
     pub fn pattern(&self) -> Option<&Pattern> {
         match self {
-            Event::Sent(pattern) | Event::Delivered(pattern) => Some(pattern),
-            Event::Log(_) | Event::Disk(..) => None,
+            TriggerEvent::Sent(pattern) | TriggerEvent::Delivered(pattern) => Some(pattern),
+            TriggerEvent::Log(_) | TriggerEvent::Disk(..) => None,
         }
     }
 }
 
 /// Formats the event, such as `sent { type = "add_ok" }` or `log /became leader/`.
-impl fmt::Display for Event {
+impl fmt::Display for TriggerEvent {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         match self {
-            Event::Sent(pattern) => write!(f, "sent {pattern}"),
-            Event::Delivered(pattern) => write!(f, "delivered {pattern}"),
-            Event::Log(pattern) => write!(f, "log /{}/", pattern.as_str()),
-            Event::Disk(point, CallPhase::Started) => write!(f, "disk {point}"),
-            Event::Disk(point, CallPhase::Completed) => write!(f, "completed disk {point}"),
+            TriggerEvent::Sent(pattern) => write!(f, "sent {pattern}"),
+            TriggerEvent::Delivered(pattern) => write!(f, "delivered {pattern}"),
+            TriggerEvent::Log(pattern) => write!(f, "log /{}/", pattern.as_str()),
+            TriggerEvent::Disk(point, CallPhase::Started) => write!(f, "disk {point}"),
+            TriggerEvent::Disk(point, CallPhase::Completed) => write!(f, "completed disk {point}"),
         }
     }
 }

@@ -21,7 +21,7 @@ use crate::keyword::SET_KEYWORDS;
 use crate::kinds::{FaultEffect, FaultKind, ProcessFault};
 use crate::pattern::inline_toml;
 use crate::plan::{Fault, NetworkPlan, PermanentFault, Schedule};
-use crate::reactive::{Event, Reactive, Trigger};
+use crate::reactive::{Reactive, Trigger, TriggerEvent};
 
 /// Serializes a resolved schedule and its network conditions as a schedule file.
 ///
@@ -387,13 +387,13 @@ fn trigger_table(trigger: &Trigger, cluster: &Participants) -> Spanned<TriggerTa
     };
 
     match &trigger.event {
-        Event::Sent(pattern) => table.sent = Some(pattern.clone()),
-        Event::Delivered(pattern) => table.delivered = Some(pattern.clone()),
-        Event::Disk(point, phase) => {
+        TriggerEvent::Sent(pattern) => table.sent = Some(pattern.clone()),
+        TriggerEvent::Delivered(pattern) => table.delivered = Some(pattern.clone()),
+        TriggerEvent::Disk(point, phase) => {
             table.disk = Some(*point);
             table.completed = (*phase == CallPhase::Completed).then(|| true.into());
         }
-        Event::Log(pattern) => table.log = Some(pattern.as_str().to_owned().into()),
+        TriggerEvent::Log(pattern) => table.log = Some(pattern.as_str().to_owned().into()),
     }
     table.into()
 }

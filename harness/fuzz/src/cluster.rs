@@ -10,8 +10,8 @@ use swelkie_analysis::check::JournalAnalysis;
 use swelkie_analysis::propagation::{Propagation, Query, Selection};
 use swelkie_checkers::Verdict;
 use swelkie_engine::{
-    Config, Engine, EngineOptions, Exit, FinishedRun, Input, JournalConfig, NetworkConfig, Output,
-    Rate, Recovery, services,
+    Config, Engine, EngineOptions, Exit, ExitReport, FinishedRun, IncarnationId, Input,
+    JournalConfig, NetworkConfig, Output, ProcessId, ProcessInput, Rate, Recovery, services,
 };
 use swelkie_faults::{Participants, Plan};
 use swelkie_network::{Latency, node_names};
@@ -20,6 +20,7 @@ use swelkie_workloads::Workload;
 
 const TIME_LIMIT: Duration = Duration::from_secs(5);
 const TIMEOUT: Duration = Duration::from_secs(1);
+const SIGKILL: i32 = 9;
 
 /// A message that a process receives.
 pub(crate) struct Delivery<'a> {
@@ -118,7 +119,11 @@ fn config(workload: Box<dyn Workload>, nodes: usize, plan: &Plan) -> Config {
         .collect();
 
     Config {
-        nodes: participants(nodes).nodes,
+        nodes: participants(nodes)
+            .nodes
+            .into_iter()
+            .map(Into::into)
+            .collect(),
         topology: workload
             .properties()
             .uses_topology
@@ -164,9 +169,11 @@ pub(crate) fn run(
     mut respond: impl FnMut(&Delivery) -> Vec<NodeAction>,
 ) -> Run {
     let mut engine = Engine::new(config(workload, nodes, plan));
-    let mut names = participants(nodes).nodes;
-    names.extend(engine.client_programs().cloned());
-    let mut processes = Processes::new(names);
+    let directory = engine.directory();
+    let names = directory
+        .processes()
+        .map(|(process, _)| directory.protocol_name(process).clone());
+    let mut processes = Processes::new(names.collect());
 
     let mut now = Time::ZERO;
     while !engine.is_finished() {
@@ -195,7 +202,7 @@ pub(crate) fn run(
 struct Processes {
     names: Vec<NodeId>,
     /// The incarnation of each process that is running.
-    running: Vec<Option<u32>>,
+    running: Vec<Option<IncarnationId>>,
     /// The inputs that the engine has yet to handle.
     inputs: VecDeque<Input>,
 }
@@ -213,24 +220,21 @@ impl Processes {
     /// Carries out an output of the engine. `respond` returns the writes of a message's recipient.
     fn execute(&mut self, output: Output, respond: impl FnOnce(&Delivery) -> Vec<NodeAction>) {
         match output {
-            Output::Start {
-                node, incarnation, ..
-            } => {
-                self.running[node] = Some(incarnation);
-                self.inputs.push_back(Input::Started { node, incarnation });
+            Output::Start { id, .. } => {
+                self.running[id.process] = Some(id);
+                self.inputs
+                    .push_back(Input::Process(id, ProcessInput::Started));
             }
-            Output::Kill { node, .. }
-            | Output::Terminate { node }
-            | Output::CloseStdin { node } => {
-                self.kill(node);
-            }
+            Output::Kill { process, .. }
+            | Output::Terminate { process }
+            | Output::CloseStdin { process } => self.exit(process, Exit::Signal(SIGKILL)),
             Output::Deliver {
-                node, src, body, ..
+                process, src, body, ..
             } => {
-                if let Some(incarnation) = self.running[node] {
-                    let dest = &self.names[node];
+                if let Some(id) = self.running[process] {
+                    let dest = &self.names[process];
                     let actions = respond(&Delivery { src, dest, body });
-                    self.perform(node, incarnation, actions);
+                    self.perform(id, actions);
                 }
             }
             // These processes have neither clocks nor work of their own to pause.
@@ -238,58 +242,23 @@ impl Processes {
         }
     }
 
-    fn kill(&mut self, node: usize) {
-        const SIGKILL: i32 = 9;
-
-        if let Some(incarnation) = self.running[node].take() {
-            self.inputs.push_back(Input::Exited {
-                node,
-                incarnation,
-                exit: Exit::Signal(SIGKILL),
-                stderr_tail: String::new(),
-                crash: None,
-            });
+    fn exit(&mut self, process: ProcessId, status: Exit) {
+        if let Some(id) = self.running[process].take() {
+            let event = ProcessInput::Exited(ExitReport::silent(status).into());
+            self.inputs.push_back(Input::Process(id, event));
         }
     }
 
     /// Queues the actions of a process, up to and including its exit.
-    fn perform(&mut self, node: usize, incarnation: u32, actions: Vec<NodeAction>) {
+    fn perform(&mut self, id: IncarnationId, actions: Vec<NodeAction>) {
         for action in actions {
-            let exits = matches!(action, NodeAction::Exit);
-            self.inputs.push_back(action.into_input(node, incarnation));
-            if exits {
-                self.running[node] = None;
-                break;
-            }
-        }
-    }
-}
-
-impl NodeAction {
-    fn into_input(self, node: usize, incarnation: u32) -> Input {
-        match self {
-            NodeAction::Stdout(line) => Input::Line {
-                node,
-                incarnation,
-                line,
-            },
-            NodeAction::Exit => Input::Exited {
-                node,
-                incarnation,
-                exit: Exit::Code(0),
-                stderr_tail: String::new(),
-                crash: None,
-            },
-            NodeAction::Stderr(line) => Input::Log {
-                node,
-                incarnation,
-                line,
-            },
-            NodeAction::Antithesis(line) => Input::AntithesisRecord {
-                node,
-                incarnation,
-                line,
-            },
+            let event = match action {
+                NodeAction::Stdout(line) => ProcessInput::Line(line),
+                NodeAction::Stderr(line) => ProcessInput::Log(line),
+                NodeAction::Antithesis(line) => ProcessInput::AntithesisRecord(line),
+                NodeAction::Exit => return self.exit(id.process, Exit::Code(0)),
+            };
+            self.inputs.push_back(Input::Process(id, event));
         }
     }
 }

@@ -16,11 +16,34 @@ use serde_json::value::RawValue;
 #[serde(transparent)]
 pub struct NodeId(CompactString);
 
+/// The end of the id of every adapter. No node may have such an id.
+const ADAPTER_SUFFIX: &str = "-adapter";
+
 impl NodeId {
     /// Returns the id as a string.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
+    }
+
+    /// Returns the id of the adapter of the server that has this id, such as `n0-adapter`.
+    #[must_use]
+    pub fn adapter(&self) -> NodeId {
+        NodeId::from(format!("{self}{ADAPTER_SUFFIX}"))
+    }
+
+    /// Returns the id of the server for which `name` speaks, if `name` is the id of an adapter.
+    #[must_use]
+    pub fn server_of(name: &str) -> Option<&str> {
+        name.strip_suffix(ADAPTER_SUFFIX)
+    }
+
+    /// Returns `true` if `name` is the id of a client: `c` and a number.
+    #[must_use]
+    pub fn is_client(name: &str) -> bool {
+        name.strip_prefix('c').is_some_and(|digits| {
+            !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit())
+        })
     }
 
     /// Returns the id as a file name, with path separators and other special characters percent-encoded.

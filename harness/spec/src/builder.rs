@@ -10,7 +10,7 @@ use swelkie_network::Latency;
 use swelkie_protocol::Seed;
 
 use crate::options::RunSpec;
-use crate::values::{Concurrency, Faults, Program, TopologyChoice, Variable};
+use crate::values::{Concurrency, Faults, NodePath, TopologyChoice, Variable};
 
 impl RunSpec {
     /// Starts a specification of the workload with this name, such as `broadcast`.
@@ -33,7 +33,7 @@ pub struct RunSpecBuilder(RunSpec);
 impl RunSpecBuilder {
     /// Runs `program` on every node. It is a path, or a name to look up in `PATH`.
     pub fn bin(mut self, program: impl Into<PathBuf>) -> Self {
-        self.0.bin = Some(vec![Program::new(program)]);
+        self.0.bin = Some(vec![NodePath::new(program)]);
         self
     }
 

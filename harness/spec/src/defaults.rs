@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use swelkie_checkers::availability::Availability;
-use swelkie_engine::{EngineOptions, Interface, Rate, Recovery};
+use swelkie_engine::{EngineOptions, Rate, Recovery};
 use swelkie_faults::{DEFAULT_INTERVAL, FaultKind};
 use swelkie_network::{Latency, LatencyShape, node_names};
 use swelkie_protocol::Seed;
@@ -14,7 +14,7 @@ use swelkie_workloads::topology::Shape;
 use swelkie_workloads::{KeyConfig, Properties};
 
 use crate::options::RunSpec;
-use crate::values::{Concurrency, Keep, LatencyDistribution, Program, TopologyChoice};
+use crate::values::{Concurrency, Keep, LatencyDistribution, TopologyChoice};
 
 const DEFAULT_NODE_COUNT: usize = 5;
 
@@ -79,43 +79,26 @@ impl RunSpec {
             .is_ok_and(|workload| workload.final_invocation(0, 0).is_some())
     }
 
-    /// Returns the programs under test. There are none if the nodes are built in.
-    #[must_use]
-    pub fn bin(&self) -> &[Program] {
-        self.bin.as_deref().unwrap_or_default()
-    }
-
-    /// Returns the program of the node with this name: its own, or else that of all nodes.
-    #[must_use]
-    pub fn program_of(&self, node: &str) -> Option<&Path> {
-        let programs = self.bin();
-        let own = programs
-            .iter()
-            .find(|program| program.node.as_deref() == Some(node));
-        let program = own.or_else(|| programs.iter().find(|program| program.node.is_none()))?;
-        Some(&program.path)
-    }
-
     /// Returns the arguments of the nodes' program.
     #[must_use]
     pub fn args(&self) -> &[OsString] {
         self.args.as_deref().unwrap_or_default()
     }
 
-    /// Returns the name of the node under test for display: the built-in node or the program.
+    /// Returns the name of the system under test for display: the built-in node or the programs.
     #[must_use]
     pub fn target(&self) -> String {
         if let Some(builtin) = &self.builtin {
             return builtin.clone();
         }
-        if let Some(server) = &self.server {
-            return server.display().to_string();
-        }
-        // `None` sorts first, so this prefers the program of all nodes.
-        match self.bin().iter().min_by_key(|program| &program.node) {
-            Some(program) => program.path.display().to_string(),
-            None => "nothing".to_owned(),
-        }
+        let programs = match self.server() {
+            [] => self.bin(),
+            servers => servers,
+        };
+        let paths = programs.iter().map(|each| each.path.display().to_string());
+        paths
+            .reduce(|all, path| format!("{all} and {path}"))
+            .unwrap_or_else(|| "nothing".to_owned())
     }
 
     /// Returns `sim` or `live`, for display.
@@ -133,17 +116,7 @@ impl RunSpec {
     /// Returns `true` if the nodes are the user's programs, and not built in.
     #[must_use]
     pub fn has_programs(&self) -> bool {
-        self.server.is_some() || !self.bin().is_empty()
-    }
-
-    /// Returns the way in which requests reach the nodes.
-    #[must_use]
-    pub fn interface(&self) -> Interface {
-        match (&self.server, self.bin()) {
-            (None, _) => Interface::Stdio,
-            (Some(_), []) => Interface::None,
-            (Some(_), _) => Interface::Adapters,
-        }
+        !self.server().is_empty() || !self.bin().is_empty()
     }
 
     /// Returns the names that `nodes_file` and `nodes` list.
@@ -216,7 +189,7 @@ impl RunSpec {
             .unwrap_or_else(|| Concurrency::PerNode(self.workload_properties().clients_per_node));
         match concurrency {
             Concurrency::Clients(count) => count,
-            Concurrency::PerNode(count) => count.saturating_mul(self.nodes().len()),
+            Concurrency::PerNode(count) => count.saturating_mul(self.frontends().len()),
         }
     }
 
@@ -362,7 +335,7 @@ impl RunSpec {
             majority_phase: self.availability == Some(Availability::Majority),
             wipe: self.wipe == Some(true),
             spares: self.spares.unwrap_or(0),
-            interface: self.interface(),
+            restart: self.restart == Some(true),
             storm_limit: self.storm_limit.unwrap_or(default.storm_limit),
             spawn_limit: self.spawn_limit.unwrap_or(default.spawn_limit),
             ..default

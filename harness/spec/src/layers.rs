@@ -58,13 +58,11 @@ impl RunSpec {
                 *program = join(directory, program);
             }
         }
-        for path in self
-            .cwd
-            .iter_mut()
-            .chain(&mut self.initial_data)
-            .chain(&mut self.store)
-        {
+        for path in self.directories_mut() {
             *path = join(directory, path);
+        }
+        if let Some(store) = &mut self.store {
+            *store = join(directory, store);
         }
         if let Some(Faults::File(file)) = &mut self.faults {
             rebase_input(file, directory);
@@ -74,13 +72,19 @@ impl RunSpec {
         }
     }
 
+    /// Returns the nodes' working directory and their initial data.
+    pub fn directories_mut(&mut self) -> impl Iterator<Item = &mut PathBuf> {
+        let initial_data = self.initial_data.iter_mut().flatten();
+        initial_data.map(|data| &mut data.path).chain(&mut self.cwd)
+    }
+
     /// Returns the programs of the nodes, the checker and the clients.
     pub fn programs_mut(&mut self) -> impl Iterator<Item = &mut PathBuf> {
         self.bin
             .iter_mut()
+            .chain(&mut self.server)
             .flatten()
             .map(|program| &mut program.path)
-            .chain(&mut self.server)
             .chain(&mut self.checker)
             .chain(&mut self.client)
     }

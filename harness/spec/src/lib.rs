@@ -21,6 +21,7 @@ mod input;
 mod layers;
 mod options;
 pub mod parse;
+mod roles;
 mod serialization;
 mod syntax;
 #[cfg(test)]
@@ -33,6 +34,6 @@ pub use options::{Key, RunSpec};
 pub use serialization::{RawValue, strip_context};
 pub use syntax::{Form, InvalidValue, Shorthand};
 pub use values::{
-    Concurrency, Faults, Keep, LatencyDistribution, ModelName, NodeList, Program, TopologyChoice,
-    TraceFormat, Variable,
+    Concurrency, Faults, Keep, LatencyDistribution, ModelName, NodeList, NodePath, Role,
+    TopologyChoice, TraceFormat, Variable,
 };

@@ -15,13 +15,13 @@ use swelkie_protocol::{Priority, Seed, Sensitivity};
 use crate::syntax::{
     ALPHA, ARGUMENT, AVAILABILITY, COMMAND, CONCURRENCY, COUNT, DATE, DISTRIBUTION, DUPLICATES,
     FAULT_KIND, FAULTS, Form, GROUP_SIZE, InvalidValue, KEEP, LATENCY, LONG_COUNT, List, MILLIS,
-    MODEL, NAME, NODE_COUNT, NODES_FILE, PATH, POSITIVE_SECONDS, PRIORITY, PROGRAM, RATE, SECONDS,
-    SEED, SENSITIVITY, SIZE, SWITCH, Shorthand, Syntax as _, TEXT, TOPOLOGY, TRACE, VARIABLE,
-    Written,
+    MODEL, NAME, NODE_COUNT, NODE_PATH, NODES_FILE, PATH, POSITIVE_SECONDS, PRIORITY, RATE, ROLE,
+    SECONDS, SEED, SENSITIVITY, SIZE, SWITCH, Shorthand, Syntax as _, TEXT, TOPOLOGY, TRACE,
+    VARIABLE, Written,
 };
 use crate::values::{
-    Concurrency, Faults, Keep, LatencyDistribution, ModelName, NodeList, Program, TopologyChoice,
-    TraceFormat, Variable,
+    Concurrency, Faults, Keep, LatencyDistribution, ModelName, NodeList, NodePath, Role,
+    TopologyChoice, TraceFormat, Variable,
 };
 
 /// Defines [`RunSpec`] and [`Key`], and the methods that access a field by its key.
@@ -162,10 +162,12 @@ options! {
     /// Run this workload
     Workload("workload") => workload: String = NAME;
 
-    /// With --sim, run this program on each node; --bin is then its client adapter, on another host
-    Server("server") => server: PathBuf = PATH;
-    /// Test this program; NODE=PATH sets the program of one node (repeatable)
-    Bin("bin") => bin: Vec<Program> = List(PROGRAM, Shorthand::Table);
+    /// With --sim, run this server on each node; --bin is then its adapter, on another host;
+    /// NODES=PATH is for some nodes or roles (repeatable)
+    Server("server") => server: Vec<NodePath> = List(NODE_PATH, Shorthand::Table);
+
+    /// Test this program; NODES=PATH is for some nodes or roles (repeatable)
+    Bin("bin") => bin: Vec<NodePath> = List(NODE_PATH, Shorthand::Table);
 
     /// Test a built-in node, such as flood or flood-retry:retry=50ms (see `swelkie list nodes`)
     Builtin("builtin") => builtin: String = NAME;
@@ -186,10 +188,20 @@ options! {
     /// Read node names from this file, one per line, as Maelstrom does
     NodesFile("nodes-file") => nodes_file: NodeList = NODES_FILE;
 
+    /// Name a group of nodes, as in web=n1,n2, for other options and fault schedules (repeatable)
+    Role("role") => role: Vec<Role> = List(ROLE, Shorthand::Table);
+
+    /// Send client operations only to these nodes or roles; faults still reach all nodes
+    #[default = "all nodes"]
+    Frontends("frontends") => frontends: Vec<String> = List(NAME, Shorthand::Commas);
+
     /// Keep the last N nodes out of the cluster until an operator fault adds them
     Spares("spares") => spares: usize = NODE_COUNT;
-    /// Start each node's data directory as a copy of this directory
-    InitialData("initial-data") => initial_data: PathBuf = PATH;
+
+    /// Start each node's data directory as a copy of this directory; NODES=DIR is for some nodes or
+    /// roles (repeatable)
+    InitialData("initial-data") => initial_data: Vec<NodePath> = List(NODE_PATH, Shorthand::Table);
+
     /// Set a variable in the nodes' environment; a name alone passes on Swelkie's own value, which
     /// simulated nodes would not inherit (repeatable)
     Env("env") => env: Vec<Variable> = List(VARIABLE, Shorthand::Table);
@@ -211,6 +223,9 @@ options! {
     /// Wait this long for nodes to exit after their input ends, and again after SIGTERM
     #[default = "1s"]
     ShutdownTimeout("shutdown-timeout") => shutdown_timeout: Duration = SECONDS;
+
+    /// Start a node again a second after it exits by itself, as a service manager would
+    Restart("restart") => restart: bool = SWITCH;
 
     /// Delete a node's data directory when the node is killed
     Wipe("wipe") => wipe: bool = SWITCH;

@@ -20,7 +20,7 @@ use swelkie_workloads::topology::{self, Shape};
 
 use crate::input::InputFile;
 use crate::values::{
-    Concurrency, LatencyDistribution, ModelName, NodeList, Program, TopologyChoice, Variable,
+    Concurrency, LatencyDistribution, ModelName, NodeList, NodePath, Role, TopologyChoice, Variable,
 };
 
 /// The reason why a value was rejected.
@@ -217,16 +217,31 @@ pub(crate) fn variable(text: &OsStr) -> Result<Variable> {
     checked(variable, check_variable)
 }
 
-/// Parses `PATH` or `NODE=PATH`. A file named `n0=x` must be written as `./n0=x`.
-pub(crate) fn program(text: &OsStr) -> Result<Program> {
-    let program = match split_assignment(text) {
-        Some((node, path)) if !node.as_bytes().contains(&b'/') => Program {
-            node: Some(node.to_string_lossy().into_owned()),
+/// Parses `PATH` or `NODES=PATH`. A file named `n0=x` must be written as `./n0=x`.
+pub(crate) fn node_path(text: &OsStr) -> Result<NodePath> {
+    let node_path = match split_assignment(text) {
+        Some((nodes, path)) if !nodes.as_bytes().contains(&b'/') => NodePath {
+            nodes: split_names(nodes),
             path: path.into(),
         },
-        _ => Program::new(text),
+        _ => NodePath::new(text),
     };
-    checked(program, check_program)
+    checked(node_path, check_node_path)
+}
+
+/// Parses `NAME=NODE,NODE`.
+pub(crate) fn role(text: &OsStr) -> Result<Role> {
+    let (name, nodes) = split_assignment(text).unwrap_or_default();
+    let role = Role {
+        name: name.to_string_lossy().trim().to_owned(),
+        nodes: split_names(nodes),
+    };
+    checked(role, check_role)
+}
+
+fn split_names(text: &OsStr) -> Vec<String> {
+    let text = text.to_string_lossy();
+    text.split(',').map(|name| name.trim().to_owned()).collect()
 }
 
 /// Splits a command into words as a shell does, such as `strace -f -o 'a file'`.
@@ -344,10 +359,17 @@ pub(crate) fn check_variable(Variable { name, .. }: &Variable) -> Result<()> {
     require(is_valid, "NAME=VALUE or NAME, such as RUST_LOG=debug")
 }
 
-pub(crate) fn check_program(program: &Program) -> Result<()> {
+pub(crate) fn check_node_path(NodePath { nodes, path }: &NodePath) -> Result<()> {
     require(
-        !program.path.as_os_str().is_empty() && program.node.as_deref() != Some(""),
-        "the path of a program, or NODE=PATH for a single node",
+        !path.as_os_str().is_empty() && !nodes.iter().any(String::is_empty),
+        "a path, or NODES=PATH for some nodes",
+    )
+}
+
+pub(crate) fn check_role(Role { name, nodes }: &Role) -> Result<()> {
+    require(
+        !name.is_empty() && !nodes.is_empty() && !nodes.iter().any(String::is_empty),
+        "a name and its nodes, such as web=n1,n2",
     )
 }
 

@@ -19,8 +19,8 @@ use swelkie_workloads::topology;
 use crate::input::InputFile;
 use crate::parse::{self, ValueError};
 use crate::values::{
-    Concurrency, Faults, Keep, LatencyDistribution, ModelName, NodeList, Program, TopologyChoice,
-    TraceFormat, Variable,
+    Concurrency, Faults, Keep, LatencyDistribution, ModelName, NodeList, NodePath, Role,
+    TopologyChoice, TraceFormat, Variable,
 };
 
 /// The way in which an option is written.
@@ -290,10 +290,11 @@ pub(crate) const ARGUMENT: Scalar<OsString> = Scalar::new(
     |text| Ok(text.to_owned()),
     |text| Written::Text(text.clone()),
 );
-pub(crate) const PROGRAM: Scalar<Program> = Scalar::new(parse::program, |program| {
-    Written::Text(program.to_argument())
-})
-.checked(parse::check_program);
+pub(crate) const NODE_PATH: Scalar<NodePath> =
+    Scalar::new(parse::node_path, |path| Written::Text(path.to_argument()))
+        .checked(parse::check_node_path);
+pub(crate) const ROLE: Scalar<Role> =
+    Scalar::new(parse::role, Written::display).checked(parse::check_role);
 pub(crate) const VARIABLE: Scalar<Variable> =
     Scalar::new(parse::variable, write_variable).checked(parse::check_variable);
 pub(crate) const COMMAND: Scalar<Vec<OsString>> =

@@ -13,30 +13,31 @@ use swelkie_workloads::topology::Shape;
 
 use crate::input::InputFile;
 
-/// The program of all nodes, or of one node.
+/// A program or a directory for some nodes, or for all.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Program {
-    /// The node, or `None` for every node that has no program of its own.
-    pub node: Option<String>,
-    /// A path, or a name to look up in `PATH`.
+pub struct NodePath {
+    /// The names of nodes and [roles](Role). If there are none, the path is for every node that has no
+    /// path of its own.
+    pub nodes: Vec<String>,
+    /// A path or, for a program, a name to look up in `PATH`.
     pub path: PathBuf,
 }
 
-impl Program {
-    /// Creates the program of all nodes.
+impl NodePath {
+    /// Creates the path for all nodes.
     #[must_use]
-    pub fn new(path: impl Into<PathBuf>) -> Program {
-        Program {
-            node: None,
+    pub fn new(path: impl Into<PathBuf>) -> NodePath {
+        NodePath {
+            nodes: Vec::new(),
             path: path.into(),
         }
     }
 
-    /// Returns the value of `--bin`: `PATH` or `NODE=PATH`.
+    /// Returns the value of the flag: `PATH` or `NODES=PATH`.
     #[must_use]
     pub fn to_argument(&self) -> OsString {
-        if let Some(node) = &self.node {
-            let mut assignment = OsString::from(format!("{node}="));
+        if !self.nodes.is_empty() {
+            let mut assignment = OsString::from(format!("{}=", self.nodes.join(",")));
             assignment.push(&self.path);
             return assignment;
         }
@@ -48,6 +49,21 @@ impl Program {
         } else {
             self.path.clone().into()
         }
+    }
+}
+
+/// A named group of nodes. It is displayed as in `web=web1,web2`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Role {
+    /// The name, which other options and fault schedules can use in place of the nodes.
+    pub name: String,
+    /// The names of the nodes.
+    pub nodes: Vec<String>,
+}
+
+impl fmt::Display for Role {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        write!(f, "{}={}", self.name, self.nodes.join(","))
     }
 }
 

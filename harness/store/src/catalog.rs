@@ -43,7 +43,11 @@ fn add_run_metrics(catalog: &mut MetricCatalog) {
 
     catalog.add(MetricKind::Count, "recovery.rounds");
     catalog.add(MetricKind::Count, node_assertions::EVALUATED);
-    catalog.add_all(MetricKind::Count, "nodes", &["restarts", "crashed"]);
+    catalog.add_all(
+        MetricKind::Count,
+        "nodes",
+        &["restarts", "exits", "crashed"],
+    );
 }
 
 fn add_network_metrics(catalog: &mut MetricCatalog) {

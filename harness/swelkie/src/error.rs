@@ -118,42 +118,53 @@ pub enum UsageError {
          help: simulate the node with `sim(true)`, or set the field to a binary that registers it"
     )]
     NoNodeProgram(&'static str),
-    /// Two programs were given for the same nodes.
+    /// An option has two paths for the same nodes.
     #[error(
-        "--bin specifies two programs for {}: {} and {}\n\
-         help: use NODE=PATH to set the program of one node",
+        "{key} has two paths for {}: {} and {}\n\
+         help: use NODES=PATH to give different nodes different paths",
         .node.as_deref().unwrap_or("all nodes"),
         .first.display(),
         .second.display()
     )]
-    TwoPrograms {
+    TwoPaths {
+        /// The option.
+        key: Key,
         /// The node, or `None` for all nodes.
         node: Option<String>,
-        /// The first program.
+        /// The first path.
         first: PathBuf,
-        /// The second program.
+        /// The second path.
         second: PathBuf,
     },
-    /// The named node has no program.
+    /// A node has no program.
     #[error(
-        "no program for node {0}\n\
-         help: pass --bin {0}=PATH for this node, or --bin PATH for all remaining nodes"
+        "no program for node {node}\n\
+         help: pass {key} {node}=PATH for this node, or {key} PATH for all remaining nodes"
     )]
-    NoProgram(String),
-    /// A program was given for a node that does not exist.
+    NoProgram {
+        /// The option that gives the other nodes their programs.
+        key: Key,
+        /// The node.
+        node: String,
+    },
+    /// An option names a node or a role that does not exist.
     #[error(
-        "--bin {name}={path}: unknown node `{name}` (expected one of: {nodes})\n\
-         help: if this is a file name, write ./{name}={path}",
-        path = .program.display(),
-        nodes = first_names(.nodes)
+        "{key} {value}: unknown node `{name}` (expected one of: {})\nhelp: {}",
+        first_names(.known),
+        match .key {
+            Key::Role | Key::Frontends => "name the nodes with --nodes".to_owned(),
+            _ => format!("if this is a file name, write ./{value}"),
+        }
     )]
     UnknownNode {
+        /// The option.
+        key: Key,
+        /// The option's value.
+        value: String,
         /// The unknown name, escaped and truncated.
         name: String,
-        /// The program.
-        program: PathBuf,
-        /// The names of all nodes.
-        nodes: Vec<String>,
+        /// The names that would be valid.
+        known: Vec<String>,
     },
 
     /// The nodes were both named and counted.
@@ -333,6 +344,9 @@ impl UsageError {
         match self {
             Self::InvalidValue { key, .. }
             | Self::Unresolved { key, .. }
+            | Self::TwoPaths { key, .. }
+            | Self::NoProgram { key, .. }
+            | Self::UnknownNode { key, .. }
             | Self::ProgramOptionWithBuiltin { key, .. }
             | Self::MisplacedLatencyParameter { key, .. }
             | Self::RequiresSimulatedProgram { key, .. }
@@ -340,7 +354,6 @@ impl UsageError {
             Self::CurrentDir(_) | Self::NoWorkload | Self::NothingToTest { .. } => &[],
             Self::Schedule(_) => &[Key::Faults, Key::NemesisInterval, Key::Nemesis],
             Self::ProgramWithBuiltin => &[Key::Bin, Key::Builtin],
-            Self::TwoPrograms { .. } | Self::NoProgram(_) | Self::UnknownNode { .. } => &[Key::Bin],
             Self::NamesWithNodeCount => &[Key::Nodes, Key::NodeCount],
             Self::DuplicateNodeName(_) | Self::InvalidNodeName { .. } => &[Key::Nodes],
             Self::MaxRateInSimulation => &[Key::Rate, Key::Sim],

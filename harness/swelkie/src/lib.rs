@@ -116,8 +116,8 @@ pub use swelkie_nodes::{self as nodes, Registry, strategy};
 pub use swelkie_protocol::{Priority, Seed, Sensitivity, Time};
 pub use swelkie_report::summary;
 pub use swelkie_spec::{
-    Concurrency, Faults, InputFile, Keep, Key, LatencyDistribution, ModelName, NodeList, Program,
-    RunSpec, RunSpecBuilder, TopologyChoice, TraceFormat, Variable,
+    Concurrency, Faults, InputFile, Keep, Key, LatencyDistribution, ModelName, NodeList, NodePath,
+    Role, RunSpec, RunSpecBuilder, TopologyChoice, TraceFormat, Variable,
 };
 pub use swelkie_store::ExitStatus;
 pub use swelkie_store::archive::Archive;

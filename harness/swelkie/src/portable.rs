@@ -43,7 +43,7 @@ fn make_relative(spec: &mut RunSpec, project: &Path) {
             *program = relative;
         }
     }
-    for directory in spec.cwd.iter_mut().chain(&mut spec.initial_data) {
+    for directory in spec.directories_mut() {
         if let Some(relative) = relative_path(directory, project) {
             *directory = relative;
         }
@@ -72,10 +72,13 @@ fn relative_path(path: &Path, project: &Path) -> Option<PathBuf> {
 
 /// Returns the programs of `spec` that are files with a path relative to `project`.
 pub(crate) fn local_programs(spec: &RunSpec, project: &Path) -> Vec<PathBuf> {
-    let nodes = spec.bin().iter().map(|program| program.path.as_path());
+    let nodes = spec
+        .bin()
+        .iter()
+        .chain(spec.server())
+        .map(|program| program.path.as_path());
     let wrapper = spec.wrap.iter().flatten().take(1).map(Path::new);
     nodes
-        .chain(spec.server.as_deref())
         .chain(spec.client.as_deref())
         .chain(spec.checker.as_deref())
         .chain(wrapper)

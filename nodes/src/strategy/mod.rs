@@ -32,12 +32,12 @@
 //!     │ store r if the strategy is durable, acknowledge, send
 //! ```
 
-mod adapter;
 mod context;
 mod effects;
 mod known;
 mod names;
 mod neighbors;
+mod node;
 #[cfg(test)]
 pub(crate) mod probe;
 mod sample;
@@ -46,12 +46,12 @@ pub mod wire;
 use std::fmt;
 
 pub use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
-pub use adapter::StrategyNode;
 pub use context::{Context, ContextParts, SharedContext};
 pub use effects::{Effects, Multicast, Payloads};
 pub use known::KnownRumors;
 pub use names::Names;
 pub use neighbors::Neighbors;
+pub use node::StrategyNode;
 pub use sample::Scratch;
 pub use swelkie_protocol::{Peer, Priority, Sensitivity};
 pub use wire::{NoRecord, Wire};

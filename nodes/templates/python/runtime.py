@@ -232,9 +232,13 @@ class Adapter:
 
     `connect(host)` returns a connection to the server. Each handler gets a connection that no other
     handler is using. `connect` and the handlers run in threads, unless they are async functions.
+
+    Clients wait `rpc_timeout` seconds for a reply. Give connections a shorter timeout, so that
+    clients learn why a request failed.
     """
 
     def __init__(self, connect):
+        self.rpc_timeout = RPC_TIMEOUT  # Set by `init`, before the first connection.
         self._connect = connect
         self._idle_connections = []
         self._handlers = {"init": lambda connection, body: None}
@@ -274,6 +278,7 @@ class Adapter:
         os._exit(0)  # A normal exit would wait for stuck threads.
 
     async def _initialize(self, request):
+        self.rpc_timeout = request.body.get("rpc_timeout", RPC_TIMEOUT)
         last_error = None
         while True:
             try:

@@ -13,7 +13,7 @@ from runtime import KEY_DOES_NOT_EXIST, PRECONDITION_FAILED, Adapter, RPCError
 
 def connect(host):
     """Return a connection of your server's client library, with a timeout and without retries."""
-    return socket.create_connection((host, 7000), timeout=1)
+    return socket.create_connection((host, 7000), timeout=adapter.rpc_timeout / 2)
 
 
 def query(connection, statement, *parameters):

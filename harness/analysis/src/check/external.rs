@@ -179,10 +179,7 @@ fn is_separator(character: char) -> bool {
 
 /// Returns `true` for a number, and for the id of a node or client.
 fn varies_between_runs(word: &str, nodes: &[NodeId]) -> bool {
-    let is_client = word
-        .strip_prefix('c')
-        .is_some_and(|id| id.parse::<u64>().is_ok());
-    is_client
+    NodeId::is_client(word)
         || word.starts_with(char::is_numeric)
         || nodes.iter().any(|node| node.as_str() == word)
 }

@@ -1,7 +1,7 @@
 //! Reports the changes of membership that bear on a verdict.
 
 use swelkie_checkers::{Anomaly, Outcome};
-use swelkie_engine::{Answer, EndReason, FinishedRun};
+use swelkie_engine::{Answer, EndReason, ExitCircumstance, FinishedRun};
 use swelkie_faults::FaultKind;
 use swelkie_protocol::text::{counted, list};
 use swelkie_store::report::{Warning, WarningKind};
@@ -41,11 +41,15 @@ pub(super) fn warnings(run: &FinishedRun) -> impl Iterator<Item = Warning> {
 
 /// Warns about the servers that exited while they joined, which is not a crash.
 fn failed_joins(run: &FinishedRun) -> Option<Warning> {
-    let (node, exit) = run.failed_joins.first()?;
+    let mut exits = run.exits.iter().filter(|exit| {
+        exit.circumstance == Some(ExitCircumstance::Joining) && !exit.report.is_abnormal()
+    });
+    let first = exits.next()?;
     let text = format!(
-        "{} {exit} while it joined, and was restarted; see its log ({} in this run)",
-        run.nodes[*node],
-        counted(run.failed_joins.len() as u64, "such exit", "such exits")
+        "{} {} while it joined, and was restarted; see its log ({} in this run)",
+        run.nodes[first.node],
+        first.report.status,
+        counted(1 + exits.count() as u64, "such exit", "such exits")
     );
     Some(Warning::new(WarningKind::Schedule, text).about("failed-join"))
 }
@@ -59,7 +63,7 @@ fn unread_joiners(run: &FinishedRun) -> Option<Warning> {
     let node = run
         .membership
         .members()
-        .filter(|&node| !run.membership.is_founder(node))
+        .filter(|node| !run.membership.is_founder(*node) && run.frontends.contains(node))
         .find(|&node| {
             !run.history.operations.iter().any(|operation| {
                 operation.node == node

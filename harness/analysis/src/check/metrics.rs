@@ -2,7 +2,7 @@
 
 use rustc_hash::FxHashSet;
 use swelkie_checkers::{Metric, Metrics, Phase};
-use swelkie_engine::FinishedRun;
+use swelkie_engine::{ExitCircumstance, FinishedRun};
 
 use super::{majorities, progress};
 
@@ -20,6 +20,11 @@ pub(super) fn set(run: &FinishedRun, metrics: &mut Metrics) {
         .collect();
     metrics.count("nodes.crashed", crashed.len());
     metrics.set("nodes.restarts", Metric::Count(run.restarts));
+    let supervised = run
+        .exits
+        .iter()
+        .filter(|exit| exit.circumstance == Some(ExitCircumstance::Supervised));
+    metrics.count("nodes.exits", supervised.count());
     metrics.count("recovery.rounds", run.rounds as usize);
 }
 

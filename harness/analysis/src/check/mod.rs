@@ -336,7 +336,7 @@ fn conclude(
         history: &run.history,
         faults: &run.faults,
         // The causes of missing values take a node that is not checked for one that went down.
-        propagation: if run.membership.is_fixed() {
+        propagation: if run.membership.is_fixed() && run.frontends.len() == run.nodes.len() {
             analysis.propagation.as_ref()
         } else {
             None
@@ -373,7 +373,11 @@ fn conclude(
 fn describe_if_valid(run: &FinishedRun, checker: Option<&CheckerOutput>, verdict: &mut Verdict) {
     let nodes = &run.history.nodes;
     let up = nodes.iter().filter(|node| node.checked).count();
-    let down = run.membership.members().count() - up;
+    let frontends = run.frontends.iter();
+    let down = frontends
+        .filter(|&&node| run.membership.contains(node))
+        .count()
+        - up;
     headline::describe_valid(
         &*run.workload,
         &run.history,
@@ -403,7 +407,7 @@ fn analysis_warnings(analysis: &JournalAnalysis) -> Vec<Warning> {
 
 /// Returns `false` if the run needs sockets or client programs, which Maelstrom does not have.
 fn suits_maelstrom(run: &FinishedRun) -> bool {
-    !run.sockets.is_between_nodes && !run.sockets.has_servers() && !run.client_programs
+    !run.sockets.needs_hosts() && !run.client_programs
 }
 
 fn exit_status(

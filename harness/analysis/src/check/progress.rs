@@ -137,7 +137,8 @@ impl<'a> Stall<'a> {
             lines.push(format!("help: {help}"));
             Validity::Unknown
         } else {
-            if self.run.directory.has_adapters() {
+            let mut nodes = self.record.nodes.iter();
+            if nodes.any(|&node| self.run.directory.adapter(node).is_some()) {
                 lines
                     .push("an adapter that never reconnects would fail in the same way".to_owned());
             }

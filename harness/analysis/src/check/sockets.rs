@@ -87,7 +87,7 @@ fn describe_stranded(run: &FinishedRun) -> Option<String> {
     let nodes = run.stranded.iter();
     let names: Vec<&str> = nodes.map(|&node| run.nodes[node].as_str()).collect();
     Some(format!(
-        "{} restarted, but did not reply to init, and had to be stopped; by then, a peer had \
+        "{} restarted, but did not come up or kept exiting, and had to be stopped; by then, a peer had \
          exited or been stopped too",
         list(&names, MAX_LISTED)
     ))
@@ -241,21 +241,16 @@ fn describe_closed_ports(run: &FinishedRun) -> Option<String> {
         })
         .partition(|port| port.is_loopback_only);
 
-    let callers = if run.directory.has_adapters() {
-        "adapters or peers"
-    } else {
-        "peers"
-    };
     if !loopback.is_empty() {
         Some(format!(
-            "{callers} tried to reach {}, where the server listened only on localhost; make it listen \
+            "other hosts tried to reach {}, where the server listened only on localhost; make it listen \
              on 0.0.0.0 or on its node's id",
             list_ports(run, &loopback)
         ))
     } else if !others.is_empty() {
         let ports = list_ports(run, &others);
         Some(format!(
-            "{callers} tried to reach {ports}, where nothing ever listened"
+            "other hosts tried to reach {ports}, where nothing ever listened"
         ))
     } else {
         None

@@ -6,7 +6,7 @@ use std::io::{self, BufRead};
 use swelkie_engine::storm::fingerprint::fingerprint;
 use swelkie_protocol::{Body, Time};
 
-use swelkie_store::journal::{Event, Lines};
+use swelkie_store::journal::{Lines, MessageEvent};
 
 /// The maximum size difference in bytes between copies, which can differ in their message ids.
 const MAX_SIZE_DIFFERENCE: usize = 64;
@@ -50,9 +50,9 @@ impl StormStats {
                 continue;
             };
             let sent = match &record.event {
-                Event::Send(sent) => sent,
+                MessageEvent::Send(sent) => sent,
                 // The count would be too low.
-                Event::Omit(_) => return Ok(StormStats::default()),
+                MessageEvent::Omit(_) => return Ok(StormStats::default()),
                 _ => continue,
             };
 

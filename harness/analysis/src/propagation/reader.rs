@@ -5,7 +5,7 @@ use std::io::{self, BufRead};
 use swelkie_checkers::{Nanos, Value, ValueId};
 use swelkie_engine::{DropReason, Omitted};
 use swelkie_protocol::text::counted;
-use swelkie_store::journal::{Event, InFlight, Record, SentMessage};
+use swelkie_store::journal::{InFlight, MessageEvent, Record, SentMessage};
 
 use super::arrivals::{Arrivals, Delivery, MAX_CELLS, MessageCounts};
 use super::bodies::{self, RequestKind};
@@ -199,19 +199,22 @@ impl<'a> PropagationReader<'a> {
 
     fn on_record(&mut self, record: &Record) {
         match &record.event {
-            Event::Send(message) if message.is_segment => self.defects.has_segments = true,
+            MessageEvent::Send(message) if message.is_segment => self.defects.has_segments = true,
             // A journal at its size limit records new values on delivery instead of on send.
-            Event::Send(message) if message.body.is_none() && self.defects.omitted.is_some() => {}
-            Event::Send(message) => self.on_send(record, message),
-            Event::Deliver(message) => {
+            MessageEvent::Send(message)
+                if message.body.is_none() && self.defects.omitted.is_some() => {}
+            MessageEvent::Send(message) => self.on_send(record, message),
+            MessageEvent::Deliver(message) => {
                 if let Some(message) = message {
                     self.on_send(record, message);
                 }
                 self.on_deliver(record);
             }
-            Event::Duplicate { .. } => self.on_duplicate(record),
-            Event::Drop { reason, fault, .. } => self.on_drop(record, *reason, fault.as_deref()),
-            Event::Omit(omitted) => self.defects.omitted = Some(*omitted),
+            MessageEvent::Duplicate { .. } => self.on_duplicate(record),
+            MessageEvent::Drop { reason, fault, .. } => {
+                self.on_drop(record, *reason, fault.as_deref())
+            }
+            MessageEvent::Omit(omitted) => self.defects.omitted = Some(*omitted),
         }
     }
 

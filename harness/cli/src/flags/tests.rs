@@ -13,8 +13,8 @@ use proptest::strategy::ValueTree as _;
 use proptest::test_runner::TestRunner;
 use swelkie::{
     Availability, Concurrency, Duplicates, FaultKind, Harness, InputFile, Key, Latency,
-    LatencyDistribution, LatencyShape, Model, ModelName, Priority, Program, Rate, RunSpec, Seed,
-    Sensitivity, Shape, TopologyChoice, TraceFormat, Variable,
+    LatencyDistribution, LatencyShape, Model, ModelName, NodePath, Priority, Rate, Role, RunSpec,
+    Seed, Sensitivity, Shape, TopologyChoice, TraceFormat, Variable,
 };
 
 use crate::{Cli, Command};
@@ -87,20 +87,25 @@ fn topology() -> impl Strategy<Value = TopologyChoice> {
     ]
 }
 
+fn node_path() -> impl Strategy<Value = NodePath> {
+    (vec("n[0-9]", 0..3), path()).prop_map(|(nodes, path)| NodePath { nodes, path })
+}
+
 prop_compose! {
     fn nodes()(
         workload in maybe(select(vec!["echo", "lin-kv", "none"])),
-        bin in list((maybe("n[0-9]"), path()).prop_map(|(node, path)| Program { node, path })),
+        (bin, server, initial_data) in (list(node_path()), list(node_path()), list(node_path())),
+        role in list(("[a-c]", vec("n[0-9]", 1..3)).prop_map(|(name, nodes)| Role { name, nodes })),
         builtin in maybe(select(vec!["flood", "flood-retry:retry=50ms"])),
         args in list(text()),
         names in list("[-a-c]{1,3}"),
         count in maybe(1..100_000_usize),
         env in list(variable()),
         cwd in maybe(path()),
-        (server, initial_data, spares) in (maybe(path()), maybe(path()), maybe(1..100_usize)),
+        (frontends, spares) in (list("n[0-9]"), maybe(1..100_usize)),
         wrap in list(text()),
         (init_timeout, shutdown_timeout) in (maybe(duration()), maybe(duration())),
-        (sim, home, wipe) in (switch(), switch(), switch()),
+        (sim, home, wipe, restart) in (switch(), switch(), switch(), switch()),
     ) -> RunSpec {
         RunSpec {
             workload: workload.map(String::from),
@@ -109,7 +114,7 @@ prop_compose! {
             node_count: if names.is_some() { None } else { count },
             nodes: names,
             bin, args, env, cwd, wrap, init_timeout, shutdown_timeout, sim, home, wipe,
-            server, initial_data, spares,
+            server, initial_data, spares, role, frontends, restart,
             ..RunSpec::default()
         }
     }

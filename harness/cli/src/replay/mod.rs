@@ -10,6 +10,7 @@ use std::time::Duration;
 use anyhow::Result;
 use clap::Args;
 use swelkie::{Archive, ExitStatus, Harness};
+use swelkie_engine::Interface;
 use swelkie_protocol::text::list;
 use swelkie_spec::parse;
 
@@ -119,7 +120,7 @@ pub(crate) fn run(arguments: &ReplayArguments, harness: &Harness) -> Result<Exit
 
 /// Returns a usage error unless `node` took part in the run.
 fn check_node(stored: &Archive, node: &str, arguments: &ReplayArguments) -> Result<()> {
-    if stored.report.spec.server.is_some() && arguments.is_feeding() {
+    if stored.report.spec.interface(node) != Interface::Stdio && arguments.is_feeding() {
         bail_usage!("a server has no input to replay; use --gdb to debug it in the whole run");
     }
 

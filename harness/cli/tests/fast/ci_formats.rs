@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use roxmltree::{Document, Node};
-use swelkie::Program;
+use swelkie::NodePath;
 use swelkie_checkers::{Anomaly, Metric, Validity};
 use swelkie_report::ci::{
     Attachments, Case, CaseOutcome, LogSection, Provider, Results, SUMMARY_LIMIT, StderrTail,
@@ -38,7 +38,7 @@ fn report(nemesis: &[&str], seed: u64) -> Report {
 fn hostile_report() -> Report {
     let mut report = report(&["partition"], 1);
     report.headline = HOSTILE.to_owned();
-    report.spec.bin = Some(vec![Program::new(format!("./{HOSTILE}"))]);
+    report.spec.bin = Some(vec![NodePath::new(format!("./{HOSTILE}"))]);
     report.spec.builtin = None;
     report.run.command = HOSTILE.to_owned();
     report.run.started = HOSTILE.to_owned();
@@ -430,7 +430,7 @@ fn annotated_file_is_inside_the_checkout() {
     let file = |target: &str| {
         let mut report = report(&[], 1);
         report.spec.builtin = None;
-        report.spec.bin = Some(vec![Program::new(target)]);
+        report.spec.bin = Some(vec![NodePath::new(target)]);
         Case::from_report("a", report).file()
     };
     assert_eq!(

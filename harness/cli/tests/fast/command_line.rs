@@ -150,7 +150,7 @@ fn usage_errors_exit_with_254_without_files() {
         ["--faults", "none.toml"],
         ["--topology", "none.json"],
         ["--assert", "ops.ok"],
-        ["--frobnicate", "1"],
+        ["--zigzag", "1"],
     ] {
         record(&flags.join(" "), simulated(directory.path(), &flags));
     }

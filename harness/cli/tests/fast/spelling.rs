@@ -122,7 +122,7 @@ fn interpret(
         process: 0,
         slot: 0,
         node: 0,
-        nodes: 1,
+        frontends: &[0],
         slots: 1,
         values: &mut values,
         rng: &mut rng,

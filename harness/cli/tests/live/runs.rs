@@ -328,8 +328,8 @@ fn node_receives_environment_and_arguments() {
 fn cluster_can_mix_programs() {
     let run = script("broadcast", "flood.py").nodes(4).with(|options| {
         for node in ["n1", "n3"] {
-            options.bin.get_or_insert_default().push(swelkie::Program {
-                node: Some(node.to_owned()),
+            options.bin.get_or_insert_default().push(swelkie::NodePath {
+                nodes: vec![node.to_owned()],
                 path: nodes_directory().join("flood.pl"),
             });
         }

@@ -194,7 +194,7 @@ fn only_a_wipe_makes_an_empty_directory_durable() {
             let run = simulated("echo", "", &[])
                 .schedule(schedule)
                 .with(|options| {
-                    options.bin = Some(vec![swelkie::Program::new("sh")]);
+                    options.bin = Some(vec![swelkie::NodePath::new("sh")]);
                     options.args = Some(
                         ["-c", script, env!("CARGO_BIN_EXE_swelkie")]
                             .map(Into::into)

@@ -20,6 +20,7 @@ mod queues;
 mod recipes;
 mod registers;
 mod replay;
+mod roles;
 mod servers;
 mod simulator_limits;
 mod sockets;

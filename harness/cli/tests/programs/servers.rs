@@ -126,7 +126,7 @@ fn sockets_of_adapters_use_the_links_of_clients() {
     );
 
     // The last request reached the adapter, whose own socket timed out.
-    assert!(log(&project, "c0").contains("timed out"), "{run}");
+    assert!(log(&project, "n0-adapter").contains("timed out"), "{run}");
 
     // The first write reuses the connection of `init`, and takes one round trip.
     let nanoseconds = writes[1]["time"].as_u64().unwrap() - writes[0]["time"].as_u64().unwrap();
@@ -201,6 +201,50 @@ fn spare_that_exits_while_joining_is_restarted() {
         log(&project, "n1"),
         "0/n0 n1/1\n1/n0 n1/1\nn1 is listening on port 7000\n"
     );
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn adapter_answers_in_its_own_name_and_in_time() {
+    let project = template();
+    project.write(
+        "faults.toml",
+        r#"fault = [
+            { kind = "kill", targets = "n0", at = "0.5s", for = "1s" },
+            { kind = "partition", between = ["n0", "clients"], at = "2s", for = "2s" },
+        ]"#,
+    );
+    let run = simulate(
+        &project,
+        "-w lin-kv --bin ./adapter.py --node-count 1 --rate 20 --rpc-timeout 0.5 --time-limit 4 \
+         --faults faults.toml",
+    );
+    assert_eq!(run.json()["violations"], serde_json::json!([]), "{run}");
+
+    let while_down = project.run("show --timeline --from 0.6s --to 1.4s").stdout;
+    let replies: Vec<&str> = while_down
+        .lines()
+        .filter(|line| line.contains(" send ") && line.contains("in_reply_to"))
+        .collect();
+    assert!(!replies.is_empty(), "{while_down}");
+    for reply in replies {
+        assert_eq!(reply.split_whitespace().nth(1), Some("n0-adapter"));
+    }
+
+    // The template's socket gives up before the client does.
+    let history = project.read("store/latest/history.jsonl");
+    assert!(history.contains("TimeoutError"), "{history}");
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn server_that_daemonizes_gets_only_one_explanation() {
+    let project = Project::new();
+    project.write_script("server.sh", "sleep 1000 &");
+    let run = project.run(&format!("test --server ./server.sh --sim {IDLE_RUN}"));
+
+    assert!(run.stdout.contains("foreground"), "{run}");
+    assert!(!run.to_string().contains("environment"), "{run}");
 }
 
 #[test]

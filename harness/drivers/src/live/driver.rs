@@ -5,7 +5,7 @@ use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use swelkie_engine::{Input, Output};
+use swelkie_engine::{IncarnationId, Input, Output, ProcessId, ProcessInput};
 use swelkie_protocol::Time;
 use tokio::sync::mpsc;
 use tokio::task::{spawn_blocking, yield_now};
@@ -20,7 +20,7 @@ use super::writing::poll_writable;
 use super::{Core, LiveReport};
 use crate::programs::stacks::Runtime;
 use crate::programs::{Error, Hooks, ProgramSettings, antithesis, create_node_files};
-use crate::supervisor::{IncarnationId, ProcessEvent, Signal, Supervisor};
+use crate::supervisor::{ProcessEvent, Signal, Supervisor};
 
 /// The time spent polling once an event has been handled and its messages written. The next event
 /// is often only microseconds away, and sleeping and waking up would take longer.
@@ -50,7 +50,7 @@ pub(super) struct Driver<'a, C> {
     shared_dir: PathBuf,
     pub(super) backlog: Backlog,
     /// The nodes whose outbox is not empty.
-    pub(super) unflushed: Vec<usize>,
+    pub(super) unflushed: Vec<ProcessId>,
     /// `true` if all nodes are throttled because too many bytes are in flight.
     pub(super) network_full: bool,
     pub(super) next_throttle_update: Time,
@@ -161,8 +161,8 @@ impl<'a, C: Core> Driver<'a, C> {
         if self.supervisor.has_unsent() {
             self.handle_supervisor_events(now)?;
         }
-        for node in 0..self.nodes.len() {
-            self.read_antithesis(node, now)?;
+        for process_id in ProcessId::all(self.nodes.len()) {
+            self.read_antithesis(process_id, now)?;
         }
         Ok(())
     }
@@ -325,34 +325,55 @@ impl<'a, C: Core> Driver<'a, C> {
     /// Executes one output of the core, or defers it until the previous incarnation has exited.
     fn execute(&mut self, output: Output) -> Result<(), Error> {
         match output {
-            Output::Start { node, .. }
-            | Output::Kill { node, .. }
-            | Output::CloseStdin { node }
-            | Output::Terminate { node }
-            | Output::Pause { node }
-            | Output::Resume { node }
-                if self.must_defer(node, &output) =>
-            {
-                self.nodes[node].deferred.push(output);
+            Output::Start {
+                id:
+                    IncarnationId {
+                        process: process_id,
+                        ..
+                    },
+                ..
+            }
+            | Output::Kill {
+                process: process_id,
+                ..
+            }
+            | Output::CloseStdin {
+                process: process_id,
+            }
+            | Output::Terminate {
+                process: process_id,
+            }
+            | Output::Pause {
+                process: process_id,
+            }
+            | Output::Resume {
+                process: process_id,
+            } if self.must_defer(process_id, &output) => {
+                self.nodes[process_id].deferred.push(output);
             }
             Output::Deliver {
-                node,
+                process: process_id,
                 id,
                 src,
                 body,
-            } => self.deliver(node, id, &src, &body),
-            Output::Start {
-                node,
-                incarnation,
-                wipe,
-            } => {
-                self.start_node(IncarnationId { node, incarnation }, wipe)?;
-            }
-            Output::CloseStdin { node } => self.close_stdin(node),
-            Output::Kill { node, .. } => self.signal(node, Signal::Kill)?,
-            Output::Terminate { node } => self.signal(node, Signal::Terminate)?,
-            Output::Pause { node } => self.signal(node, Signal::Stop)?,
-            Output::Resume { node } => self.signal(node, Signal::Continue)?,
+            } => self.deliver(process_id, id, &src, &body),
+            Output::Start { id, wipe } => self.start_node(id, wipe)?,
+            Output::CloseStdin {
+                process: process_id,
+            } => self.close_stdin(process_id),
+            Output::Kill {
+                process: process_id,
+                ..
+            } => self.signal(process_id, Signal::Kill)?,
+            Output::Terminate {
+                process: process_id,
+            } => self.signal(process_id, Signal::Terminate)?,
+            Output::Pause {
+                process: process_id,
+            } => self.signal(process_id, Signal::Stop)?,
+            Output::Resume {
+                process: process_id,
+            } => self.signal(process_id, Signal::Continue)?,
             // Live processes use the real clock, disks and sockets, which no fault affects.
             Output::SetClock { .. } | Output::FailDiskCall { .. } | Output::Socket { .. } => {}
             Output::Finished => self.finished = true,
@@ -360,8 +381,8 @@ impl<'a, C: Core> Driver<'a, C> {
         Ok(())
     }
 
-    fn signal(&mut self, node: usize, signal: Signal) -> Result<(), Error> {
-        let LiveNode { process, files, .. } = &mut self.nodes[node];
+    fn signal(&mut self, process_id: ProcessId, signal: Signal) -> Result<(), Error> {
+        let LiveNode { process, files, .. } = &mut self.nodes[process_id];
         let Some(process) = process else {
             return Ok(());
         };
@@ -378,8 +399,8 @@ impl<'a, C: Core> Driver<'a, C> {
     ///
     /// A kill is not deferred if the previous incarnation has not been sent SIGKILL yet, for
     /// example because it was only sent SIGTERM. The kill then applies to that incarnation.
-    fn must_defer(&self, node: usize, output: &Output) -> bool {
-        let node = &self.nodes[node];
+    fn must_defer(&self, process_id: ProcessId, output: &Output) -> bool {
+        let node = &self.nodes[process_id];
         let Some(process) = &node.process else {
             return false;
         };
@@ -393,13 +414,13 @@ impl<'a, C: Core> Driver<'a, C> {
     /// Asks the supervisor to spawn an incarnation. `wipe` first empties its data directory.
     fn start_node(&mut self, incarnation_id: IncarnationId, wipe: bool) -> Result<(), Error> {
         // A failure to create the directory or the pipes is a harness error, not a node failure.
-        let node = &mut self.nodes[incarnation_id.node];
+        let node = &mut self.nodes[incarnation_id.process];
         node.files.start_incarnation(wipe)?;
         let (process, stdio) = LiveProcess::with_pipes(incarnation_id, self.settings.line_limit)
             .map_err(|error| Error::exhausted(format!("failed to create pipes: {error}")))?;
         node.process = Some(process);
 
-        let command = &self.settings.nodes[incarnation_id.node].command;
+        let command = &self.settings.nodes[incarnation_id.process].command;
         let mut paths = node
             .files
             .paths(&self.shared_dir, self.settings.trace.as_ref());
@@ -425,8 +446,7 @@ impl<'a, C: Core> Driver<'a, C> {
     }
 
     fn handle_spawned(&mut self, id: IncarnationId, pid: i32, now: Time) -> Result<(), Error> {
-        let IncarnationId { node, incarnation } = id;
-        let LiveNode { process, files, .. } = &mut self.nodes[node];
+        let LiveNode { process, files, .. } = &mut self.nodes[id.process];
         debug!(node = files.name.as_str(), pid, "spawned");
         if let Some(process) = process {
             process.pid = Some(pid);
@@ -436,7 +456,7 @@ impl<'a, C: Core> Driver<'a, C> {
                 process.open_pipes += 1;
             }
         }
-        self.input(now, Input::Started { node, incarnation })
+        self.input(now, Input::Process(id, ProcessInput::Started))
     }
 
     fn handle_spawn_failure(
@@ -445,25 +465,20 @@ impl<'a, C: Core> Driver<'a, C> {
         error: String,
         now: Time,
     ) -> Result<(), Error> {
-        let IncarnationId { node, incarnation } = id;
-        let input = Input::SpawnFailed {
-            node,
-            incarnation,
-            error,
-        };
-        self.end_incarnation(node, input, now)
+        let input = Input::Process(id, ProcessInput::SpawnFailed(error));
+        self.end_incarnation(id.process, input, now)
     }
 
     /// Releases a node's process, reports its end as `input`, and executes the deferred outputs.
     pub(super) fn end_incarnation(
         &mut self,
-        node: usize,
+        process_id: ProcessId,
         input: Input,
         now: Time,
     ) -> Result<(), Error> {
-        self.close_stdin(node);
-        self.nodes[node].process = None;
-        let deferred = std::mem::take(&mut self.nodes[node].deferred);
+        self.close_stdin(process_id);
+        self.nodes[process_id].process = None;
+        let deferred = std::mem::take(&mut self.nodes[process_id].deferred);
         self.input(now, input)?;
 
         if !self.finished {

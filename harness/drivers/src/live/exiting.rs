@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
+use swelkie_engine::IncarnationId;
 use swelkie_protocol::Time;
 
 use super::process::LiveNode;
 use crate::linux::ProcessEntry;
 use crate::platform;
-use crate::supervisor::IncarnationId;
 
 /// The number of levels of subdirectories that count toward the size of a data directory.
 const MAX_DEPTH: u32 = 3;

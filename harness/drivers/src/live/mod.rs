@@ -11,7 +11,7 @@
 //! ```
 //!
 //! # Guarantees
-//! - [`Input::Exited`] follows all output of the process. If a descendant keeps the pipe open, the
+//! - [`ProcessInput::Exited`](swelkie_engine::ProcessInput::Exited) follows all output of the process. If a descendant keeps the pipe open, the
 //!   exit is reported after 100 ms regardless, and the descendants are killed.
 //! - If the harness kills or terminates a node in the middle of a line, the incomplete line is
 //!   discarded. A line that exceeds the limit is always reported exactly once, as a fragment.
@@ -38,7 +38,7 @@ mod writing;
 use std::collections::BTreeMap;
 use std::{panic, thread};
 
-use swelkie_engine::{Engine, Input, LoggedPanic, Output};
+use swelkie_engine::{Engine, Input, LoggedPanic, Output, ProcessId};
 use swelkie_protocol::Time;
 use tokio::runtime;
 use tracing::Instrument as _;
@@ -59,7 +59,7 @@ pub trait Core {
     fn in_flight_bytes(&self) -> u64;
     /// Returns `true` if every line of a node's stderr must be reported, and not just possible
     /// assertions.
-    fn needs_all_logs(&self, _node: usize) -> bool {
+    fn needs_all_logs(&self, _process: ProcessId) -> bool {
         false
     }
     /// Returns `true` if [`Hooks::tick`] should be called early, because the journal is full.
@@ -89,8 +89,8 @@ impl Core for Engine {
         Engine::in_flight_bytes(self)
     }
 
-    fn needs_all_logs(&self, node: usize) -> bool {
-        Engine::needs_all_logs(self, node)
+    fn needs_all_logs(&self, process: ProcessId) -> bool {
+        Engine::needs_all_logs(self, process)
     }
 
     fn wants_tick(&mut self) -> bool {
@@ -107,8 +107,8 @@ impl Core for Engine {
 pub struct LiveReport {
     /// The time at which the engine finished.
     pub finished: Time,
-    /// The indices of the nodes that did not exit in time after their stdin was closed.
-    pub survivors: Vec<usize>,
+    /// The processes that did not exit in time after their stdin was closed.
+    pub survivors: Vec<ProcessId>,
     /// The first error that occurred while writing a node's stderr to its log.
     pub log_error: Option<String>,
     /// The first panic in the stderr of each node's last incarnation.

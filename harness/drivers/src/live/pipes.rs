@@ -7,7 +7,7 @@ use std::mem::MaybeUninit;
 use std::os::fd::BorrowedFd;
 use std::time::Duration;
 
-use swelkie_engine::Input;
+use swelkie_engine::{IncarnationId, Input};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 use tokio::net::unix::pipe::Receiver;
@@ -16,7 +16,6 @@ use tokio::task::yield_now;
 use tokio::time::{sleep, timeout};
 
 use crate::platform;
-use crate::supervisor::IncarnationId;
 
 /// The time to wait for an exit after a pipe is closed, for a descendant to close a pipe after an
 /// exit, and for the rest of an incomplete line.

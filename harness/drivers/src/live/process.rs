@@ -3,7 +3,7 @@
 use std::io;
 use std::os::fd::OwnedFd;
 
-use swelkie_engine::{Exit, Output};
+use swelkie_engine::{Exit, IncarnationId, Output};
 use swelkie_protocol::Time;
 use tokio::net::unix::pipe::{Receiver, Sender};
 use tokio::sync::watch;
@@ -13,7 +13,6 @@ use super::pipes::{Flow, Stream};
 use crate::platform;
 use crate::programs::stacks::StackDump;
 use crate::programs::{LineReader, NodeFiles};
-use crate::supervisor::IncarnationId;
 
 /// The state of a node across all of its incarnations.
 pub(super) struct LiveNode {

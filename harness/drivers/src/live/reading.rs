@@ -5,7 +5,7 @@
 //!   EOF on stdout ─► incomplete line? ─► Fragment ─► 100 ms ─► still running? ─► report the EOF
 //! ```
 
-use swelkie_engine::{Exit, Input};
+use swelkie_engine::{Exit, IncarnationId, Input, ProcessId, ProcessInput};
 use swelkie_protocol::Time;
 
 use super::Core;
@@ -14,7 +14,7 @@ use super::pipes::{Event, Flow, GRACE_PERIOD, Stream};
 use super::process::LiveProcess;
 use crate::platform;
 use crate::programs::{Error, LogBatch, line_input};
-use crate::supervisor::{IncarnationId, Signal};
+use crate::supervisor::Signal;
 
 /// The outboxes are flushed after the first `FIRST_BURST` lines of a chunk, and then every `BURST`
 /// lines. A node on another CPU can then start working while the rest of the chunk is processed.
@@ -25,7 +25,7 @@ const BURST: usize = 64;
 impl<C: Core> Driver<'_, C> {
     /// Returns the process of an incarnation, unless its end has been reported.
     fn process(&mut self, id: IncarnationId) -> Option<&mut LiveProcess> {
-        let process = self.nodes[id.node].process.as_mut();
+        let process = self.nodes[id.process].process.as_mut();
         process.filter(|process| process.incarnation_id == id)
     }
 
@@ -37,7 +37,7 @@ impl<C: Core> Driver<'_, C> {
         chunk: &[u8],
         now: Time,
     ) -> Result<(), Error> {
-        if let Some(dump) = &mut self.nodes[id.node].dump
+        if let Some(dump) = &mut self.nodes[id.process].dump
             && dump.is_on_stdout() == (stream == Stream::Stdout)
         {
             dump.push(chunk);
@@ -46,14 +46,14 @@ impl<C: Core> Driver<'_, C> {
 
         match stream {
             Stream::Stdout => self.handle_stdout(id, chunk, now),
-            Stream::Stderr => self.handle_stderr(id.node, chunk, now),
+            Stream::Stderr => self.handle_stderr(id.process, chunk, now),
         }
     }
 
     /// Reports the lines that a chunk of stdout completes.
     fn handle_stdout(&mut self, id: IncarnationId, chunk: &[u8], now: Time) -> Result<(), Error> {
-        self.nodes[id.node].last_output = now;
-        self.nodes[id.node].files.stderr.record_send(now);
+        self.nodes[id.process].last_output = now;
+        self.nodes[id.process].files.stderr.record_send(now);
         if self.finished {
             return Ok(());
         }
@@ -71,14 +71,19 @@ impl<C: Core> Driver<'_, C> {
     }
 
     /// Copies a chunk of stderr to the node's log, and reports the lines that it completes.
-    fn handle_stderr(&mut self, node: usize, chunk: &[u8], now: Time) -> Result<(), Error> {
-        let log = &mut self.nodes[node].files.stderr;
+    fn handle_stderr(
+        &mut self,
+        process_id: ProcessId,
+        chunk: &[u8],
+        now: Time,
+    ) -> Result<(), Error> {
+        let log = &mut self.nodes[process_id].files.stderr;
         let batch = log.lines(now, chunk);
         if let Err(error) = log.write(chunk) {
             self.log_error
                 .get_or_insert(Error::from_write(log.path(), error));
         }
-        self.report_stderr(node, batch, now)
+        self.report_stderr(process_id, batch, now)
     }
 
     /// Reports the incomplete line of a node that has stopped writing.
@@ -117,8 +122,7 @@ impl<C: Core> Driver<'_, C> {
             }
 
             // An exit also closes stdout, so wait to see whether the process is still running.
-            let IncarnationId { node, incarnation } = id;
-            let input = Input::StdoutClosed { node, incarnation };
+            let input = Input::Process(id, ProcessInput::StdoutClosed);
             self.send_after(GRACE_PERIOD, Event::Closed(id, input));
         }
         self.report_exit_if_drained(id, now)
@@ -176,8 +180,7 @@ impl<C: Core> Driver<'_, C> {
         }
         let killed = process.killed;
 
-        let IncarnationId { node, incarnation } = id;
-        self.finish_logs(node, now)?;
+        self.finish_logs(id.process, now)?;
         if !killed && !self.finished {
             // Kill any descendants that the process left behind.
             self.supervisor
@@ -185,23 +188,20 @@ impl<C: Core> Driver<'_, C> {
                 .map_err(supervisor_error)?;
         }
 
-        let log = &self.nodes[node].files.stderr;
-        let input = Input::Exited {
-            node,
-            incarnation,
-            exit,
-            stderr_tail: log.tail_excerpt(),
-            crash: Some(Box::new(log.identify_crash(now, exit))),
-        };
-        self.end_incarnation(node, input, now)
+        let report = self.nodes[id.process].files.stderr.exit_report(now, exit);
+        self.end_incarnation(
+            id.process,
+            Input::Process(id, ProcessInput::Exited(report)),
+            now,
+        )
     }
 
     /// Reports the rest of the logs of a process that has exited.
-    pub(super) fn finish_logs(&mut self, node: usize, now: Time) -> Result<(), Error> {
-        let batch = self.nodes[node].files.stderr.last_line();
-        self.report_stderr(node, batch, now)?;
+    pub(super) fn finish_logs(&mut self, process_id: ProcessId, now: Time) -> Result<(), Error> {
+        let batch = self.nodes[process_id].files.stderr.last_line();
+        self.report_stderr(process_id, batch, now)?;
 
-        let state = &mut self.nodes[node];
+        let state = &mut self.nodes[process_id];
         if let Some(process) = &state.process {
             let inputs = state.files.antithesis.finish(process.incarnation_id);
             self.report_logs(inputs, now)?;
@@ -209,17 +209,26 @@ impl<C: Core> Driver<'_, C> {
         Ok(())
     }
 
-    fn report_stderr(&mut self, node: usize, batch: LogBatch, now: Time) -> Result<(), Error> {
-        let Some(process) = &self.nodes[node].process else {
+    fn report_stderr(
+        &mut self,
+        process_id: ProcessId,
+        batch: LogBatch,
+        now: Time,
+    ) -> Result<(), Error> {
+        let Some(process) = &self.nodes[process_id].process else {
             return Ok(());
         };
-        let inputs = batch.inputs(process.incarnation_id, self.core.needs_all_logs(node));
+        let inputs = batch.inputs(process.incarnation_id, self.core.needs_all_logs(process_id));
         self.report_logs(inputs, now)
     }
 
     /// Reports the new records in a node's Antithesis file.
-    pub(super) fn read_antithesis(&mut self, node: usize, now: Time) -> Result<(), Error> {
-        let state = &mut self.nodes[node];
+    pub(super) fn read_antithesis(
+        &mut self,
+        process_id: ProcessId,
+        now: Time,
+    ) -> Result<(), Error> {
+        let state = &mut self.nodes[process_id];
         let Some(process) = &state.process else {
             return Ok(());
         };

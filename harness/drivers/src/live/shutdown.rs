@@ -9,7 +9,7 @@
 
 use std::time::Duration;
 
-use swelkie_engine::Exit;
+use swelkie_engine::{Exit, ProcessId};
 use swelkie_protocol::Time;
 
 use super::driver::{Driver, supervisor_error};
@@ -42,8 +42,8 @@ impl<C: Core> Driver<'_, C> {
         self.close_inputs();
         self.let_exit(&mut watches).await?;
 
-        let survivors = (0..self.nodes.len())
-            .filter(|&node| self.nodes[node].is_running())
+        let survivors = ProcessId::all(self.nodes.len())
+            .filter(|&process_id| self.nodes[process_id].is_running())
             .collect();
         self.terminate(&watches)?;
         self.let_exit(&mut watches).await?;
@@ -71,10 +71,10 @@ impl<C: Core> Driver<'_, C> {
     }
 
     fn close_inputs(&mut self) {
-        for node in 0..self.nodes.len() {
-            self.close_stdin(node);
+        for process_id in ProcessId::all(self.nodes.len()) {
+            self.close_stdin(process_id);
             // A throttled node would block on stdout and not see EOF on stdin in time.
-            self.set_throttled(node, false);
+            self.set_throttled(process_id, false);
         }
     }
 
@@ -129,7 +129,7 @@ impl<C: Core> Driver<'_, C> {
         // Every watch must record its observation, so the loop does not stop at the first sign.
         let mut is_any_exiting = false;
         for watch in watches {
-            is_any_exiting |= watch.is_exiting(&self.nodes[watch.id.node], &table, quiet_since);
+            is_any_exiting |= watch.is_exiting(&self.nodes[watch.id.process], &table, quiet_since);
         }
         is_any_exiting
     }
@@ -149,8 +149,8 @@ impl<C: Core> Driver<'_, C> {
         }
 
         let now = self.clock.now();
-        for node in 0..self.nodes.len() {
-            self.finish_logs(node, now)?;
+        for process_id in ProcessId::all(self.nodes.len()) {
+            self.finish_logs(process_id, now)?;
         }
         self.tick(now)
     }

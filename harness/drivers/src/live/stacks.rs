@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use swelkie_engine::ProcessId;
 use swelkie_protocol::Time;
 
 use super::Core;
@@ -22,19 +23,22 @@ impl<C: Core> Driver<'_, C> {
     pub(super) async fn collect_stacks(&mut self) -> Result<BTreeMap<usize, String>, Error> {
         let mut excerpts = BTreeMap::new();
         for node in self.core.unresponsive_nodes().into_iter().take(MAX_NODES) {
-            let dumps = self.dump_node(node).await?;
-            if let Some(excerpt) = stacks::save(&dumps, self.nodes[node].files.stacks.as_deref()) {
+            let process_id = ProcessId::of_node(node);
+            let dumps = self.dump_node(process_id).await?;
+            if let Some(excerpt) =
+                stacks::save(&dumps, self.nodes[process_id].files.stacks.as_deref())
+            {
                 excerpts.insert(node, excerpt);
             }
         }
         Ok(excerpts)
     }
 
-    async fn dump_node(&mut self, node: usize) -> Result<Vec<StackDump>, Error> {
-        let Some(main_pid) = self.nodes[node].pid() else {
+    async fn dump_node(&mut self, process_id: ProcessId) -> Result<Vec<StackDump>, Error> {
+        let Some(main_pid) = self.nodes[process_id].pid() else {
             return Ok(Vec::new());
         };
-        self.set_throttled(node, false);
+        self.set_throttled(process_id, false);
         let table = linux::processes().unwrap_or_default();
 
         let mut dumps = Vec::new();
@@ -42,19 +46,19 @@ impl<C: Core> Driver<'_, C> {
             if dumps.len() < MAX_PROCESSES
                 && let Some(dump) = request_dump(process)
             {
-                self.nodes[node].dump = Some(dump);
-                self.wait_for_dump(node).await?;
-                dumps.extend(self.nodes[node].dump.take());
+                self.nodes[process_id].dump = Some(dump);
+                self.wait_for_dump(process_id).await?;
+                dumps.extend(self.nodes[process_id].dump.take());
             }
         }
         Ok(dumps)
     }
 
     /// Reads the output of `node` until its dump is complete or the time is up.
-    async fn wait_for_dump(&mut self, node: usize) -> Result<(), Error> {
+    async fn wait_for_dump(&mut self, process_id: ProcessId) -> Result<(), Error> {
         let deadline = self.clock.now() + TIMEOUT;
         while self.clock.now() < deadline {
-            let dump = self.nodes[node].dump.as_ref();
+            let dump = self.nodes[process_id].dump.as_ref();
             let is_complete = dump.is_none_or(StackDump::is_complete);
 
             // The end of a complete dump may still be in the pipe.

@@ -6,7 +6,7 @@
 use std::io::ErrorKind;
 use std::task::{Context, Poll};
 
-use swelkie_engine::Input;
+use swelkie_engine::{Input, ProcessId, ProcessInput};
 use swelkie_protocol::{Body, NodeId, Time};
 use tracing::debug;
 
@@ -17,8 +17,14 @@ use super::process::LiveNode;
 use crate::programs::Error;
 
 /// Returns `Ready` if the stdin of any of the `unflushed` nodes may be writable.
-pub(super) fn poll_writable(nodes: &[LiveNode], unflushed: &[usize], cx: &mut Context) -> Poll<()> {
-    let mut stdins = unflushed.iter().filter_map(|&node| nodes[node].stdin());
+pub(super) fn poll_writable(
+    nodes: &[LiveNode],
+    unflushed: &[ProcessId],
+    cx: &mut Context,
+) -> Poll<()> {
+    let mut stdins = unflushed
+        .iter()
+        .filter_map(|process_id| nodes[process_id.0].stdin());
     if stdins.any(|stdin| stdin.poll_write_ready(cx).is_ready()) {
         Poll::Ready(())
     } else {
@@ -28,29 +34,29 @@ pub(super) fn poll_writable(nodes: &[LiveNode], unflushed: &[usize], cx: &mut Co
 
 impl<C: Core> Driver<'_, C> {
     /// Queues a message for a node. Drops the message if the node has exited or closed its stdin.
-    pub(super) fn deliver(&mut self, node: usize, id: u64, src: &NodeId, body: &Body) {
-        let LiveNode { process, files, .. } = &mut self.nodes[node];
+    pub(super) fn deliver(&mut self, process_id: ProcessId, id: u64, src: &NodeId, body: &Body) {
+        let LiveNode { process, files, .. } = &mut self.nodes[process_id];
         let Some(process) = process.as_mut().filter(|process| process.stdin.is_some()) else {
             return;
         };
         if process.outbox.len() == 0 {
-            self.unflushed.push(node);
+            self.unflushed.push(process_id);
         }
         let bytes = process.outbox.push(id, src, &files.name, body);
-        self.backlog.add(node, src, bytes);
+        self.backlog.add(process_id.0, src, bytes);
     }
 
     /// Writes each outbox until it is empty or the pipe is full. A pipe that is known to be full
     /// costs no system call.
     pub(super) fn flush(&mut self) {
         let mut unflushed = std::mem::take(&mut self.unflushed);
-        unflushed.retain(|&node| self.flush_node(node));
+        unflushed.retain(|&process_id| self.flush_node(process_id));
         self.unflushed = unflushed;
     }
 
     /// Writes one node's outbox. Returns `true` if some of it is left for later.
-    fn flush_node(&mut self, node: usize) -> bool {
-        let Some(process) = &mut self.nodes[node].process else {
+    fn flush_node(&mut self, process_id: ProcessId) -> bool {
+        let Some(process) = &mut self.nodes[process_id].process else {
             return false;
         };
         let Some(stdin) = &process.stdin else {
@@ -60,7 +66,7 @@ impl<C: Core> Driver<'_, C> {
         let queued_bytes = process.outbox.len();
         let result = process.outbox.flush(|bytes| stdin.try_write(bytes));
         let written_bytes = queued_bytes - process.outbox.len();
-        self.backlog.remove(node, written_bytes);
+        self.backlog.remove(process_id.0, written_bytes);
 
         match result {
             Ok(()) => false,
@@ -68,11 +74,8 @@ impl<C: Core> Driver<'_, C> {
             Err(_broken_pipe) => {
                 // An exit also closes stdin, so the report waits for the grace period.
                 let id = process.incarnation_id;
-                let input = Input::StdinClosed {
-                    node,
-                    incarnation: id.incarnation,
-                };
-                self.close_stdin(node);
+                let input = Input::Process(id, ProcessInput::StdinClosed);
+                self.close_stdin(process_id);
                 self.send_after(GRACE_PERIOD, Event::Closed(id, input));
                 false
             }
@@ -80,12 +83,12 @@ impl<C: Core> Driver<'_, C> {
     }
 
     /// Closes a node's stdin and discards its outbox.
-    pub(super) fn close_stdin(&mut self, node: usize) {
-        if let Some(process) = &mut self.nodes[node].process {
+    pub(super) fn close_stdin(&mut self, process_id: ProcessId) {
+        if let Some(process) = &mut self.nodes[process_id].process {
             process.stdin = None;
             let outbox = std::mem::take(&mut process.outbox);
-            self.backlog.remove(node, outbox.len());
-            self.unflushed.retain(|&other| other != node);
+            self.backlog.remove(process_id.0, outbox.len());
+            self.unflushed.retain(|&other| other != process_id);
         }
     }
 
@@ -113,8 +116,11 @@ impl<C: Core> Driver<'_, C> {
         self.network_full = in_flight > threshold;
 
         let senders = self.backlog.senders_to_throttle();
-        for node in 0..self.nodes.len() {
-            self.set_throttled(node, self.network_full || senders.contains(&node));
+        for process_id in ProcessId::all(self.nodes.len()) {
+            self.set_throttled(
+                process_id,
+                self.network_full || senders.contains(&process_id.0),
+            );
         }
         Ok(())
     }
@@ -129,8 +135,8 @@ impl<C: Core> Driver<'_, C> {
         self.input(now, Input::Overload { description })
     }
 
-    pub(super) fn set_throttled(&self, node: usize, throttled: bool) {
-        let LiveNode { process, files, .. } = &self.nodes[node];
+    pub(super) fn set_throttled(&self, process_id: ProcessId, throttled: bool) {
+        let LiveNode { process, files, .. } = &self.nodes[process_id];
         let Some(process) = process else {
             return;
         };

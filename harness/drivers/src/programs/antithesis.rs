@@ -9,12 +9,11 @@ use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
-use swelkie_engine::Input;
+use swelkie_engine::{IncarnationId, Input, ProcessInput};
 use swelkie_store::regular_file;
 
 use super::NodeCommand;
 use super::logs::{LogBatch, LogLines, Stream};
-use crate::supervisor::IncarnationId;
 
 /// The environment variable that tells the SDKs where to write.
 pub(crate) const VARIABLE: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT";
@@ -99,11 +98,7 @@ impl AntithesisFile {
         if let Some(reason) = loss {
             // What is read next does not continue the current line.
             inputs.extend(assertion_inputs(self.lines.finish(), id));
-            inputs.push(Input::AssertionsLost {
-                node: id.node,
-                incarnation: id.incarnation,
-                reason,
-            });
+            inputs.push(Input::Process(id, ProcessInput::AssertionsLost(reason)));
         }
         inputs
     }
@@ -170,12 +165,14 @@ mod tests {
 
     fn read(reader: &mut AntithesisFile, is_last: bool) -> Vec<String> {
         let id = IncarnationId {
-            node: 0,
+            process: swelkie_engine::ProcessId(0),
             incarnation: 0,
         };
         let describe = |input| match input {
-            Input::AntithesisRecord { line, .. } => String::from_utf8_lossy(&line).into_owned(),
-            Input::AssertionsLost { .. } => "lost".to_owned(),
+            Input::Process(_, ProcessInput::AntithesisRecord(line)) => {
+                String::from_utf8_lossy(&line).into_owned()
+            }
+            Input::Process(_, ProcessInput::AssertionsLost(_)) => "lost".to_owned(),
             other => panic!("unexpected {other:?}"),
         };
         let inputs = if is_last {

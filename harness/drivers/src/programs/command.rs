@@ -3,10 +3,11 @@
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
+use swelkie_engine::IncarnationId;
 use swelkie_protocol::{NodeId, Seed};
 
 use super::antithesis;
-use crate::supervisor::{IncarnationId, Spawn};
+use crate::supervisor::Spawn;
 use crate::trace::Trace;
 
 /// The environment variable that names the node's data directory, which persists across restarts.
@@ -117,7 +118,7 @@ mod tests {
             ..NodeCommand::default()
         };
         let incarnation_id = IncarnationId {
-            node: 0,
+            process: swelkie_engine::ProcessId(0),
             incarnation: 2,
         };
         let paths = NodePaths {

@@ -11,9 +11,7 @@
 
 use bytes::Bytes;
 use memchr::{memchr, memrchr};
-use swelkie_engine::Input;
-
-use crate::supervisor::IncarnationId;
+use swelkie_engine::{IncarnationId, Input, ProcessInput};
 
 /// The number of bytes kept of a fragment.
 const FRAGMENT_PREFIX_LEN: usize = 4096;
@@ -41,32 +39,22 @@ impl Fragment {
 
     /// Returns the input that reports a line which a running process has stopped writing.
     pub(crate) fn into_stalled_input(self, id: IncarnationId) -> Input {
-        Input::PartialLine {
-            node: id.node,
-            incarnation: id.incarnation,
-            prefix: self.prefix,
-            len: self.len,
-        }
+        let Fragment { prefix, len, .. } = self;
+        Input::Process(id, ProcessInput::PartialLine { prefix, len })
     }
 }
 
 /// Returns the input that reports a line on a process's stdout.
 pub(crate) fn line_input(id: IncarnationId, line: Result<Bytes, Fragment>) -> Input {
-    let IncarnationId { node, incarnation } = id;
-    match line {
-        Ok(line) => Input::Line {
-            node,
-            incarnation,
-            line,
-        },
-        Err(fragment) => Input::DiscardedLine {
-            node,
-            incarnation,
+    let event = match line {
+        Ok(line) => ProcessInput::Line(line),
+        Err(fragment) => ProcessInput::DiscardedLine {
             prefix: fragment.prefix,
             len: fragment.len,
             too_long: fragment.too_long,
         },
-    }
+    };
+    Input::Process(id, event)
 }
 
 pub(crate) struct LineReader {

@@ -4,11 +4,10 @@ use std::sync::LazyLock;
 
 use bytes::Bytes;
 use memchr::memmem::Finder;
-use swelkie_engine::{ASSERTION_MARKERS, Input, LoggedPanic};
+use swelkie_engine::{ASSERTION_MARKERS, IncarnationId, Input, LoggedPanic, ProcessInput};
 
 use super::lines::{Fragment, LineReader, Lines};
 use super::panics::DeathFinder;
-use crate::supervisor::IncarnationId;
 
 /// The maximum length of a line in bytes. Only the start of a longer line is kept.
 const MAX_LINE_LEN: usize = 8 << 20;
@@ -72,11 +71,10 @@ impl LogBatch {
     pub(crate) fn inputs(self, id: IncarnationId, all: bool) -> Vec<Input> {
         let mut inputs = Vec::new();
         if let Some(report) = self.death {
-            inputs.push(Input::ThreadDied {
-                node: id.node,
-                incarnation: id.incarnation,
-                report: Box::new(report),
-            });
+            inputs.push(Input::Process(
+                id,
+                ProcessInput::ThreadDied(Box::new(report)),
+            ));
         }
 
         // Most batches hold no assertion, and need not be split into lines.
@@ -102,19 +100,11 @@ impl LogBatch {
 
 impl Stream {
     fn input(self, id: IncarnationId, line: Bytes) -> Input {
-        let IncarnationId { node, incarnation } = id;
-        match self {
-            Stream::Stderr => Input::Log {
-                node,
-                incarnation,
-                line,
-            },
-            Stream::Antithesis => Input::AntithesisRecord {
-                node,
-                incarnation,
-                line,
-            },
-        }
+        let event = match self {
+            Stream::Stderr => ProcessInput::Log(line),
+            Stream::Antithesis => ProcessInput::AntithesisRecord(line),
+        };
+        Input::Process(id, event)
     }
 }
 
@@ -126,9 +116,6 @@ pub(super) fn has_marker(text: &[u8]) -> bool {
 /// Returns the input that reports a JSON line which is too long to be checked.
 fn lost_line(id: IncarnationId) -> Input {
     let limit = MAX_LINE_LEN >> 20;
-    Input::AssertionsLost {
-        node: id.node,
-        incarnation: id.incarnation,
-        reason: format!("logged a JSON line of more than {limit} MiB, which may be an assertion"),
-    }
+    let reason = format!("logged a JSON line of more than {limit} MiB, which may be an assertion");
+    Input::Process(id, ProcessInput::AssertionsLost(reason))
 }

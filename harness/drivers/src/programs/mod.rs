@@ -44,7 +44,7 @@ macro_rules! regex {
 }
 use regex;
 
-/// The configuration of one node.
+/// The configuration of one node, adapter or client program.
 #[derive(Clone, Debug)]
 pub struct NodeSettings {
     /// The node's id in messages.
@@ -56,9 +56,8 @@ pub struct NodeSettings {
 /// The configuration of a run whose nodes are child processes.
 #[derive(Clone, Debug)]
 pub struct ProgramSettings {
-    /// The nodes, followed by any adapters and client programs.
-    /// The `node` field of the engine's inputs and
-    /// outputs is an index into this list.
+    /// The settings of each [process](swelkie_engine::ProcessId): the nodes, followed by any adapters
+    /// and client programs.
     pub nodes: Vec<NodeSettings>,
     /// The run directory. The driver creates `nodes/<name>.stderr.log`, `nodes/<name>/data` and an
     /// empty `shared` directory in it.

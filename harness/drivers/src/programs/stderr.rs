@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use swelkie_engine::journal::MAX_LOG_SIZE;
-use swelkie_engine::{Crash, Exit, LoggedPanic};
+use swelkie_engine::{Exit, ExitReport, LoggedPanic};
 use swelkie_protocol::Time;
 use swelkie_protocol::text::strip_colors;
 use swelkie_store::regular_file;
@@ -112,9 +112,9 @@ impl StderrLog {
         excerpt(&self.tail_text())
     }
 
-    /// Returns the identity that the `exit` of this incarnation has if it is a crash.
-    pub(crate) fn identify_crash(&self, now: Time, exit: Exit) -> Crash {
-        crash::identify(exit, &self.tail_text(), self.activity.last_line(now))
+    /// Returns the report of this incarnation's exit with `status`.
+    pub(crate) fn exit_report(&self, now: Time, status: Exit) -> Box<ExitReport> {
+        crash::report(status, &self.tail_text(), self.activity.last_line(now))
     }
 
     fn tail_text(&self) -> String {

@@ -5,16 +5,7 @@ use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
-use swelkie_engine::Exit;
-
-/// The identifier of one incarnation of a node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct IncarnationId {
-    /// The index of the node.
-    pub node: usize,
-    /// The incarnation number, starting at 0.
-    pub incarnation: u32,
-}
+use swelkie_engine::{Exit, IncarnationId};
 
 /// A request to start a process.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -222,7 +213,7 @@ mod tests {
         let non_utf8 = OsString::from_vec(vec![b'a', 0xff, b'\n']);
         let spawn = Spawn {
             incarnation_id: IncarnationId {
-                node: 3,
+                process: swelkie_engine::ProcessId(3),
                 incarnation: 1,
             },
             boot: 0,
@@ -242,7 +233,7 @@ mod tests {
     #[test]
     fn exit_statuses_round_trip() {
         let incarnation_id = IncarnationId {
-            node: 0,
+            process: swelkie_engine::ProcessId(0),
             incarnation: 0,
         };
         for exit in [Exit::Code(3), Exit::Signal(9)] {

@@ -37,14 +37,14 @@ use std::time::Duration;
 
 use rustix::event::PollFd;
 use rustix::process::{Pid, kill_process};
-use swelkie_engine::Exit;
+use swelkie_engine::{Exit, IncarnationId};
 
 use crate::{linux, platform};
 use channel::{Channel, Received};
 use guard::SIGNAL_EXIT_BASE;
 use message::{Init, SupervisorRequest};
 
-pub(crate) use message::{IncarnationId, ProcessEvent, SandboxSettings, Signal, Spawn};
+pub(crate) use message::{ProcessEvent, SandboxSettings, Signal, Spawn};
 
 /// The environment variable that makes a process run as the supervisor. Its value is [`SOCKET_FD`].
 const ENVIRONMENT: &str = "SWELKIE_SUPERVISOR";

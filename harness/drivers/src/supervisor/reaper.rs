@@ -21,10 +21,10 @@ use rustc_hash::FxHashMap;
 use rustix::event::{PollFd, PollFlags};
 use rustix::io::Errno;
 use rustix::process::{Pid, WaitOptions, kill_process, kill_process_group, wait};
-use swelkie_engine::Exit;
+use swelkie_engine::{Exit, IncarnationId};
 
 use super::channel::{Channel, Received};
-use super::message::{IncarnationId, ProcessEvent, Signal, Spawn, SupervisorRequest};
+use super::message::{ProcessEvent, Signal, Spawn, SupervisorRequest};
 use super::sandbox::Sandbox;
 use super::tree::{Descendant, SWEEP_INTERVAL, become_subreaper, descendants, kill_and_reap_all};
 use super::{ENVIRONMENT, INCARNATION, NODE};

@@ -13,9 +13,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use rustix::event::{PollFd, PollFlags};
+use swelkie_engine::{IncarnationId, ProcessId};
 
 use super::channel::Channel;
-use super::message::{IncarnationId, ProcessEvent, SandboxSettings, Spawn, SupervisorRequest};
+use super::message::{ProcessEvent, SandboxSettings, Spawn, SupervisorRequest};
 use super::private_mounts::{PrivateMounts, SHARED_MEMORY, create_directory, private_directories};
 use crate::linux::namespaces::{self, HostNamespaces};
 use crate::platform;
@@ -79,7 +80,7 @@ impl Sandbox {
             boot,
             ..
         } = *spawn;
-        let node = incarnation_id.node;
+        let ProcessId(node) = incarnation_id.process;
         if let Some(host) = self.hosts.get(&node)
             && host.boot == boot
         {

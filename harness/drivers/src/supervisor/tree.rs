@@ -17,10 +17,10 @@ use std::time::Duration;
 use rustc_hash::FxHashMap;
 use rustix::event::{PollFd, PollFlags};
 use rustix::process::{Pid, Signal, WaitOptions, getpid, kill_process, kill_process_group, wait};
+use swelkie_engine::IncarnationId;
 
 use crate::linux::{self, ProcessEntry};
 use crate::platform;
-use crate::supervisor::message::IncarnationId;
 
 /// The interval at which SIGKILL is repeated while any process survives.
 pub(super) const SWEEP_INTERVAL: Duration = Duration::from_millis(5);
@@ -141,6 +141,8 @@ fn reap_children() -> bool {
 
 #[cfg(test)]
 mod tests {
+    use swelkie_engine::ProcessId;
+
     use super::*;
 
     fn entry(pid: i32, parent: i32, group: i32) -> ProcessEntry {
@@ -155,8 +157,8 @@ mod tests {
 
     #[test]
     fn attributes_descendants_to_their_nodes() {
-        let [n0, n1] = [0, 1].map(|node| IncarnationId {
-            node,
+        let [n0, n1] = [0, 1].map(|index| IncarnationId {
+            process: ProcessId(index),
             incarnation: 0,
         });
         let table = [

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use swelkie_engine::{Engine, Exit, Input};
+use swelkie_engine::{Engine, Exit, IncarnationId, Input, ProcessId, ProcessInput};
 use swelkie_protocol::{CallPhase, NodeId, Time};
 use swelkie_tracer::{Halt, Tracer};
 
@@ -110,8 +110,10 @@ impl<'a> Driver<'a> {
 
     /// Runs the first runnable node, or else handles a deadline, or else advances the time.
     fn step(&mut self) -> Result<(), Error> {
-        if let Some(node) = (0..self.nodes.len()).find(|&node| self.is_runnable(node)) {
-            return self.run_node(node);
+        if let Some(process_id) =
+            ProcessId::all(self.nodes.len()).find(|&process_id| self.is_runnable(process_id))
+        {
+            return self.run_node(process_id);
         }
 
         let deadline = self.engine.next_deadline();
@@ -120,7 +122,8 @@ impl<'a> Driver<'a> {
             return Ok(());
         }
 
-        let wakeups = (0..self.nodes.len()).filter_map(|node| self.next_wakeup(node));
+        let wakeups =
+            ProcessId::all(self.nodes.len()).filter_map(|process_id| self.next_wakeup(process_id));
         let next = wakeups
             .chain(deadline)
             .min()
@@ -143,23 +146,40 @@ impl<'a> Driver<'a> {
         self.engine.handle(self.now, input);
     }
 
+    /// Passes an event of the latest incarnation of a process to the engine.
+    pub(super) fn report_event(&mut self, process: ProcessId, event: ProcessInput) {
+        let id = IncarnationId {
+            process,
+            incarnation: self.nodes[process].incarnation,
+        };
+        self.report(Input::Process(id, event));
+    }
+
+    /// Returns `true` if the process is a server, all of whose output is its log.
+    pub(super) fn is_server(&self, process: ProcessId) -> bool {
+        !self.engine.directory().kind(process).speaks_protocol()
+    }
+
     pub(super) fn tick(&mut self) -> Result<(), Error> {
         (self.hooks.tick)(self.engine, self.now).map_err(Error::from_tick)
     }
 
-    fn is_runnable(&self, node: usize) -> bool {
-        self.is_woken(node) || self.next_wakeup(node).is_some_and(|next| next <= self.now)
+    fn is_runnable(&self, process_id: ProcessId) -> bool {
+        self.is_woken(process_id)
+            || self
+                .next_wakeup(process_id)
+                .is_some_and(|next| next <= self.now)
     }
 
-    fn is_woken(&self, node: usize) -> bool {
-        self.nodes[node]
+    fn is_woken(&self, process_id: ProcessId) -> bool {
+        self.nodes[process_id]
             .active_process()
             .is_some_and(|process| process.woken)
     }
 
     /// Returns the time at which a node next needs to run if it receives no input.
-    fn next_wakeup(&self, node: usize) -> Option<Time> {
-        let process = self.nodes[node].active_process()?;
+    fn next_wakeup(&self, process_id: ProcessId) -> Option<Time> {
+        let process = self.nodes[process_id].active_process()?;
         let wakeup = self.tracer.next_wakeup(process.tracer_index).map(Time);
         [wakeup, process.incomplete_line_deadline()]
             .into_iter()
@@ -170,7 +190,7 @@ impl<'a> Driver<'a> {
     /// Returns the time up to which `process` can run before any other event is due.
     fn run_horizon(&mut self, process: &TracedProcess) -> Time {
         let deadline = self.engine.next_deadline();
-        let others = (0..self.nodes.len()).filter(|&other| other != process.id.node);
+        let others = ProcessId::all(self.nodes.len()).filter(|&other| other != process.id.process);
         if others.clone().any(|other| self.is_woken(other)) {
             return self.now;
         }
@@ -184,15 +204,15 @@ impl<'a> Driver<'a> {
     }
 
     /// Runs a node until it blocks, and passes what it did to the engine.
-    fn run_node(&mut self, node: usize) -> Result<(), Error> {
+    fn run_node(&mut self, process_id: ProcessId) -> Result<(), Error> {
         // The process is taken out so that it can be borrowed alongside `self`. It is put back
         // below unless it has exited.
-        let mut process = self.nodes[node]
+        let mut process = self.nodes[process_id]
             .process
             .take()
             .expect("a runnable node has a process");
         let tracer_index = process.tracer_index;
-        let phases = self.watched_phases(node);
+        let phases = self.watched_phases(process_id);
         self.tracer.halt_at_disk_calls(tracer_index, phases);
 
         process.woken = false;
@@ -209,22 +229,22 @@ impl<'a> Driver<'a> {
         let has_sent = self.report_output(&mut process);
 
         if let Some(exit) = exit {
-            self.discard_failed_writes(node)?;
+            self.discard_failed_writes(process_id)?;
             self.report_exit(process, exit);
         } else {
             self.report_stream_state(&mut process);
             if has_sent && !phases.is_empty() {
-                self.report_unsynced_send(node);
+                self.report_unsynced_send(process_id);
             }
             self.report_disk_events(&process);
-            self.nodes[node].process = Some(process);
+            self.nodes[process_id].process = Some(process);
         }
-        self.report_halt(node, halt)
+        self.report_halt(process_id, halt)
     }
 
     /// Returns the phases of the node's disk calls that the engine currently needs to see.
-    fn watched_phases(&self, node: usize) -> &'static [CallPhase] {
-        if !self.engine.watches_disk(node) {
+    fn watched_phases(&self, process_id: ProcessId) -> &'static [CallPhase] {
+        if !self.engine.watches_disk(process_id) {
             &[]
         } else if self.engine.watches_completed_calls() {
             &[CallPhase::Started, CallPhase::Completed]

@@ -4,7 +4,7 @@ use std::env::consts::ARCH;
 use std::io;
 use std::time::Duration;
 
-use swelkie_engine::{Exit, Input};
+use swelkie_engine::{Exit, Input, ProcessId, ProcessInput};
 use swelkie_protocol::Time;
 use swelkie_tracer::{ForeignProgram, Halt, Load, RefusedCall};
 
@@ -65,34 +65,36 @@ impl Driver<'_> {
     /// Ends the run if the unread data in sockets and the `in_flight` bytes together exceed the queue
     /// limit. That is not a node's fault, because Linux would have made the senders wait.
     fn check_unread_data(&mut self, in_flight: u64) {
-        let unread = self.nodes.iter().enumerate().filter_map(|(node, state)| {
-            let index = state.process.as_ref()?.tracer_index;
-            Some((self.tracer.unread_socket_bytes(index), node))
+        let unread = self.nodes.iter().filter_map(|state| {
+            let process = state.process.as_ref()?;
+            let bytes = self.tracer.unread_socket_bytes(process.tracer_index);
+            Some((bytes, process.id.process))
         });
         let total: u64 = unread.clone().map(|(bytes, _)| bytes).sum();
         if total + in_flight > self.settings.queue_limit
-            && let Some((bytes, node)) = unread.max()
+            && let Some((bytes, process_id)) = unread.max()
         {
             let reason = format!(
                 "its sockets hold {bytes} unread bytes, which takes the run beyond --queue-limit"
             );
-            self.report_limit(node, reason);
+            self.report_limit(process_id, reason);
         }
     }
 
     pub(super) fn check_load(&mut self, process: &TracedProcess) {
         let load = self.tracer.take_peak_load(process.tracer_index);
         if load > Load::Normal {
-            self.report(Input::NeverIdle {
-                node: process.id.node,
-                is_throttled: load == Load::Throttled,
-            });
+            let is_throttled = load == Load::Throttled;
+            self.report(Input::Process(
+                process.id,
+                ProcessInput::NeverIdle { is_throttled },
+            ));
         }
     }
 
     /// Ends the run if a system call that the tracer refused may be the reason for an `exit`.
     pub(super) fn check_refusals(&mut self, process: &TracedProcess, exit: Option<Exit>) {
-        let node = &mut self.nodes[process.id.node];
+        let node = &mut self.nodes[process.id.process];
         let refusals = self.tracer.refusals(process.tracer_index);
         // A program that got past this point in an earlier incarnation has a fallback.
         let has_fallback = refusals.count <= node.tolerated_refusals;
@@ -104,18 +106,18 @@ impl Driver<'_> {
         }
         if let (Some(exit), Some(call)) = (exit, refusals.unresolved) {
             let reason = format!("it {exit} right after {}", describe_refusal(call));
-            self.report_limit(process.id.node, reason);
+            self.report_limit(process.id.process, reason);
         }
     }
 
     /// Ends the run if a system call that the tracer refused may be the reason why a node has not
     /// replied to `init`. The error may have ended only the thread that made the call.
-    pub(super) fn check_refusals_of_silent_node(&mut self, node: usize) {
-        if let Some(process) = &self.nodes[node].process
+    pub(super) fn check_refusals_of_silent_node(&mut self, process_id: ProcessId) {
+        if let Some(process) = &self.nodes[process_id].process
             && let Some(call) = self.tracer.refusals(process.tracer_index).stuck
         {
             let reason = format!("it did not reply to init after {}", describe_refusal(call));
-            self.report_limit(node, reason);
+            self.report_limit(process_id, reason);
         }
     }
 
@@ -123,19 +125,19 @@ impl Driver<'_> {
     ///
     /// # Errors
     /// Returns an error if the node is about to run a program for another architecture.
-    pub(super) fn report_halt(&mut self, node: usize, halt: Halt) -> Result<(), Error> {
+    pub(super) fn report_halt(&mut self, process_id: ProcessId, halt: Halt) -> Result<(), Error> {
         match halt {
             Halt::Idle | Halt::Interrupted => {}
             Halt::InfiniteLoop => self.report_runaway(
-                node,
+                process_id,
                 "ran for several seconds without blocking, and may be in an infinite loop",
             ),
             Halt::MemoryLimit => self.report_runaway(
-                node,
+                process_id,
                 "uses more than 2 GiB of memory, and may have a memory leak",
             ),
             Halt::BusyWait => self.report_limit(
-                node,
+                process_id,
                 "a thread ran for several seconds without blocking. It may be busy-waiting for \
                  another thread, a timer or a message, which the simulator holds back while the \
                  thread runs",
@@ -146,60 +148,61 @@ impl Driver<'_> {
                     "a thread is blocked in a system call{name}, waiting for an event that the \
                      simulator does not model"
                 );
-                self.report_limit(node, reason);
+                self.report_limit(process_id, reason);
             }
             Halt::NoFallback { call } => {
                 let reason =
                     format!("it relies on `{call}`, which the simulator refuses with ENOSYS");
-                self.report_limit(node, reason);
+                self.report_limit(process_id, reason);
             }
             Halt::Unmodeled { call } => {
                 let reason = format!("it called `{call}`, which the simulator does not model");
-                self.report_limit(node, reason);
+                self.report_limit(process_id, reason);
             }
             Halt::SocketSetupFailed { errno } => {
                 let cause = io::Error::from_raw_os_error(errno);
                 let reason = format!("the simulator cannot set up another socket: {cause}");
-                self.report_limit(node, reason);
+                self.report_limit(process_id, reason);
             }
             Halt::SetupFailed { errno } => {
                 let cause = errno
                     .map(|errno| format!(": {}", io::Error::from_raw_os_error(errno)))
                     .unwrap_or_default();
                 let reason = format!("the virtual clock cannot be installed in a program{cause}");
-                self.report_limit(node, reason);
+                self.report_limit(process_id, reason);
             }
-            Halt::Foreign(program) => return Err(self.foreign_program_error(node, &program)),
+            Halt::Foreign(program) => return Err(self.foreign_program_error(process_id, &program)),
         }
         Ok(())
     }
 
-    fn foreign_program_error(&self, node: usize, program: &ForeignProgram) -> Error {
+    fn foreign_program_error(&self, process_id: ProcessId, program: &ForeignProgram) -> Error {
         let ForeignProgram { path, architecture } = program;
         let reason = format!(
             "{path:?} is built for {architecture}, and only native programs can be simulated, not \
              those under Rosetta or QEMU\n\
              help: build it for {ARCH} Linux, or omit --sim if this machine has such an emulator"
         );
-        let context = format!("cannot simulate {}", self.nodes[node].files.name);
+        let context = format!("cannot simulate {}", self.nodes[process_id].files.name);
         Error::wrong_architecture(context, reason)
     }
 
     /// Ends the run, and blames the node for its `behavior`.
-    fn report_runaway(&mut self, node: usize, behavior: &str) {
-        let description = format!("{} {behavior}", self.nodes[node].files.name);
-        self.report(Input::Runaway { node, description });
+    fn report_runaway(&mut self, process_id: ProcessId, behavior: &str) {
+        self.report_event(process_id, ProcessInput::Runaway(behavior.to_owned()));
     }
 
     /// Ends the run without blaming the node.
-    pub(super) fn report_limit(&mut self, node: usize, reason: impl Into<String>) {
+    pub(super) fn report_limit(&mut self, process_id: ProcessId, reason: impl Into<String>) {
         let reason = reason.into();
-        let stderr_tail = self.nodes[node].files.stderr.tail_excerpt();
-        self.report(Input::SimulatorLimit {
-            node,
-            reason,
-            stderr_tail,
-        });
+        let stderr_tail = self.nodes[process_id].files.stderr.tail_excerpt();
+        self.report_event(
+            process_id,
+            ProcessInput::SimulatorLimit {
+                reason,
+                stderr_tail,
+            },
+        );
     }
 
     /// Inspects the nodes' sockets before the time advances to `next`. Returns `true` if it must
@@ -212,11 +215,11 @@ impl Driver<'_> {
             return true;
         }
 
-        let Some(node) = self.find_tcp_stall(next) else {
+        let Some(process_id) = self.find_tcp_stall(next) else {
             return false;
         };
         self.report_limit(
-            node,
+            process_id,
             "a loopback TCP connection is stalled. It depends on the kernel's timers, such as that \
              of delayed acknowledgments, or on a program outside the simulation. Both run in real \
              time",
@@ -244,7 +247,7 @@ impl Driver<'_> {
     }
 
     /// Returns a node whose TCP connection would have been stalled for too long at the time `next`.
-    fn find_tcp_stall(&mut self, next: Time) -> Option<usize> {
+    fn find_tcp_stall(&mut self, next: Time) -> Option<ProcessId> {
         if next < self.tcp_watch.next_check {
             return None;
         }
@@ -262,10 +265,11 @@ impl Driver<'_> {
         }
 
         let tracer_index = stalled?;
-        self.nodes.iter().position(|node| {
-            let process = node.process.as_ref();
-            process.is_some_and(|process| process.tracer_index == tracer_index)
-        })
+        self.nodes
+            .iter()
+            .filter_map(|node| node.process.as_ref())
+            .find(|process| process.tracer_index == tracer_index)
+            .map(|process| process.id.process)
     }
 }
 

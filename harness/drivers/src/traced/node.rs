@@ -1,14 +1,16 @@
 //! The state of a traced node and of its current process.
 
+use swelkie_engine::IncarnationId;
 use swelkie_protocol::{Rng, Seed, Time};
 use swelkie_tracer::ClosedStreams;
 
 use crate::programs::{LineReader, NodeFiles};
-use crate::supervisor::IncarnationId;
 
 /// The state of a node across all of its incarnations.
 pub(super) struct TracedNode {
     pub(super) files: NodeFiles,
+    /// The number of the current or most recent incarnation.
+    pub(super) incarnation: u32,
     pub(super) process: Option<TracedProcess>,
     pub(super) paused: bool,
     pub(super) clock_skew: ClockSkew,
@@ -28,6 +30,7 @@ impl TracedNode {
             power_rng: run_seed.child("power").fork(files.name.as_str()),
             failed_sync_rng: run_seed.child("failed-sync").fork(files.name.as_str()),
             files,
+            incarnation: 0,
             process: None,
             paused: false,
             clock_skew: ClockSkew::default(),

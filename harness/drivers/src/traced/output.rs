@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::Write as _;
 use std::time::Duration;
 
-use swelkie_engine::{Exit, Input};
+use swelkie_engine::{Exit, IncarnationId, Input, ProcessId, ProcessInput};
 use swelkie_protocol::{CallPhase, CrashPoint, Time};
 use swelkie_store::regular_file;
 use swelkie_tracer::{DiskEvent, OrderedDiskCall, OutputChunk, Stream};
@@ -12,7 +12,6 @@ use swelkie_tracer::{DiskEvent, OrderedDiskCall, OutputChunk, Stream};
 use super::driver::Driver;
 use super::node::{IncompleteLine, TracedProcess};
 use crate::programs::{Error, LogBatch, line_input};
-use crate::supervisor::IncarnationId;
 
 /// The virtual time after which an incomplete line is reported.
 const INCOMPLETE_LINE_TIMEOUT: Duration = Duration::from_millis(200);
@@ -26,12 +25,12 @@ impl Driver<'_> {
 
         let calls = self.tracer.take_disk_calls(process.tracer_index);
         let mut chunks = self.tracer.take_output(process.tracer_index);
-        if self.engine.is_server(process.id.node) {
+        if self.is_server(process.id.process) {
             for chunk in &mut chunks {
                 chunk.stream = Stream::Stderr;
             }
         }
-        self.write_stderr_log(process.id.node, &chunks);
+        self.write_stderr_log(process.id.process, &chunks);
 
         // Sending on a socket ends a step, and a disk call takes time, so the calls came first.
         let mut chunks = chunks.into_iter();
@@ -48,16 +47,9 @@ impl Driver<'_> {
             }
             reported = chunks_before;
 
-            let IncarnationId { node, incarnation } = process.id;
             let time = self.time_of_record(time, has_sent);
-            self.engine.handle(
-                time,
-                Input::DiskCall {
-                    node,
-                    incarnation,
-                    call,
-                },
-            );
+            let input = Input::Process(process.id, ProcessInput::DiskCall(call));
+            self.engine.handle(time, input);
         }
 
         let has_sent_data = self.report_socket_commands(process);
@@ -67,7 +59,7 @@ impl Driver<'_> {
 
         has_sent |= has_sent_data;
         if has_sent {
-            let log = &mut self.nodes[process.id.node].files.stderr;
+            let log = &mut self.nodes[process.id.process].files.stderr;
             log.record_send(self.now);
         }
         has_sent
@@ -85,7 +77,7 @@ impl Driver<'_> {
         }
 
         let time = self.time_of_record(chunk.time, follows_message);
-        let log = &mut self.nodes[process.id.node].files.stderr;
+        let log = &mut self.nodes[process.id.process].files.stderr;
         let batch = log.lines(time, &chunk.bytes);
         self.report_stderr(time, process.id, batch);
         false
@@ -124,15 +116,9 @@ impl Driver<'_> {
         }
         self.finish_logs(process.id);
 
-        let IncarnationId { node, incarnation } = process.id;
-        let log = &self.nodes[node].files.stderr;
-        self.report(Input::Exited {
-            node,
-            incarnation,
-            exit,
-            stderr_tail: log.tail_excerpt(),
-            crash: Some(Box::new(log.identify_crash(self.now, exit))),
-        });
+        let log = &self.nodes[process.id.process].files.stderr;
+        let report = log.exit_report(self.now, exit);
+        self.report(Input::Process(process.id, ProcessInput::Exited(report)));
     }
 
     /// Reports a stalled incomplete line, and a closed stdin or stdout, of a running process.
@@ -150,46 +136,47 @@ impl Driver<'_> {
             (Some(_), unchanged) => unchanged,
         };
 
-        let IncarnationId { node, incarnation } = process.id;
         let closed = self.tracer.closed_streams(process.tracer_index);
         if closed.stdin && !process.reported_closed.stdin {
-            self.report(Input::StdinClosed { node, incarnation });
+            self.report(Input::Process(process.id, ProcessInput::StdinClosed));
         }
         if closed.stdout && !process.reported_closed.stdout {
-            self.report(Input::StdoutClosed { node, incarnation });
+            self.report(Input::Process(process.id, ProcessInput::StdoutClosed));
         }
         process.reported_closed = closed;
     }
 
     /// Reports a crash point if a node that has just sent a line or data has unsynced changes.
-    pub(super) fn report_unsynced_send(&mut self, node: usize) {
-        if self.tracer.has_unsynced(&self.nodes[node].files.data_dir) {
-            self.report(Input::CrashPoint {
-                node,
-                point: CrashPoint::UnsyncedSend,
-                phase: CallPhase::Completed,
-                file: String::new(),
-            });
+    pub(super) fn report_unsynced_send(&mut self, process_id: ProcessId) {
+        if self
+            .tracer
+            .has_unsynced(&self.nodes[process_id].files.data_dir)
+        {
+            self.report_event(
+                process_id,
+                ProcessInput::CrashPoint {
+                    point: CrashPoint::UnsyncedSend,
+                    phase: CallPhase::Completed,
+                    file: String::new(),
+                },
+            );
         }
     }
 
     /// Reports the disk calls at which a process has halted.
     pub(super) fn report_disk_events(&mut self, process: &TracedProcess) {
-        let node = process.id.node;
         for event in self.tracer.take_disk_events(process.tracer_index) {
-            self.report(match event {
-                DiskEvent::Call { kind, phase, file } => Input::CrashPoint {
-                    node,
+            let event = match event {
+                DiskEvent::Call { kind, phase, file } => ProcessInput::CrashPoint {
                     point: kind,
                     phase,
                     file,
                 },
-                DiskEvent::Failure { tag, call } => Input::DiskCallFailed {
-                    node,
-                    fault: tag,
-                    call,
-                },
-            });
+                DiskEvent::Failure { tag, call } => {
+                    ProcessInput::DiskCallFailed { fault: tag, call }
+                }
+            };
+            self.report(Input::Process(process.id, event));
         }
     }
 
@@ -197,14 +184,14 @@ impl Driver<'_> {
         if !self.tracer.has_opened_watched_file(process.tracer_index) {
             return;
         }
-        let file = &mut self.nodes[process.id.node].files.antithesis;
+        let file = &mut self.nodes[process.id.process].files.antithesis;
         for input in file.read(process.id) {
             self.report(input);
         }
     }
 
     /// Appends those `chunks` that are from stderr to the log of `node`.
-    fn write_stderr_log(&mut self, node: usize, chunks: &[OutputChunk]) {
+    fn write_stderr_log(&mut self, process_id: ProcessId, chunks: &[OutputChunk]) {
         // Each write opens the file, so the chunks are joined first.
         let mut text = Vec::new();
         for chunk in chunks {
@@ -216,7 +203,7 @@ impl Driver<'_> {
             return;
         }
 
-        let log = &mut self.nodes[node].files.stderr;
+        let log = &mut self.nodes[process_id].files.stderr;
         if let Err(error) = log.write(&text) {
             self.log_error
                 .get_or_insert(Error::from_write(log.path(), error));
@@ -230,7 +217,7 @@ impl Driver<'_> {
             return;
         }
 
-        let path = &self.nodes[process.id.node].files.syscall_log;
+        let path = &self.nodes[process.id.process].files.syscall_log;
         let result = regular_file::open_with(File::options().create(true).append(true), path)
             .and_then(|mut file| writeln!(file, "{}", calls.join("\n")));
         if let Err(error) = result {
@@ -240,15 +227,15 @@ impl Driver<'_> {
 
     /// Reports the rest of the logs of a process that has exited.
     pub(super) fn finish_logs(&mut self, id: IncarnationId) {
-        let batch = self.nodes[id.node].files.stderr.last_line();
+        let batch = self.nodes[id.process].files.stderr.last_line();
         self.report_stderr(self.now, id, batch);
-        for input in self.nodes[id.node].files.antithesis.finish(id) {
+        for input in self.nodes[id.process].files.antithesis.finish(id) {
             self.report(input);
         }
     }
 
     fn report_stderr(&mut self, time: Time, id: IncarnationId, batch: LogBatch) {
-        for input in batch.inputs(id, self.engine.needs_all_logs(id.node)) {
+        for input in batch.inputs(id, self.engine.needs_all_logs(id.process)) {
             self.engine.handle(time, input);
         }
     }

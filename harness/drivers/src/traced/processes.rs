@@ -6,7 +6,9 @@ use std::os::fd::OwnedFd;
 use std::time::{Duration, SystemTime};
 
 use rand::Rng as _;
-use swelkie_engine::{ASSERTION_MARKERS, Exit, Input, Output, Process};
+use swelkie_engine::{
+    ASSERTION_MARKERS, Exit, IncarnationId, Input, Output, ProcessId, ProcessInput, ProcessKind,
+};
 use swelkie_protocol::{Body, NodeId, Seed, Time};
 use swelkie_tracer::{DiskFailure, DiskSettings, RandomSource, Tracee, Watch};
 
@@ -16,7 +18,7 @@ use crate::platform;
 use crate::programs::{
     DATA, Error, ProgramSettings, antithesis, create_data_dir, node_seed, push_line,
 };
-use crate::supervisor::{IncarnationId, ProcessEvent, Spawn};
+use crate::supervisor::{ProcessEvent, Spawn};
 
 /// The interval in nanoseconds between the starts of consecutive nodes, which jitter varies by up
 /// to half. Many programs, including all JVMs, seed their random number generators from the clock,
@@ -45,58 +47,67 @@ impl Driver<'_> {
     pub(super) fn execute(&mut self, output: Output) -> Result<(), Error> {
         match output {
             Output::Deliver {
-                node,
+                process: process_id,
                 id,
                 src,
                 body,
-            } => self.deliver(node, id, &src, &body),
-            Output::Start {
-                node,
-                incarnation,
-                wipe,
-            } => {
-                self.start_node(IncarnationId { node, incarnation }, wipe)?;
-            }
-            Output::Kill { node, power_loss } => self.kill(node, power_loss)?,
+            } => self.deliver(process_id, id, &src, &body),
+            Output::Start { id, wipe } => self.start_node(id, wipe)?,
+            Output::Kill {
+                process: process_id,
+                power_loss,
+            } => self.kill(process_id, power_loss)?,
             Output::SetClock {
-                node,
+                process: process_id,
                 offset_ns,
                 drift,
             } => {
                 // The drift is a fraction, and the tracer takes parts per million.
                 let drift_ppm = (drift * 1e6) as i64;
-                self.nodes[node].clock_skew = ClockSkew {
+                self.nodes[process_id].clock_skew = ClockSkew {
                     offset_ns,
                     drift_ppm,
                 };
-                self.apply_clock_skew(node);
+                self.apply_clock_skew(process_id);
             }
-            Output::FailDiskCall { node, fault, error } => {
-                if let Some(process) = &self.nodes[node].process {
+            Output::FailDiskCall {
+                process: process_id,
+                fault,
+                error,
+            } => {
+                if let Some(process) = &self.nodes[process_id].process {
                     let failure = DiskFailure { error, tag: fault };
                     self.tracer.fail_disk_call(process.tracer_index, failure);
                 }
             }
-            Output::CloseStdin { node } => {
+            Output::CloseStdin {
+                process: process_id,
+            } => {
                 // The engine asks for this if a node has not answered its first `init`.
-                self.check_refusals_of_silent_node(node);
-                self.close_stdin(node);
+                self.check_refusals_of_silent_node(process_id);
+                self.close_stdin(process_id);
             }
-            Output::Terminate { node } => self.terminate(node),
-            Output::Pause { node } => self.nodes[node].paused = true,
-            Output::Resume { node } => self.resume(node),
-            Output::Socket { node, event } => self.deliver_socket_event(node, event),
+            Output::Terminate {
+                process: process_id,
+            } => self.terminate(process_id),
+            Output::Pause {
+                process: process_id,
+            } => self.nodes[process_id].paused = true,
+            Output::Resume {
+                process: process_id,
+            } => self.resume(process_id),
+            Output::Socket {
+                process: process_id,
+                event,
+            } => self.deliver_socket_event(process_id, event),
             Output::Finished => {}
         }
         Ok(())
     }
 
-    fn deliver(&mut self, node: usize, id: u64, src: &NodeId, body: &Body) {
-        let dest = match self.engine.directory().process(node) {
-            Process::Adapter(server) => &self.settings.nodes[server].name,
-            Process::Node(_) | Process::Program(_) => &self.settings.nodes[node].name,
-        };
-        let Some(process) = &mut self.nodes[node].process else {
+    fn deliver(&mut self, process_id: ProcessId, id: u64, src: &NodeId, body: &Body) {
+        let dest = self.engine.directory().protocol_name(process_id);
+        let Some(process) = &mut self.nodes[process_id].process else {
             return;
         };
 
@@ -110,32 +121,32 @@ impl Driver<'_> {
         }
     }
 
-    fn close_stdin(&mut self, node: usize) {
-        if let Some(process) = &mut self.nodes[node].process {
+    fn close_stdin(&mut self, process_id: ProcessId) {
+        if let Some(process) = &mut self.nodes[process_id].process {
             self.tracer.close_stdin(process.tracer_index);
             process.woken = true;
             process.is_dismissed = true;
         }
     }
 
-    fn terminate(&mut self, node: usize) {
-        if let Some(process) = &mut self.nodes[node].process {
+    fn terminate(&mut self, process_id: ProcessId) {
+        if let Some(process) = &mut self.nodes[process_id].process {
             self.tracer.terminate(process.tracer_index);
             process.woken = true;
             process.signaled = true;
         }
     }
 
-    fn resume(&mut self, node: usize) {
-        self.nodes[node].paused = false;
-        if let Some(process) = &mut self.nodes[node].process {
+    fn resume(&mut self, process_id: ProcessId) {
+        self.nodes[process_id].paused = false;
+        if let Some(process) = &mut self.nodes[process_id].process {
             process.woken |= self.tracer.continue_stopped(process.tracer_index);
         }
     }
 
     /// Applies a node's clock offset and drift to its current process.
-    fn apply_clock_skew(&mut self, node: usize) {
-        let node = &self.nodes[node];
+    fn apply_clock_skew(&mut self, process_id: ProcessId) {
+        let node = &self.nodes[process_id];
         if let Some(process) = &node.process {
             let ClockSkew {
                 offset_ns,
@@ -149,21 +160,22 @@ impl Driver<'_> {
     /// Starts an incarnation. A denial of `ptrace` or a lack of system resources aborts the run.
     /// Any other failure to spawn is reported to the engine as the node's failure.
     fn start_node(&mut self, id: IncarnationId, wipe: bool) -> Result<(), Error> {
-        let IncarnationId { node, incarnation } = id;
-        self.nodes[node].files.start_incarnation(wipe)?;
-        self.nodes[node].paused = false;
+        let process_id = id.process;
+        self.nodes[process_id].incarnation = id.incarnation;
+        self.nodes[process_id].files.start_incarnation(wipe)?;
+        self.nodes[process_id].paused = false;
 
         match self.spawn(id, wipe) {
             Ok(tracer_index) => {
                 if let Some(debugged) = &self.settings.debugged
-                    && debugged.name == self.nodes[node].files.name
+                    && debugged.name == self.nodes[process_id].files.name
                 {
                     self.tracer.debug(tracer_index, &debugged.settings);
                 }
                 let process = TracedProcess::new(id, tracer_index, self.settings.line_limit);
-                self.nodes[node].process = Some(process);
-                self.apply_clock_skew(node);
-                self.report(Input::Started { node, incarnation });
+                self.nodes[process_id].process = Some(process);
+                self.apply_clock_skew(process_id);
+                self.report(Input::Process(id, ProcessInput::Started));
             }
             Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
                 let context = "failed to trace the node, which simulation requires (run `swelkie \
@@ -173,11 +185,9 @@ impl Driver<'_> {
             Err(error) if error.kind() == io::ErrorKind::QuotaExceeded => {
                 return Err(Error::exhausted(error));
             }
-            Err(error) => self.report(Input::SpawnFailed {
-                node,
-                incarnation,
-                error: error.to_string(),
-            }),
+            Err(error) => {
+                self.report_event(process_id, ProcessInput::SpawnFailed(error.to_string()))
+            }
         }
         Ok(())
     }
@@ -197,7 +207,7 @@ impl Driver<'_> {
             .spawn(request, [child_stdin, child_stdout, child_stderr])?;
         let pidfd = self.wait_for_pidfd()?;
 
-        let files = &self.nodes[id.node].files;
+        let files = &self.nodes[id.process].files;
         let seed = node_seed(self.settings.seed, &files.name, id.incarnation);
         let disk = DiskSettings {
             directory: files.data_dir.clone(),
@@ -216,7 +226,7 @@ impl Driver<'_> {
             stdin,
             stdout,
             stderr,
-            start_ns: self.now.0 + start_delay_nanos(id.node, seed),
+            start_ns: self.now.0 + start_delay_nanos(id.process, seed),
             start_date_ns: start_date(self.settings).as_nanos() as u64,
             random: random_source(seed, "system"),
             explore: self
@@ -225,26 +235,26 @@ impl Driver<'_> {
                 .then(|| random_source(seed, "explore")),
             log_syscalls: self.settings.log_syscalls,
             disk: Some(disk),
-            network: self.network_settings(id.node, seed),
+            network: self.network_settings(id.process, seed),
             halt_after_output: self.engine.reacts_to_output(),
             watch: Some(watch),
         })
     }
 
     fn spawn_request(&self, id: IncarnationId) -> Spawn {
-        let files = &self.nodes[id.node].files;
-        let command = &self.settings.nodes[id.node].command;
+        let files = &self.nodes[id.process].files;
+        let command = &self.settings.nodes[id.process].command;
         let paths = files.paths(&self.shared_dir, None);
         let mut request = command.spawn_request(id, &files.name, paths, self.settings.seed);
-        request.boot = self.nodes[id.node].power_failures;
+        request.boot = self.nodes[id.process].power_failures;
 
         // These come first, so that the user's variables override them.
         let inherited = self.settings.inherited_variables.iter().cloned();
         let variables = RUNTIME_VARIABLES.map(|(name, value)| (name.into(), value.into()));
         request.env.splice(..0, inherited.chain(variables));
 
-        if self.engine.is_server(id.node) {
-            request.env.extend(self.server_variables(id.node));
+        if let ProcessKind::Server(node) = self.engine.directory().kind(id.process) {
+            request.env.extend(self.server_variables(node));
         }
         request
     }
@@ -306,15 +316,15 @@ impl Driver<'_> {
         }
     }
 
-    fn kill(&mut self, node: usize, power_loss: bool) -> Result<(), Error> {
+    fn kill(&mut self, process_id: ProcessId, power_loss: bool) -> Result<(), Error> {
         // The power can also fail while the node is down.
-        let process = self.nodes[node].process.take();
+        let process = self.nodes[process_id].process.take();
         if let Some(process) = &process {
             self.tracer.kill(process.tracer_index);
-            self.discard_failed_writes(node)?;
+            self.discard_failed_writes(process_id)?;
         }
         if power_loss {
-            self.lose_power(node)?;
+            self.lose_power(process_id)?;
         }
 
         // Output that was written just before the kill is still delivered.
@@ -327,8 +337,8 @@ impl Driver<'_> {
     }
 
     /// Decides the fate of the writes whose sync has failed, after the node's process has ended.
-    pub(super) fn discard_failed_writes(&mut self, node: usize) -> Result<(), Error> {
-        let state = &mut self.nodes[node];
+    pub(super) fn discard_failed_writes(&mut self, process_id: ProcessId) -> Result<(), Error> {
+        let state = &mut self.nodes[process_id];
         let data_dir = &state.files.data_dir;
         let losses = self
             .tracer
@@ -336,25 +346,27 @@ impl Driver<'_> {
             .map_err(|error| Error::with_path("failed to undo writes in", data_dir, error))?;
 
         for loss in losses {
-            self.report(Input::FailedWritesLost {
-                node,
-                fault: loss.tag,
-                loss: loss.description,
-            });
+            self.report_event(
+                process_id,
+                ProcessInput::FailedWritesLost {
+                    fault: loss.tag,
+                    loss: loss.description,
+                },
+            );
         }
         Ok(())
     }
 
     /// Undoes a part of the unsynced changes of a node that is down.
-    fn lose_power(&mut self, node: usize) -> Result<(), Error> {
-        let state = &mut self.nodes[node];
+    fn lose_power(&mut self, process_id: ProcessId) -> Result<(), Error> {
+        let state = &mut self.nodes[process_id];
         state.power_failures += 1;
 
         let data_dir = &state.files.data_dir;
         // The model could undo changes that a real disk would keep, so the run ends instead.
         if let Some(storage) = self.tracer.unmodeled_storage(data_dir) {
             let reason = format!("the effect of a power failure is unknown, because {storage}");
-            self.report_limit(node, reason);
+            self.report_limit(process_id, reason);
             return Ok(());
         }
         if let Some(file) = self.tracer.file_outside(data_dir) {
@@ -371,17 +383,17 @@ impl Driver<'_> {
             .and_then(|()| self.tracer.lose_power(data_dir, &mut state.power_rng))
             .map_err(|error| Error::with_path("failed to restore the files in", data_dir, error))?;
         if !undone.is_empty() {
-            self.report(Input::ChangesUndone { node, undone });
+            self.report_event(process_id, ProcessInput::ChangesUndone(undone));
         }
         Ok(())
     }
 }
 
-/// Returns the time that the node with this index waits before it starts, so that no two nodes
+/// Returns the time that a process waits before it starts, so that no two processes
 /// read the same time first.
-fn start_delay_nanos(node: usize, seed: Seed) -> u64 {
+fn start_delay_nanos(process_id: ProcessId, seed: Seed) -> u64 {
     let jitter = seed.fork("start").next_u64() % (START_INTERVAL_NANOS / 2);
-    node as u64 * START_INTERVAL_NANOS + jitter
+    process_id.0 as u64 * START_INTERVAL_NANOS + jitter
 }
 
 /// Returns the wall-clock time at the start of the run, as the time since 1970.

@@ -1,6 +1,6 @@
 //! Shutdown: closes each node's stdin, waits for a grace period, and then kills the node.
 
-use swelkie_engine::Input;
+use swelkie_engine::{ProcessId, ProcessInput};
 use swelkie_protocol::Time;
 use swelkie_protocol::text::counted;
 use swelkie_store::report::{Determinism, VirtualTime};
@@ -50,9 +50,9 @@ impl Driver<'_> {
 
     /// Tells the engine which nodes have stored data that would survive a restart.
     fn report_nodes_with_data(&mut self) {
-        for node in 0..self.nodes.len() {
-            if self.nodes[node].files.has_data() {
-                self.report(Input::DataStored { node });
+        for process_id in ProcessId::all(self.nodes.len()) {
+            if self.nodes[process_id].files.has_data() {
+                self.report_event(process_id, ProcessInput::DataStored);
             }
         }
     }
@@ -61,12 +61,12 @@ impl Driver<'_> {
     fn stop_nodes(&mut self) {
         let end = self.now;
         let mut ticks_left = SHUTDOWN_TICKS;
-        for node in 0..self.nodes.len() {
-            let Some(mut process) = self.nodes[node].process.take() else {
+        for process_id in ProcessId::all(self.nodes.len()) {
+            let Some(mut process) = self.nodes[process_id].process.take() else {
                 continue;
             };
             // A server does not watch its stdin.
-            if !self.engine.is_server(node) {
+            if !self.is_server(process_id) {
                 self.let_exit(&mut process, &mut ticks_left);
             }
             self.tracer.kill(process.tracer_index);

@@ -1,7 +1,7 @@
 //! Connects the sockets that the tracer emulates to the engine's network.
 
 use rand::Rng as _;
-use swelkie_engine::Input;
+use swelkie_engine::{Input, ProcessId, ProcessInput};
 use swelkie_protocol::Seed;
 use swelkie_protocol::socket::Event;
 use swelkie_tracer::NetworkSettings;
@@ -12,13 +12,17 @@ use super::node::TracedProcess;
 impl Driver<'_> {
     /// Returns the place on the network of the incarnation of `node` that has this `seed`, or
     /// `None` if nodes use the host's network.
-    pub(super) fn network_settings(&self, node: usize, seed: Seed) -> Option<NetworkSettings> {
+    pub(super) fn network_settings(
+        &self,
+        process_id: ProcessId,
+        seed: Seed,
+    ) -> Option<NetworkSettings> {
         if self.settings.host_network {
             return None;
         }
         Some(NetworkSettings {
-            index: node,
-            name: self.nodes[node].files.name.clone(),
+            index: process_id.0,
+            name: self.nodes[process_id].files.name.clone(),
             nodes: self.hosts.clone(),
             port_seed: seed.fork("ports").next_u64(),
             unread_limit: self.settings.queue_limit,
@@ -26,8 +30,8 @@ impl Driver<'_> {
     }
 
     /// Applies an event to the sockets of a node, even if the node is paused.
-    pub(super) fn deliver_socket_event(&mut self, node: usize, event: Event) {
-        let Some(mut process) = self.nodes[node].process.take() else {
+    pub(super) fn deliver_socket_event(&mut self, process_id: ProcessId, event: Event) {
+        let Some(mut process) = self.nodes[process_id].process.take() else {
             return;
         };
         self.tracer.handle_socket_event(process.tracer_index, event);
@@ -35,7 +39,7 @@ impl Driver<'_> {
 
         // The node's kernel answers some events by itself.
         self.report_socket_commands(&process);
-        self.nodes[node].process = Some(process);
+        self.nodes[process_id].process = Some(process);
     }
 
     /// Passes what a process has done with its sockets to the engine. Returns `true` if the process
@@ -44,16 +48,12 @@ impl Driver<'_> {
         let commands = self.tracer.take_socket_commands(process.tracer_index);
         let has_sent = commands.iter().any(swelkie_tracer::is_send);
         // A server shows with its traffic what other nodes show with their messages.
-        if has_sent && self.engine.is_server(process.id.node) {
+        if has_sent && self.is_server(process.id.process) {
             self.tracer.resolve_refusals(process.tracer_index);
         }
 
         for command in commands {
-            self.report(Input::Socket {
-                node: process.id.node,
-                incarnation: process.id.incarnation,
-                command,
-            });
+            self.report(Input::Process(process.id, ProcessInput::Socket(command)));
         }
         has_sent
     }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use swelkie_engine::ProcessId;
 use swelkie_protocol::Time;
 use swelkie_tracer::{Halt, Stream};
 
@@ -21,11 +22,14 @@ impl Driver<'_> {
     pub(super) fn collect_stacks(&mut self) -> BTreeMap<usize, String> {
         let mut excerpts = BTreeMap::new();
         for node in self.engine.unresponsive_nodes().into_iter().take(MAX_NODES) {
-            let Some(process) = &self.nodes[node].process else {
+            let Some(process) = &self.nodes[ProcessId::of_node(node)].process else {
                 continue;
             };
             let dumps = self.dump_node(process.tracer_index);
-            if let Some(excerpt) = stacks::save(&dumps, self.nodes[node].files.stacks.as_deref()) {
+            if let Some(excerpt) = stacks::save(
+                &dumps,
+                self.nodes[ProcessId::of_node(node)].files.stacks.as_deref(),
+            ) {
                 excerpts.insert(node, excerpt);
             }
         }

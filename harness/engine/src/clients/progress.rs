@@ -25,10 +25,9 @@ use super::prober::{Persistence, Prober, Step};
 use crate::cluster::Cluster;
 use crate::config::Config;
 use crate::context::Context;
+use crate::lifecycle::Fleet;
 
-/// A simulation waits for at least this many recovery timeouts.
-const RECOVERY_TIMEOUTS: u32 = 10;
-/// A simulation also waits for at least this many mean link latencies. On a network that is slow
+/// A simulation waits for at least this many mean link latencies. On a network that is slow
 /// for its timers, a consensus protocol elects a leader only by luck, but does so eventually.
 const LINK_LATENCIES: u32 = 1000;
 
@@ -72,7 +71,7 @@ pub enum Excuse {
     UnprovenAdapter,
     /// The data of the node with this index was wiped.
     Wiped(usize),
-    /// The node with this index was killed, and had stored nothing on disk or in a service.
+    /// The node with this index was killed, and had nowhere to keep its state.
     StoresNothing(usize),
     /// The harness discarded a long line of the node with this index.
     LineDiscarded(usize),
@@ -98,19 +97,10 @@ pub(crate) struct ProgressConfig {
 
 impl ProgressConfig {
     pub(crate) fn new(config: &Config) -> ProgressConfig {
-        let recovery = config.recovery.timeout;
-        let base_timeout = if config.simulated {
-            // Exponential backoff can pause for about as long as the faults have lasted.
-            let longest_backoff = config.time_limit.saturating_mul(2);
-            longest_backoff.max(recovery.saturating_mul(RECOVERY_TIMEOUTS))
-        } else {
-            recovery
-        };
-
         let mut permanent_faults = config.network.permanent_faults.iter();
         ProgressConfig {
             is_simulated: config.simulated,
-            base_timeout,
+            base_timeout: config.progress_timeout(),
             max_timeout: config.options.max_progress_wait,
             latency: config.network.mean_latency(),
             is_lossy: permanent_faults.any(|(_, fault)| loses_messages(fault)),
@@ -399,7 +389,7 @@ impl ProgressPhase {
         let was_silent = attempts.all(|attempt| attempt.cause_kind() == Some(&CauseKind::Timeout));
         self.record.excuse = if let Some(node) = fleet.membership().uncertain().next() {
             Some(Excuse::UncertainMember(node))
-        } else if fleet.has_servers() && was_silent {
+        } else if was_silent && uses_adapters(&self.record, fleet) {
             Some(Excuse::SilentAdapters)
         } else {
             cluster
@@ -429,7 +419,7 @@ impl ProgressPhase {
                 .iter()
                 .any(|operation| operation.f == probe.f && operation.outcome == Outcome::Ok)
         });
-        if cluster.fleet.has_servers() && !record.stalled.is_empty() && !has_worked {
+        if uses_adapters(&record, &cluster.fleet) && !record.stalled.is_empty() && !has_worked {
             record.excuse.get_or_insert(Excuse::UnprovenAdapter);
         }
 
@@ -458,7 +448,7 @@ impl ProgressPhase {
             }
 
             let was_killed = has_restarted && self.config.is_simulated;
-            if was_killed && !fleet.has_stored_data(node) && !cx.uses_service(node) {
+            if was_killed && !fleet.keeps_state(node, cx) {
                 return Some(Excuse::StoresNothing(node));
             }
         }
@@ -471,6 +461,11 @@ impl ProgressPhase {
             Some(Excuse::Live)
         }
     }
+}
+
+/// Returns `true` if every probe of the phase went through an adapter.
+fn uses_adapters(record: &ProgressRecord, fleet: &Fleet) -> bool {
+    record.nodes.iter().all(|&node| fleet.has_adapter(node))
 }
 
 fn loses_messages(fault: &LinkFault) -> bool {

@@ -107,8 +107,8 @@ pub(crate) struct Slots {
 }
 
 impl Slots {
-    /// Creates `concurrency` slots, assigned to the nodes round-robin.
-    pub(super) fn new(concurrency: usize, directory: &mut Directory) -> Slots {
+    /// Creates `concurrency` slots, assigned to the `frontends` round-robin.
+    pub(super) fn new(concurrency: usize, frontends: &[usize], directory: &mut Directory) -> Slots {
         let mut slots = Slots {
             slots: Vec::with_capacity(concurrency),
             slot_of: Vec::new(),
@@ -117,7 +117,16 @@ impl Slots {
             concurrency,
         };
         for index in 0..concurrency {
-            slots.add(index % directory.node_count(), index as u64, directory);
+            let client = match directory.program(index) {
+                Some(program) => directory.endpoint(program),
+                None => directory.add_client(),
+            };
+            slots.add(
+                frontends[index % frontends.len()],
+                index as u64,
+                client,
+                directory,
+            );
         }
         slots
     }
@@ -126,7 +135,10 @@ impl Slots {
     pub(super) fn add_one_per_node(&mut self, directory: &mut Directory) -> Vec<usize> {
         let first_process = self.unused_process();
         (0..directory.node_count())
-            .map(|node| self.add(node, first_process + node as u64, directory))
+            .map(|node| {
+                let client = directory.add_client();
+                self.add(node, first_process + node as u64, client, directory)
+            })
             .collect()
     }
 
@@ -267,8 +279,7 @@ impl Slots {
         timeout.expect("a timeout should be due").slot
     }
 
-    fn add(&mut self, node: usize, process: u64, directory: &mut Directory) -> usize {
-        let client = directory.add_client();
+    fn add(&mut self, node: usize, process: u64, client: Endpoint, directory: &Directory) -> usize {
         let index = self.slots.len();
         self.slots.push(Slot {
             node,

@@ -1,20 +1,20 @@
 //! Passes the events of simulated disks to the nemesis and the fleet.
 
-use swelkie_protocol::{CallPhase, FailedCall, FallibleCall, Time};
+use swelkie_protocol::{CallPhase, FallibleCall, Time};
 
 use super::Engine;
+use crate::cluster::Cluster;
 use crate::io::{Exit, Output};
-use crate::journal::Activity;
 use crate::nemesis::DiskPoint;
+use crate::process::ProcessId;
 
 impl Engine {
-    /// Returns `true` if a simulation must currently report the crash points of `node`.
+    /// Returns `true` if a simulation must currently report the crash points of `process`.
     #[must_use]
-    pub fn watches_disk(&self, node: usize) -> bool {
-        let cluster = &self.cluster;
-        // Client programs follow the nodes, and have no crash points.
-        node < cluster.fleet.len()
-            && (cluster.nemesis.watches_disk(node) || cluster.fleet.awaits_disk_recovery(node))
+    pub fn watches_disk(&self, process: ProcessId) -> bool {
+        let Cluster { nemesis, fleet, .. } = &self.cluster;
+        let node = self.cx.directory.kind(process).node();
+        node.is_some_and(|node| nemesis.watches_disk(node) || fleet.awaits_disk_recovery(node))
     }
 
     /// Returns `true` if the crash points to report currently include completed calls.
@@ -38,27 +38,15 @@ impl Engine {
         }
         match self.cluster.nemesis.draw_disk_error(node, call) {
             Some((fault, error)) => {
-                let command = Output::FailDiskCall { node, fault, error };
+                let command = Output::FailDiskCall {
+                    process: ProcessId::of_node(node),
+                    fault,
+                    error,
+                };
                 self.outputs.push_back(command);
             }
             None => self.cluster.fleet.note_disk_success(now, node),
         }
-    }
-
-    pub(super) fn on_failed_disk_call(
-        &mut self,
-        now: Time,
-        node: usize,
-        fault: usize,
-        call: FailedCall,
-    ) {
-        self.cluster.fleet.note_disk_error(now, node, fault);
-        self.cluster.nemesis.note_failed_call(fault, node, &call);
-
-        // A node may retry in a tight loop, so these records are limited like log lines.
-        let origin = self.origin(now, node, self.cluster.fleet.incarnation(node));
-        let activity = Activity::DiskError(call);
-        self.cx.journal.record_limited(node, &origin, || activity);
     }
 
     pub(super) fn on_gave_up(&mut self, now: Time, node: usize, fault: usize, exit: Option<Exit>) {

@@ -15,19 +15,20 @@ use std::collections::{BTreeMap, VecDeque};
 use swelkie_checkers::node_assertions::{LineKind, NodeAssertions, Origin};
 use swelkie_faults::Participants;
 use swelkie_network::NetworkSettings;
-use swelkie_protocol::{NodeId, Time};
+use swelkie_protocol::Time;
 
-use crate::clients::{ClientPrograms, Operations, Pacer, ProgramConfig, Script};
+use crate::clients::{ClientPrograms, Operations, Pacer, Script};
 use crate::cluster::Cluster;
-use crate::config::{Config, Interface};
+use crate::config::Config;
 use crate::context::{Context, Effect};
 use crate::diagnostics;
-use crate::io::{Input, Output};
+use crate::io::{ExitReport, Input, Output, ProcessInput};
 use crate::journal::{Activity, Journal};
-use crate::lifecycle::{Fleet, Membership, stdio};
-use crate::messaging::{Directory, Process};
+use crate::lifecycle::{Fleet, Membership};
+use crate::messaging::Directory;
 use crate::nemesis::{DiskPoint, Nemesis, Network, Selections};
 use crate::outcome::{Downtime, Progress, Suspension};
+use crate::process::{IncarnationId, ProcessId};
 use crate::sockets::{SocketUsage, Transport};
 use crate::stage::{EndReason, Stage};
 use routing::Router;
@@ -50,8 +51,8 @@ pub struct Engine {
     assertions: NodeAssertions,
     socket_usage: SocketUsage,
     suspensions: Vec<Suspension>,
-    /// The nodes and client programs that the simulator has throttled, each with the last such time.
-    throttled: BTreeMap<usize, Time>,
+    /// The processes that the simulator has throttled, each with the last such time.
+    throttled: BTreeMap<ProcessId, Time>,
     downtimes: Vec<Downtime>,
     events: EventCount,
     max_events: Option<u64>,
@@ -63,10 +64,12 @@ impl Engine {
     #[must_use]
     pub fn new(mut config: Config) -> Engine {
         let services: Vec<&str> = config.services.iter().map(|each| each.name()).collect();
-        let mut directory = Directory::new(&config.nodes, &services);
-        if config.options.interface == Interface::Adapters {
-            directory.add_adapters();
-        }
+        let program_count = if config.client_programs {
+            config.concurrency
+        } else {
+            0
+        };
+        let directory = Directory::new(&config.nodes, &services, program_count);
         let cluster = new_cluster(&config, &directory, &services);
         let mut cx = Context::new(directory, Journal::new(config.journal));
 
@@ -75,10 +78,10 @@ impl Engine {
         let script = Script::new(&config.schedule.operations);
         let stages = Stages::new(&config);
         let max_events = config.options.max_events;
-        let program_config = ProgramConfig::new(&config);
+        let programs = config
+            .client_programs
+            .then(|| ClientPrograms::new(program_count, config.recovery));
         let operations = Operations::new(config, &cluster, &mut cx);
-        let programs =
-            program_config.map(|config| ClientPrograms::new(config, operations.slots(), &cx));
 
         Engine {
             cx,
@@ -103,9 +106,13 @@ impl Engine {
     /// Processes an event that occurred at `now`, and everything else that is due by then.
     ///
     /// `now` must not decrease until the run has ended. Later events are ignored, except that
-    /// assertions and [`Input::DataStored`] still count.
+    /// assertions and [`ProcessInput::DataStored`] still count.
     pub fn handle(&mut self, now: Time, input: Input) {
-        self.record_observation(now, &input);
+        let mut is_only_observation = false;
+        if let Input::Process(id, event) = &input {
+            self.record_observation(now, *id, event);
+            is_only_observation = self.is_only_observation(*id, event);
+        }
         if self.is_finished() {
             return;
         }
@@ -117,190 +124,76 @@ impl Engine {
         }
 
         // Logs and assertions must not change the order of events, so they do not advance the run.
-        if self.is_only_observation(&input) {
+        if is_only_observation {
             return;
         }
 
-        self.dispatch(now, input);
+        self.on_input(now, input);
         self.advance(now);
         self.count_events(now, 1);
     }
 
-    /// Passes an event to the adapter, the client program or the part of the engine that it concerns.
-    fn dispatch(&mut self, now: Time, input: Input) {
-        if input.is_start_or_exit()
-            && let Some(process) = input.process()
-        {
-            diagnostics::log_process_event(now, self.process_name(process), &input);
-            self.record_start_or_exit(now, &input);
-        }
-
-        match input
-            .process()
-            .map(|index| self.cx.directory.process(index))
-        {
-            None | Some(Process::Node(_)) => self.on_input(now, input),
-            Some(Process::Adapter(node)) => {
-                match input {
-                    Input::Line { line, .. } => self.on_line(now, node, &line),
-                    _ => self
-                        .cluster
-                        .fleet
-                        .on_adapter_event(now, node, input, &mut self.cx),
-                }
-                self.settle(now);
-            }
-            Some(Process::Program(slot)) => {
-                if let Some(programs) = &mut self.programs {
-                    programs.on_input(now, slot, input, self.operations.slots(), &mut self.cx);
-                }
-                self.settle(now);
-            }
-        }
-    }
-
     /// Records what a process reports about itself, whichever incarnation or stage it is from.
-    fn record_observation(&mut self, now: Time, input: &Input) {
-        match *input {
-            Input::Log {
-                node,
-                incarnation,
-                ref line,
-            } => {
-                let origin = self.origin(now, node, incarnation);
-                let kind = self.assertions.record(&origin, line);
-                self.cx.journal.record_log(node, &origin, line, kind);
-            }
-            Input::AntithesisRecord {
-                node,
-                incarnation,
-                ref line,
-            } => {
-                let origin = self.origin(now, node, incarnation);
+    fn record_observation(&mut self, now: Time, id: IncarnationId, event: &ProcessInput) {
+        let node = self.cx.directory.kind(id.process).node();
+        match (event, node) {
+            (ProcessInput::Log(line) | ProcessInput::AntithesisRecord(line), _) => {
+                let origin = self.origin(now, id);
                 let kind = self.assertions.record(&origin, line);
                 // The other records of an SDK are for the Antithesis platform.
-                if kind != LineKind::Log {
-                    self.cx.journal.record_log(node, &origin, line, kind);
+                if kind != LineKind::Log || matches!(event, ProcessInput::Log(_)) {
+                    self.cx.journal.record_log(id.process, &origin, line, kind);
                 }
             }
-            Input::AssertionsLost {
-                node,
-                incarnation,
-                ref reason,
-            } => {
-                let origin = self.origin(now, node, incarnation);
+            (ProcessInput::AssertionsLost(reason), _) => {
+                let origin = self.origin(now, id);
                 self.assertions.record_loss(&origin, reason);
             }
-            Input::ThreadDied {
-                node,
-                incarnation,
-                ref report,
-            } if node < self.cluster.fleet.len() && !self.is_finished() => {
-                self.cluster
-                    .fleet
-                    .on_thread_death(now, node, incarnation, report);
-            }
-            Input::DiskCall {
-                node,
-                incarnation,
-                ref call,
-            } => {
-                let origin = self.origin(now, node, incarnation);
+            (ProcessInput::DiskCall(call), _) => {
+                let origin = self.origin(now, id);
                 self.cx
                     .journal
-                    .record_limited(node, &origin, || Activity::Disk(call.clone()));
+                    .record_limited(id.process, &origin, || Activity::Disk(call.clone()));
             }
-            // Client programs are numbered after the nodes, and their data does not matter.
-            Input::DataStored { node } if node < self.cluster.fleet.len() => {
-                self.cluster.fleet.note_stored_data(node);
+            (ProcessInput::ThreadDied(report), Some(node)) if !self.is_finished() => {
+                let fleet = &mut self.cluster.fleet;
+                fleet.on_thread_death(now, node, id.incarnation, report);
             }
+            (ProcessInput::DataStored, Some(node)) => self.cluster.fleet.note_stored_data(node),
             _ => {}
         }
     }
 
-    fn record_start_or_exit(&mut self, now: Time, input: &Input) {
-        let activity = match *input {
-            Input::Started { .. } => Activity::Start,
-            Input::Exited { exit, .. } => Activity::Exit { status: exit },
-            _ => return,
-        };
-        if let Some((process, incarnation)) = input.incarnation() {
-            let origin = self.origin(now, process, incarnation);
-            self.cx.journal.record_activity(&origin, activity);
-        }
-    }
-
-    fn origin(&self, time: Time, process: usize, incarnation: u32) -> Origin {
+    fn origin(&self, time: Time, id: IncarnationId) -> Origin {
         Origin {
-            node: self.process_name(process).clone(),
-            incarnation,
+            node: self.cx.directory.process_name(id.process).clone(),
+            incarnation: id.incarnation,
             time,
         }
     }
 
-    /// Returns the id of a node, an adapter or a client program.
-    fn process_name(&self, process: usize) -> &NodeId {
-        let directory = &self.cx.directory;
-        directory.name(match directory.process(process) {
-            Process::Node(_) | Process::Adapter(_) => directory.host_endpoint(process),
-            Process::Program(slot) => self.operations.slots().get(slot).client,
-        })
-    }
-
-    /// Returns `true` if `input` has no effect beyond [`Engine::record_observation`].
-    fn is_only_observation(&self, input: &Input) -> bool {
-        match *input {
-            // The logs of current nodes can trigger faults. Those of client programs cannot.
-            Input::Log {
-                node, incarnation, ..
-            } => {
-                let fleet = &self.cluster.fleet;
-                let is_current_node = node < fleet.len() && fleet.is_current(node, incarnation);
+    /// Returns `true` if `event` has no effect beyond [`Engine::record_observation`].
+    fn is_only_observation(&self, id: IncarnationId, event: &ProcessInput) -> bool {
+        match event {
+            // Only the logs of current nodes can trigger faults.
+            ProcessInput::Log(_) => {
+                let is_node = self.cx.directory.kind(id.process).node().is_some();
+                let is_current_node = is_node && self.cluster.fleet.is_current(id);
                 !(is_current_node && self.cluster.nemesis.interests().logs)
             }
-            Input::AntithesisRecord { .. }
-            | Input::AssertionsLost { .. }
-            | Input::ThreadDied { .. }
-            | Input::DiskCall { .. }
-            | Input::DataStored { .. } => true,
+            ProcessInput::AntithesisRecord(_)
+            | ProcessInput::AssertionsLost(_)
+            | ProcessInput::ThreadDied(_)
+            | ProcessInput::DiskCall(_)
+            | ProcessInput::DataStored => true,
             _ => false,
         }
     }
 
-    /// Handles an event that is not about an adapter or a client program.
     fn on_input(&mut self, now: Time, input: Input) {
         match input {
-            Input::Message { node, dest, body } => self.on_message(now, node, dest.as_str(), body),
-            Input::Line {
-                node,
-                incarnation,
-                line,
-            } => {
-                if self.cluster.fleet.is_current(node, incarnation) {
-                    self.on_line(now, node, &line);
-                }
-            }
-            Input::Log { node, line, .. } => self.cluster.observe_log(now, node, &line, &self.cx),
-            Input::Socket {
-                node,
-                incarnation,
-                command,
-            } => self.on_socket_command(now, node, incarnation, command),
-            Input::CrashPoint {
-                node,
-                point: kind,
-                phase,
-                ref file,
-            } => self.on_crash_point(now, node, DiskPoint { kind, phase, file }),
-            Input::DiskCallFailed { node, fault, call } => {
-                self.on_failed_disk_call(now, node, fault, call);
-            }
-            Input::FailedWritesLost { node, fault, loss } => {
-                self.cluster.nemesis.note_lost_writes(fault, node, loss);
-            }
-            Input::ChangesUndone { node, undone } => {
-                self.cluster.nemesis.note_undone(node, &undone);
-            }
+            Input::Process(id, event) => self.on_process_input(now, id, event),
+            Input::Deadline => {}
             Input::Suspended { duration } => {
                 diagnostics::log_suspension(now, duration);
                 self.cluster.last_suspension = Some(now);
@@ -309,119 +202,154 @@ impl Engine {
                     duration,
                 });
             }
-            Input::Started { .. }
-            | Input::SpawnFailed { .. }
-            | Input::DiscardedLine { .. }
-            | Input::PartialLine { .. }
-            | Input::StdoutClosed { .. }
-            | Input::StdinClosed { .. }
-            | Input::Exited { .. } => {
-                self.on_process_event(now, input);
-                self.settle(now);
+            Input::Overload { description } => {
+                let links = self.cx.traffic.describe_busiest_links(&self.cx.directory);
+                let description = format!("{description}; {links}");
+                self.finish(now, EndReason::Overload { description });
             }
-            Input::Overload { .. }
-            | Input::Runaway { .. }
-            | Input::SimulatorLimit { .. }
-            | Input::NeverIdle { .. }
-            | Input::ReaperExited { .. }
-            | Input::Interrupt { .. } => {
-                if let Input::NeverIdle {
-                    node,
-                    is_throttled: true,
-                } = input
-                {
-                    self.throttled.insert(node, now);
-                }
-                if let Some(reason) = self.end_reason_for(input) {
-                    self.finish(now, reason);
-                }
-            }
-            Input::Deadline
-            | Input::AntithesisRecord { .. }
-            | Input::AssertionsLost { .. }
-            | Input::ThreadDied { .. }
-            | Input::DiskCall { .. }
-            | Input::DataStored { .. } => {}
+            Input::ReaperExited { exit } => self.finish(now, EndReason::ReaperExited { exit }),
+            Input::Interrupt { signal } => self.finish(now, EndReason::Interrupted { signal }),
         }
     }
 
-    /// Passes an event about a node's process to the fleet, unless the process has been replaced.
-    fn on_process_event(&mut self, now: Time, input: Input) {
+    /// Passes an event of a process to the part of the engine that it concerns.
+    fn on_process_input(&mut self, now: Time, id: IncarnationId, event: ProcessInput) {
+        let process = id.process;
+        diagnostics::log_process_event(now, &self.cx.directory, id, &event);
+
+        match (event, self.cx.directory.kind(process).node()) {
+            (ProcessInput::Line(line), _) => {
+                if self.cluster.fleet.is_current(id) {
+                    self.on_line(now, process, &line);
+                }
+            }
+            (ProcessInput::Message { dest, body }, Some(node)) => {
+                self.on_message(now, node, dest.as_str(), body);
+            }
+            (ProcessInput::Socket(command), _) => self.on_socket_command(now, id, command),
+            (ProcessInput::Log(line), Some(node)) => {
+                self.cluster.observe_log(now, node, &line, &self.cx);
+            }
+
+            (ProcessInput::CrashPoint { point, phase, file }, Some(node)) => {
+                let point = DiskPoint {
+                    kind: point,
+                    phase,
+                    file: &file,
+                };
+                self.on_crash_point(now, node, point);
+            }
+            (ProcessInput::DiskCallFailed { fault, call }, Some(node)) => {
+                self.cluster.fleet.note_disk_error(now, node, fault);
+                self.cluster.nemesis.note_failed_call(fault, node, &call);
+
+                // A node may retry in a tight loop, so these records are limited like log lines.
+                let origin = self.origin(now, id);
+                self.cx
+                    .journal
+                    .record_limited(process, &origin, || Activity::DiskError(call));
+            }
+            (ProcessInput::FailedWritesLost { fault, loss }, Some(node)) => {
+                self.cluster.nemesis.note_lost_writes(fault, node, loss);
+            }
+            (ProcessInput::ChangesUndone(undone), Some(node)) => {
+                self.cluster.nemesis.note_undone(node, &undone);
+            }
+
+            (ProcessInput::Runaway(behavior), Some(node)) => {
+                let description = format!("{} {behavior}", self.cx.directory.node_name(node));
+                self.finish(now, EndReason::Overload { description });
+            }
+            (
+                ProcessInput::SimulatorLimit {
+                    reason,
+                    stderr_tail,
+                },
+                Some(node),
+            ) => {
+                let reason = EndReason::SimulatorLimit {
+                    node,
+                    reason,
+                    stderr_tail,
+                };
+                self.finish(now, reason);
+            }
+            (ProcessInput::NeverIdle { is_throttled }, _) => {
+                if is_throttled {
+                    self.throttled.insert(process, now);
+                }
+                // A process that is never idle may be healthy, so this ends the run only in a storm.
+                let detector = self.router.storm_detector();
+                if let Some(storm) = detector.and_then(|detector| detector.ongoing_storm()) {
+                    self.finish(now, EndReason::Storm(storm.clone()));
+                }
+            }
+
+            (event, _) => {
+                self.on_life_cycle_event(now, id, event);
+                self.settle(now);
+            }
+        }
+    }
+
+    /// Passes an event to the fleet, unless its incarnation has been replaced.
+    fn on_life_cycle_event(&mut self, now: Time, id: IncarnationId, event: ProcessInput) {
+        if let ProcessInput::Started = event {
+            let origin = self.origin(now, id);
+            self.cx.journal.record_activity(&origin, Activity::Start);
+        }
+
+        let process = id.process;
         let fleet = &mut self.cluster.fleet;
         let cx = &mut self.cx;
-        let Some((node, incarnation)) = input.incarnation() else {
-            return;
-        };
-
-        match input {
-            // The latest incarnation is no longer current once it is marked as crashed, but its
-            // exit is still needed for its stderr.
-            Input::Exited {
-                exit,
-                stderr_tail,
-                crash,
-                ..
-            } if incarnation == fleet.incarnation(node) => {
-                fleet.on_exit(now, node, exit, &stderr_tail, cx);
-                cx.violations.identify_crash(node, crash);
-                self.cluster.transport.on_exit(now, node);
-                self.drain_transport(now);
+        match event {
+            ProcessInput::Exited(report) => self.on_exit(now, id, *report),
+            _ if !fleet.is_current(id) => {}
+            ProcessInput::Started => fleet.on_started(now, process, cx),
+            ProcessInput::SpawnFailed(error) => fleet.on_spawn_failed(now, process, &error, cx),
+            ProcessInput::PartialLine { prefix, len } => {
+                fleet.on_partial_line(now, process, &prefix, len);
             }
-            _ if !fleet.is_current(node, incarnation) => {}
-            Input::Started { .. } => fleet.on_started(now, node, cx),
-            Input::SpawnFailed { error, .. } => fleet.on_spawn_failed(now, node, &error, cx),
-            Input::PartialLine { prefix, len, .. } => {
-                fleet.on_partial_line(now, node, &prefix, len);
-            }
-            Input::DiscardedLine {
+            ProcessInput::DiscardedLine {
                 prefix,
                 len,
-                too_long: true,
-                ..
+                too_long,
             } => {
-                self.cluster.last_long_line = Some((now, node));
-                stdio::report_long_line(now, node, &prefix, len, cx);
+                if too_long && let Some(node) = cx.directory.kind(process).speaks_for() {
+                    self.cluster.last_long_line = Some((now, node));
+                }
+                fleet.on_discarded_line(now, process, (&prefix, len), too_long, cx);
             }
-            // A server, or a node with a reason to exit, need not keep its streams in good order.
-            Input::DiscardedLine { .. }
-            | Input::StdoutClosed { .. }
-            | Input::StdinClosed { .. }
-                if fleet.has_servers() || fleet.may_exit(now, node) => {}
-            Input::DiscardedLine { prefix, len, .. } => {
-                stdio::report_truncated_line(now, node, &prefix, len, cx);
+            ProcessInput::StdoutClosed => fleet.on_stdout_closed(now, process, cx),
+            ProcessInput::StdinClosed => fleet.on_stdin_closed(now, process, cx),
+            ProcessInput::Runaway(behavior) => fleet.fail_client(now, process, &behavior, cx),
+            ProcessInput::SimulatorLimit { reason, .. } => {
+                fleet.fail_client(now, process, &format!("cannot be simulated: {reason}"), cx);
             }
-            Input::StdoutClosed { .. } => stdio::report_stdout_closed(now, node, cx),
-            Input::StdinClosed { .. } => fleet.on_stdin_closed(now, node, cx),
             _ => {}
         }
     }
 
-    /// Returns the reason for which `input` ends the run, if it does.
-    fn end_reason_for(&self, input: Input) -> Option<EndReason> {
-        match input {
-            Input::Overload { description } => {
-                let links = self.cx.traffic.describe_busiest_links(&self.cx.directory);
-                let description = format!("{description}; {links}");
-                Some(EndReason::Overload { description })
-            }
-            Input::Runaway { description, .. } => Some(EndReason::Overload { description }),
-            Input::SimulatorLimit {
-                node,
-                reason,
-                stderr_tail,
-            } => Some(EndReason::SimulatorLimit {
-                node,
-                reason,
-                stderr_tail,
-            }),
-            // A node that is never idle may be healthy, so this ends the run only in a storm.
-            Input::NeverIdle { .. } => {
-                let storm = self.router.storm_detector()?.ongoing_storm()?;
-                Some(EndReason::Storm(storm.clone()))
-            }
-            Input::ReaperExited { exit } => Some(EndReason::ReaperExited { exit }),
-            Input::Interrupt { signal } => Some(EndReason::Interrupted { signal }),
-            _ => None,
+    fn on_exit(&mut self, now: Time, id: IncarnationId, report: ExitReport) {
+        let origin = self.origin(now, id);
+        let status = report.status;
+        self.cx
+            .journal
+            .record_activity(&origin, Activity::Exit { status });
+
+        // An incarnation is no longer current once it has failed, but its exit brings its stderr.
+        let cluster = &mut self.cluster;
+        if !cluster.fleet.is_latest(id) {
+            return;
+        }
+        let last_fault = cluster.nemesis.last_active(now);
+        cluster
+            .fleet
+            .on_exit(now, id.process, report, last_fault, &mut self.cx);
+
+        if let Some(node) = self.cx.directory.kind(id.process).node() {
+            cluster.transport.on_exit(now, node);
+            self.drain_transport(now);
         }
     }
 
@@ -442,7 +370,6 @@ impl Engine {
                     self.outputs.push_back(output);
                 }
                 Effect::Send { src, dest, payload } => self.send(now, src, dest, payload),
-                Effect::Finish(reason) => self.finish(now, reason),
                 Effect::DeliverQueued { node } => self.deliver_queued(now, node),
                 Effect::DropQueued { node } => self.drop_queued(now, node),
                 Effect::AbandonOperations {
@@ -462,6 +389,11 @@ impl Engine {
                 Effect::NodeLost { node } | Effect::MembershipChanged { node } => {
                     let is_checked = self.cluster.fleet.is_checked(node);
                     self.operations.set_checked(node, is_checked);
+                }
+                Effect::ClientDone { slot } => {
+                    if let Some(programs) = &mut self.programs {
+                        programs.on_done(slot);
+                    }
                 }
                 Effect::StartedPaused { node } => self.cluster.nemesis.note_paused(node),
                 Effect::ResetConnections { activation } => self.reset_connections(now, activation),
@@ -572,7 +504,7 @@ impl Engine {
         &mut self.cx.journal
     }
 
-    /// Returns the names of the network endpoints.
+    /// Returns the names of the network endpoints, and the processes that the driver must run.
     #[must_use]
     pub fn directory(&self) -> &Directory {
         &self.cx.directory
@@ -584,28 +516,11 @@ impl Engine {
         self.cluster.fleet.membership()
     }
 
-    /// Returns `true` if `process` is a server, all of whose output is its log.
-    #[must_use]
-    pub fn is_server(&self, process: usize) -> bool {
-        self.cluster.fleet.has_servers() && process < self.cluster.fleet.len()
-    }
-
-    /// Returns the ids of the adapters, in the order of their [processes](Process).
-    pub fn adapters(&self) -> impl Iterator<Item = &NodeId> {
-        let directory = &self.cx.directory;
-        (directory.node_count()..directory.host_count()).map(|process| self.process_name(process))
-    }
-
-    /// Returns the ids of the client programs, in the order of their [processes](Process).
-    pub fn client_programs(&self) -> impl Iterator<Item = &NodeId> {
-        self.programs.iter().flat_map(ClientPrograms::names)
-    }
-
     /// Returns `true` if the driver must report every line that `process` writes to stderr as an
-    /// [`Input::Log`]. Otherwise it may skip the lines that contain none of the
+    /// [`ProcessInput::Log`]. Otherwise it may skip the lines that contain none of the
     /// [`ASSERTION_MARKERS`](crate::ASSERTION_MARKERS).
     #[must_use]
-    pub fn needs_all_logs(&self, process: usize) -> bool {
+    pub fn needs_all_logs(&self, process: ProcessId) -> bool {
         self.cluster.nemesis.interests().logs || self.cx.journal.records_logs(process)
     }
 
@@ -628,12 +543,14 @@ impl Engine {
         let zero = self.stages.milestones().zero.unwrap_or(Time::ZERO);
         let traffic = &self.cx.traffic;
         let faults = self.cluster.nemesis.active();
+        let fleet = &self.cluster.fleet;
+        let members = fleet.membership().members();
         Progress {
             stage: self.stages.current(),
             elapsed: Time(now.nanos().saturating_sub(zero.nanos())),
             operations: self.operations.completed(),
             messages: traffic.clients.messages + traffic.servers.messages,
-            up: self.cluster.fleet.up_nodes().count(),
+            up: members.filter(|&node| fleet.is_up(node)).count(),
             faults: faults.map(|fault| fault.summary.clone()).collect(),
         }
     }
@@ -651,7 +568,7 @@ fn new_cluster(config: &Config, directory: &Directory, services: &[&str]) -> Clu
     let mut network = Network::with_filter(settings, seed, Selections::default());
 
     let participants = Participants {
-        nodes: config.nodes.clone(),
+        nodes: config.node_names(),
         services: services.iter().map(|&name| name.into()).collect(),
         time_limit: config.time_limit,
     };
@@ -659,7 +576,7 @@ fn new_cluster(config: &Config, directory: &Directory, services: &[&str]) -> Clu
     nemesis.apply_permanent(&config.network.permanent_faults, &mut network);
 
     Cluster {
-        fleet: Fleet::new(config),
+        fleet: Fleet::new(config, directory),
         network,
         transport: Transport::new(directory.host_count(), config.seed.fork("sockets")),
         nemesis,

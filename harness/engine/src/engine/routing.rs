@@ -15,11 +15,12 @@ use swelkie_protocol::text::excerpt;
 use swelkie_protocol::{Body, NodeId, Rng, Time};
 
 use super::Engine;
-use crate::clients::{ClientPrograms, Operations, ReplyOutcome};
+use crate::clients::{Operations, ReplyOutcome, deliver_to_program};
 use crate::config::Config;
 use crate::io::Output;
 use crate::lifecycle::{ControlReply, Reception};
 use crate::messaging::{DropReason, Packet, Payload, wire};
+use crate::process::{ProcessId, ProcessKind};
 use crate::services::Service;
 use crate::stage::EndReason;
 use crate::storm::{StormDetector, StormEvidence};
@@ -73,13 +74,31 @@ impl Router {
 }
 
 impl Engine {
-    /// Parses and routes a line that a node wrote to stdout.
-    pub(super) fn on_line(&mut self, now: Time, node: usize, line: &Bytes) {
-        let should_be_message = self.cluster.fleet.on_line(node, line);
+    /// Handles a line that a process wrote to stdout.
+    pub(super) fn on_line(&mut self, now: Time, process: ProcessId, line: &Bytes) {
+        let fleet = &mut self.cluster.fleet;
+        let should_be_message = fleet.on_line(process, line);
         if !should_be_message {
             return;
         }
 
+        match (self.cx.directory.kind(process), &mut self.programs) {
+            (ProcessKind::Node(node) | ProcessKind::Adapter(node), _) => {
+                self.route_line(now, node, line);
+            }
+            (ProcessKind::Client(slot), Some(programs)) => {
+                let slots = self.operations.slots();
+                if let Err(problem) = programs.on_line(slot, line, slots, fleet, &mut self.cx) {
+                    fleet.fail_client(now, process, &problem, &mut self.cx);
+                }
+                self.settle(now);
+            }
+            _ => {}
+        }
+    }
+
+    /// Parses and routes a line of `node` or its adapter.
+    fn route_line(&mut self, now: Time, node: usize, line: &Bytes) {
         let message = match wire::parse(line) {
             Ok(message) => message,
             Err(invalid) => {
@@ -135,7 +154,7 @@ impl Engine {
         let id = self.router.allocate_message_id();
         let cx = &mut self.cx;
         let body = &payload.body;
-        let names = (cx.directory.node_name(node), dest);
+        let names = (cx.directory.recorded_name(Endpoint(node as u32)), dest);
         cx.journal
             .record_send(now, id, names, payload.claimed_src(), body);
         cx.traffic.record_unroutable(body.len());
@@ -162,7 +181,7 @@ impl Engine {
         };
         self.observe_send(now, &packet);
 
-        if self.bypasses_network(src) || self.bypasses_network(dest) {
+        if self.bypasses_network(src, dest) || self.bypasses_network(dest, src) {
             let due = now;
             self.arrive(now, packet, due);
             return;
@@ -186,16 +205,17 @@ impl Engine {
         self.scan_for_storm_if_due(now);
     }
 
-    /// Returns `true` if the messages of `endpoint` arrive at once, regardless of faults.
+    /// Returns `true` if `client` is one whose messages to and from `peer` arrive at once, regardless
+    /// of faults.
     ///
-    /// `init`, `topology` and an operator's requests are not part of the test. With adapters, the
-    /// links of clients carry the adapters' sockets instead.
-    fn bypasses_network(&self, endpoint: Endpoint) -> bool {
+    /// `init`, `topology` and an operator's requests are not part of the test. For a node with an
+    /// adapter, the links of clients carry the adapter's sockets instead.
+    fn bypasses_network(&self, client: Endpoint, peer: Endpoint) -> bool {
         let directory = &self.cx.directory;
-        directory.role(endpoint) == Role::Client
-            && (endpoint == self.cx.control
-                || directory.has_adapters()
-                || self.cluster.nemesis.is_operator(endpoint))
+        directory.role(client) == Role::Client
+            && (client == self.cx.control
+                || (directory.is_node(peer) && directory.adapter(peer.index()).is_some())
+                || self.cluster.nemesis.is_operator(client))
     }
 
     /// Records a message that is being sent, and shows it to the parts that watch the traffic.
@@ -203,8 +223,8 @@ impl Engine {
         let directory = &self.cx.directory;
         let body = &packet.payload.body;
         let names = (
-            directory.name(packet.src),
-            directory.name(packet.dest).as_str(),
+            directory.recorded_name(packet.src),
+            directory.recorded_name(packet.dest).as_str(),
         );
         self.cx
             .journal
@@ -246,7 +266,10 @@ impl Engine {
         fault: FaultId,
     ) {
         let cx = &mut self.cx;
-        let names = (cx.directory.name(src), cx.directory.name(dest));
+        let names = (
+            cx.directory.recorded_name(src),
+            cx.directory.recorded_name(dest),
+        );
         let fault = self.cluster.nemesis.name(fault);
         cx.journal.record_fault_drop(now, id, names, reason, fault);
         cx.traffic.record_drop(reason);
@@ -280,10 +303,12 @@ impl Engine {
         // With zero latency, the messages are in the output queue instead of the network.
         let in_outputs = self.outputs.iter().filter_map(|output| match output {
             Output::Deliver {
-                node, src, body, ..
-            } if *node < directory.node_count() => {
-                Some((directory.find(src.as_str())?, Endpoint(*node as u32), body))
-            }
+                process, src, body, ..
+            } => Some((
+                directory.find(src.as_str())?,
+                directory.endpoint(*process),
+                body,
+            )),
             _ => None,
         });
         let between_nodes = in_network
@@ -325,13 +350,12 @@ impl Engine {
     fn arrive_at_client(&mut self, now: Time, packet: &Packet) {
         self.cluster.observe_delivery(now, packet, &self.cx);
 
-        // Only the control client and client programs send messages from one client to another.
-        if self.cx.directory.role(packet.src) == Role::Client {
-            let slots = self.operations.slots();
-            ClientPrograms::on_control_message(now, packet, slots, &mut self.cx);
-            self.apply_effects(now);
-        } else if packet.dest == self.cx.control {
+        if packet.dest == self.cx.control {
             self.arrive_at_control_client(now, packet);
+        } else if packet.src == self.cx.control {
+            self.cx.record_client_delivery(now, packet);
+            deliver_to_program(packet, &mut self.cx);
+            self.apply_effects(now);
         } else if self.cluster.nemesis.is_operator(packet.dest) {
             let cluster = &mut self.cluster;
             cluster
@@ -355,8 +379,12 @@ impl Engine {
 
     fn arrive_at_control_client(&mut self, now: Time, packet: &Packet) {
         let cx = &mut self.cx;
-        match self.cluster.fleet.on_control_reply(now, packet, cx) {
+        let sender = cx.directory.speaker(packet.src);
+        let sender = sender.expect("only processes write to the control client");
+        match self.cluster.fleet.on_control_reply(now, sender, packet, cx) {
             ControlReply::Awaited => self.settle(now),
+            // A client program's reply to `final` has been checked, and is sent only to be recorded.
+            _ if !cx.directory.is_node(packet.src) => cx.record_client_delivery(now, packet),
             ControlReply::Late => self.operations.drop_late_reply(now, packet, cx),
             ControlReply::Unexpected => Operations::drop_unexpected_message(now, packet, cx),
         }
@@ -418,8 +446,9 @@ impl Engine {
             Some(claimed_src) => claimed_src.clone(),
             None => self.cx.directory.name(packet.src).clone(),
         };
+        let reader = self.cx.directory.speaker(packet.dest);
         self.outputs.push_back(Output::Deliver {
-            node: self.cx.directory.recipient(packet.dest.index()),
+            process: reader.expect("a message without a reader is dropped"),
             id: packet.id,
             src,
             body: packet.payload.body,
@@ -463,7 +492,10 @@ impl Engine {
         if packet.src == cx.control {
             cx.journal.record_delivery(now, packet.id);
         } else {
-            let names = (directory.name(packet.src), directory.name(packet.dest));
+            let names = (
+                directory.recorded_name(packet.src),
+                directory.recorded_name(packet.dest),
+            );
             let value_count = self.operations.history().values.len();
             let body = &packet.payload.body;
             cx.journal

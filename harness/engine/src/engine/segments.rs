@@ -9,35 +9,36 @@ use swelkie_protocol::socket::Command;
 
 use super::Engine;
 use crate::io::Output;
-use crate::messaging::{DropReason, Packet, Payload, Process};
+use crate::messaging::{DropReason, Packet, Payload};
+use crate::process::{IncarnationId, ProcessId, ProcessKind};
 use crate::sockets::{Action, Segment};
 
 impl Engine {
     /// Executes a socket command of a process.
-    pub(super) fn on_socket_command(
-        &mut self,
-        now: Time,
-        process: usize,
-        incarnation: u32,
-        command: Command,
-    ) {
-        let name = self.process_name(process).clone();
-        self.socket_usage.record(process, &name, &command);
+    pub(super) fn on_socket_command(&mut self, now: Time, id: IncarnationId, command: Command) {
+        // Hosts have the numbers of their processes.
+        let ProcessId(host) = id.process;
+        let name = self.cx.directory.process_name(id.process);
+        self.socket_usage.record(host, name, &command);
 
         let fleet = &mut self.cluster.fleet;
-        match self.cx.directory.process(process) {
-            Process::Node(node) if fleet.is_current(node, incarnation) => {
-                if let Command::Connect { to, .. } | Command::SendDatagram { to, .. } = &command
+        let destination = match command {
+            Command::Connect { to, .. } | Command::SendDatagram { to, .. } => Some(to),
+            _ => None,
+        };
+        match self.cx.directory.kind(id.process) {
+            _ if !fleet.is_current(id) => return,
+            ProcessKind::Node(node) | ProcessKind::Server(node) => {
+                if let Some(to) = destination
                     && to.node < fleet.len()
                 {
-                    fleet.note_peer_traffic([node, to.node]);
+                    fleet.note_peer_traffic(node, to.node);
                 }
                 if let Command::Listen {
                     port,
                     is_loopback: false,
                     ..
                 } = command
-                    && fleet.has_servers()
                 {
                     fleet.note_listener(now, node, port);
                 }
@@ -46,33 +47,35 @@ impl Engine {
                     self.apply_effects(now);
                 }
             }
-            Process::Adapter(node) => {
-                if let Command::Connect { to, .. } | Command::SendDatagram { to, .. } = &command
+            ProcessKind::Adapter(node) => {
+                if let Some(to) = destination
                     && to.node == node
                 {
                     fleet.note_adapter_contact(node, to.port);
                 }
             }
             // A client program has no address in the cluster.
-            Process::Node(_) | Process::Program(_) => return,
+            ProcessKind::Client(_) => return,
         }
 
-        self.cluster.transport.execute(now, process, command);
+        self.cluster.transport.execute(now, host, command);
         self.drain_transport(now);
     }
 
     /// Tells the transport if `output` switches the machine of a node on or off.
     pub(super) fn track_power(&mut self, output: &Output) {
-        let node_count = self.cluster.fleet.len();
-        match *output {
-            Output::Start { node, .. } if node < node_count => {
-                self.cluster.transport.power_on(node);
-            }
+        let (process, is_on) = match *output {
+            Output::Start { id, .. } => (id.process, true),
             Output::Kill {
-                node,
+                process,
                 power_loss: true,
-            } => self.cluster.transport.power_off(node),
-            _ => {}
+            } => (process, false),
+            _ => return,
+        };
+        match self.cx.directory.kind(process).node() {
+            Some(node) if is_on => self.cluster.transport.power_on(node),
+            Some(node) => self.cluster.transport.power_off(node),
+            None => {}
         }
     }
 
@@ -103,7 +106,8 @@ impl Engine {
             match action {
                 Action::Transmit(segment) => self.send_segment(now, segment),
                 Action::Notify { node, event } => {
-                    self.outputs.push_back(Output::Socket { node, event });
+                    let process = ProcessId(node);
+                    self.outputs.push_back(Output::Socket { process, event });
                 }
             }
         }

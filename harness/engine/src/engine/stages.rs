@@ -4,7 +4,8 @@
 //!   Starting ─ all up ─► Operating ─ time limit ─► Draining ─ idle ─► Recovering ─► Probing ─► Finished
 //! ```
 //!
-//! With a majority phase, `Degraded` comes between the time limit and the final heal.
+//! With a majority phase, `Degraded` comes between the time limit and the final heal. `Stabilizing`
+//! comes last if a supervised node has exited only recently.
 //!
 //! Any stage can also end the run directly, for example if every node has crashed.
 
@@ -24,6 +25,7 @@ use crate::diagnostics;
 use crate::io::Output;
 use crate::messaging::Traffic;
 use crate::outcome::FinishedRun;
+use crate::process::ProcessKind;
 use crate::stage::{EndReason, Milestones, Stage};
 use crate::storm::StormEvidence;
 
@@ -116,10 +118,6 @@ impl Engine {
         match stages.current {
             // The nodes are spawned by the first timer, which is due immediately.
             Stage::Starting if !self.cluster.fleet.has_started() => Time::ZERO,
-            Stage::Starting => self
-                .programs
-                .as_mut()
-                .map_or(Time::MAX, ClientPrograms::init_deadline),
             Stage::Operating => {
                 let invocation = self
                     .scheduled_deadline()
@@ -135,26 +133,14 @@ impl Engine {
                 .stages
                 .active_progress()
                 .map_or(Time::MAX, |phase| phase.next_deadline()),
-            Stage::Draining | Stage::Finished => Time::MAX,
+            Stage::Starting | Stage::Draining | Stage::Stabilizing | Stage::Finished => Time::MAX,
         }
     }
 
     /// Handles the expiry of [`Engine::stage_deadline`], which was `deadline`.
     pub(super) fn on_stage_deadline(&mut self, now: Time, deadline: Time) {
         match self.stages.current {
-            // The first deadline of the run spawns the processes.
-            Stage::Starting if !self.cluster.fleet.has_started() => {
-                self.cluster.fleet.start(&mut self.cx);
-                if let Some(programs) = &mut self.programs {
-                    programs.start(&mut self.cx);
-                }
-            }
-            // Any later deadline of this stage is the `init` timeout of a client program.
-            Stage::Starting => {
-                if let Some(programs) = &mut self.programs {
-                    programs.on_init_timeout(&mut self.cx);
-                }
-            }
+            Stage::Starting => self.cluster.fleet.start(&mut self.cx),
             Stage::Operating if self.stages.milestones.limit <= deadline => {
                 self.end_main_phase(now);
             }
@@ -172,12 +158,16 @@ impl Engine {
                     progress.on_deadline(now, &mut self.operations, &self.cluster, &mut self.cx);
                 }
             }
-            Stage::Draining | Stage::Finished => {}
+            Stage::Draining | Stage::Stabilizing | Stage::Finished => {}
         }
     }
 
     /// Moves to the next stage if the current one is complete.
     pub(super) fn update_stage(&mut self, now: Time) {
+        if let Some(reason) = self.cluster.fleet.end_reason() {
+            return self.finish(now, reason);
+        }
+
         match self.stages.current {
             Stage::Starting => self.advance_startup(now),
             Stage::Degraded => self.advance_majority(now),
@@ -192,6 +182,7 @@ impl Engine {
             }
             Stage::Recovering => self.advance_recovery(now),
             Stage::Probing => self.advance_progress(now),
+            Stage::Stabilizing => self.complete(now),
             Stage::Operating | Stage::Finished => {}
         }
 
@@ -200,14 +191,9 @@ impl Engine {
         }
     }
 
-    /// Starts the main phase once all nodes and client programs are up, or ends a failed startup.
+    /// Starts the main phase once all processes are up.
     fn advance_startup(&mut self, now: Time) {
-        if let Some(node) = self.cluster.fleet.startup_failure() {
-            self.finish(now, EndReason::StartFailed { node });
-            return;
-        }
-        let programs = self.programs.as_ref();
-        if !self.cluster.fleet.is_all_up() || !programs.is_none_or(ClientPrograms::is_initialized) {
+        if !self.cluster.fleet.is_all_up() {
             return;
         }
 
@@ -302,6 +288,7 @@ impl Engine {
 
     /// Heals all nodes, or only a majority if the run has a majority phase.
     fn end_main_phase(&mut self, now: Time) {
+        self.cluster.fleet.end_main_phase(now);
         if self.stages.has_majority_phase {
             self.stages.enter(now, Stage::Degraded);
             self.cluster.heal(now, &mut self.cx);
@@ -320,7 +307,10 @@ impl Engine {
         // Two members have none to spare. Without a majority, the progress phase asks more of the
         // remaining nodes.
         let membership = fleet.membership();
-        let has_minority = membership.members().count() > 2 && membership.uncertain().count() == 0;
+        let frontends = membership
+            .members()
+            .filter(|node| fleet.frontends().contains(node));
+        let has_minority = frontends.count() > 2 && membership.uncertain().count() == 0;
         if has_minority && !fleet.has_lost_majority() {
             self.stages.majority_nodes = nemesis.impair_minority(now, fleet);
         } else {
@@ -396,7 +386,7 @@ impl Engine {
     fn advance_recovery(&mut self, now: Time) {
         if let Some(programs) = &self.programs {
             if programs.is_done() && self.operations.slots().is_idle() {
-                self.finish(now, EndReason::Complete);
+                self.complete(now);
             }
             return;
         }
@@ -437,11 +427,12 @@ impl Engine {
         };
         match programs.next_final_step() {
             Some((_, FinalStep::Start)) => {
-                programs.start_final_phase(now, self.cluster.fleet.membership(), &mut self.cx);
+                programs.start_final_phase(now, &self.cluster.fleet, &mut self.cx);
                 self.pacer.restart(now, ClientPrograms::FINAL_RATE);
             }
             Some((time, FinalStep::End)) if time == deadline => {
-                programs.end_final_phase(self.operations.slots(), &mut self.cx);
+                let fleet = &mut self.cluster.fleet;
+                programs.end_final_phase(now, self.operations.slots(), fleet, &mut self.cx);
             }
             _ => self.invoke_next(now),
         }
@@ -462,7 +453,7 @@ impl Engine {
             &mut self.cx,
         );
         if self.stages.progress.is_none() {
-            self.finish(now, EndReason::Complete);
+            self.complete(now);
             return;
         }
 
@@ -504,7 +495,17 @@ impl Engine {
         let is_over = progress.advance(now, &mut self.operations, &self.cluster, &mut self.cx);
         self.apply_effects(now);
         if is_over {
+            self.complete(now);
+        }
+    }
+
+    /// Ends a run that has gone through its stages, once no node is still exiting and restarting.
+    fn complete(&mut self, now: Time) {
+        let fleet = &self.cluster.fleet;
+        if (0..fleet.len()).all(|node| fleet.is_stable(node)) {
             self.finish(now, EndReason::Complete);
+        } else if self.stages.current != Stage::Stabilizing {
+            self.stages.enter(now, Stage::Stabilizing);
         }
     }
 
@@ -575,13 +576,14 @@ impl Engine {
             .throttled
             .iter()
             .filter(|&(_, &last)| zero.is_none_or(|zero| last > zero))
-            .filter(|&(&process, _)| process < cx.directory.host_count())
-            .map(|(&host, _)| cx.directory.name(cx.directory.host_endpoint(host)).clone())
+            .filter(|&(&process, _)| !matches!(cx.directory.kind(process), ProcessKind::Client(_)))
+            .map(|(&process, _)| cx.directory.process_name(process).clone())
             .collect();
 
         FinishedRun {
             workload,
             nodes: cx.directory.nodes().to_vec(),
+            frontends: cluster.fleet.frontends().to_vec(),
             membership: cluster.fleet.membership().clone(),
             client_programs: self.programs.is_some(),
             history,
@@ -595,7 +597,7 @@ impl Engine {
             unfired: nemesis.unfired,
             message_types: nemesis.message_types,
             sockets: self.socket_usage,
-            failed_joins: cluster.fleet.failed_joins().to_vec(),
+            exits: cluster.fleet.exits().to_vec(),
             stranded: cluster.fleet.stranded().to_vec(),
             throttled,
             restarts: cluster.fleet.restarts(),

@@ -29,14 +29,14 @@ pub enum LoggedEvent {
         /// The number of the event's line, starting at 1.
         history_line: u64,
     },
-    /// An event of a node or a client program.
+    /// An event of a process.
     Process(ProcessEvent),
 }
 
-/// Something that a node or a client program did, other than sending a message.
+/// Something that a process did, other than sending a message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProcessEvent {
-    /// The id of the node or client.
+    /// The id of the node, adapter or client program.
     pub node: String,
     /// The incarnation of the process, starting at 0.
     pub incarnation: u32,

@@ -19,12 +19,12 @@ pub struct Record<'a> {
     /// The id of the message.
     pub id: u64,
     /// The event's type and payload.
-    pub event: Event<'a>,
+    pub event: MessageEvent<'a>,
 }
 
 /// The type and payload of a [`Record`].
 #[derive(Debug, PartialEq)]
-pub enum Event<'a> {
+pub enum MessageEvent<'a> {
     /// The message was sent.
     Send(SentMessage<'a>),
     /// The message was delivered. Once the journal has reached its size limit, a delivery includes
@@ -129,24 +129,24 @@ impl<'a> Record<'a> {
     #[inline(always)]
     pub fn write(&self, out: &mut Vec<u8>) {
         match &self.event {
-            Event::Send(message) => {
+            MessageEvent::Send(message) => {
                 self.write_header(out, "send");
                 message.write(out);
             }
-            Event::Deliver(message) => {
+            MessageEvent::Deliver(message) => {
                 self.write_header(out, "deliver");
                 if let Some(message) = message {
                     message.write(out);
                 }
             }
-            Event::Duplicate { fault } => {
+            MessageEvent::Duplicate { fault } => {
                 self.write_header(out, "duplicate");
                 if let Some(fault) = fault {
                     write_raw(out, ",\"fault\":");
                     write_json(out, fault);
                 }
             }
-            Event::Drop {
+            MessageEvent::Drop {
                 reason,
                 fault,
                 endpoints,
@@ -162,7 +162,7 @@ impl<'a> Record<'a> {
                     write_json(out, fault);
                 }
             }
-            Event::Omit(omitted) => {
+            MessageEvent::Omit(omitted) => {
                 self.write_header(out, "omit");
                 write_raw(out, ",\"what\":");
                 write_json(out, omitted);
@@ -186,17 +186,17 @@ impl<'a> Record<'a> {
     pub fn parse(line: &'a [u8]) -> Option<Record<'a>> {
         let mut fields: RecordFields = serde_json::from_str(str::from_utf8(line).ok()?).ok()?;
         let event = match fields.event {
-            EventName::Send => Event::Send(fields.take_message()?),
-            EventName::Deliver => Event::Deliver(fields.take_message()),
-            EventName::Duplicate => Event::Duplicate {
+            EventName::Send => MessageEvent::Send(fields.take_message()?),
+            EventName::Deliver => MessageEvent::Deliver(fields.take_message()),
+            EventName::Duplicate => MessageEvent::Duplicate {
                 fault: fields.fault.take(),
             },
-            EventName::Drop => Event::Drop {
+            EventName::Drop => MessageEvent::Drop {
                 reason: fields.reason?,
                 fault: fields.fault.take(),
                 endpoints: fields.take_endpoints(),
             },
-            EventName::Omit => Event::Omit(fields.what?),
+            EventName::Omit => MessageEvent::Omit(fields.what?),
         };
         Some(Record {
             time: fields.time,
@@ -348,12 +348,15 @@ mod tests {
             size: 10,
             is_segment: false,
         };
-        assert_eq!(Record::parse(forged).unwrap().event, Event::Send(message));
+        assert_eq!(
+            Record::parse(forged).unwrap().event,
+            MessageEvent::Send(message)
+        );
 
         let bare = br#"{"time":5,"event":"send","id":1,"src":"n0","dest":"n1","bytes":40}"#;
         assert!(matches!(
             Record::parse(bare).unwrap().event,
-            Event::Send(SentMessage {
+            MessageEvent::Send(SentMessage {
                 body: None,
                 size: 40,
                 ..
@@ -361,7 +364,7 @@ mod tests {
         ));
 
         let dropped = br#"{"time":5,"event":"drop","id":1,"reason":"partition","fault":"a\"b"}"#;
-        let expected = Event::Drop {
+        let expected = MessageEvent::Drop {
             reason: DropReason::Partition,
             fault: Some("a\"b".into()),
             endpoints: None,

@@ -42,11 +42,12 @@ use swelkie_protocol::{Body, NodeId, Time};
 
 use crate::config::JournalConfig;
 use crate::messaging::DropReason;
+use crate::process::ProcessId;
 use first_deliveries::DeliveryTracker;
 
 pub use event_record::{Activity, EventRecord, LoggedEvent, ProcessEvent};
 pub use history_record::{EventType, FaultEvent, HistoryRecord, OperationEvent};
-pub use message_record::{Event, Omitted, Record, SegmentKind, SegmentSummary, SentMessage};
+pub use message_record::{MessageEvent, Omitted, Record, SegmentKind, SegmentSummary, SentMessage};
 
 /// The size up to which the value of an operation is recorded even past the limit, in bytes.
 const MAX_RETAINED_VALUE_LEN: usize = 256;
@@ -85,7 +86,7 @@ impl Batch {
     }
 }
 
-/// The part of the event log that the lines of one node or client program take.
+/// The part of the event log that the lines of one process take.
 #[derive(Clone, Copy, Default)]
 struct LogUsage {
     bytes: u64,
@@ -227,16 +228,16 @@ impl Journal {
         self.write_event(time, LoggedEvent::History { history_line });
     }
 
-    /// Returns `true` if further log lines of the process with this index are recorded.
-    pub(crate) fn records_logs(&self, process: usize) -> bool {
-        let is_omitted = self.logs.get(process).is_some_and(|log| log.is_omitted);
+    /// Returns `true` if further log lines of `process` are recorded.
+    pub(crate) fn records_logs(&self, process: ProcessId) -> bool {
+        let is_omitted = self.logs.get(process.0).is_some_and(|log| log.is_omitted);
         self.config.events && !is_omitted
     }
 
-    /// Records a line that the process with this index has logged, unless it exceeds a size limit.
+    /// Records a line that `process` has logged, unless it exceeds a size limit.
     pub(crate) fn record_log(
         &mut self,
-        process: usize,
+        process: ProcessId,
         origin: &Origin,
         line: &[u8],
         kind: LineKind,
@@ -253,18 +254,18 @@ impl Journal {
         });
     }
 
-    /// Records an event of the process with this index, unless its log exceeds a size limit.
+    /// Records an event of `process`, unless its log exceeds a size limit.
     pub(crate) fn record_limited(
         &mut self,
-        process: usize,
+        process: ProcessId,
         origin: &Origin,
         activity: impl FnOnce() -> Activity,
     ) {
         if !self.records_logs(process) {
             return;
         }
-        if self.logs.len() <= process {
-            self.logs.resize(process + 1, LogUsage::default());
+        if self.logs.len() <= process.0 {
+            self.logs.resize(process.0 + 1, LogUsage::default());
         }
 
         let size_before = self.events.total();
@@ -320,7 +321,7 @@ impl Journal {
             size: body.len(),
             is_segment: false,
         };
-        self.write(time, id, Event::Send(message));
+        self.write(time, id, MessageEvent::Send(message));
     }
 
     /// Records the sending of a TCP segment or a UDP datagram with `size` bytes of data.
@@ -343,7 +344,7 @@ impl Journal {
             size,
             is_segment: true,
         };
-        self.write(time, id, Event::Send(message));
+        self.write(time, id, MessageEvent::Send(message));
     }
 
     /// Applies the size limit to a send, and returns `true` if the send is to be recorded.
@@ -402,13 +403,13 @@ impl Journal {
             size: body.len(),
             is_segment: false,
         };
-        self.write(time, id, Event::Deliver(Some(message)));
+        self.write(time, id, MessageEvent::Deliver(Some(message)));
     }
 
     /// Records a delivery by message id only.
     pub fn record_delivery(&mut self, time: Time, id: u64) {
         if self.records_all_messages() {
-            self.write(time, id, Event::Deliver(None));
+            self.write(time, id, MessageEvent::Deliver(None));
         }
     }
 
@@ -416,14 +417,14 @@ impl Journal {
     pub fn record_duplicate(&mut self, time: Time, id: u64, fault: Option<&str>) {
         if self.records_all_messages() {
             let fault = fault.map(Into::into);
-            self.write(time, id, Event::Duplicate { fault });
+            self.write(time, id, MessageEvent::Duplicate { fault });
         }
     }
 
     /// Records a drop that is not attributed to a fault.
     pub fn record_drop(&mut self, time: Time, id: u64, reason: DropReason) {
         if self.records_all_messages() {
-            let event = Event::Drop {
+            let event = MessageEvent::Drop {
                 reason,
                 fault: None,
                 endpoints: None,
@@ -449,7 +450,7 @@ impl Journal {
         let endpoints = self
             .omits(Omitted::Messages)
             .then(|| [src.as_str().into(), dest.as_str().into()]);
-        let event = Event::Drop {
+        let event = MessageEvent::Drop {
             reason,
             fault: fault.map(Into::into),
             endpoints,
@@ -480,12 +481,12 @@ impl Journal {
     fn omit(&mut self, time: Time, id: u64, level: Omitted) {
         if !self.omits(level) {
             self.omission = Some(level);
-            self.write(time, id, Event::Omit(level));
+            self.write(time, id, MessageEvent::Omit(level));
         }
     }
 
     #[inline(always)]
-    fn write(&mut self, time: Time, id: u64, event: Event) {
+    fn write(&mut self, time: Time, id: u64, event: MessageEvent) {
         let time = time.nanos();
         Record { time, id, event }.write(self.messages.new_line());
     }

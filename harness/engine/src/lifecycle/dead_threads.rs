@@ -1,5 +1,7 @@
 //! Threads and tasks that die with an uncaught error, while their process lives on.
 
+use std::time::Duration;
+
 use swelkie_protocol::Time;
 
 use super::Fleet;
@@ -23,8 +25,8 @@ impl Fleet {
         report: &LoggedPanic,
     ) {
         let may_exit = self.may_exit(now, node);
+        let is_running = self.incarnation(node) == incarnation && self.is_alive(node);
         let state = &mut self.nodes[node];
-        let is_running = state.incarnation == incarnation && state.status.is_alive();
 
         match &mut state.dead_thread {
             Some(dead) if dead.incarnation == incarnation => dead.report.clone_from(report),
@@ -39,18 +41,30 @@ impl Fleet {
         }
     }
 
+    /// Forgets the death of a thread if it was the way in which the process came to exit at `now`.
+    pub(super) fn forget_dying_thread(&mut self, now: Time, node: usize) {
+        /// The time that a runtime may take to exit after its main thread has died.
+        const EXIT_PERIOD: Duration = Duration::from_secs(1);
+
+        let incarnation = self.incarnation(node);
+        self.nodes[node]
+            .dead_thread
+            .take_if(|dead| dead.incarnation == incarnation && now <= dead.time + EXIT_PERIOD);
+    }
+
     /// Records the deaths as violations. Only the end of the run shows which processes lived on.
     pub(crate) fn report_dead_threads(&self, cx: &mut Context) {
         for (node, state) in self.nodes.iter().enumerate() {
             let Some(dead) = &state.dead_thread else {
                 continue;
             };
-            if state.has_crashed() && state.incarnation == dead.incarnation {
+            if self.process(node).has_failed() && self.incarnation(node) == dead.incarnation {
                 continue;
             }
 
-            cx.record_violation(dead.time, node, ViolationKind::DeadThread, || {
-                "kept running after a panic or an uncaught exception in a thread or task".to_owned()
+            let name = cx.directory.node_name(node);
+            cx.violations.record(ViolationKind::DeadThread, node, dead.time, || {
+                format!("{name} kept running after a panic or an uncaught exception in a thread or task")
             });
             cx.violations.attach_thread_report(node, &dead.report);
         }

@@ -73,12 +73,8 @@ impl Fleet {
 
     /// Returns `true` if a disk error explains the node's `exit`.
     pub(super) fn is_exit_on_disk_error(&self, now: Time, node: usize, exit: Exit) -> bool {
-        let signal = match exit {
-            // A wrapper script exits with 128 plus the signal that killed its program.
-            Exit::Code(code) => code - 128,
-            Exit::Signal(signal) => signal,
-        };
-        !FAULT_SIGNALS.contains(&signal) && self.may_give_up(now, node)
+        let signal = exit.signal();
+        !signal.is_some_and(|signal| FAULT_SIGNALS.contains(&signal)) && self.may_give_up(now, node)
     }
 
     /// Returns `true` if the node may still be waiting for its disk in order to initialize.
@@ -99,7 +95,7 @@ impl Fleet {
 
     /// Holds down a node that has exited on a disk error.
     pub(super) fn on_exit_on_disk_error(&mut self, node: usize, exit: Exit, cx: &mut Context) {
-        self.nodes[node].kills += 1;
+        self.process_mut(node).kills += 1;
         self.mark_exited(node, cx);
         self.report_gave_up(node, Some(exit), cx);
     }

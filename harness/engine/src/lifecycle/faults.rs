@@ -7,9 +7,10 @@ use swelkie_faults::Termination;
 use swelkie_protocol::Time;
 
 use super::Fleet;
-use super::state::NodeStatus;
+use super::state::Status;
 use crate::context::{Context, Effect};
 use crate::io::Output;
+use crate::process::ProcessId;
 
 /// The way in which a fault takes a node down.
 #[derive(Clone, Copy, Debug)]
@@ -30,11 +31,11 @@ pub(crate) enum TakedownResult {
 impl Fleet {
     /// Returns `true` if the node has a process that is meant to keep running.
     pub(crate) fn is_alive(&self, node: usize) -> bool {
-        self.nodes[node].status.is_alive()
+        self.process(node).status.is_alive()
     }
 
     pub(crate) fn is_paused(&self, node: usize) -> bool {
-        self.nodes[node].is_paused
+        self.process(node).is_paused
     }
 
     /// Records that a process fault has affected `nodes` at `now`.
@@ -63,12 +64,12 @@ impl Fleet {
 
     /// Makes the node's next process start with an empty data directory.
     pub(crate) fn wipe_at_restart(&mut self, node: usize) {
-        self.nodes[node].needs_wipe = true;
+        self.process_mut(node).needs_wipe = true;
     }
 
     /// Prevents any further restart of the node.
     pub(crate) fn keep_down(&mut self, node: usize, cx: &mut Context) {
-        self.nodes[node].stays_down = true;
+        self.process_mut(node).stays_down = true;
         cx.emit(Effect::NodeLost { node });
     }
 
@@ -79,7 +80,7 @@ impl Fleet {
         takedown: Takedown,
         cx: &mut Context,
     ) -> TakedownResult {
-        self.nodes[node].kills += 1;
+        self.process_mut(node).kills += 1;
         if self.is_alive(node) {
             self.take_down(node, takedown, cx);
             return TakedownResult::Affected;
@@ -87,24 +88,25 @@ impl Fleet {
 
         // The node is not alive, but the fault can still cancel a queued start or cut a graceful
         // shutdown short.
-        let state = &self.nodes[node];
-        let result = if state.status == NodeStatus::Waiting {
-            self.set_status(node, NodeStatus::Down);
+        let process = ProcessId::of_node(node);
+        let state = &self.processes[process];
+        let result = if state.status == Status::Waiting {
+            self.set_status(process, Status::Down);
             cx.emit(Effect::DropQueued { node });
             TakedownResult::Affected
         } else if state.is_stopping && takedown.termination != Termination::Graceful {
             self.kill_if_stopping(node, cx);
             TakedownResult::Affected
-        } else if state.has_crashed() {
+        } else if state.has_failed() {
             TakedownResult::Crashed
         } else {
             TakedownResult::AlreadyDown
         };
 
         // An earlier incarnation may have left unsynced changes.
-        if takedown.termination == Termination::PowerLoss && self.nodes[node].was_spawned {
+        if takedown.termination == Termination::PowerLoss && self.process(node).starts > 0 {
             cx.output(Output::Kill {
-                node,
+                process,
                 power_loss: true,
             });
         }
@@ -113,16 +115,20 @@ impl Fleet {
 
     /// Terminates a node that is alive. It restarts after its exit, unless it is being held down.
     pub(crate) fn take_down(&mut self, node: usize, takedown: Takedown, cx: &mut Context) {
-        self.set_status(node, NodeStatus::Dying);
+        let process = ProcessId::of_node(node);
+        self.set_status(process, Status::Dying);
 
         let is_graceful = takedown.termination == Termination::Graceful;
-        self.nodes[node].is_stopping = is_graceful;
+        self.process_mut(node).is_stopping = is_graceful;
         self.nodes[node].was_killed |= !is_graceful;
         if is_graceful {
-            cx.output(Output::Terminate { node });
+            cx.output(Output::Terminate { process });
         } else {
             let power_loss = takedown.termination == Termination::PowerLoss;
-            cx.output(Output::Kill { node, power_loss });
+            cx.output(Output::Kill {
+                process,
+                power_loss,
+            });
         }
 
         cx.emit(Effect::DropQueued { node });
@@ -135,21 +141,23 @@ impl Fleet {
 
     /// Undoes one call of [`Fleet::hold_down`].
     pub(crate) fn release(&mut self, node: usize, cx: &mut Context) {
-        self.nodes[node].kills -= 1;
-        self.restart_if_released(node, cx);
+        self.process_mut(node).kills -= 1;
+        self.restart_if_released(ProcessId::of_node(node), cx);
     }
 
-    /// Restarts a node if no fault keeps it down any longer.
-    pub(super) fn restart_if_released(&mut self, node: usize, cx: &mut Context) {
-        let state = &self.nodes[node];
-        if state.kills > 0 || state.stays_down || state.is_suspended || self.is_withheld(node) {
+    /// Starts a process that is down, unless something holds it down.
+    pub(super) fn restart_if_released(&mut self, process: ProcessId, cx: &mut Context) {
+        let state = &self.processes[process];
+        let node = state.kind.node();
+        let is_suspended = node.is_some_and(|node| self.nodes[node].is_suspended);
+        if state.kills > 0 || state.stays_down || is_suspended || self.is_withheld(process) {
             return;
         }
 
-        if state.status == NodeStatus::Down {
-            self.enqueue(node);
+        if state.status == Status::Down && state.deadline.is_none() {
+            self.set_status(process, Status::Waiting);
             self.spawn_queued(cx);
-        } else {
+        } else if let Some(node) = node {
             // The node restarts when its exit is reported.
             self.kill_if_stopping(node, cx);
         }
@@ -157,9 +165,9 @@ impl Fleet {
 
     /// Kills a node that was sent `SIGTERM` and has not exited yet.
     pub(crate) fn kill_if_stopping(&mut self, node: usize, cx: &mut Context) {
-        if std::mem::take(&mut self.nodes[node].is_stopping) {
+        if std::mem::take(&mut self.process_mut(node).is_stopping) {
             cx.output(Output::Kill {
-                node,
+                process: ProcessId::of_node(node),
                 power_loss: false,
             });
         }
@@ -168,36 +176,38 @@ impl Fleet {
     /// Pauses a node until the matching call of [`Fleet::end_pause`]. A node that is down is paused
     /// when it starts.
     pub(crate) fn start_pause(&mut self, now: Time, node: usize, cx: &mut Context) {
-        let state = &mut self.nodes[node];
+        let state = self.process_mut(node);
         if state.pauses == 0 {
             state.paused_since = now;
         }
         state.pauses += 1;
 
         if self.is_alive(node) && !self.is_paused(node) {
-            self.pause(node, cx);
+            self.pause(ProcessId::of_node(node), cx);
         }
     }
 
-    /// Pauses a node's process. Messages to it are queued until it resumes.
-    pub(super) fn pause(&mut self, node: usize, cx: &mut Context) {
-        self.nodes[node].is_paused = true;
-        cx.output(Output::Pause { node });
+    /// Pauses a process. Messages to it are queued until it resumes.
+    pub(super) fn pause(&mut self, process: ProcessId, cx: &mut Context) {
+        self.processes[process].is_paused = true;
+        cx.output(Output::Pause { process });
     }
 
     /// Undoes one call of [`Fleet::start_pause`].
     pub(crate) fn end_pause(&mut self, now: Time, node: usize, cx: &mut Context) {
-        let state = &mut self.nodes[node];
+        let process = ProcessId::of_node(node);
+        let state = &mut self.processes[process];
         state.pauses -= 1;
         if state.pauses > 0 || !state.is_paused {
             return;
         }
 
+        // A node that is starting gets its full timeout again.
         state.is_paused = false;
+        state.waiting_since = now;
         let paused = state.paused_since;
-        cx.output(Output::Resume { node });
+        cx.output(Output::Resume { process });
         self.extend_shutdown_period(now, node, paused);
-        self.control.postpone(node, now + self.init_timeout);
         cx.emit(Effect::DeliverQueued { node });
     }
 }

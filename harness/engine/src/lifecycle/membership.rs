@@ -17,6 +17,7 @@ use super::{Fleet, Takedown};
 use crate::context::{Context, Effect};
 use crate::messaging::Packet;
 use crate::nemesis::Answer;
+use crate::process::{ProcessId, ProcessKind};
 use crate::violations::ViolationKind;
 
 /// The number of members below which no node is removed at random.
@@ -200,14 +201,32 @@ impl Fleet {
         &self.membership
     }
 
-    /// Returns `true` if the node is a member, unless its server has yet to become ready.
-    pub(crate) fn has_clients(&self, node: usize) -> bool {
-        self.membership.contains(node) && !self.is_joining_server(node)
+    /// Returns `true` for a server that has not been added, and for its adapter. They must not start.
+    /// A spare that speaks the protocol can be told in `init` that it is not a member.
+    pub(super) fn is_withheld(&self, process: ProcessId) -> bool {
+        match self.processes[process].kind {
+            ProcessKind::Server(node) | ProcessKind::Adapter(node) => {
+                !self.membership.has_joined(node)
+            }
+            ProcessKind::Node(_) | ProcessKind::Client(_) => false,
+        }
     }
 
-    /// Returns the node of the client in `slot`. The members share the clients of the other nodes.
+    /// Returns `true` if the node is a server that was added, and has never been ready.
+    pub(super) fn is_joining_server(&self, node: usize) -> bool {
+        !self.membership.is_founder(node) && self.awaits_adapter(node)
+    }
+
+    /// Returns `true` if the node is a frontend and a member, unless its server has yet to become ready.
+    pub(crate) fn has_clients(&self, node: usize) -> bool {
+        self.nodes[node].is_frontend
+            && self.membership.contains(node)
+            && !self.is_joining_server(node)
+    }
+
+    /// Returns the node of the client in `slot`. The members share the clients of the other frontends.
     pub(crate) fn node_of_client(&self, slot: usize) -> usize {
-        let usual = slot % self.len();
+        let usual = self.frontends[slot % self.frontends.len()];
         if self.has_clients(usual) {
             return usual;
         }
@@ -254,7 +273,6 @@ impl Fleet {
         answer: Answer,
         cx: &mut Context,
     ) {
-        let was_withheld = self.is_withheld(node);
         self.membership.complete(change, node, answer);
         self.mark_disturbed(now, &[node]);
         cx.emit(Effect::MembershipChanged { node });
@@ -264,14 +282,16 @@ impl Fleet {
             // The process keeps running, because a removed node may still disturb the members.
             Standing::Removed => self.keep_down(node, cx),
             Standing::Member | Standing::Spare => {
-                if let Some((time, exit, stderr_tail)) = self.nodes[node].departure.take() {
-                    cx.record_violation(time, node, ViolationKind::Crashed, || {
-                        format!("{exit}, although its removal was refused")
-                    });
-                    cx.violations.attach_stderr(node, &stderr_tail);
-                    self.crash(node, ViolationKind::Crashed, cx);
-                } else if std::mem::take(&mut self.nodes[node].is_suspended) || was_withheld {
-                    self.restart_if_released(node, cx);
+                if let Some(index) = self.nodes[node].departure.take() {
+                    let status = self.exits[index].report.status;
+                    let problem = format!("{status}, although its removal was refused");
+                    return self.crash(index, &problem, cx);
+                }
+
+                self.nodes[node].is_suspended = false;
+                self.restart_if_released(ProcessId::of_node(node), cx);
+                if let Some(adapter) = self.nodes[node].adapter {
+                    self.restart_if_released(adapter, cx);
                 }
             }
         }

@@ -1,39 +1,44 @@
-//! The nodes' processes: starting, initializing, pausing, killing and restarting them.
+//! The life cycle of every process: a node, a server, an adapter or a client program.
 //!
-//! - [`state`] holds the status of one node.
-//! - [`control`] tracks the `init` and `topology` requests.
-//! - [`startup`] takes a node from its spawn until it is up, and handles exits and crashes.
-//! - [`stdio`] checks what a node writes, and what it does with its pipes.
+//! One state machine serves them all. [`ProcessKind`] says how they differ.
+//!
+//! - [`state`] holds the status of one process, and what else is known about a node.
+//! - [`startup`] takes a process from its spawn until it is up.
+//! - [`control`] writes the `init` and `topology` requests.
+//! - [`readiness`] tells when a server is up.
+//! - [`stdio`] checks what a process writes, and what it does with its pipes.
 //! - [`faults`] kills and pauses nodes on behalf of the nemesis.
+//! - [`exits`] handles exits and failures, and restarts supervised nodes.
 //! - [`disk_errors`] tells an exit on a disk error from a crash.
-//! - [`servers`] starts the nodes that speak no protocol, and their adapters.
 //! - [`membership`] tracks the nodes that an operator adds and removes.
 
 mod control;
 mod dead_threads;
 mod disk_errors;
+mod exits;
 mod faults;
 mod membership;
-mod servers;
+mod readiness;
 mod startup;
 mod state;
-pub(crate) mod stdio;
+mod stdio;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use swelkie_network::Role;
 use swelkie_protocol::Time;
 
-use crate::config::{Config, Interface};
+use crate::config::Config;
 use crate::context::Context;
-use crate::io::{Exit, Output};
-use crate::messaging::Packet;
+use crate::io::Output;
+use crate::messaging::{Directory, Packet};
+use crate::process::{IncarnationId, ProcessId, ProcessKind};
 use control::ControlClient;
-use servers::ServerTimers;
-use startup::FailedStartup;
-use state::{NodeState, NodeStatus};
+use exits::FatalFailure;
+use state::{NodeState, ProcessState, Status};
 
+pub use exits::{ExitCircumstance, NodeExit};
 pub(crate) use faults::{Takedown, TakedownResult};
 pub use membership::{Membership, listed_actions};
 pub(crate) use startup::ControlReply;
@@ -48,54 +53,84 @@ pub(crate) enum Reception {
     Drop,
 }
 
-/// The state of all nodes.
+/// The state of all processes and nodes.
 pub(crate) struct Fleet {
+    processes: Vec<ProcessState>,
     nodes: Vec<NodeState>,
+    /// The indices of the nodes that receive client operations.
+    frontends: Vec<usize>,
     control: ControlClient,
     membership: Membership,
-    interface: Interface,
-    timers: ServerTimers,
-    /// The timeout for the replies to `init` and `topology`.
+
+    /// The [deadline](ProcessState::deadline) of each process that has one.
+    deadlines: BTreeSet<(Time, ProcessId)>,
+    /// The timeout for each step of a startup.
     init_timeout: Duration,
-    /// The nodes in [`NodeStatus::Waiting`], in order.
-    spawn_queue: VecDeque<usize>,
-    /// The number of nodes that were spawned and have not replied to `init`.
+    /// The duration of the first startup, once that is over.
+    boot_time: Duration,
+    /// `true` if every node that exits on purpose is restarted.
+    is_supervised: bool,
+    /// The time after the main phase and the last fault for which a supervised node may keep exiting.
+    restart_patience: Duration,
+    /// [`Time::MAX`] until the main phase is over.
+    main_phase_end: Time,
+
+    /// The processes in [`Status::Waiting`], in order.
+    spawn_queue: VecDeque<ProcessId>,
+    /// The number of processes that [hold a spawn slot](ProcessState::holds_spawn_slot).
     starting: usize,
     /// The maximum of `starting`.
     spawn_limit: usize,
     has_started: bool,
-    /// `true` until all nodes have been up. A failure ends the run until then.
+    /// `true` until all processes have been up.
     is_first_startup: bool,
-    failed_startup: Option<FailedStartup>,
+    fatal_failure: Option<FatalFailure>,
+
     /// The nodes that were stopped because they may have been waiting for a peer that is gone.
     stranded: Vec<usize>,
-    failed_joins: Vec<(usize, Exit)>,
+    exits: Vec<NodeExit>,
     queued_bytes: u64,
     restarts: u64,
 }
 
 impl Fleet {
-    /// Creates the nodes of `config`, which have not been started.
-    pub(crate) fn new(config: &Config) -> Fleet {
+    /// Creates the processes of `directory`, which have not been started.
+    pub(crate) fn new(config: &Config, directory: &Directory) -> Fleet {
+        let nodes: Vec<NodeState> = (0..config.nodes.len())
+            .map(|node| NodeState {
+                is_frontend: config.nodes[node].is_frontend,
+                adapter: directory.adapter(node),
+                ..NodeState::default()
+            })
+            .collect();
         Fleet {
-            nodes: config.nodes.iter().map(|_| NodeState::default()).collect(),
-            control: ControlClient::new(
-                &config.nodes,
-                config.options.spares,
-                config.topology.clone(),
-            ),
+            processes: directory
+                .processes()
+                .map(|(_, kind)| ProcessState::new(kind))
+                .collect(),
+            frontends: (0..nodes.len())
+                .filter(|&node| nodes[node].is_frontend)
+                .collect(),
+            nodes,
+            control: ControlClient::new(config),
             membership: Membership::new(config.nodes.len(), config.options.spares),
-            interface: config.options.interface,
-            timers: ServerTimers::default(),
+            deadlines: BTreeSet::new(),
             init_timeout: config.init_timeout,
+            boot_time: Duration::ZERO,
+            is_supervised: config.options.restart,
+            // The node that another one waits for may itself take a while to restart.
+            restart_patience: config
+                .progress_timeout()
+                .saturating_add(config.init_timeout),
+            main_phase_end: Time::MAX,
             spawn_queue: VecDeque::new(),
             starting: 0,
             spawn_limit: config.options.spawn_limit.max(1),
             has_started: false,
             is_first_startup: true,
-            failed_startup: None,
+            fatal_failure: None,
             stranded: Vec::new(),
-            failed_joins: Vec::new(),
+            exits: Vec::new(),
             queued_bytes: 0,
             restarts: 0,
         }
@@ -106,15 +141,21 @@ impl Fleet {
         self.nodes.len()
     }
 
-    /// Queues every node for spawning.
+    /// Returns the state of the process that runs on `node`.
+    fn process(&self, node: usize) -> &ProcessState {
+        &self.processes[ProcessId::of_node(node)]
+    }
+
+    fn process_mut(&mut self, node: usize) -> &mut ProcessState {
+        &mut self.processes[ProcessId::of_node(node)]
+    }
+
+    /// Queues every process that starts with the run.
     pub(crate) fn start(&mut self, cx: &mut Context) {
         self.has_started = true;
-        for node in 0..self.len() {
-            if !self.is_withheld(node) {
-                self.enqueue(node);
-            }
+        for process in ProcessId::all(self.processes.len()) {
+            self.restart_if_released(process, cx);
         }
-        self.spawn_queued(cx);
     }
 
     /// Returns `true` once [`Fleet::start`] has been called.
@@ -124,29 +165,36 @@ impl Fleet {
 
     /// Records that the first startup is complete. A node that fails later does not end the run.
     pub(crate) fn end_first_startup(&mut self, now: Time) {
-        self.timers.boot_time = now - Time::ZERO;
+        self.boot_time = now - Time::ZERO;
         self.is_first_startup = false;
     }
 
-    fn enqueue(&mut self, node: usize) {
-        self.nodes[node].status = NodeStatus::Waiting;
-        self.spawn_queue.push_back(node);
+    /// Records that the time limit has passed. Supervised nodes must become stable from here on.
+    pub(crate) fn end_main_phase(&mut self, now: Time) {
+        self.main_phase_end = now;
     }
 
-    /// Spawns queued nodes, up to the spawn limit.
+    /// Spawns queued processes, up to the spawn limit.
     fn spawn_queued(&mut self, cx: &mut Context) {
-        while self.failed_startup.is_none()
+        while self.fatal_failure.is_none()
             && self.starting < self.spawn_limit
-            && let Some(node) = self.spawn_queue.pop_front()
+            && let Some(&process) = self.spawn_queue.front()
         {
-            self.starting += 1;
+            self.set_status(process, Status::Spawning);
 
-            let state = &mut self.nodes[node];
-            let wipe = state.begin_incarnation();
+            let state = &mut self.processes[process];
+            state.starts += 1;
+            state.owes_reply = false;
+            state.was_wiped |= state.needs_wipe;
+            if let Some(node) = state.kind.node() {
+                self.nodes[node].disk_error = None;
+            }
             cx.output(Output::Start {
-                node,
-                incarnation: state.incarnation,
-                wipe,
+                id: IncarnationId {
+                    process,
+                    incarnation: state.incarnation(),
+                },
+                wipe: std::mem::take(&mut state.needs_wipe),
             });
         }
     }
@@ -159,34 +207,85 @@ impl Fleet {
         self.spawn_queued(cx);
     }
 
-    /// Records that one of two `nodes` has tried to reach the other through a socket.
-    pub(crate) fn note_peer_traffic(&mut self, nodes: [usize; 2]) {
-        for node in nodes {
+    /// Records that the node `caller` has tried to reach the node `callee` through a socket.
+    pub(crate) fn note_peer_traffic(&mut self, caller: usize, callee: usize) {
+        self.nodes[caller].callees.insert(callee);
+        for node in [caller, callee] {
             self.nodes[node].has_peer_traffic = true;
         }
     }
 
-    /// Sets a node's status, which may free a spawn slot.
-    fn set_status(&mut self, node: usize, status: NodeStatus) {
-        let previous = std::mem::replace(&mut self.nodes[node].status, status);
-        if previous.holds_spawn_slot() && !status.holds_spawn_slot() {
-            self.starting -= 1;
+    /// Sets the status of a process, which cancels its deadline and may free a spawn slot.
+    fn set_status(&mut self, process: ProcessId, status: Status) {
+        self.cancel_deadline(process);
+
+        let state = &mut self.processes[process];
+        if state.status == Status::Waiting
+            && let Some(position) = self.spawn_queue.iter().position(|&each| each == process)
+        {
+            self.spawn_queue.remove(position);
         }
-        if previous == NodeStatus::Waiting {
-            self.spawn_queue.retain(|&queued| queued != node);
+        if status == Status::Waiting {
+            self.spawn_queue.push_back(process);
+        }
+
+        self.starting -= usize::from(state.holds_spawn_slot());
+        state.status = status;
+        self.starting += usize::from(state.holds_spawn_slot());
+    }
+
+    fn set_deadline(&mut self, process: ProcessId, deadline: Time) {
+        self.cancel_deadline(process);
+        self.processes[process].deadline = Some(deadline);
+        self.deadlines.insert((deadline, process));
+    }
+
+    fn cancel_deadline(&mut self, process: ProcessId) {
+        if let Some(deadline) = self.processes[process].deadline.take() {
+            self.deadlines.remove(&(deadline, process));
+        }
+    }
+
+    /// Returns the earliest deadline of a process.
+    pub(crate) fn next_deadline(&self) -> Option<Time> {
+        self.deadlines.first().map(|&(deadline, _)| deadline)
+    }
+
+    /// Handles the expiry of [`Fleet::next_deadline`]. `last_fault` is the latest time at which any
+    /// fault was active.
+    pub(crate) fn on_deadline(&mut self, now: Time, last_fault: Time, cx: &mut Context) {
+        let Some(&(_, process)) = self.deadlines.first() else {
+            return;
+        };
+        self.cancel_deadline(process);
+
+        let state = &self.processes[process];
+        match (state.status, state.kind.node()) {
+            (Status::Down, _) => self.restart_if_released(process, cx),
+            (Status::Up, Some(node)) => self.nodes[node].unstable_since = None,
+            _ => self.on_startup_deadline(now, process, last_fault, cx),
         }
     }
 
     /// Returns the current or most recent incarnation of `node`, starting at 0.
     pub(crate) fn incarnation(&self, node: usize) -> u32 {
-        self.nodes[node].incarnation
+        self.process(node).incarnation()
     }
 
-    /// Returns `true` if `incarnation` is the node's live process. A dying process is still live.
-    pub(crate) fn is_current(&self, node: usize, incarnation: u32) -> bool {
-        let state = &self.nodes[node];
-        let has_process = state.status.is_alive() || state.status == NodeStatus::Dying;
-        has_process && state.incarnation == incarnation
+    /// Returns `true` if no later incarnation of the process has been started.
+    pub(crate) fn is_latest(&self, id: IncarnationId) -> bool {
+        self.processes[id.process].incarnation() == id.incarnation
+    }
+
+    /// Returns `true` if the incarnation is running and has not failed. A dying one still counts.
+    pub(crate) fn is_current(&self, id: IncarnationId) -> bool {
+        let status = self.processes[id.process].status;
+        (status.is_alive() || status == Status::Dying) && self.is_latest(id)
+    }
+
+    /// Returns `true` if the process has finished its initialization, and is still running.
+    pub(crate) fn is_initialized(&self, process: ProcessId) -> bool {
+        self.processes[process].status == Status::Up
     }
 
     /// Returns `true` if at least half of the members are [lost](Fleet::is_lost).
@@ -198,98 +297,151 @@ impl Fleet {
     pub(crate) fn lost_members(&self) -> impl Iterator<Item = usize> {
         let possible = self.membership.members().chain(self.membership.uncertain());
         possible.filter(|&node| {
-            self.is_lost(node) || self.is_withheld(node) || self.nodes[node].is_suspended
+            self.is_lost(node)
+                || self.is_withheld(ProcessId::of_node(node))
+                || self.nodes[node].is_suspended
         })
     }
 
-    /// Returns `true` if the node must work and be up to date at the end of the run.
-    pub(crate) fn is_checked(&self, node: usize) -> bool {
+    /// Returns `true` if the node is a member that must work at the end of the run.
+    fn is_due_to_work(&self, node: usize) -> bool {
         self.membership.contains(node) && !self.is_lost(node)
     }
 
+    /// Returns `true` if the node must serve its clients and be up to date at the end of the run.
+    pub(crate) fn is_checked(&self, node: usize) -> bool {
+        self.nodes[node].is_frontend && self.is_due_to_work(node)
+    }
+
     /// Returns `true` if a disk error or its removal would explain that the node exits at `now`.
-    pub(crate) fn may_exit(&self, now: Time, node: usize) -> bool {
+    fn may_exit(&self, now: Time, node: usize) -> bool {
         self.may_give_up(now, node) || self.membership.may_have_left(node)
     }
 
     /// Returns `true` if a node has had to restart without a chance to save its state.
     pub(crate) fn any_restarted_after_kill(&self) -> bool {
-        self.nodes
-            .iter()
-            .any(|state| state.was_killed && state.incarnation > 0)
+        (0..self.len()).any(|node| self.nodes[node].was_killed && self.incarnation(node) > 0)
     }
 
-    /// Returns `true` if the node can serve operations.
+    /// Returns `true` if the node has finished its initialization, and is still running.
     pub(crate) fn is_up(&self, node: usize) -> bool {
-        self.nodes[node].status == NodeStatus::Up
+        self.is_initialized(ProcessId::of_node(node))
     }
 
     /// Returns `true` if the node will never be up again.
     pub(crate) fn is_lost(&self, node: usize) -> bool {
-        self.nodes[node].stays_down || self.nodes[node].has_crashed()
+        self.process(node).stays_down || self.process(node).has_failed()
+    }
+
+    /// Returns the indices of the nodes that receive client operations while they are members.
+    pub(crate) fn frontends(&self) -> &[usize] {
+        &self.frontends
     }
 
     /// Returns the members that can serve operations.
     pub(crate) fn up_nodes(&self) -> impl Iterator<Item = usize> {
-        self.membership.members().filter(|&node| self.is_up(node))
+        let frontends = self.frontends.iter().copied();
+        frontends.filter(|&node| self.membership.contains(node) && self.is_up(node))
     }
 
-    /// Returns `true` if every node that starts with the run can serve operations.
+    /// Returns `true` if an adapter speaks for the node. It takes requests while its server is down,
+    /// because its client library may wait or fail over.
+    pub(crate) fn has_adapter(&self, node: usize) -> bool {
+        self.nodes[node].adapter.is_some()
+    }
+
+    /// Returns the state of the process that reads the node's messages, if any does.
+    fn speaker(&self, node: usize) -> Option<&ProcessState> {
+        let process = self.nodes[node].adapter.unwrap_or(ProcessId::of_node(node));
+        let state = &self.processes[process];
+        state.kind.speaks_protocol().then_some(state)
+    }
+
+    /// Returns `true` if a request can be sent to the node.
+    pub(crate) fn takes_requests(&self, node: usize) -> bool {
+        self.speaker(node)
+            .is_some_and(|speaker| speaker.status == Status::Up)
+    }
+
+    /// Returns `true` if every process that starts with the run is up, or is a client that is done.
     pub(crate) fn is_all_up(&self) -> bool {
-        // The last nodes come up last, so checking in reverse fails fastest.
+        // The last processes come up last, so checking in reverse fails fastest.
         self.has_started
-            && (0..self.len())
-                .rev()
-                .all(|node| self.is_up(node) || self.is_withheld(node))
+            && ProcessId::all(self.processes.len()).rev().all(|process| {
+                let state = &self.processes[process];
+                match (state.status, state.kind) {
+                    (Status::Up, _) | (Status::Down, ProcessKind::Client(_)) => true,
+                    _ => self.is_withheld(process),
+                }
+            })
     }
 
-    /// Returns `true` if every member is either up and not paused, or permanently down.
+    /// Returns `true` if every member is either up, stable and not paused, or permanently down.
     pub(crate) fn is_settled(&self) -> bool {
-        let mut members = self.membership.members().map(|node| &self.nodes[node]);
-        members.all(|state| match state.status {
-            NodeStatus::Up => !state.is_paused,
-            NodeStatus::Crashed => true,
-            NodeStatus::Down => state.stays_down,
-            NodeStatus::Waiting
-            | NodeStatus::Spawning
-            | NodeStatus::Init
-            | NodeStatus::Topology
-            | NodeStatus::Dying => false,
+        self.membership.members().all(|node| {
+            let state = self.process(node);
+            match state.status {
+                Status::Up => !state.is_paused && self.is_stable(node),
+                Status::Failed => true,
+                Status::Down => state.stays_down,
+                Status::Waiting
+                | Status::Spawning
+                | Status::Init
+                | Status::Topology
+                | Status::Dying => false,
+            }
         })
     }
 
     /// Returns `true` if some node has crashed.
     pub(crate) fn any_crashed(&self) -> bool {
-        self.nodes.iter().any(NodeState::has_crashed)
+        (0..self.len()).any(|node| self.process(node).has_failed())
     }
 
     /// Returns `true` if every node has crashed.
     pub(crate) fn all_crashed(&self) -> bool {
-        self.nodes.iter().all(NodeState::has_crashed)
+        (0..self.len()).all(|node| self.process(node).has_failed())
     }
 
     /// Returns `true` if the node was sent `SIGKILL` and its exit has not been reported yet.
     pub(crate) fn is_killed(&self, node: usize) -> bool {
-        let state = &self.nodes[node];
-        state.status == NodeStatus::Dying && !state.is_stopping
+        let state = self.process(node);
+        state.status == Status::Dying && !state.is_stopping
     }
 
     /// Returns `true` if a process fault has affected the node since `since`, which excuses
     /// requests that failed in that period.
     pub(crate) fn was_affected_since(&self, node: usize, since: Time) -> bool {
+        let is_down = !matches!(self.process(node).status, Status::Up | Status::Failed);
         let state = &self.nodes[node];
-        let is_down = !matches!(state.status, NodeStatus::Up | NodeStatus::Crashed);
         is_down || state.active_faults > 0 || state.last_affected >= Some(since)
     }
 
     /// Returns `true` if the node has ever restarted with its data deleted.
     pub(crate) fn was_wiped(&self, node: usize) -> bool {
-        self.nodes[node].was_wiped
+        self.process(node).was_wiped
     }
 
-    /// Returns `true` if the driver has reported that the node stores data.
-    pub(crate) fn has_stored_data(&self, node: usize) -> bool {
-        self.nodes[node].has_stored_data
+    /// Returns `true` if the node may have its state in a place that survives a kill: on its own disk,
+    /// in a service, or on the disk of a node that it calls, directly or through other nodes.
+    pub(crate) fn keeps_state(&self, node: usize, cx: &Context) -> bool {
+        let mut visited = BTreeSet::from([node]);
+        let mut callers = vec![node];
+        while let Some(caller) = callers.pop() {
+            let state = &self.nodes[caller];
+            if state.has_stored_data || cx.uses_service(caller) {
+                return true;
+            }
+
+            // Sockets tell a call from its answer, so a database does not count on its clients' files.
+            let callees = if state.has_peer_traffic {
+                state.callees.clone()
+            } else {
+                cx.recipients_of(caller).collect()
+            };
+            callers.extend(callees.into_iter().filter(|&callee| visited.insert(callee)));
+        }
+        false
     }
 
     pub(crate) fn note_stored_data(&mut self, node: usize) {
@@ -300,26 +452,29 @@ impl Fleet {
         &self.stranded
     }
 
-    /// Returns the number of times that a node came up again after being killed.
+    /// Returns the exits of nodes that no fault asked for, in order.
+    pub(crate) fn exits(&self) -> &[NodeExit] {
+        &self.exits
+    }
+
+    /// Returns the number of times that a node came up again after it had been down.
     pub(crate) fn restarts(&self) -> u64 {
         self.restarts
     }
 
     /// Decides what to do with a message that has arrived at a node.
     pub(crate) fn reception(&self, packet: &Packet, cx: &Context) -> Reception {
-        if self.has_servers() {
-            return self.adapter_reception(packet, cx);
-        }
-
-        let state = &self.nodes[packet.dest.index()];
+        let Some(state) = self.speaker(packet.dest.index()) else {
+            return Reception::Drop;
+        };
         let is_ready = match state.status {
-            NodeStatus::Up | NodeStatus::Topology => true,
+            Status::Up | Status::Topology => true,
             // Services can reply during init. All other senders must wait for `init_ok`.
-            NodeStatus::Init => {
+            Status::Init => {
                 packet.src == cx.control || cx.directory.role(packet.src) == Role::Service
             }
-            NodeStatus::Waiting | NodeStatus::Spawning => false,
-            NodeStatus::Dying | NodeStatus::Down | NodeStatus::Crashed => return Reception::Drop,
+            Status::Waiting | Status::Spawning => false,
+            Status::Dying | Status::Down | Status::Failed => return Reception::Drop,
         };
 
         if is_ready && !state.is_paused {

@@ -1,36 +1,34 @@
-//! Node startup and exit: `init`, `topology`, and the handling of crashes.
+//! Takes a process from its spawn until it is up.
 //!
 //! ```text
-//!   Started ─► init ─► init_ok ─► topology ─► topology_ok ─► up     (each request has a timeout)
+//!   Started ─► init ─► init_ok ─► topology ─► topology_ok ─► up     (each step has a timeout)
+//!           └► a server is [ready](super::readiness) ──────► up
 //! ```
 //!
-//! Time zero of the fault schedule is when all nodes are first up. A node that fails to start
-//! before then ends the run. A node that fails to restart later is considered permanently crashed.
+//! Time zero of the fault schedule is when all processes are first up.
 //!
-//! A node that has sockets may wait for its cluster before it replies. After a restart, its timeout
-//! therefore counts only while no fault is active. If a peer is down for good, a node that has had
-//! socket traffic is *stranded*: it is stopped without blame, and the run is inconclusive.
+//! A timeout counts only while the process has the chance to become ready. A node with sockets may
+//! wait for its cluster, so after a restart its timeout counts only while no fault is active. If a peer
+//! is down for good, such a node is *stranded*: it is stopped without blame, and the run is
+//! inconclusive.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
-use swelkie_network::Endpoint;
 use swelkie_protocol::text::excerpt;
+use swelkie_protocol::units::exact_duration;
 use swelkie_protocol::{Body, Time};
 use swelkie_workloads::ReplyFields;
 
 use super::Fleet;
-use super::control::RequestId;
-use super::servers::AdapterStatus;
-use super::state::{NodeStatus, Stdin};
+use super::state::{Status, Stdin};
 use crate::context::{Context, Effect};
-use crate::io::{Exit, Output};
+use crate::io::Output;
 use crate::messaging::Packet;
+use crate::process::{ProcessId, ProcessKind};
 use crate::schema::check_reply_schema;
-use crate::stage::EndReason;
 use crate::violations::{MAX_QUOTED_MESSAGE, ViolationKind};
 
-/// The time that an unresponsive node gets to exit after its stdin is closed.
+/// The time that an unresponsive process gets to exit after its stdin is closed.
 const EXIT_GRACE_PERIOD: Duration = Duration::from_secs(1);
 
 /// The classification of a message to the control client.
@@ -44,461 +42,297 @@ pub(crate) enum ControlReply {
     Unexpected,
 }
 
-/// The failures of the first startup, whose evidence is still being collected.
-pub(super) struct FailedStartup {
-    /// The first node that failed.
-    node: usize,
-    /// The violation of that node.
-    kind: ViolationKind,
-    /// The failed nodes that have not exited yet. Their stderr arrives with the exit.
-    exiting: BTreeSet<usize>,
-}
-
 impl Fleet {
-    /// Sends `init` to a node whose process has started.
-    pub(crate) fn on_started(&mut self, now: Time, node: usize, cx: &mut Context) {
-        // A fault may have taken the node down before the driver reported its start.
-        if self.nodes[node].status != NodeStatus::Spawning {
+    /// Begins the initialization of a process that has started.
+    pub(crate) fn on_started(&mut self, now: Time, process: ProcessId, cx: &mut Context) {
+        // A fault may have taken the process down before the driver reported its start.
+        if self.processes[process].status != Status::Spawning {
             return;
         }
-        self.set_status(node, NodeStatus::Init);
+        self.set_status(process, Status::Init);
+
+        let state = &mut self.processes[process];
+        state.waiting_since = now;
+        let kind = state.kind;
 
         // A pause that began before the process started takes effect now.
-        if self.nodes[node].pauses > 0 {
-            self.pause(node, cx);
+        if state.pauses > 0
+            && let Some(node) = kind.node()
+        {
+            self.pause(process, cx);
             cx.emit(Effect::StartedPaused { node });
         }
 
-        if self.has_servers() {
-            self.on_server_started(now, node, cx);
-            return;
+        if let ProcessKind::Server(node) = kind {
+            self.await_server(now, node);
+            self.spawn_queued(cx);
+        } else {
+            let name = cx.directory.protocol_name(process);
+            let init = self
+                .control
+                .init_body(kind, name, self.next_msg_id(process));
+            self.send_request(now, process, init, cx);
         }
-
-        let msg_id = self.register_request(now, node);
-        let init = self.control.init_body(cx.directory.node_name(node), msg_id);
-        cx.send(cx.control, Endpoint(node as u32), init);
     }
 
-    pub(crate) fn on_spawn_failed(
-        &mut self,
-        now: Time,
-        node: usize,
-        error: &str,
-        cx: &mut Context,
-    ) {
-        let kind = ViolationKind::SpawnFailed;
-        cx.record_violation(now, node, kind, || {
-            format!(
-                "could not be started: {error}; check the `--bin` path, its permissions and its \
-                 shebang line"
-            )
-        });
-        self.crash(node, kind, cx);
+    fn next_msg_id(&self, process: ProcessId) -> u64 {
+        self.processes[process].requests + 1
     }
 
-    /// Starts the timeout of a new request to `node`, and returns the request's `msg_id`.
-    fn register_request(&mut self, now: Time, node: usize) -> u64 {
-        let incarnation = self.nodes[node].incarnation;
-        let deadline = now + self.init_timeout;
-        self.control.register(node, incarnation, deadline)
+    /// Sends a request that has the [next `msg_id`](Fleet::next_msg_id), and starts its timeout.
+    fn send_request(&mut self, now: Time, process: ProcessId, body: Body, cx: &mut Context) {
+        let state = &mut self.processes[process];
+        state.requests += 1;
+        state.owes_reply = true;
+        state.waiting_since = now;
+        self.set_deadline(process, now + self.init_timeout);
+        cx.send(cx.control, cx.directory.address(process), body);
     }
 
-    /// Handles a message from a node to the control client, if the client was waiting for it.
+    /// Handles a message from `process` to the control client, if the client was waiting for it.
     pub(crate) fn on_control_reply(
         &mut self,
         now: Time,
+        process: ProcessId,
         packet: &Packet,
         cx: &mut Context,
     ) -> ControlReply {
-        let node = packet.src.index();
-        let Ok(header) = packet.payload.body.header() else {
+        let body = &packet.payload.body;
+        let Ok(header) = body.header() else {
             return ControlReply::Unexpected;
         };
-        if self.has_servers() {
-            return self.on_adapter_reply(now, packet, &header.kind, cx);
-        }
-        let Some(msg_id) = header.in_reply_to() else {
-            return self.on_uncorrelated_message(now, packet, &header.kind, cx);
-        };
 
-        let request = RequestId { node, msg_id };
-        if self.is_awaited(request) {
+        // Only a node restarts, so the reply of any other process can only be to the last request.
+        let state = &mut self.processes[process];
+        let is_node = state.kind.node().is_some();
+        let msg_id = header.in_reply_to();
+        if state.owes_reply && (msg_id == Some(state.requests) || !is_node) {
+            state.owes_reply = false;
             cx.record_client_delivery(now, packet);
-            self.control.close(request);
-            self.on_awaited_reply(now, packet, &header.kind, cx);
+            self.on_awaited_reply(now, process, packet, &header.kind, cx);
+            return ControlReply::Awaited;
+        }
+
+        // This was the node's reply, so there is no point in waiting for the timeout.
+        if msg_id.is_none() && state.status == Status::Init && header.kind == "init_ok" {
+            cx.record_client_delivery(now, packet);
+            let problem = format!(
+                "replied to init without an integer `in_reply_to`: `{}`; expected the `msg_id` of \
+                 the request",
+                excerpt(body.as_bytes(), MAX_QUOTED_MESSAGE)
+            );
+            self.fail(now, process, ViolationKind::InitRejected, &problem, cx);
             return ControlReply::Awaited;
         }
 
         let is_reply = matches!(&*header.kind, "init_ok" | "topology_ok" | "error");
-        if is_reply && self.control.has_sent(request) {
+        if is_reply && msg_id.is_some_and(|msg_id| (1..=state.requests).contains(&msg_id)) {
             ControlReply::Late
         } else {
             ControlReply::Unexpected
         }
     }
 
-    /// Returns `true` if `request` is pending, and was sent to the current incarnation of its node.
-    fn is_awaited(&self, request: RequestId) -> bool {
-        self.control.awaited_incarnation(request) == Some(self.nodes[request.node].incarnation)
-    }
-
-    /// Handles a message of type `kind` to the control client that has no valid `in_reply_to`.
-    fn on_uncorrelated_message(
+    /// Handles the reply to `init` or `topology`, which has the type `kind`.
+    fn on_awaited_reply(
         &mut self,
         now: Time,
+        process: ProcessId,
         packet: &Packet,
         kind: &str,
         cx: &mut Context,
-    ) -> ControlReply {
-        let node = packet.src.index();
-        if self.nodes[node].status != NodeStatus::Init || kind != "init_ok" {
-            return ControlReply::Unexpected;
-        }
-
-        // This was the node's reply, so there is no point in waiting for the timeout.
-        cx.record_client_delivery(now, packet);
-        self.reject_uncorrelated_init_ok(now, node, &packet.payload.body, cx);
-        ControlReply::Awaited
-    }
-
-    /// Handles the reply to `init` or `topology`, which has the type `kind`.
-    fn on_awaited_reply(&mut self, now: Time, packet: &Packet, kind: &str, cx: &mut Context) {
-        let node = packet.src.index();
+    ) {
+        let state = &self.processes[process];
         let body = &packet.payload.body;
-        match self.nodes[node].status {
-            NodeStatus::Init | NodeStatus::Topology
-                if kind == "error" && self.may_give_up(now, node) =>
-            {
+        let (request, violation) = match state.status {
+            Status::Init if kind == "init_ok" => return self.on_init_ok(now, process, packet, cx),
+            Status::Topology if kind == "topology_ok" => {
+                check_reply_schema(now, packet, &ReplyFields::parse(body), None, cx);
+                return self.mark_up(now, process, cx);
+            }
+            Status::Init => ("init", ViolationKind::InitRejected),
+            Status::Topology => ("topology", ViolationKind::TopologyRejected),
+            // The process replied just before a kill landed.
+            _ => return,
+        };
+
+        match state.kind.node() {
+            Some(node) if kind == "error" && self.may_give_up(now, node) => {
                 self.on_refusal_on_disk_error(node, cx);
             }
-            NodeStatus::Init | NodeStatus::Topology
-                if kind == "error" && self.may_refuse_init(node) =>
-            {
-                self.suspend(node, cx);
+            Some(node) if kind == "error" && self.may_refuse_init(node) => self.suspend(node, cx),
+            _ => {
+                let problem = format!(
+                    "replied to {request} with `{}`; expected {}",
+                    excerpt(body.as_bytes(), MAX_QUOTED_MESSAGE),
+                    expected_reply(request)
+                );
+                self.fail(now, process, violation, &problem, cx);
             }
-            NodeStatus::Init if kind == "init_ok" => {
-                self.record_actions(now, packet, cx);
-                self.on_init_ok(now, node, cx);
-            }
-            NodeStatus::Init => {
-                self.reject_reply(now, packet, "init", ViolationKind::InitRejected, cx);
-            }
-            NodeStatus::Topology if kind == "topology_ok" => {
-                check_reply_schema(now, packet, &ReplyFields::parse(body), None, cx);
-                self.mark_up(now, node, cx);
-            }
-            NodeStatus::Topology => {
-                self.reject_reply(now, packet, "topology", ViolationKind::TopologyRejected, cx);
-            }
-            // The node replied just before a kill landed.
-            _ => {}
         }
     }
 
-    /// Fails a node whose reply to `request` has the wrong type.
-    fn reject_reply(
-        &mut self,
-        now: Time,
-        packet: &Packet,
-        request: &str,
-        violation: ViolationKind,
-        cx: &mut Context,
-    ) {
-        let node = packet.src.index();
-        let body = &packet.payload.body;
-        cx.record_violation(now, node, violation, || {
-            format!(
-                "replied to {request} with `{}`; expected {}",
-                excerpt(body.as_bytes(), MAX_QUOTED_MESSAGE),
-                expected_reply(request)
-            )
-        });
-        self.crash(node, violation, cx);
-    }
+    fn on_init_ok(&mut self, now: Time, process: ProcessId, init_ok: &Packet, cx: &mut Context) {
+        let Some(node) = self.processes[process].kind.speaks_for() else {
+            return self.mark_up(now, process, cx);
+        };
 
-    fn on_init_ok(&mut self, now: Time, node: usize, cx: &mut Context) {
-        self.set_status(node, NodeStatus::Topology);
+        self.record_actions(now, init_ok, cx);
+        self.set_status(process, Status::Topology);
         self.spawn_queued(cx);
 
-        if self.control.sends_topology() {
-            let msg_id = self.register_request(now, node);
-            let topology = self.control.topology_body(msg_id);
-            cx.send(cx.control, Endpoint(node as u32), topology);
-        } else {
-            self.mark_up(now, node, cx);
+        match self.control.topology_body(self.next_msg_id(process)) {
+            Some(topology) => self.send_request(now, process, topology, cx),
+            None => self.mark_up(now, process, cx),
         }
         cx.emit(Effect::DeliverQueued { node });
     }
 
-    pub(super) fn mark_up(&mut self, now: Time, node: usize, cx: &mut Context) {
-        self.set_status(node, NodeStatus::Up);
-        cx.emit(Effect::NodeUp { node });
+    pub(super) fn mark_up(&mut self, now: Time, process: ProcessId, cx: &mut Context) {
+        self.set_status(process, Status::Up);
 
-        if !self.is_first_startup {
-            self.nodes[node].last_affected = Some(now);
-            self.restarts += u64::from(self.incarnation(node) > 0);
+        match self.processes[process].kind {
+            ProcessKind::Node(node) | ProcessKind::Server(node) => {
+                cx.emit(Effect::NodeUp { node });
+                self.await_stability(now, node);
+                if !self.is_first_startup {
+                    self.nodes[node].last_affected = Some(now);
+                    self.restarts += u64::from(self.incarnation(node) > 0);
+                }
+            }
+            ProcessKind::Adapter(node) => self.on_adapter_up(now, node, cx),
+            ProcessKind::Client(_) => {}
         }
         self.spawn_queued(cx);
     }
 
-    /// Fails a node whose `init_ok` has no valid `in_reply_to`.
-    fn reject_uncorrelated_init_ok(
+    /// Handles the deadline of a process that is starting. `last_fault` is the latest time at which
+    /// any fault was active.
+    pub(super) fn on_startup_deadline(
         &mut self,
         now: Time,
-        node: usize,
-        body: &Body,
+        process: ProcessId,
+        last_fault: Time,
         cx: &mut Context,
     ) {
-        let kind = ViolationKind::InitRejected;
-        cx.record_violation(now, node, kind, || {
-            format!(
-                "replied to init without an integer `in_reply_to`: `{}`; expected the `msg_id` of \
-                 the request",
-                excerpt(body.as_bytes(), MAX_QUOTED_MESSAGE)
-            )
-        });
-        self.crash(node, kind, cx);
-    }
+        let kind = self.processes[process].kind;
+        if let ProcessKind::Server(node) = kind
+            && self.has_served_since(node, now)
+        {
+            return self.mark_up(now, process, cx);
+        }
 
-    /// Returns the earliest deadline of a node that is starting.
-    pub(crate) fn next_deadline(&mut self) -> Option<Time> {
-        if self.has_servers() {
-            self.timers.next_deadline()
+        let deadline = self.timeout_start(now, process, last_fault, cx) + self.init_timeout;
+        if now < deadline {
+            return self.set_deadline(process, deadline);
+        }
+
+        if let Some(node) = kind.node()
+            && !self.is_first_startup
+        {
+            if self.may_refuse_init(node) {
+                return self.suspend(node, cx);
+            }
+            let state = &self.nodes[node];
+            let may_await_peers = state.has_peer_sockets && state.has_peer_traffic;
+            if (may_await_peers || !kind.speaks_protocol()) && self.lost_members().count() > 0 {
+                self.suspend(node, cx);
+                return self.strand(node, cx);
+            }
+        }
+
+        if self.has_no_output(process, cx) {
+            // The reply may be stuck in an unflushed buffer. Closing stdin makes the process flush it.
+            self.processes[process].stdin = Stdin::Closed;
+            self.set_deadline(process, now + EXIT_GRACE_PERIOD);
+            cx.output(Output::CloseStdin { process });
         } else {
-            self.control.next_deadline()
+            self.time_out(now, process, cx);
         }
     }
 
-    /// Handles the expiry of [`Fleet::next_deadline`]. `last_fault` is the latest time at which any
-    /// fault was active.
-    pub(crate) fn on_deadline(&mut self, now: Time, last_fault: Time, cx: &mut Context) {
-        if self.has_servers() {
-            self.on_server_timer(now, last_fault, cx);
-            return;
-        }
-
-        let Some(request) = self.control.pop_deadline() else {
-            return;
+    /// Returns the time since which a process that is starting has had the chance to become ready.
+    fn timeout_start(&self, now: Time, process: ProcessId, last_fault: Time, cx: &Context) -> Time {
+        let state = &self.processes[process];
+        let unhindered_since = match state.kind {
+            // The timeout has already expired.
+            _ if state.stdin != Stdin::Open => Time::ZERO,
+            _ if state.is_paused => now,
+            ProcessKind::Node(node) | ProcessKind::Server(node) => {
+                let may_await_others = !state.kind.speaks_protocol()
+                    || self.nodes[node].has_peer_sockets
+                    || cx.uses_service(node);
+                if self.is_delayed_by_disk_error(now, node) {
+                    now
+                } else if may_await_others {
+                    last_fault
+                } else {
+                    Time::ZERO
+                }
+            }
+            // An adapter waits for its server, which is to blame if it keeps exiting.
+            ProcessKind::Adapter(node) if self.is_due_to_work(node) && self.is_alive(node) => {
+                last_fault.max(self.process(node).waiting_since)
+            }
+            ProcessKind::Adapter(_) => now,
+            ProcessKind::Client(_) => Time::ZERO,
         };
-        let node = request.node;
-
-        // A request to an earlier incarnation can no longer be answered, so it is discarded.
-        if !self.is_awaited(request) {
-            self.control.close(request);
-            return;
-        }
-
-        let state = &self.nodes[node];
-        let is_restarting = state.status.is_starting() && !self.is_first_startup;
-        let may_await_peers = is_restarting && state.has_peer_sockets;
-        let may_await_service = is_restarting && cx.uses_service(node);
-        if state.is_paused || self.is_delayed_by_disk_error(now, node) {
-            // The node cannot reply until the fault is over, and then gets the full timeout.
-            self.control.postpone(node, now + self.init_timeout);
-        } else if (may_await_peers || may_await_service) && now < last_fault + self.init_timeout {
-            self.control.postpone(node, last_fault + self.init_timeout);
-        } else if is_restarting && self.may_refuse_init(node) {
-            self.control.close(request);
-            self.suspend(node, cx);
-        } else if may_await_peers && state.has_peer_traffic && self.lost_members().count() > 0 {
-            self.control.close(request);
-            self.strand(node, cx);
-        } else if self.has_no_output(node, cx) {
-            // The reply may be stuck in an unflushed buffer. Closing stdin makes the node flush it.
-            self.nodes[node].stdin = Stdin::Closed;
-            self.control.postpone(node, now + EXIT_GRACE_PERIOD);
-            cx.output(Output::CloseStdin { node });
-        } else {
-            self.control.close(request);
-            self.time_out(now, node, cx);
-        }
+        state.waiting_since.max(unhindered_since)
     }
 
-    /// Stops a node for good without blaming it, because the peers that it needs may be gone.
+    /// Keeps a node down for good without blaming it, because the peers that it needs may be gone.
     pub(super) fn strand(&mut self, node: usize, cx: &mut Context) {
         self.stranded.push(node);
         self.keep_down(node, cx);
-        self.suspend(node, cx);
     }
 
-    /// Returns `true` if a node in its first `init` has written nothing and still has its stdin.
-    fn has_no_output(&self, node: usize, cx: &Context) -> bool {
-        let state = &self.nodes[node];
-        let is_first_init = state.incarnation == 0 && state.status == NodeStatus::Init;
-        is_first_init
+    /// Returns `true` if a process in its first `init` has written nothing and still has its stdin.
+    fn has_no_output(&self, process: ProcessId, cx: &Context) -> bool {
+        let state = &self.processes[process];
+        let node = state.kind.speaks_for();
+        state.owes_reply
+            && state.requests == 1
             && state.stdin == Stdin::Open
             && state.partial_line.is_none()
-            && cx.violations.iter().all(|violation| violation.node != node)
+            && cx.violations.iter().all(|each| Some(each.node) != node)
     }
 
-    /// Fails a node that did not reply to `init` or `topology`.
-    fn time_out(&mut self, now: Time, node: usize, cx: &mut Context) {
-        let (kind, request) = match self.nodes[node].status {
-            NodeStatus::Init => (ViolationKind::InitTimeout, "init"),
-            NodeStatus::Topology => (ViolationKind::TopologyTimeout, "topology"),
-            _ => return,
+    /// Fails a process that did not become ready, with the most specific cause that is known.
+    pub(super) fn time_out(&mut self, now: Time, process: ProcessId, cx: &mut Context) {
+        let state = &self.processes[process];
+        let (violation, request) = match state.status {
+            Status::Topology => (ViolationKind::TopologyTimeout, "topology"),
+            _ => (ViolationKind::InitTimeout, "init"),
         };
+        let name = cx.directory.process_name(process).clone();
+        let timeout = exact_duration(self.init_timeout);
+        let problem = format!("did not reply to {request} within {timeout}");
 
-        let description = self.describe_timeout(node, request, cx);
-        cx.violations.record(kind, node, now, || description);
-        self.crash(node, kind, cx);
-    }
-
-    /// Describes a node's failure to reply to `request`, with the most specific cause that is
-    /// known.
-    fn describe_timeout(&self, node: usize, request: &str, cx: &mut Context) -> String {
-        let name = cx.directory.node_name(node);
-        let problem = format!("did not reply to {request} within {:?}", self.init_timeout);
-        if self.nodes[node].stdin == Stdin::ClosedAndFlushed {
-            return format!(
+        let description = if let ProcessKind::Server(node) = state.kind {
+            let port = self.nodes[node].ports.used.first();
+            format!(
+                "{name} restarted, but did not listen on port {} within {timeout} of the last fault \
+                 (use `--init-timeout` to wait longer)",
+                port.expect("a server without a known port is ready")
+            )
+        } else if state.stdin == Stdin::ClosedAndFlushed {
+            format!(
                 "{name} {problem}, but wrote output as soon as its stdin was closed, so its stdout \
                  is buffered; flush stdout after every line"
-            );
-        }
-
-        // If the node wrote a malformed reply, lead with that violation.
-        if let Some(violation) = cx.violations.quote_lost_reply(node) {
-            return format!("{violation}. It {problem}");
-        }
-
-        format!(
-            "{name} {problem}{}; expected {} and a newline on stdout, flushed (use \
-             `--init-timeout` to wait longer)",
-            self.partial_line_note(node),
-            expected_reply(request)
-        )
-    }
-
-    /// Handles the exit of a node's latest process.
-    pub(crate) fn on_exit(
-        &mut self,
-        now: Time,
-        node: usize,
-        exit: Exit,
-        stderr_tail: &str,
-        cx: &mut Context,
-    ) {
-        cx.emit(Effect::DropQueued { node });
-        let is_on_disk_error = self.is_exit_on_disk_error(now, node, exit);
-        let state = &mut self.nodes[node];
-        state.is_paused = false;
-        state.is_stopping = false;
-        state.partial_line = None;
-        state.ports.open_since = None;
-        if !matches!(state.adapter, AdapterStatus::Absent | AdapterStatus::Ready) {
-            stderr_tail.clone_into(&mut state.unready_tail);
-        }
-
-        let state = &self.nodes[node];
-        match state.status {
-            NodeStatus::Waiting | NodeStatus::Down => return,
-            // A fault took the node down, so the exit is expected.
-            NodeStatus::Dying => {
-                self.set_status(node, NodeStatus::Down);
-                self.restart_if_released(node, cx);
-                return;
-            }
-            // The node had already failed, and the engine killed it.
-            NodeStatus::Crashed => {}
-            _ if is_on_disk_error => return self.on_exit_on_disk_error(node, exit, cx),
-            _ if self.membership.may_have_left(node) => {
-                self.nodes[node].departure = Some((now, exit, stderr_tail.to_owned()));
-                self.keep_down(node, cx);
-                return self.mark_exited(node, cx);
-            }
-            // A server that gives up does not do so with a signal.
-            _ if self.is_joining_server(node) && matches!(exit, Exit::Code(_)) => {
-                return self.rejoin_later(now, node, exit, cx);
-            }
-            // The engine closed stdin after `init` timed out, so this exit is not a crash.
-            NodeStatus::Init if state.stdin != Stdin::Open => self.time_out(now, node, cx),
-            NodeStatus::Spawning | NodeStatus::Init | NodeStatus::Topology | NodeStatus::Up => {
-                let rule = match (self.has_servers(), exit) {
-                    (false, _) => "; a node must keep running until EOF on stdin",
-                    (true, Exit::Code(0)) => "; a server must keep running in the foreground",
-                    (true, _) => "",
-                };
-                cx.record_violation(now, node, ViolationKind::Crashed, || {
-                    format!("{exit} unexpectedly{rule}")
-                });
-                self.crash(node, ViolationKind::Crashed, cx);
-            }
-        }
-
-        // The node has failed. Its stderr is the evidence for which a failed startup waits.
-        cx.violations.attach_stderr(node, stderr_tail);
-        if let Some(failed) = &mut self.failed_startup {
-            failed.exiting.remove(&node);
-        }
-    }
-
-    /// Records an exit that no fault asked for, but that is not a crash.
-    pub(super) fn mark_exited(&mut self, node: usize, cx: &mut Context) {
-        self.set_status(node, NodeStatus::Down);
-        cx.emit(Effect::AbandonOperations {
-            node,
-            awaits_replies: true,
-        });
-        self.spawn_queued(cx);
-    }
-
-    /// Returns the node that failed the first startup, once all the evidence has arrived.
-    ///
-    /// Live nodes start a few milliseconds apart, and so time out a few milliseconds apart. After
-    /// a timeout the run waits for the other deadlines, so that it reports every node that hangs.
-    pub(crate) fn startup_failure(&self) -> Option<usize> {
-        let failed = self.failed_startup.as_ref()?;
-        let has_timed_out = matches!(
-            failed.kind,
-            ViolationKind::InitTimeout | ViolationKind::TopologyTimeout
-        );
-        let awaits_others =
-            has_timed_out && self.nodes.iter().any(|state| state.status.is_starting());
-        (!awaits_others && failed.exiting.is_empty()).then_some(failed.node)
-    }
-
-    /// Marks a node as permanently crashed after a violation of this `kind`, and kills the node if
-    /// it is still running. During the first startup, this ends the run.
-    pub(super) fn crash(&mut self, node: usize, kind: ViolationKind, cx: &mut Context) {
-        self.set_status(node, NodeStatus::Crashed);
-        cx.emit(Effect::NodeLost { node });
-        cx.emit(Effect::DropQueued { node });
-        cx.emit(Effect::AbandonOperations {
-            node,
-            awaits_replies: false,
-        });
-
-        let is_running = !matches!(kind, ViolationKind::Crashed | ViolationKind::SpawnFailed);
-        if is_running {
-            cx.output(Output::Kill {
-                node,
-                power_loss: false,
-            });
-        }
-
-        if self.is_first_startup {
-            self.fail_startup(node, kind, cx);
+            )
+        } else if let Some(node) = state.kind.speaks_for()
+            && let Some(malformed_reply) = cx.violations.quote_lost_reply(node)
+        {
+            format!("{malformed_reply}. It {problem}")
         } else {
-            // The run continues, and the node may have freed a spawn slot.
-            self.spawn_queued(cx);
-        }
-    }
-
-    /// Ends the run because `node` failed to start, or prepares to do so once the node has exited.
-    fn fail_startup(&mut self, node: usize, kind: ViolationKind, cx: &mut Context) {
-        match kind {
-            ViolationKind::SpawnFailed => cx.finish(EndReason::SpawnFailed { node }),
-            ViolationKind::Crashed => cx.finish(EndReason::StartFailed { node }),
-            // Wait for the exit, which brings the stderr that may explain the failure.
-            _ => {
-                let failed = self.failed_startup.get_or_insert_with(|| FailedStartup {
-                    node,
-                    kind,
-                    exiting: BTreeSet::new(),
-                });
-                failed.exiting.insert(node);
-            }
-        }
+            format!(
+                "{name} {problem}{}; expected {} and a newline on stdout, flushed (use \
+                 `--init-timeout` to wait longer)",
+                self.partial_line_note(process),
+                expected_reply(request)
+            )
+        };
+        self.fail_with(now, process, Some(violation), description, cx);
     }
 }
 

@@ -1,29 +1,30 @@
-//! The status of one node, as tracked by the engine.
+//! The state of one process, and of one node.
 //!
 //! ```text
-//!   Waiting ─ slot ─► Spawning ─► Init ─ init_ok ─► Topology ─ topology_ok ─► Up
-//!      ▲                 └───────────┴──────┬───────────┴──────────────────────┤
-//!      │                        kill, stop  ▼                  unexpected exit ▼
-//!      └── last kill fault ends ────────── Down ◄─ exited ─ Dying           Crashed
+//!   Waiting ─ slot ─► Spawning ─► Init ─ ready ─► Topology ─ topology_ok ─► Up
+//!      ▲                 └──────────┴──────┬──────────┴─────────────┬────────┘
+//!      │                       kill, stop  ▼     exit that is       │ failure
+//!      │                                 Dying   no failure         ▼
+//!      └── nothing holds it down ─ Down ◄──┴─────────┘            Failed
 //! ```
 //!
-//! Kills and pauses are counted so that faults compose: a node is down while any kill is active,
+//! Kills and pauses are counted so that faults compose: a process is down while any kill is active,
 //! and paused while any pause is active.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 use swelkie_faults::Request;
 use swelkie_protocol::Time;
 
 use super::dead_threads::DeadThread;
 use super::disk_errors::LatestDiskError;
-use super::servers::{AdapterStatus, ClientPorts};
-use crate::io::Exit;
+use super::readiness::ClientPorts;
 use crate::messaging::Packet;
+use crate::process::{ProcessId, ProcessKind};
 
-/// A stage in a node's life cycle.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum NodeStatus {
+/// A stage in the life cycle of a process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Status {
     /// Queued until the spawn limit allows it to start.
     Waiting,
     /// The driver is starting the process.
@@ -32,93 +33,157 @@ pub(super) enum NodeStatus {
     Init,
     /// Waiting for the reply to `topology`.
     Topology,
-    /// Initialized and serving clients.
+    /// Initialized.
     Up,
     /// Killed by the engine, but the exit has not been reported yet.
     Dying,
-    /// Killed by the engine, exited on a disk error, or not yet started.
-    #[default]
+    /// Not running, and not because of a failure.
     Down,
-    /// Exited unexpectedly or failed to start. A crashed node is never restarted.
-    Crashed,
+    /// Crashed or failed to start, and never restarted. Its exit may not have been reported yet.
+    Failed,
 }
 
-impl NodeStatus {
-    /// Returns `true` if the node counts toward the spawn limit.
-    pub(super) fn holds_spawn_slot(self) -> bool {
-        matches!(self, NodeStatus::Spawning | NodeStatus::Init)
-    }
-
-    /// Returns `true` if the node has been spawned but is not up yet.
+impl Status {
+    /// Returns `true` if the process has been spawned but is not up yet.
     pub(super) fn is_starting(self) -> bool {
-        self.holds_spawn_slot() || self == NodeStatus::Topology
+        matches!(self, Status::Spawning | Status::Init | Status::Topology)
     }
 
-    /// Returns `true` if the node has a process that is meant to keep running.
+    /// Returns `true` if the process is meant to keep running.
     pub(super) fn is_alive(self) -> bool {
-        self.is_starting() || self == NodeStatus::Up
+        self.is_starting() || self == Status::Up
     }
 }
 
-/// The state of a node's stdin.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+/// The state of the stdin of a process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Stdin {
-    #[default]
     Open,
-    /// The engine closed it after an `init` timeout, to make the node flush its output.
+    /// The engine closed it after an `init` timeout, to make the process flush its output.
     Closed,
-    /// The node wrote a line after the engine had closed it.
+    /// The process wrote a line after the engine had closed it.
     ClosedAndFlushed,
 }
 
-/// A line that a node has begun but not completed.
+/// A line that a process has begun but not completed.
 pub(super) struct PartialLine {
     pub since: Time,
     /// A noun phrase that quotes the line.
     pub description: String,
 }
 
-/// The engine's state for one node.
-#[derive(Default)]
-pub(super) struct NodeState {
-    pub status: NodeStatus,
-    /// The current or most recent incarnation, starting at 0.
-    pub incarnation: u32,
-    pub was_spawned: bool,
-    pub adapter: AdapterStatus,
-    pub ports: ClientPorts,
-    /// `true` if the node is held down until its membership is known.
-    pub is_suspended: bool,
-    /// The exit of a node whose removal was requested, with its time and the end of its stderr.
-    pub departure: Option<(Time, Exit, String)>,
-    /// The end of the log of a server's latest process, if that has exited and was never ready.
-    pub unready_tail: String,
-    /// The actions that the latest `init_ok` listed.
-    pub actions: Vec<Request>,
+/// The engine's state for one process, of any kind.
+pub(super) struct ProcessState {
+    pub kind: ProcessKind,
+    pub status: Status,
+    /// The number of incarnations so far.
+    pub starts: u32,
+    /// The time at which the current stage next needs attention. A change of status cancels it.
+    ///
+    /// A process that is starting may then have timed out, one that is up has become stable, and one
+    /// that is down may restart.
+    pub deadline: Option<Time>,
+    /// The time from which the timeout of the current stage of its startup counts.
+    pub waiting_since: Time,
+    /// The number of `init` and `topology` requests over all incarnations, which is the last `msg_id`.
+    pub requests: u64,
+    /// `true` if the current incarnation owes the reply to the last of these requests.
+    pub owes_reply: bool,
 
-    /// Number of active faults that keep the node down.
+    /// Number of active faults that keep the process down.
     pub kills: u32,
-    /// `true` if a fault has ever ended the node without `SIGTERM`.
-    pub was_killed: bool,
-    /// `true` if the node was killed permanently.
+    /// `true` if the process is never started again.
     pub stays_down: bool,
-    /// `true` if the node was sent `SIGTERM` and has not exited yet.
+    /// `true` if the process was sent `SIGTERM` and has not exited yet.
     pub is_stopping: bool,
-    /// Number of active faults that pause the node.
+    /// Number of active faults that pause the process.
     pub pauses: u32,
     /// `true` if the process is currently paused.
     pub is_paused: bool,
     /// The time at which the oldest of the active pauses started.
     pub paused_since: Time,
+    /// `true` if the data directory must be emptied before the next start.
+    pub needs_wipe: bool,
+    /// `true` if the process has ever restarted with its data deleted.
+    pub was_wiped: bool,
+
+    pub stdin: Stdin,
+    pub partial_line: Option<PartialLine>,
+    /// `true` if the last line of stdout was the banner of an Antithesis SDK.
+    pub is_after_banner: bool,
+    /// The end of the stderr of the latest incarnation that has exited.
+    pub stderr_tail: String,
+}
+
+impl ProcessState {
+    pub(super) fn new(kind: ProcessKind) -> ProcessState {
+        ProcessState {
+            kind,
+            status: Status::Down,
+            starts: 0,
+            deadline: None,
+            waiting_since: Time::ZERO,
+            requests: 0,
+            owes_reply: false,
+            kills: 0,
+            stays_down: false,
+            is_stopping: false,
+            pauses: 0,
+            is_paused: false,
+            paused_since: Time::ZERO,
+            needs_wipe: false,
+            was_wiped: false,
+            stdin: Stdin::Open,
+            partial_line: None,
+            is_after_banner: false,
+            stderr_tail: String::new(),
+        }
+    }
+
+    /// Returns the current or most recent incarnation, starting at 0.
+    pub(super) fn incarnation(&self) -> u32 {
+        self.starts.saturating_sub(1)
+    }
+
+    /// Returns `true` if the process counts toward the spawn limit. A server does not while it starts,
+    /// because it is ready only once its adapter has started too.
+    pub(super) fn holds_spawn_slot(&self) -> bool {
+        self.status == Status::Spawning
+            || (self.status == Status::Init && self.kind.speaks_protocol())
+    }
+
+    pub(super) fn has_failed(&self) -> bool {
+        self.status == Status::Failed
+    }
+}
+
+/// The engine's state for one node, beyond that of its process.
+#[derive(Default)]
+pub(super) struct NodeState {
+    /// `true` if the node receives client operations while it is a member.
+    pub is_frontend: bool,
+    /// The process that speaks the protocol for a server.
+    pub adapter: Option<ProcessId>,
+    pub ports: ClientPorts,
+    /// The actions that the latest `init_ok` listed.
+    pub actions: Vec<Request>,
+    /// The messages that wait until their reader has started or resumed.
+    pub inbox: VecDeque<Packet>,
+
+    /// `true` if the node is held down until its membership is known.
+    pub is_suspended: bool,
+    /// The index among the fleet's exits of the exit during a request to remove the node.
+    pub departure: Option<usize>,
+    /// The time of the first exit after which the node was restarted, unless it has since been stable.
+    pub unstable_since: Option<Time>,
+
+    /// `true` if a fault has ever ended the node without `SIGTERM`.
+    pub was_killed: bool,
     /// Number of active process faults on the node. Link faults are not counted.
     pub active_faults: u32,
     /// The last time that a process fault started or ended, or the node restarted.
     pub last_affected: Option<Time>,
 
-    /// `true` if the node's data must be deleted before its next start.
-    pub needs_wipe: bool,
-    /// `true` if the node has ever restarted with its data deleted.
-    pub was_wiped: bool,
     /// `true` if the driver has reported that the node stores data.
     pub has_stored_data: bool,
     pub disk_error: Option<LatestDiskError>,
@@ -128,30 +193,6 @@ pub(super) struct NodeState {
     pub has_peer_sockets: bool,
     /// `true` if a connection or a datagram has ever been addressed from or to the node.
     pub has_peer_traffic: bool,
-
-    pub stdin: Stdin,
-    pub partial_line: Option<PartialLine>,
-    /// `true` if the last line of stdout was the banner of an Antithesis SDK.
-    pub is_after_banner: bool,
-    /// The messages that wait until the node has started or resumed.
-    pub inbox: VecDeque<Packet>,
-}
-
-impl NodeState {
-    /// Moves on to the node's next process. Returns `true` if its data must be deleted first.
-    pub(super) fn begin_incarnation(&mut self) -> bool {
-        self.status = NodeStatus::Spawning;
-        if self.was_spawned {
-            self.incarnation += 1;
-        }
-        self.was_spawned = true;
-        self.disk_error = None;
-
-        self.was_wiped |= self.needs_wipe;
-        std::mem::take(&mut self.needs_wipe)
-    }
-
-    pub(super) fn has_crashed(&self) -> bool {
-        self.status == NodeStatus::Crashed
-    }
+    /// The nodes to which this one has addressed a connection or a datagram.
+    pub callees: BTreeSet<usize>,
 }

@@ -1,4 +1,4 @@
-//! What a node writes to stdout, and what it does with its pipes.
+//! What a process writes to stdout, and what it does with its pipes.
 
 use std::time::Duration;
 
@@ -9,7 +9,8 @@ use super::Fleet;
 use super::state::{PartialLine, Stdin};
 use crate::context::Context;
 use crate::messaging::wire;
-use crate::violations::ViolationKind;
+use crate::process::{ProcessId, ProcessKind};
+use crate::violations::{MAX_QUOTED_MESSAGE, ViolationKind};
 
 /// The age at which a partial line counts as a violation. On a busy machine, a node may pause
 /// briefly in the middle of a line.
@@ -18,9 +19,9 @@ const PARTIAL_LINE_TIMEOUT: Duration = Duration::from_secs(1);
 const END_LINES: &str = "end every message with a newline and flush stdout";
 
 impl Fleet {
-    /// Records that a node has completed a line. Returns `true` if the line should be a message.
-    pub(crate) fn on_line(&mut self, node: usize, line: &[u8]) -> bool {
-        let state = &mut self.nodes[node];
+    /// Records that a process has completed a line. Returns `true` if the line should be a message.
+    pub(crate) fn on_line(&mut self, process: ProcessId, line: &[u8]) -> bool {
+        let state = &mut self.processes[process];
         state.partial_line = None;
 
         // An SDK prints its banner and a blank line only because the driver asks for its records.
@@ -31,7 +32,7 @@ impl Fleet {
         }
 
         // The engine has closed stdin after an `init` timeout. The line comes too late, and only
-        // shows that the node buffers its output.
+        // shows that the process buffers its output.
         if state.stdin != Stdin::Open {
             state.stdin = Stdin::ClosedAndFlushed;
             return false;
@@ -39,21 +40,27 @@ impl Fleet {
         true
     }
 
-    /// Records that a node has stalled after `len` bytes of a line, which start with `prefix`.
-    pub(crate) fn on_partial_line(&mut self, now: Time, node: usize, prefix: &[u8], len: u64) {
-        let snippet = excerpt_of_prefix(prefix, len, 120);
+    /// Records that a process has stalled after `len` bytes of a line, which start with `prefix`.
+    pub(crate) fn on_partial_line(
+        &mut self,
+        now: Time,
+        process: ProcessId,
+        prefix: &[u8],
+        len: u64,
+    ) {
+        let snippet = excerpt_of_prefix(prefix, len, MAX_QUOTED_MESSAGE);
         let description = format!("{len} bytes without a trailing newline: `{snippet}`");
 
         // The same line may be reported again as it grows, so keep the original time.
-        let partial_line = &mut self.nodes[node].partial_line;
+        let partial_line = &mut self.processes[process].partial_line;
         let since = partial_line.as_ref().map_or(now, |line| line.since);
         *partial_line = Some(PartialLine { since, description });
     }
 
-    /// Returns a clause about the node's partial line, which may explain a missing reply. Returns
-    /// an empty string if there is no partial line.
-    pub(crate) fn partial_line_note(&self, node: usize) -> String {
-        match &self.nodes[node].partial_line {
+    /// Returns a clause about the partial line of a process, which may explain a missing reply.
+    /// Returns an empty string if there is no partial line.
+    pub(crate) fn partial_line_note(&self, process: ProcessId) -> String {
+        match &self.processes[process].partial_line {
             Some(line) => format!("; it wrote {}", line.description),
             None => String::new(),
         }
@@ -61,9 +68,10 @@ impl Fleet {
 
     /// Records a violation for each line that has long been incomplete at the end of the run.
     pub(crate) fn report_partial_lines(&mut self, now: Time, cx: &mut Context) {
-        for (node, state) in self.nodes.iter_mut().enumerate() {
+        for state in &mut self.processes {
             if let Some(PartialLine { since, description }) = state.partial_line.take()
                 && now - since >= PARTIAL_LINE_TIMEOUT
+                && let Some(node) = state.kind.speaks_for()
             {
                 cx.record_violation(since, node, ViolationKind::IncompleteLine, || {
                     format!("wrote {description}, and never completed the line; {END_LINES}")
@@ -72,9 +80,45 @@ impl Fleet {
         }
     }
 
-    /// Records that a node has closed its stdin, unless the engine closed the other end first.
-    pub(crate) fn on_stdin_closed(&self, now: Time, node: usize, cx: &mut Context) {
-        if self.nodes[node].stdin == Stdin::Open {
+    /// Handles a line of `len` bytes that exceeded the length limit, or else in the middle of which
+    /// stdout ended.
+    pub(crate) fn on_discarded_line(
+        &mut self,
+        now: Time,
+        process: ProcessId,
+        (prefix, len): (&[u8], u64),
+        is_too_long: bool,
+        cx: &mut Context,
+    ) {
+        let snippet = excerpt_of_prefix(prefix, len, MAX_QUOTED_MESSAGE);
+        let (kind, problem) = if is_too_long {
+            let problem = format!(
+                "wrote a line of {len} bytes, which exceeds --line-limit and was discarded: `{snippet}`"
+            );
+            (ViolationKind::LineTooLong, problem)
+        } else {
+            let problem = format!(
+                "wrote {len} bytes without a trailing newline before its stdout ended: `{snippet}`; \
+                 {END_LINES}"
+            );
+            (ViolationKind::IncompleteLine, problem)
+        };
+
+        match self.processes[process].kind.speaks_for() {
+            Some(node) if is_too_long || self.must_keep_pipes(now, process).is_some() => {
+                cx.record_violation(now, node, kind, || problem);
+            }
+            Some(_) => {}
+            // The lost line may have been a request.
+            None => self.fail(now, process, kind, &problem, cx),
+        }
+    }
+
+    /// Records that a process has closed its stdin, unless the engine closed the other end first.
+    pub(crate) fn on_stdin_closed(&self, now: Time, process: ProcessId, cx: &mut Context) {
+        if self.processes[process].stdin == Stdin::Open
+            && let Some(node) = self.must_keep_pipes(now, process)
+        {
             cx.record_violation(now, node, ViolationKind::StdinClosed, || {
                 "closed its stdin but is still running, so it can no longer receive messages; \
                  expected it to read stdin until EOF"
@@ -82,38 +126,23 @@ impl Fleet {
             });
         }
     }
-}
 
-pub(crate) fn report_stdout_closed(now: Time, node: usize, cx: &mut Context) {
-    cx.record_violation(now, node, ViolationKind::StdoutClosed, || {
-        "closed its stdout but is still running, so it can no longer reply; expected stdout to \
-         stay open until EOF on stdin"
-            .to_owned()
-    });
-}
+    pub(crate) fn on_stdout_closed(&self, now: Time, process: ProcessId, cx: &mut Context) {
+        if let Some(node) = self.must_keep_pipes(now, process) {
+            cx.record_violation(now, node, ViolationKind::StdoutClosed, || {
+                "closed its stdout but is still running, so it can no longer reply; expected stdout \
+                 to stay open until EOF on stdin"
+                    .to_owned()
+            });
+        }
+    }
 
-/// Reports a line of `len` bytes that exceeded the length limit.
-pub(crate) fn report_long_line(now: Time, node: usize, prefix: &[u8], len: u64, cx: &mut Context) {
-    cx.record_violation(now, node, ViolationKind::LineTooLong, || {
-        format!(
-            "wrote a line of {len} bytes, which exceeds --line-limit and was discarded: `{}`",
-            excerpt_of_prefix(prefix, len, 120)
-        )
-    });
-}
-
-/// Reports a line of `len` bytes in the middle of which stdout ended.
-pub(crate) fn report_truncated_line(
-    now: Time,
-    node: usize,
-    prefix: &[u8],
-    len: u64,
-    cx: &mut Context,
-) {
-    cx.record_violation(now, node, ViolationKind::IncompleteLine, || {
-        format!(
-            "wrote {len} bytes without a trailing newline before its stdout ended: `{}`; {END_LINES}",
-            excerpt_of_prefix(prefix, len, 120)
-        )
-    });
+    /// Returns the index of the node, if `process` is one that needs its pipes and has no reason to
+    /// exit. An adapter or a client without its pipes leaves the run inconclusive by itself.
+    fn must_keep_pipes(&self, now: Time, process: ProcessId) -> Option<usize> {
+        match self.processes[process].kind {
+            ProcessKind::Node(node) if !self.may_exit(now, node) => Some(node),
+            _ => None,
+        }
+    }
 }

@@ -1,24 +1,17 @@
-//! The mapping between names and network endpoints.
+//! The mapping between names, network endpoints and processes.
 //!
-//! Nodes, services and clients share one range of [`Endpoint`] numbers. Clients are numbered in
-//! order of creation, and their names are never reused.
+//! Nodes, services, adapters and clients share one range of [`Endpoint`] numbers, in that order. The
+//! network treats adapters as clients. Clients are numbered in order of creation, and their names are
+//! never reused.
 
 use rustc_hash::FxHashMap;
 use swelkie_network::{Endpoint, Layout, Role};
 use swelkie_protocol::NodeId;
 
-/// The owner of one of a driver's processes, which are numbered in this order.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Process {
-    /// The node with this index.
-    Node(usize),
-    /// The adapter of the node with this index.
-    Adapter(usize),
-    /// The client program in this slot.
-    Program(usize),
-}
+use crate::config::{Interface, NodeConfig};
+use crate::process::{ProcessId, ProcessKind};
 
-/// The names of all nodes, services and clients in a run.
+/// The names of all nodes, services, adapters and clients in a run, and its processes.
 pub struct Directory {
     layout: Layout,
     /// The name of each endpoint.
@@ -27,31 +20,68 @@ pub struct Directory {
     by_name: FxHashMap<NodeId, Endpoint>,
     /// `true` if each node `i` is named `n{i}`, so that its endpoint can be computed too.
     default_names: bool,
-    /// The number of adapters, which are the first clients.
-    adapters: usize,
+    /// The endpoint of `c0`, the control client.
+    control: Endpoint,
+    /// The kind and the endpoint of each process.
+    processes: Vec<(ProcessKind, Endpoint)>,
+    /// The process that reads and writes the messages of each node, if any does.
+    speakers: Vec<Option<ProcessId>>,
+    /// The number of processes that are not client programs.
+    host_count: usize,
 }
 
 impl Directory {
-    /// Creates a directory with the given nodes and services, and no clients.
-    #[must_use]
-    pub fn new(nodes: &[NodeId], services: &[&str]) -> Directory {
-        let mut names = nodes.to_vec();
+    /// Creates a directory with the nodes and their adapters, the services, the control client, and
+    /// this number of client programs.
+    pub(crate) fn new(nodes: &[NodeConfig], services: &[&str], programs: usize) -> Directory {
+        let mut names: Vec<NodeId> = nodes.iter().map(|node| node.name.clone()).collect();
         names.extend(services.iter().map(|&name| NodeId::from(name)));
+        let by_name = names.iter().cloned().zip((0..).map(Endpoint)).collect();
 
-        let default_names = nodes
-            .iter()
-            .enumerate()
-            .all(|(index, name)| name.as_str() == format!("n{index}"));
-        Directory {
+        let mut processes = Vec::new();
+        let mut adapters = Vec::new();
+        let mut speakers = Vec::new();
+        for (index, node) in nodes.iter().enumerate() {
+            let (kind, speaker) = match node.interface {
+                Interface::Stdio => (ProcessKind::Node(index), Some(ProcessId::of_node(index))),
+                Interface::None => (ProcessKind::Server(index), None),
+                Interface::Adapter => {
+                    let adapter = ProcessId(nodes.len() + adapters.len());
+                    adapters.push((ProcessKind::Adapter(index), Endpoint(names.len() as u32)));
+                    names.push(node.name.adapter());
+                    (ProcessKind::Server(index), Some(adapter))
+                }
+            };
+            processes.push((kind, Endpoint(index as u32)));
+            speakers.push(speaker);
+        }
+        processes.extend(adapters);
+
+        let mut directory = Directory {
             layout: Layout {
                 nodes: nodes.len() as u32,
                 services: services.len() as u32,
             },
-            by_name: names.iter().cloned().zip((0..).map(Endpoint)).collect(),
-            default_names,
+            default_names: nodes
+                .iter()
+                .enumerate()
+                .all(|(index, node)| node.name.as_str() == format!("n{index}")),
+            control: Endpoint(names.len() as u32),
+            host_count: processes.len(),
             names,
-            adapters: 0,
+            by_name,
+            processes,
+            speakers,
+        };
+
+        directory.add_client();
+        for slot in 0..programs {
+            let endpoint = directory.add_client();
+            directory
+                .processes
+                .push((ProcessKind::Client(slot), endpoint));
         }
+        directory
     }
 
     /// Returns the number of nodes and services.
@@ -60,57 +90,86 @@ impl Directory {
         self.layout
     }
 
-    /// Adds a client for the adapter of each node. There must be no other client yet.
-    pub(crate) fn add_adapters(&mut self) {
-        self.adapters = self.node_count();
-        for _ in 0..self.adapters {
-            self.add_client();
-        }
+    /// Iterates over the processes in order, each with its kind.
+    pub fn processes(&self) -> impl Iterator<Item = (ProcessId, ProcessKind)> {
+        ProcessId::all(self.processes.len()).map(|process| (process, self.kind(process)))
     }
 
-    /// Returns the owner of the process with this `index`.
+    /// Returns the kind of a process.
     #[must_use]
-    pub fn process(&self, index: usize) -> Process {
-        if index < self.node_count() {
-            Process::Node(index)
-        } else if index < self.host_count() {
-            Process::Adapter(index - self.node_count())
-        } else {
-            Process::Program(index - self.host_count())
-        }
+    pub fn kind(&self, process: ProcessId) -> ProcessKind {
+        self.processes[process].0
     }
 
-    /// Returns the index of the process that receives the messages for `node`.
-    pub(crate) fn recipient(&self, node: usize) -> usize {
-        self.adapters + node
+    /// Returns the endpoint of a process, whose links carry its socket traffic.
+    pub(crate) fn endpoint(&self, process: ProcessId) -> Endpoint {
+        self.processes[process].1
     }
 
-    /// Returns `true` if the nodes are servers with adapters.
+    /// Returns the id of a node, an adapter or a client program.
     #[must_use]
-    pub fn has_adapters(&self) -> bool {
-        self.adapters > 0
+    pub fn process_name(&self, process: ProcessId) -> &NodeId {
+        self.name(self.endpoint(process))
     }
 
     /// Returns the number of processes that have a network address: the nodes and their adapters.
     #[must_use]
     pub fn host_count(&self) -> usize {
-        self.node_count() + self.adapters
+        self.host_count
     }
 
-    /// Returns the endpoint whose links carry the socket traffic of the process `host`.
+    /// Returns the client program in `slot`, if the run has one.
+    pub(crate) fn program(&self, slot: usize) -> Option<ProcessId> {
+        let index = self.host_count + slot;
+        (index < self.processes.len()).then_some(ProcessId(index))
+    }
+
+    /// Returns the process that reads and writes the messages of `endpoint`, if any does.
+    pub(crate) fn speaker(&self, endpoint: Endpoint) -> Option<ProcessId> {
+        match self.speakers.get(endpoint.index()) {
+            Some(&speaker) => speaker,
+            None => self.program(endpoint.index().checked_sub(self.control.index() + 1)?),
+        }
+    }
+
+    /// Returns the endpoint whose messages `process` reads and writes. An adapter uses its server's.
+    pub(crate) fn address(&self, process: ProcessId) -> Endpoint {
+        match self.kind(process).speaks_for() {
+            Some(node) => Endpoint(node as u32),
+            None => self.endpoint(process),
+        }
+    }
+
+    /// Returns the id that `process` has in its own messages. An adapter uses its server's.
     #[must_use]
-    pub fn host_endpoint(&self, host: usize) -> Endpoint {
-        let index = match host.checked_sub(self.node_count()) {
-            Some(adapter) => self.first_client() + adapter,
-            None => host,
-        };
-        Endpoint(index as u32)
+    pub fn protocol_name(&self, process: ProcessId) -> &NodeId {
+        self.name(self.address(process))
+    }
+
+    /// Returns the name under which the messages of `endpoint` are recorded: that of the process
+    /// that really sends and receives them.
+    pub(crate) fn recorded_name(&self, endpoint: Endpoint) -> &NodeId {
+        match self.speakers.get(endpoint.index()) {
+            Some(&Some(speaker)) => self.process_name(speaker),
+            _ => self.name(endpoint),
+        }
+    }
+
+    /// Returns the adapter of the node with this index, if it has one.
+    #[must_use]
+    pub fn adapter(&self, node: usize) -> Option<ProcessId> {
+        self.speakers[node].filter(|&speaker| speaker != ProcessId::of_node(node))
+    }
+
+    /// Returns the client that sends `init`, `topology` and `final`.
+    pub(crate) fn control(&self) -> Endpoint {
+        self.control
     }
 
     /// Adds a client with the next unused name: `c0`, `c1` and so on.
     pub(crate) fn add_client(&mut self) -> Endpoint {
         let endpoint = Endpoint(self.names.len() as u32);
-        let number = self.names.len() - self.first_client();
+        let number = self.names.len() - self.control.index();
         self.names.push(NodeId::from(format!("c{number}")));
         endpoint
     }
@@ -118,7 +177,7 @@ impl Directory {
     /// Returns the number of a client, such as 4 for `c4`. `endpoint` must be a client.
     #[must_use]
     pub(crate) fn client_index(&self, endpoint: Endpoint) -> usize {
-        endpoint.index() - self.first_client()
+        endpoint.index() - self.control.index()
     }
 
     /// Returns the name of an endpoint.
@@ -153,7 +212,7 @@ impl Directory {
         self.layout.role(endpoint)
     }
 
-    /// Looks up an endpoint by name.
+    /// Looks up a node, a service or a client by name.
     #[must_use]
     pub fn find(&self, name: &str) -> Option<Endpoint> {
         if self.default_names
@@ -165,7 +224,7 @@ impl Directory {
             return Some(*endpoint);
         }
 
-        let index = self.first_client() + parse_number(name, b'c')?;
+        let index = self.control.index() + parse_number(name, b'c')?;
         (index < self.names.len()).then_some(Endpoint(index as u32))
     }
 
@@ -174,10 +233,6 @@ impl Directory {
     pub fn is_client(&self, name: &str) -> bool {
         let found = self.find(name);
         found.is_some_and(|endpoint| self.role(endpoint) == Role::Client)
-    }
-
-    fn first_client(&self) -> usize {
-        (self.layout.nodes + self.layout.services) as usize
     }
 }
 
@@ -202,12 +257,11 @@ mod tests {
 
     #[test]
     fn finds_only_existing_names() {
-        let nodes = ["n0", "n1"].map(NodeId::from);
-        let mut directory = Directory::new(&nodes, &["lin-kv"]);
-        let client = directory.add_client();
+        let nodes = ["n0", "n1"].map(|name| NodeId::from(name).into());
+        let directory = Directory::new(&nodes, &["lin-kv"], 0);
         assert_eq!(directory.find("n1"), Some(Endpoint(1)));
         assert_eq!(directory.find("lin-kv"), Some(Endpoint(2)));
-        assert_eq!(directory.find("c0"), Some(client));
+        assert_eq!(directory.find("c0"), Some(directory.control()));
         for unknown in ["n2", "n01", "c1", "n", "", "n-1", "n99999999999999", "N0"] {
             assert_eq!(directory.find(unknown), None, "{unknown}");
         }
@@ -215,8 +269,8 @@ mod tests {
 
     #[test]
     fn finds_custom_node_names() {
-        let nodes = ["a", "n0", "b"].map(NodeId::from);
-        let directory = Directory::new(&nodes, &[]);
+        let nodes = ["a", "n0", "b"].map(|name| NodeId::from(name).into());
+        let directory = Directory::new(&nodes, &[], 0);
         assert_eq!(directory.find("n0"), Some(Endpoint(1)));
         assert_eq!(directory.find("b"), Some(Endpoint(2)));
         assert_eq!(directory.find("n1"), None);

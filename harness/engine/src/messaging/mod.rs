@@ -10,6 +10,6 @@ mod packet;
 mod traffic;
 pub(crate) mod wire;
 
-pub use directory::{Directory, Process};
+pub use directory::Directory;
 pub(crate) use packet::{Packet, Payload};
 pub use traffic::{DropReason, Traffic, Volume};

@@ -200,6 +200,16 @@ impl Traffic {
             .filter(|(_, _, volume)| volume.messages > 0)
     }
 
+    /// Iterates over the nodes and services to which the node `src` has sent a message.
+    pub(crate) fn destinations(&self, src: Endpoint) -> impl Iterator<Item = Endpoint> {
+        (0..self.width as u32).map(Endpoint).filter(move |dest| {
+            match self.dense.get(src.index() * self.width + dest.index()) {
+                Some(volume) => volume.messages > 0,
+                None => self.sparse.contains_key(&(src.0, dest.0)),
+            }
+        })
+    }
+
     /// Returns quantile `q` of the delay between due time and delivery, in nanoseconds.
     #[must_use]
     pub fn lateness(&self, q: f64) -> u64 {

@@ -13,7 +13,8 @@ impl Nemesis {
     /// Queues a fault on as many members as a majority can spare, and returns the other members.
     pub(crate) fn impair_minority(&mut self, now: Time, fleet: &Fleet) -> Vec<usize> {
         let mut rng = self.seed.fork("majority");
-        let mut majority: Vec<usize> = fleet.membership().members().collect();
+        let mut majority = fleet.frontends().to_vec();
+        majority.retain(|&node| fleet.membership().contains(node));
         majority.shuffle(&mut rng);
         majority.sort_by_key(|&node| fleet.is_lost(node));
         let mut minority = majority.split_off(majority.len() / 2 + 1);

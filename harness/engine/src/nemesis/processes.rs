@@ -11,6 +11,7 @@ use super::{FaultNote, Nemesis, NoEffectReason};
 use crate::context::Context;
 use crate::io::Output;
 use crate::lifecycle::{Fleet, Takedown, TakedownResult};
+use crate::process::ProcessId;
 
 /// The maximum number of changes that the record of a power failure lists for one node.
 const MAX_LISTED_CHANGES: usize = 4;
@@ -169,7 +170,7 @@ impl Nemesis {
         self.largest_clock_step = self.largest_clock_step.max(Duration::from_nanos(step_ns));
 
         cx.output(Output::SetClock {
-            node,
+            process: ProcessId::of_node(node),
             offset_ns,
             drift: total_drift,
         });

@@ -4,7 +4,7 @@
 //! A trigger that fires only queues a step for the current instant. The engine executes the step
 //! when it has finished with the event, and before it delivers another message.
 
-use swelkie_faults::{Event, FaultKind, Members, Schedule, Trigger};
+use swelkie_faults::{FaultKind, Members, Schedule, Trigger, TriggerEvent};
 use swelkie_network::Endpoint;
 use swelkie_protocol::text::{counted, excerpt};
 use swelkie_protocol::{CallPhase, CrashPoint, Time};
@@ -89,7 +89,7 @@ impl DiskPoint<'_> {
     }
 }
 
-/// Something that happened in the run. The counterpart of [`Event`].
+/// Something that happened in the run. The counterpart of [`TriggerEvent`].
 enum Observation<'a> {
     Sent(&'a Fields<'a>),
     Delivered(&'a Fields<'a>),
@@ -98,14 +98,16 @@ enum Observation<'a> {
 }
 
 impl Observation<'_> {
-    fn matches(&self, event: &Event) -> bool {
+    fn matches(&self, event: &TriggerEvent) -> bool {
         match (self, event) {
-            (Observation::Sent(fields), Event::Sent(pattern))
-            | (Observation::Delivered(fields), Event::Delivered(pattern)) => {
+            (Observation::Sent(fields), TriggerEvent::Sent(pattern))
+            | (Observation::Delivered(fields), TriggerEvent::Delivered(pattern)) => {
                 fields.matches(pattern)
             }
-            (Observation::Log(line), Event::Log(pattern)) => pattern.is_match(line),
-            (Observation::Disk(point), Event::Disk(kind, phase)) => point.matches(*kind, *phase),
+            (Observation::Log(line), TriggerEvent::Log(pattern)) => pattern.is_match(line),
+            (Observation::Disk(point), TriggerEvent::Disk(kind, phase)) => {
+                point.matches(*kind, *phase)
+            }
             _ => false,
         }
     }
@@ -189,16 +191,16 @@ impl Interests {
         interests
     }
 
-    fn add(&mut self, event: &Event) {
-        if let Event::Disk(kind, _) = event {
+    fn add(&mut self, event: &TriggerEvent) {
+        if let TriggerEvent::Disk(kind, _) = event {
             self.crash_points = true;
             self.unsynced_changes |= kind.includes(CrashPoint::UnsyncedSend);
             return;
         }
 
         self.bodies |= event.pattern().is_some();
-        self.deliveries |= matches!(event, Event::Delivered(_));
-        self.logs |= matches!(event, Event::Log(_));
+        self.deliveries |= matches!(event, TriggerEvent::Delivered(_));
+        self.logs |= matches!(event, TriggerEvent::Log(_));
         self.output = true;
     }
 }
@@ -227,13 +229,13 @@ impl Nemesis {
             || self
                 .watches
                 .iter()
-                .any(|watch| matches!(self.trigger(watch).event, Event::Disk(..)))
+                .any(|watch| matches!(self.trigger(watch).event, TriggerEvent::Disk(..)))
     }
 
     /// Returns `true` if a trigger is waiting for the completion of a disk call.
     pub(crate) fn watches_completed_calls(&self) -> bool {
         let mut events = self.watches.iter().map(|watch| &self.trigger(watch).event);
-        events.any(|event| matches!(event, Event::Disk(_, CallPhase::Completed)))
+        events.any(|event| matches!(event, TriggerEvent::Disk(_, CallPhase::Completed)))
     }
 
     /// Returns `true` if the watch's trigger allows a node that has made a disk call.

@@ -10,6 +10,7 @@ use swelkie_protocol::socket::Address;
 
 use crate::journal::SegmentKind;
 use crate::messaging::Directory;
+use crate::process::ProcessId;
 
 /// The number of bytes of a payload that its description shows.
 const PREVIEW_LEN: usize = 200;
@@ -140,7 +141,7 @@ struct Description {
 impl Segment {
     /// Returns the network endpoints of the sender and the recipient.
     pub(crate) fn endpoints(&self, directory: &Directory) -> [Endpoint; 2] {
-        [self.from, self.to].map(|address| directory.host_endpoint(address.node))
+        [self.from, self.to].map(|address| directory.endpoint(ProcessId(address.node)))
     }
 
     /// Returns the bytes that a node wrote, if the segment carries any.

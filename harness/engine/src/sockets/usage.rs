@@ -97,7 +97,7 @@ impl SocketUsage {
     /// Returns `true` if a node has listened on a port, or has tried to reach another node. Such
     /// nodes need a host each.
     #[must_use]
-    pub fn has_servers(&self) -> bool {
+    pub fn needs_hosts(&self) -> bool {
         self.is_between_nodes || !self.listened.is_empty()
     }
 

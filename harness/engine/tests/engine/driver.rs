@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use swelkie_engine::{
-    Config, Engine, EngineOptions, Exit, FinishedRun, Input, JournalConfig, NetworkConfig, Output,
-    Rate, Recovery, services,
+    Config, Directory, Engine, EngineOptions, Exit, ExitReport, FinishedRun, IncarnationId, Input,
+    JournalConfig, NetworkConfig, Output, ProcessId, ProcessInput, ProcessKind, Rate, Recovery,
+    ViolationKind, services,
 };
 use swelkie_faults::Participants;
 use swelkie_network::Latency;
@@ -16,7 +17,9 @@ use swelkie_workloads::registry;
 /// A message that a node receives.
 pub(crate) struct Delivery {
     pub time: Time,
+    /// The node that the message is for, which an adapter may speak for.
     pub node: usize,
+    pub recipient: ProcessKind,
     pub body: Value,
 }
 
@@ -31,7 +34,9 @@ pub(crate) enum Reaction {
     /// Replies with this body, to which the driver adds `in_reply_to`.
     Reply(Value),
     Ignore,
+    /// Exits with status 1.
     Exit,
+    ExitWith(ExitReport),
 }
 
 /// The behavior of a correct `echo` node.
@@ -63,7 +68,7 @@ pub(crate) fn config(node_count: usize, schedule: &str) -> Config {
     let plan = swelkie_faults::resolve(&schedule, &participants, Seed(1)).unwrap();
 
     Config {
-        nodes: participants.nodes,
+        nodes: participants.nodes.into_iter().map(Into::into).collect(),
         workload: registry::build("echo", &registry::Options::default()).unwrap(),
         topology: None,
         services: services::all(),
@@ -101,6 +106,8 @@ pub(crate) fn config(node_count: usize, schedule: &str) -> Config {
 pub(crate) struct Run {
     pub outcome: FinishedRun,
     pub commands: Vec<(Time, Output)>,
+    /// The contents of `messages.jsonl`.
+    pub messages: String,
 }
 
 impl Run {
@@ -112,6 +119,22 @@ impl Run {
             .map(|&(time, _)| time)
             .collect()
     }
+
+    /// Returns the kind and the node of each violation.
+    pub(crate) fn violations(&self) -> Vec<(ViolationKind, usize)> {
+        let violations = self.outcome.violations.iter();
+        violations
+            .map(|violation| (violation.kind, violation.node))
+            .collect()
+    }
+}
+
+pub(crate) fn is_start_of(node: usize) -> impl Fn(&Output) -> bool {
+    move |command| matches!(command, Output::Start { id, .. } if id.process == ProcessId::of_node(node))
+}
+
+pub(crate) fn is_kill_of(node: usize) -> impl Fn(&Output) -> bool {
+    move |command| matches!(*command, Output::Kill { process, .. } if process == ProcessId::of_node(node))
 }
 
 /// Runs nodes that start, react and die instantly.
@@ -125,15 +148,13 @@ pub(crate) fn run_with_late_timers(
     timer_delay: Duration,
     react: impl FnMut(&Delivery) -> Reaction,
 ) -> Run {
+    let mut engine = Engine::new(config);
     let mut driver = Driver {
-        // Adapters are numbered after the nodes, and speak for them.
-        names: [&config.nodes[..], &config.nodes].concat(),
-        incarnations: vec![0; 2 * config.nodes.len()],
+        incarnations: engine.directory().processes().map(|_| 0).collect(),
         inputs: VecDeque::from([Input::Deadline]),
         now: Time::ZERO,
         react,
     };
-    let mut engine = Engine::new(config);
     let mut commands = Vec::new();
 
     while !engine.is_finished() {
@@ -145,19 +166,19 @@ pub(crate) fn run_with_late_timers(
         engine.handle(driver.now, input);
 
         while let Some(output) = engine.poll_output() {
-            driver.execute(&output);
+            driver.execute(&output, engine.directory());
             commands.push((driver.now, output));
         }
     }
 
     Run {
+        messages: String::from_utf8(engine.journal().take().messages).unwrap(),
         outcome: engine.into_outcome(),
         commands,
     }
 }
 
 struct Driver<F> {
-    names: Vec<NodeId>,
     incarnations: Vec<u32>,
     inputs: VecDeque<Input>,
     now: Time,
@@ -166,51 +187,58 @@ struct Driver<F> {
 
 impl<F: FnMut(&Delivery) -> Reaction> Driver<F> {
     /// Executes a command. The nodes ignore SIGTERM.
-    fn execute(&mut self, command: &Output) {
+    fn execute(&mut self, command: &Output, directory: &Directory) {
         match *command {
-            Output::Start {
-                node, incarnation, ..
-            } => {
-                self.incarnations[node] = incarnation;
-                self.inputs.push_back(Input::Started { node, incarnation });
+            Output::Start { id, .. } => {
+                self.incarnations[id.process] = id.incarnation;
+                self.report(id.process, ProcessInput::Started);
             }
-            Output::Kill { node, .. } => self.exit(node, Exit::Signal(9)),
+            Output::Kill { process, .. } => self.exit(process, Exit::Signal(9)),
             Output::Deliver {
-                node,
+                process,
                 ref src,
                 ref body,
                 ..
-            } => self.deliver(node, src, body.parse().unwrap()),
+            } => self.deliver(process, src, body.parse().unwrap(), directory),
             _ => {}
         }
     }
 
-    fn deliver(&mut self, node: usize, src: &NodeId, body: Value) {
-        let time = self.now;
-        let delivery = Delivery { time, node, body };
+    fn deliver(&mut self, process: ProcessId, src: &NodeId, body: Value, directory: &Directory) {
+        let recipient = directory.kind(process);
+        let delivery = Delivery {
+            time: self.now,
+            node: recipient.speaks_for().expect("a server gets no messages"),
+            recipient,
+            body,
+        };
 
         match (self.react)(&delivery) {
             Reaction::Reply(mut reply) => {
                 reply["in_reply_to"] = delivery.body["msg_id"].clone();
-                let message = json!({"src": self.names[node], "dest": src, "body": reply});
-                self.inputs.push_back(Input::Line {
-                    node,
-                    incarnation: self.incarnations[node],
-                    line: message.to_string().into(),
-                });
+                let name = directory.protocol_name(process);
+                let message = json!({"src": name, "dest": src, "body": reply});
+                self.report(process, ProcessInput::Line(message.to_string().into()));
             }
             Reaction::Ignore => {}
-            Reaction::Exit => self.exit(node, Exit::Code(1)),
+            Reaction::Exit => self.exit(process, Exit::Code(1)),
+            Reaction::ExitWith(report) => self.report(process, ProcessInput::Exited(report.into())),
         }
     }
 
-    fn exit(&mut self, node: usize, exit: Exit) {
-        self.inputs.push_back(Input::Exited {
-            node,
-            incarnation: self.incarnations[node],
-            exit,
+    fn exit(&mut self, process: ProcessId, status: Exit) {
+        let report = ExitReport {
             stderr_tail: "last words".to_owned(),
-            crash: None,
-        });
+            ..ExitReport::silent(status)
+        };
+        self.report(process, ProcessInput::Exited(report.into()));
+    }
+
+    fn report(&mut self, process: ProcessId, event: ProcessInput) {
+        let id = IncarnationId {
+            process,
+            incarnation: self.incarnations[process],
+        };
+        self.inputs.push_back(Input::Process(id, event));
     }
 }

@@ -3,15 +3,7 @@
 use swelkie_checkers::{CauseKind, Outcome};
 use swelkie_engine::{FaultNote, NoEffectReason, Output};
 
-use crate::driver::{config, echo, run, seconds};
-
-fn is_start(command: &Output) -> bool {
-    matches!(command, Output::Start { node: 0, .. })
-}
-
-fn is_kill(command: &Output) -> bool {
-    matches!(command, Output::Kill { node: 0, .. })
-}
+use crate::driver::{config, echo, is_kill_of, is_start_of, run, seconds};
 
 #[test]
 fn node_stays_down_while_any_kill_is_active() {
@@ -21,8 +13,8 @@ fn node_stays_down_while_any_kill_is_active() {
     ]"#;
     let run = run(config(2, schedule), echo);
 
-    assert_eq!(run.times_of(is_kill), [seconds(1)]);
-    assert_eq!(run.times_of(is_start), [seconds(0), seconds(6)]);
+    assert_eq!(run.times_of(is_kill_of(0)), [seconds(1)]);
+    assert_eq!(run.times_of(is_start_of(0)), [seconds(0), seconds(6)]);
     let no_effect = FaultNote::NoEffect {
         node: "n0".to_owned(),
         reason: NoEffectReason::AlreadyDown,
@@ -57,8 +49,8 @@ fn node_that_ignores_sigterm_is_killed_when_the_fault_ends() {
 
     let terminations = run.times_of(|command| matches!(command, Output::Terminate { .. }));
     assert_eq!(terminations, [seconds(1)]);
-    assert_eq!(run.times_of(is_kill), [seconds(3)]);
-    assert_eq!(run.times_of(is_start), [seconds(0), seconds(3)]);
+    assert_eq!(run.times_of(is_kill_of(0)), [seconds(3)]);
+    assert_eq!(run.times_of(is_start_of(0)), [seconds(0), seconds(3)]);
 }
 
 #[test]
@@ -106,7 +98,7 @@ fn kill_that_a_reply_triggers_does_not_lose_the_reply() {
         on = { sent = { type = "echo_ok" } }"#;
     let run = run(config(1, schedule), echo);
 
-    assert_eq!(run.times_of(is_kill), [seconds(0)]);
+    assert_eq!(run.times_of(is_kill_of(0)), [seconds(0)]);
     assert_eq!(run.outcome.history.operations[0].outcome, Outcome::Ok);
 }
 

@@ -2,8 +2,10 @@
 
 mod clients;
 mod driver;
+mod exits;
 mod faults;
 mod operator;
+mod roles;
 mod servers;
 mod sockets;
 mod startup;

@@ -1,14 +1,17 @@
-//! Nodes that are servers. The processes 4 to 7 are the adapters of the nodes 0 to 3.
+//! Nodes that are servers.
 
+use serde_json::json;
 use swelkie_checkers::Outcome;
-use swelkie_engine::{Config, EndReason, Excuse, Interface, Output};
+use swelkie_engine::{Config, EndReason, Excuse, Interface, Output, ProcessId, ProcessKind};
 
 use crate::driver::{Reaction, run, seconds};
 use crate::operator::{ADD, obey, with_spare};
 
 fn servers(faults: &[&str]) -> Config {
     let mut config = with_spare(faults);
-    config.options.interface = Interface::Adapters;
+    for node in &mut config.nodes {
+        node.interface = Interface::Adapter;
+    }
     config
 }
 
@@ -21,7 +24,7 @@ fn faults_spare_adapters_and_their_requests() {
     ];
     let mut inits = Vec::new();
     let run = run(servers(&faults), |delivery| {
-        assert!(delivery.node >= 4);
+        assert_eq!(delivery.recipient, ProcessKind::Adapter(delivery.node));
         if delivery.is("init") {
             inits.push(delivery.body["node_id"].clone());
         }
@@ -43,11 +46,10 @@ fn faults_spare_adapters_and_their_requests() {
 fn spare_starts_only_once_it_is_added() {
     let kill = r#"{ kind = "power", targets = "n3", for = "1s" }"#;
     let run = run(servers(&[kill, ADD]), obey);
-    let commands = run.times_of(|command| {
-        matches!(
-            command,
-            Output::Start { node: 3 | 7, .. } | Output::Kill { .. }
-        )
+    let adapter = run.outcome.directory.adapter(3).unwrap();
+    let commands = run.times_of(|command| match command {
+        Output::Start { id, .. } => [ProcessId::of_node(3), adapter].contains(&id.process),
+        _ => matches!(command, Output::Kill { .. }),
     });
     assert_eq!(commands, [seconds(2); 2]);
 }
@@ -87,7 +89,7 @@ fn hanging_adapters_excuse_the_servers() {
 #[test]
 fn clients_wait_until_a_new_server_is_ready() {
     let run = run(servers(&[ADD]), |delivery| {
-        if delivery.node == 7 {
+        if delivery.node == 3 {
             Reaction::Ignore
         } else {
             obey(delivery)
@@ -100,4 +102,26 @@ fn clients_wait_until_a_new_server_is_ready() {
             .iter()
             .all(|operation| operation.node != 3)
     );
+}
+
+#[test]
+fn adapter_is_told_the_timeout_and_has_its_own_name_in_the_records() {
+    let mut config = servers(&[]);
+    config.journal.messages = true;
+    let run = run(config, |delivery| {
+        if delivery.is("init") {
+            assert_eq!(delivery.body["rpc_timeout"], json!(1.0));
+        }
+        obey(delivery)
+    });
+
+    assert!(run.messages.contains(r#""src":"n0-adapter","dest":"c1""#));
+    assert!(!run.messages.contains(r#""src":"n0""#) && !run.messages.contains(r#""dest":"n0""#));
+}
+
+#[test]
+fn servers_beyond_the_spawn_limit_do_not_keep_their_adapters_from_starting() {
+    let mut config = servers(&[]);
+    config.options.spawn_limit = 1;
+    assert_eq!(run(config, obey).outcome.end_reason, EndReason::Complete);
 }

@@ -8,7 +8,10 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use swelkie_engine::{Config, DropReason, Engine, Exit, FinishedRun, Input, Output, ViolationKind};
+use swelkie_engine::{
+    Config, DropReason, Engine, Exit, ExitReport, FinishedRun, IncarnationId, Input, Output,
+    ProcessId, ProcessInput, ViolationKind,
+};
 use swelkie_network::Latency;
 use swelkie_protocol::socket::{Address, Command, ConnectionError, ConnectionId, Event, Protocol};
 use swelkie_protocol::{NodeId, Time};
@@ -46,27 +49,30 @@ struct Nodes {
 impl Nodes {
     fn execute(&mut self, now: Time, output: Output) {
         match output {
-            Output::Start {
-                node, incarnation, ..
-            } => {
-                self.incarnations[node] = incarnation;
+            Output::Start { id, .. } => {
+                let ProcessId(node) = id.process;
+                self.incarnations[node] = id.incarnation;
                 self.is_running[node] = true;
-                self.inputs.push_back(Input::Started { node, incarnation });
+                self.report(node, ProcessInput::Started);
             }
-            Output::Kill { node, .. } if self.is_running[node] => {
+            Output::Kill {
+                process: ProcessId(node),
+                ..
+            } if self.is_running[node] => {
                 self.is_running[node] = false;
-                self.inputs.push_back(Input::Exited {
-                    node,
-                    incarnation: self.incarnations[node],
-                    exit: Exit::Signal(9),
-                    stderr_tail: String::new(),
-                    crash: None,
-                });
+                let report = ExitReport::silent(Exit::Signal(9));
+                self.report(node, ProcessInput::Exited(report.into()));
             }
             Output::Deliver {
-                node, src, body, ..
+                process: ProcessId(node),
+                src,
+                body,
+                ..
             } => self.on_message(node, src, body.parse().unwrap()),
-            Output::Socket { node, event } if self.is_running[node] => {
+            Output::Socket {
+                process: ProcessId(node),
+                event,
+            } if self.is_running[node] => {
                 self.on_event(now, node, event);
             }
             _ => {}
@@ -140,11 +146,15 @@ impl Nodes {
     }
 
     fn command(&mut self, node: usize, command: Command) {
-        self.inputs.push_back(Input::Socket {
-            node,
+        self.report(node, ProcessInput::Socket(command));
+    }
+
+    fn report(&mut self, node: usize, event: ProcessInput) {
+        let id = IncarnationId {
+            process: ProcessId::of_node(node),
             incarnation: self.incarnations[node],
-            command,
-        });
+        };
+        self.inputs.push_back(Input::Process(id, event));
     }
 
     fn reply(&mut self, node: usize, dest: &NodeId, request: &Value) {
@@ -154,11 +164,7 @@ impl Nodes {
             "echo": request["echo"],
         });
         let message = json!({"src": format!("n{node}"), "dest": dest, "body": body});
-        self.inputs.push_back(Input::Line {
-            node,
-            incarnation: self.incarnations[node],
-            line: message.to_string().into(),
-        });
+        self.report(node, ProcessInput::Line(message.to_string().into()));
     }
 
     fn has_read_between(&self, from: Time, to: Time) -> bool {
@@ -340,12 +346,11 @@ fn spawn_limit_does_not_keep_a_cluster_from_forming() {
     let mut engine = Engine::new(config);
     engine.handle(Time::ZERO, Input::Deadline);
 
-    let input = Input::Socket {
-        node: SERVER,
+    let id = IncarnationId {
+        process: ProcessId::of_node(SERVER),
         incarnation: 0,
-        command: LISTEN,
     };
-    engine.handle(Time::ZERO, input);
+    engine.handle(Time::ZERO, Input::Process(id, ProcessInput::Socket(LISTEN)));
 
     let outputs = std::iter::from_fn(|| engine.poll_output());
     let starts = outputs.filter(|output| matches!(output, Output::Start { .. }));

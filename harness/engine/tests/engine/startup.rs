@@ -3,16 +3,9 @@
 use std::time::Duration;
 
 use serde_json::json;
-use swelkie_engine::{EndReason, Output, ViolationKind};
+use swelkie_engine::{EndReason, Output, ProcessId, ViolationKind};
 
-use crate::driver::{Reaction, Run, config, echo, run, seconds};
-
-fn violations(run: &Run) -> Vec<(ViolationKind, usize)> {
-    let violations = run.outcome.violations.iter();
-    violations
-        .map(|violation| (violation.kind, violation.node))
-        .collect()
-}
+use crate::driver::{Reaction, config, echo, is_kill_of, run, seconds};
 
 #[test]
 fn spawn_limit_holds_back_nodes_until_others_have_initialized() {
@@ -35,12 +28,19 @@ fn silent_node_has_its_stdin_closed_before_it_is_killed() {
         _ => echo(delivery),
     });
 
-    let closes = run.times_of(|command| matches!(command, Output::CloseStdin { node: 1 }));
-    let kills = run.times_of(|command| matches!(command, Output::Kill { node: 1, .. }));
+    let closes = run.times_of(|command| {
+        matches!(
+            command,
+            Output::CloseStdin {
+                process: ProcessId(1)
+            }
+        )
+    });
+    let kills = run.times_of(is_kill_of(1));
     assert_eq!(closes, [seconds(60)]);
     assert_eq!(kills, [seconds(61)]);
 
-    assert_eq!(violations(&run), [(ViolationKind::InitTimeout, 1)]);
+    assert_eq!(run.violations(), [(ViolationKind::InitTimeout, 1)]);
     let violation = run.outcome.violations.iter().next().unwrap();
     assert_eq!(violation.stderr_tail, "last words");
     assert!(run.outcome.history.operations.is_empty());
@@ -52,7 +52,7 @@ fn rejected_init_ends_the_run_at_once() {
         Reaction::Reply(json!({"type": "error", "code": 10}))
     });
 
-    assert_eq!(violations(&run), [(ViolationKind::InitRejected, 0)]);
+    assert_eq!(run.violations(), [(ViolationKind::InitRejected, 0)]);
     assert_eq!(run.outcome.milestones.end, seconds(0));
 }
 
@@ -67,7 +67,7 @@ fn crash_ends_the_run_only_if_no_node_is_left() {
         });
 
         assert_eq!(run.outcome.end_reason, end_reason);
-        assert_eq!(violations(&run), [(ViolationKind::Crashed, 0)]);
+        assert_eq!(run.violations(), [(ViolationKind::Crashed, 0)]);
         assert!(!run.outcome.history.nodes[0].checked);
     }
 }
@@ -84,6 +84,6 @@ fn node_that_restarts_during_a_pause_gets_its_full_init_timeout() {
 
     let pauses = run.times_of(|command| matches!(command, Output::Pause { .. }));
     assert_eq!(pauses, [seconds(1), seconds(2)]);
-    assert_eq!(violations(&run), []);
+    assert_eq!(run.violations(), []);
     assert_eq!(run.outcome.restarts, 1);
 }

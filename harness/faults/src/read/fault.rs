@@ -14,7 +14,7 @@ use crate::format::{ClockTable, DiskErrorTable, FaultTable, Selection, Spanned, 
 use crate::kinds::{CLOCK_KEYS, FaultEffect, FaultKind, ProcessFault};
 use crate::pattern::LogPattern;
 use crate::plan::MAX_FAULTS;
-use crate::reactive::{Event, MessageFilter};
+use crate::reactive::{MessageFilter, TriggerEvent};
 
 /// Validates a `[[fault]]` table and applies its defaults. Keys that its kind does not accept must
 /// already have been rejected.
@@ -212,7 +212,7 @@ fn read_trigger(table: Spanned<TriggerTable>) -> Result<TriggerEntry, Diagnostic
     let table = table.into_inner();
 
     let times = read_times(&table)?;
-    let accepts_within = matches!(event, Event::Disk(..)) && times <= 1;
+    let accepts_within = matches!(event, TriggerEvent::Disk(..)) && times <= 1;
     if let Some(within) = &table.within
         && !accepts_within
     {
@@ -233,15 +233,15 @@ fn read_trigger(table: Spanned<TriggerTable>) -> Result<TriggerEntry, Diagnostic
 }
 
 /// Returns the only event of the trigger at `span`.
-fn read_event(table: &TriggerTable, span: Span) -> Result<Event, Diagnostic> {
+fn read_event(table: &TriggerTable, span: Span) -> Result<TriggerEvent, Diagnostic> {
     if let (Some(completed), None) = (&table.completed, table.disk) {
         return Err(error_at(completed.span(), "`completed` requires `disk`")
             .with_label("only a disk call can complete"));
     }
 
     match (&table.sent, &table.delivered, &table.log, table.disk) {
-        (Some(pattern), None, None, None) => Ok(Event::Sent(pattern.clone())),
-        (None, Some(pattern), None, None) => Ok(Event::Delivered(pattern.clone())),
+        (Some(pattern), None, None, None) => Ok(TriggerEvent::Sent(pattern.clone())),
+        (None, Some(pattern), None, None) => Ok(TriggerEvent::Delivered(pattern.clone())),
         (None, None, Some(regex), None) => {
             if let Some(to) = &table.to {
                 return Err(error_at(to.span(), "`to` cannot be used with `log`")
@@ -250,7 +250,7 @@ fn read_event(table: &TriggerTable, span: Span) -> Result<Event, Diagnostic> {
             let pattern = LogPattern::new(regex.get_ref()).map_err(|reason| {
                 error_at(regex.span(), "invalid regular expression").with_label(reason.to_string())
             })?;
-            Ok(Event::Log(pattern))
+            Ok(TriggerEvent::Log(pattern))
         }
         (None, None, None, Some(point)) => {
             if let Some(to) = &table.to {
@@ -261,7 +261,7 @@ fn read_event(table: &TriggerTable, span: Span) -> Result<Event, Diagnostic> {
                 Some(completed) if *completed.get_ref() => CallPhase::Completed,
                 _ => CallPhase::Started,
             };
-            Ok(Event::Disk(point, phase))
+            Ok(TriggerEvent::Disk(point, phase))
         }
         _ => Err(error_at(span, "a trigger needs exactly one event")
             .with_label("expected `sent`, `delivered`, `log` or `disk`")),

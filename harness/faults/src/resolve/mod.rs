@@ -54,10 +54,17 @@ pub fn resolve(
     cluster: &Participants,
     seed: Seed,
 ) -> Result<Plan, Diagnostic> {
-    resolve_with(spec, &RandomOptions::default(), cluster, seed)
+    resolve_with(
+        spec,
+        &RandomOptions::default(),
+        cluster,
+        &BTreeMap::new(),
+        seed,
+    )
 }
 
-/// Resolves a schedule like [`resolve`], and adds the faults of `--nemesis`.
+/// Resolves a schedule like [`resolve`], and adds the faults of `--nemesis`. The schedule can name
+/// `roles`, which list the indices of their nodes, as it names its own groups.
 ///
 /// # Errors
 /// Returns the same errors as [`resolve`].
@@ -65,9 +72,17 @@ pub fn resolve_with(
     spec: &ScheduleSpec,
     options: &RandomOptions,
     cluster: &Participants,
+    roles: &BTreeMap<String, Vec<usize>>,
     seed: Seed,
 ) -> Result<Plan, Diagnostic> {
-    let mut plan = Resolver::new(cluster)
+    let mut resolver = Resolver::new(cluster);
+    for (name, nodes) in roles {
+        resolver
+            .groups
+            .insert(name.clone(), cluster.node_set(nodes));
+    }
+
+    let mut plan = resolver
         .resolve(spec.entries(), options, seed.child("faults"))
         .map_err(|error| spec.locate(error))?;
     plan.warnings = plan
@@ -162,12 +177,12 @@ impl<'a> Resolver<'a> {
 
     /// Defines the names in `[groups]`, and then the built-in dynamic names.
     fn define_groups(&mut self, groups: &[Group]) -> Result<(), Diagnostic> {
-        // Groups cannot contain groups, so `self.groups` stays empty until all are resolved.
+        // Groups cannot contain groups, so `self.groups` has only the roles until all are resolved.
         let mut resolved = BTreeMap::new();
         for group in groups {
             let name = group.name.get_ref();
-            if self.cluster.index_of(name).is_some() {
-                let message = format!("group `{name}` has the name of a node or a service");
+            if self.cluster.index_of(name).is_some() || self.groups.contains_key(name) {
+                let message = format!("group `{name}` has the name of a node, a role or a service");
                 return Err(error_at(group.name.span(), message));
             }
 
@@ -181,7 +196,7 @@ impl<'a> Resolver<'a> {
                 }),
             }
         }
-        self.groups = resolved;
+        self.groups.extend(resolved);
 
         // `define` skips a name that is taken, so a group shadows a built-in of the same name.
         for reference in Reference::BUILT_IN {

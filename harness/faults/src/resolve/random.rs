@@ -32,7 +32,7 @@ use crate::keyword::{Keyword, choose, choose_side};
 use crate::kinds::{FaultEffect, FaultKind, ProcessFault};
 use crate::nemesis::RandomOptions;
 use crate::plan::{Fault, MAX_FAULTS, Origin};
-use crate::reactive::{Event, Reactive, Trigger};
+use crate::reactive::{Reactive, Trigger, TriggerEvent};
 
 /// The longest time that a crash waits for a crash point.
 const MAX_CRASH_POINT_WAIT: Duration = Duration::from_secs(1);
@@ -239,7 +239,7 @@ fn draw_crash_point(
     }
 
     Some(Trigger {
-        event: Event::Disk(point, CallPhase::Started),
+        event: TriggerEvent::Disk(point, CallPhase::Started),
         from: Some(Members {
             fixed: cluster.node_set(nodes),
             dynamic: Vec::new(),

@@ -11,7 +11,7 @@ use crate::entries::{FaultEntry, TriggerEntry};
 use crate::format::{NameList, Selection, Sides, Spanned};
 use crate::keyword::is_reserved;
 use crate::kinds::FaultKind;
-use crate::reactive::{Event, Reactive, Trigger};
+use crate::reactive::{Reactive, Trigger, TriggerEvent};
 
 /// A list of names, divided by when their endpoints are known.
 #[derive(Default)]
@@ -89,7 +89,7 @@ impl Resolver<'_> {
     fn check_available(
         &self,
         names: &[Spanned<String>],
-        event: Option<&Event>,
+        event: Option<&TriggerEvent>,
         unstarted: Option<&str>,
     ) -> Result<(), Diagnostic> {
         for name in names {
@@ -97,10 +97,10 @@ impl Resolver<'_> {
                 (Some(Reference::Sender | Reference::Receiver), None) => {
                     "it refers to the event with which `on` has started this fault"
                 }
-                (Some(Reference::Receiver), Some(Event::Log(_))) => {
+                (Some(Reference::Receiver), Some(TriggerEvent::Log(_))) => {
                     "a log line has only a `sender`"
                 }
-                (Some(Reference::Receiver), Some(Event::Disk(..))) => {
+                (Some(Reference::Receiver), Some(TriggerEvent::Disk(..))) => {
                     "a crash point has only a `sender`"
                 }
                 (Some(Reference::Fault(fault)), _) if unstarted == Some(fault) => {

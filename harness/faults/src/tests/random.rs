@@ -1,5 +1,7 @@
 //! Tests of `[random]` and `--nemesis`.
 
+use std::collections::BTreeMap;
+
 use swelkie_testing::test_size;
 
 use super::*;
@@ -12,7 +14,14 @@ fn nemesis(kinds: &str, interval: Duration, limit: Duration, seed: u64) -> Plan 
         time_limit: limit,
         ..cluster(5)
     };
-    resolve_with(&ScheduleSpec::default(), &options, &cluster, Seed(seed)).unwrap()
+    resolve_with(
+        &ScheduleSpec::default(),
+        &options,
+        &cluster,
+        &BTreeMap::new(),
+        Seed(seed),
+    )
+    .unwrap()
 }
 
 const LONG_RUN: Duration = Duration::from_secs(100_000);
@@ -223,7 +232,14 @@ fn random_table_sets_parameters_and_window() {
 #[test]
 fn partitioning_single_node_warns() {
     let options = nemesis_options("partition,kill", DEFAULT_INTERVAL).unwrap();
-    let plan = resolve_with(&ScheduleSpec::default(), &options, &cluster(1), Seed(7)).unwrap();
+    let plan = resolve_with(
+        &ScheduleSpec::default(),
+        &options,
+        &cluster(1),
+        &BTreeMap::new(),
+        Seed(7),
+    )
+    .unwrap();
     assert!(
         plan.schedule
             .faults

@@ -1,5 +1,7 @@
 //! Tests that a serialized plan resolves to the same plan for any seed.
 
+use std::collections::BTreeMap;
+
 use proptest::prelude::*;
 
 use swelkie_network::Endpoint;
@@ -301,7 +303,7 @@ proptest! {
         let kinds: Vec<&str> = random.iter().map(|kind| kind.name()).collect();
         let options = nemesis_options(&kinds.join(","), Duration::from_secs(5)).unwrap();
         assert_value_is_equivalent(&file, &cluster, Seed(seed));
-        let plan = resolve_with(&file, &options, &cluster, Seed(seed)).unwrap_or_else(|error| panic!("{error}\n{text}"));
+        let plan = resolve_with(&file, &options, &cluster, &BTreeMap::new(), Seed(seed)).unwrap_or_else(|error| panic!("{error}\n{text}"));
         assert_round_trip(&plan, &cluster, !seed);
         // Removing a node must not change the faults on the remaining nodes.
         let mut fewer = cluster.clone();

@@ -9,8 +9,8 @@ use std::io;
 use rustc_hash::FxHashMap;
 use swelkie_checkers::Nanos;
 use swelkie_faults::FaultEdge;
-use swelkie_protocol::Time;
 use swelkie_protocol::text::strip_colors;
+use swelkie_protocol::{NodeId, Time};
 use swelkie_store::archive::{Archive, Messages, Operations, Role, Window};
 use swelkie_store::report::Report;
 use swelkie_store::timeline::{
@@ -172,10 +172,14 @@ impl Events {
         let faults = notes.iter().map(|note| note.fault.map(|i| i as u64));
         columns.add_optional("note.fault", faults);
 
-        // All nodes are known by now, so a new name is that of a client program.
+        // All nodes are known by now, so a new name is that of an adapter or a client program.
         let note_endpoints = notes.iter().map(|note| {
             let name = note.process.as_deref()?;
-            Some(endpoints.intern(name, Role::Client).into())
+            let role = match NodeId::server_of(name) {
+                Some(_) => Role::Adapter,
+                None => Role::Client,
+            };
+            Some(endpoints.intern(name, role).into())
         });
         columns.add_optional("note.endpoint", note_endpoints);
     }

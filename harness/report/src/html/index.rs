@@ -63,6 +63,7 @@ fn role_name(role: Role) -> &'static str {
         Role::Node => "node",
         Role::Service => "service",
         Role::Client => "client",
+        Role::Adapter => "adapter",
         Role::Unknown => "unknown",
     }
 }

@@ -64,6 +64,7 @@ pub(crate) fn facts(report: &Report) -> Vec<Fact> {
     add_propagation(&mut facts, metrics, report.spec.workload());
     add_recovery(&mut facts, report);
     add_lateness(&mut facts, report);
+    add_exits(&mut facts, metrics);
     facts
 }
 
@@ -86,6 +87,7 @@ pub(super) fn brief_facts(report: &Report) -> Vec<Fact> {
         facts.extend(convergence.into_iter().next());
     }
     add_fault_counts(&mut facts, &report.faults);
+    add_exits(&mut facts, metrics);
     facts
 }
 
@@ -142,6 +144,18 @@ fn add_fault_counts(facts: &mut Vec<Fact>, faults: &[FaultRecord]) {
     }
     if !parts.is_empty() {
         facts.push(("faults", parts.join(", ")));
+    }
+}
+
+/// Adds the number of times that nodes exited by themselves under `--restart`.
+fn add_exits(facts: &mut Vec<Fact>, metrics: &Metrics) {
+    let exits = metrics.count_of("nodes.exits");
+    if exits > 0 {
+        let text = format!(
+            "{} that no fault asked for",
+            counted(exits, "exit", "exits")
+        );
+        facts.push(("supervisor", text));
     }
 }
 

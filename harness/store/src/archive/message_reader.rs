@@ -6,10 +6,10 @@ use std::io::{self, BufReader};
 use rustc_hash::FxHashMap;
 use swelkie_checkers::Nanos;
 use swelkie_engine::{Omitted, services};
-use swelkie_protocol::Header;
+use swelkie_protocol::{Header, NodeId};
 
 use super::messages::{MessageOutcome, Messages, NONE, Role, Row, Window};
-use crate::journal::{Event, InFlight, Line, Lines, Record, SentMessage};
+use crate::journal::{InFlight, Line, Lines, MessageEvent, Record, SentMessage};
 use crate::layout::READ_BUFFER_SIZE;
 
 impl Messages {
@@ -109,14 +109,14 @@ impl MessageReader {
     /// Adds a row for a sent or duplicated message, or completes the row of an earlier one.
     fn on_record(&mut self, record: &Record, line: &Line) {
         match &record.event {
-            Event::Send(message) => {
+            MessageEvent::Send(message) => {
                 if self.admit(record.time) {
                     self.on_send(record, message, line);
                 }
             }
-            Event::Duplicate { .. } => self.on_duplicate(record),
-            Event::Deliver(_) => self.on_completion(record, MessageOutcome::Delivered),
-            Event::Drop { reason, fault, .. } => {
+            MessageEvent::Duplicate { .. } => self.on_duplicate(record),
+            MessageEvent::Deliver(_) => self.on_completion(record, MessageOutcome::Delivered),
+            MessageEvent::Drop { reason, fault, .. } => {
                 let reason = self
                     .reasons
                     .intern(reason.as_str(), &mut self.messages.reasons);
@@ -127,8 +127,8 @@ impl MessageReader {
                 self.on_completion(record, MessageOutcome::Dropped { reason, fault });
             }
             // Each row shows whether it has a body.
-            Event::Omit(Omitted::Bodies) => {}
-            Event::Omit(omitted) => {
+            MessageEvent::Omit(Omitted::Bodies) => {}
+            MessageEvent::Omit(omitted) => {
                 self.messages.omissions.messages = Some((record.time, *omitted));
             }
         }
@@ -236,13 +236,12 @@ fn parse_header(body: &[u8]) -> Option<Header<'_>> {
     serde_json::from_str(str::from_utf8(body).ok()?).ok()
 }
 
-/// Returns the role of an endpoint that is not a node. The protocol names clients `c1`, `c2`, ….
+/// Returns the role of an endpoint that is not a node.
 pub(super) fn role(name: &str) -> Role {
-    let is_client = name.strip_prefix('c').is_some_and(|digits| {
-        !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit())
-    });
-    if is_client {
+    if NodeId::is_client(name) {
         Role::Client
+    } else if NodeId::server_of(name).is_some() {
+        Role::Adapter
     } else if services::all().iter().any(|service| service.name() == name) {
         Role::Service
     } else {

@@ -79,6 +79,8 @@ pub enum Role {
     Service,
     /// A client.
     Client,
+    /// The adapter of a server.
+    Adapter,
     /// An id that belongs to no endpoint. Messages to it are dropped.
     Unknown,
 }

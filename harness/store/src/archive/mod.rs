@@ -159,7 +159,7 @@ impl Archive {
         }
     }
 
-    /// Returns `true` if `name` is one of the run's nodes, or is the name of a client or service.
+    /// Returns `true` if `name` is one of the run's nodes, or is the name of a client, an adapter or a service.
     #[must_use]
     pub fn is_endpoint(&self, name: &str) -> bool {
         let is_node = self.report.nodes().iter().any(|node| node == name);

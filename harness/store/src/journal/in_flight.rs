@@ -4,7 +4,7 @@ use std::collections::hash_map::Entry;
 
 use rustc_hash::FxHashMap;
 
-use super::{Event, Record};
+use super::{MessageEvent, Record};
 
 /// A map from the id of each in-flight message to caller-defined state.
 ///
@@ -44,10 +44,10 @@ impl<T> InFlight<T> {
             return None;
         };
         match record.event {
-            Event::Send(_) => {}
-            Event::Duplicate { .. } => entry.get_mut().count += 1,
-            Event::Deliver(_) | Event::Drop { .. } => entry.get_mut().count -= 1,
-            Event::Omit(_) => return None,
+            MessageEvent::Send(_) => {}
+            MessageEvent::Duplicate { .. } => entry.get_mut().count += 1,
+            MessageEvent::Deliver(_) | MessageEvent::Drop { .. } => entry.get_mut().count -= 1,
+            MessageEvent::Omit(_) => return None,
         }
         if entry.get().count > 0 {
             return Some(&mut entry.into_mut().message);

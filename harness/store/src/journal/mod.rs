@@ -15,7 +15,7 @@ mod in_flight;
 use std::io::{self, BufRead};
 
 pub use in_flight::InFlight;
-pub use swelkie_engine::journal::{Event, Record, SentMessage};
+pub use swelkie_engine::journal::{MessageEvent, Record, SentMessage};
 
 /// A reader that yields the lines of a journal.
 pub struct Lines<R> {

@@ -12,7 +12,7 @@ use swelkie_protocol::Time;
 
 use super::files::{create_dirs, create_file, path_error};
 use super::run_path::RunPath;
-use crate::journal::{Event, Record};
+use crate::journal::{MessageEvent, Record};
 use crate::layout::{EVENTS, HISTORY, MESSAGES};
 use crate::regular_file;
 
@@ -94,7 +94,7 @@ impl Streams {
         let record = Record {
             time: now.nanos(),
             id: 0,
-            event: Event::Omit(Omitted::Everything),
+            event: MessageEvent::Omit(Omitted::Everything),
         };
         let mut line = Vec::new();
         record.write(&mut line);

@@ -8,7 +8,7 @@ use swelkie_engine::journal::{EventRecord, HistoryRecord, LoggedEvent};
 use swelkie_protocol::{Header, Time};
 
 use super::{Event, EventKind, Message};
-use crate::journal::{self, InFlight, Lines, Record, SentMessage};
+use crate::journal::{InFlight, Lines, MessageEvent, Record, SentMessage};
 use crate::layout::{EVENTS, HISTORY, MESSAGES, READ_BUFFER_SIZE};
 use crate::regular_file;
 
@@ -164,22 +164,22 @@ fn parse_message_line(line: &[u8], in_flight: &mut InFlight<Arc<Message>>) -> Op
     let tracked = in_flight.update(&record).cloned();
 
     let kind = match record.event {
-        journal::Event::Send(sent) => {
+        MessageEvent::Send(sent) => {
             let message = new_message(record.id, Some(time), sent);
             in_flight.send(record.id, Arc::clone(&message));
             EventKind::Send(message)
         }
-        journal::Event::Duplicate { fault } => EventKind::Duplicate {
+        MessageEvent::Duplicate { fault } => EventKind::Duplicate {
             message: tracked?,
             fault: fault.map(String::from),
         },
-        journal::Event::Deliver(None) => EventKind::Deliver(tracked?),
+        MessageEvent::Deliver(None) => EventKind::Deliver(tracked?),
         // Past the size limit, a first delivery has the body that its send lacks.
-        journal::Event::Deliver(Some(delivered)) => {
+        MessageEvent::Deliver(Some(delivered)) => {
             let sent = tracked.and_then(|message| message.sent);
             EventKind::Deliver(new_message(record.id, sent, delivered))
         }
-        journal::Event::Drop {
+        MessageEvent::Drop {
             reason,
             fault,
             endpoints,
@@ -191,7 +191,7 @@ fn parse_message_line(line: &[u8], in_flight: &mut InFlight<Arc<Message>>) -> Op
             reason,
             fault: fault.map(String::from),
         },
-        journal::Event::Omit(omitted) => EventKind::Omit(omitted),
+        MessageEvent::Omit(omitted) => EventKind::Omit(omitted),
     };
     Some(Event { time, kind })
 }

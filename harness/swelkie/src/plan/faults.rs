@@ -1,11 +1,13 @@
 //! Reads the fault schedule of a run, and draws its random faults.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 
+use itertools::Itertools as _;
 use swelkie_engine::Interface;
 use swelkie_faults::{FaultKind, Nemesis, NemesisError, Participants, RandomOptions, ScheduleSpec};
 use swelkie_protocol::diagnostic::Diagnostic;
-use swelkie_spec::{Faults, Key, RunSpec};
+use swelkie_spec::{Faults, Key, Role, RunSpec};
 
 use crate::error::UsageError;
 
@@ -23,16 +25,21 @@ impl ResolvedFaults {
         let schedule = read_schedule(spec)?;
         let random = random_options(spec)?;
         let seed = spec.seed().child("faults");
-        let mut plan = swelkie_faults::resolve_with(&schedule, &random, &cluster, seed)
-            .map_err(UsageError::Schedule)?;
+        let mut plan =
+            swelkie_faults::resolve_with(&schedule, &random, &cluster, &roles(spec), seed)
+                .map_err(UsageError::Schedule)?;
         check_supported(spec, &plan)?;
         let mut faults = plan.schedule.faults.iter();
-        if spec.interface() == Interface::None
+        let mut interfaces = cluster
+            .nodes
+            .iter()
+            .map(|node| spec.interface(node.as_str()));
+        if interfaces.all(|interface| interface == Interface::None)
             && faults.any(|fault| fault.scope.action == FaultKind::Operator)
         {
             return Err(UsageError::invalid(
                 Key::Server,
-                "an operator's requests reach a server through a client adapter; pass one with --bin",
+                "an operator's requests reach a server through an adapter; pass one with --bin",
             ));
         }
 
@@ -91,6 +98,21 @@ pub(crate) fn read_schedule(spec: &RunSpec) -> Result<Cow<'_, ScheduleSpec>, Usa
             Ok(Cow::Owned(schedule))
         }
     }
+}
+
+/// Returns the indices of the nodes of each role.
+fn roles(spec: &RunSpec) -> BTreeMap<String, Vec<usize>> {
+    let nodes = spec.nodes();
+    let members = |role: &Role| {
+        nodes
+            .iter()
+            .positions(|node| role.nodes.contains(node))
+            .collect()
+    };
+    let roles = spec.roles().iter();
+    roles
+        .map(|role| (role.name.clone(), members(role)))
+        .collect()
 }
 
 fn random_options(spec: &RunSpec) -> Result<RandomOptions, UsageError> {

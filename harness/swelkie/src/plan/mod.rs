@@ -7,9 +7,11 @@ mod faults;
 mod labels;
 mod operations;
 mod programs;
+mod roles;
 mod timeouts;
 mod validate;
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use swelkie_analysis::check::{Requirements, Strictness};
@@ -52,8 +54,8 @@ pub(crate) struct Resolved {
     pub spec: RunSpec,
     pub harness: Harness,
     pub nodes: Nodes,
-    /// The command of each node's adapter, if the nodes have adapters.
-    pub adapters: Vec<NodeCommand>,
+    /// The command of each adapter, by the index of its node.
+    pub adapters: BTreeMap<usize, NodeCommand>,
     pub client: Option<NodeCommand>,
     pub checker: Option<Checker>,
     pub faults: ResolvedFaults,
@@ -212,7 +214,7 @@ impl Resolved {
         let spec = &self.spec;
         let nodes = &self.faults.cluster.nodes;
         Config {
-            nodes: nodes.clone(),
+            nodes: spec.node_configs(),
             concurrency: spec.clients(),
             client_programs: spec.client.is_some(),
             topology: self.topology.as_ref().map(|topology| topology.body(nodes)),
@@ -293,7 +295,7 @@ fn warnings(spec: &RunSpec, faults: &ResolvedFaults, timeouts: &Timeouts) -> Vec
             );
             Warning::new(WarningKind::Option, text).about(name.display())
         });
-    let lacks_minority = spec.engine_options().majority_phase && faults.cluster.nodes.len() < 3;
+    let lacks_minority = spec.engine_options().majority_phase && spec.frontends().len() < 3;
     let about_majority = lacks_minority.then(|| {
         let text = "--availability majority has no effect with fewer than three nodes";
         Warning::new(WarningKind::Option, text).about(Key::Availability.name())

@@ -1,5 +1,6 @@
 //! Checks the operations that a schedule lists against the workload and the clients.
 
+use itertools::Itertools as _;
 use swelkie_checkers::{ValueTable, canonical};
 use swelkie_faults::ScheduledOperation;
 use swelkie_protocol::diagnostic::Diagnostic;
@@ -18,6 +19,10 @@ pub(super) fn validate(
     mut workload: Box<dyn Workload>,
 ) -> Result<(), UsageError> {
     let nodes = spec.nodes();
+    let frontends: Vec<usize> = nodes
+        .iter()
+        .positions(|node| spec.is_frontend(node))
+        .collect();
     let slots = spec.clients();
     let mut values = ValueTable::default();
     let mut rng = spec.seed().rng();
@@ -28,8 +33,15 @@ pub(super) fn validate(
             let reason = "with --client, the program chooses the operations";
             return Err(invalid(operation, node, reason));
         }
-        // Clients are assigned to the nodes in turn.
-        if operation.node >= slots {
+        // Clients are assigned to the frontends in turn.
+        let Ok(slot) = frontends.binary_search(&operation.node) else {
+            return Err(invalid(
+                operation,
+                node,
+                "the node is not among the --frontends",
+            ));
+        };
+        if slot >= slots {
             let reason = "the node has no client, so raise --concurrency";
             return Err(invalid(operation, node, reason));
         }
@@ -38,9 +50,9 @@ pub(super) fn validate(
             .map_err(|error| invalid(operation, node, &format!("`value` is not JSON: {error}")))?;
         let mut context = GeneratorContext {
             process: 0,
-            slot: operation.node,
+            slot,
             node: operation.node,
-            nodes: nodes.len(),
+            frontends: &frontends,
             slots,
             values: &mut values,
             rng: &mut rng,

@@ -1,5 +1,6 @@
 //! Finds the programs of a run: the nodes, the clients and the checker.
 
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
@@ -92,7 +93,7 @@ pub fn node_command(
     node: &str,
     harness: &Harness,
 ) -> Result<NodeCommand, UsageError> {
-    let command = match &spec.server {
+    let command = match spec.path_for(spec.server(), node) {
         None => bin_command(spec, node, harness)?,
         // Arguments and a wrapper belong to `--bin`, if there is one.
         Some(server) if spec.bin().is_empty() => {
@@ -107,29 +108,29 @@ pub fn node_command(
         },
     };
     Ok(NodeCommand {
-        initial_data: initial_data(spec)?,
+        initial_data: initial_data(spec, node)?,
         ..command
     })
 }
 
-/// Resolves the command of each node's adapter, if the nodes have adapters.
+/// Resolves the command of each adapter, by the index of its node.
 pub(super) fn adapters(
     spec: &RunSpec,
     names: &[NodeId],
     harness: &Harness,
-) -> Result<Vec<NodeCommand>, UsageError> {
-    if spec.interface() != Interface::Adapters {
-        return Ok(Vec::new());
+) -> Result<BTreeMap<usize, NodeCommand>, UsageError> {
+    let mut adapters = BTreeMap::new();
+    for (node, name) in names.iter().map(NodeId::as_str).enumerate() {
+        if spec.interface(name) == Interface::Adapter {
+            adapters.insert(node, bin_command(spec, name, harness)?);
+        }
     }
-    names
-        .iter()
-        .map(|name| bin_command(spec, name.as_str(), harness))
-        .collect()
+    Ok(adapters)
 }
 
-/// Resolves the directory of `--initial-data`.
-fn initial_data(spec: &RunSpec) -> Result<Option<PathBuf>, UsageError> {
-    let Some(path) = &spec.initial_data else {
+/// Resolves the directory of `--initial-data` for `node`.
+fn initial_data(spec: &RunSpec, node: &str) -> Result<Option<PathBuf>, UsageError> {
+    let Some(path) = spec.path_for(spec.initial_data(), node) else {
         return Ok(None);
     };
     let directory = path
@@ -186,9 +187,12 @@ fn find_outside_link(root: &Path, directory: &Path) -> Option<PathBuf> {
 }
 
 fn bin_command(spec: &RunSpec, node: &str, harness: &Harness) -> Result<NodeCommand, UsageError> {
-    match spec.program_of(node) {
+    match spec.path_for(spec.bin(), node) {
         Some(name) => program_command(Key::Bin, name, spec, harness),
-        None => Err(UsageError::NoProgram(node.to_owned())),
+        None => Err(UsageError::NoProgram {
+            key: Key::Bin,
+            node: node.to_owned(),
+        }),
     }
 }
 

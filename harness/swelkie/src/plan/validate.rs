@@ -4,10 +4,12 @@ use std::collections::BTreeSet;
 
 use swelkie_engine::{Rate, services};
 use swelkie_network::LatencyShape;
+use swelkie_protocol::NodeId;
 use swelkie_protocol::text::excerpt;
 use swelkie_spec::{Key, ModelName, RunSpec};
 use swelkie_workloads::registry;
 
+use super::roles;
 use crate::error::UsageError;
 use crate::harness::Harness;
 
@@ -29,9 +31,10 @@ pub(super) fn validate(spec: &RunSpec, harness: &Harness) -> Result<(), UsageErr
     }
 
     let nodes = spec.nodes();
-    check_target(spec, &nodes, harness)?;
+    check_target(spec, harness)?;
     check_server(spec)?;
     check_spares(spec, nodes.len())?;
+    roles::validate(spec, &nodes)?;
     check_workload(spec)?;
     check_latency_parameters(spec)?;
     check_operations(spec, harness.max_operations)?;
@@ -41,12 +44,11 @@ pub(super) fn validate(spec: &RunSpec, harness: &Harness) -> Result<(), UsageErr
     check_node_names(&nodes)
 }
 
-fn check_target(spec: &RunSpec, nodes: &[String], harness: &Harness) -> Result<(), UsageError> {
+fn check_target(spec: &RunSpec, harness: &Harness) -> Result<(), UsageError> {
     match (&spec.builtin, spec.bin()) {
         (Some(node), []) => check_builtin_options(spec, node, harness),
         (Some(_), _) => Err(UsageError::ProgramWithBuiltin),
-        (None, []) if spec.server.is_some() => Ok(()),
-        (None, []) => {
+        (None, []) if spec.server().is_empty() => {
             // Every node can run without operations, so `none` would suggest nothing in particular.
             let workload = if spec.has_workload() {
                 spec.workload()
@@ -57,13 +59,13 @@ fn check_target(spec: &RunSpec, nodes: &[String], harness: &Harness) -> Result<(
                 workload: workload.to_owned(),
             })
         }
-        (None, _) => check_programs(spec, nodes),
+        (None, _) => Ok(()),
     }
 }
 
-/// Checks that servers have a simulated network, and adapters if they get requests.
+/// Checks that servers have a simulated network.
 fn check_server(spec: &RunSpec) -> Result<(), UsageError> {
-    let Some(server) = &spec.server else {
+    let Some(server) = spec.server().first() else {
         return Ok(());
     };
     let reason = if spec.builtin.is_some() {
@@ -72,14 +74,12 @@ fn check_server(spec: &RunSpec) -> Result<(), UsageError> {
         "servers and clients have their own hosts only in simulation; add --sim"
     } else if spec.host_network() {
         "servers and clients need their own hosts; remove --host-network"
-    } else if spec.bin().is_empty() && spec.has_operations() {
-        "requests reach a server through a client adapter; pass one with --bin, or use -w none"
     } else {
         return Ok(());
     };
     Err(UsageError::invalid_value(
         Key::Server,
-        server.display(),
+        server.to_argument().display(),
         reason,
     ))
 }
@@ -102,7 +102,7 @@ fn check_builtin_options(spec: &RunSpec, node: &str, harness: &Harness) -> Resul
         Key::Env
     } else if spec.cwd.is_some() {
         Key::Cwd
-    } else if spec.initial_data.is_some() {
+    } else if !spec.initial_data().is_empty() {
         Key::InitialData
     } else if spec.home() {
         Key::Home
@@ -118,35 +118,6 @@ fn check_builtin_options(spec: &RunSpec, node: &str, harness: &Harness) -> Resul
         node: node.to_owned(),
         program: harness.program_name(),
     })
-}
-
-/// Checks that each node has exactly one program, and that each program has a node.
-fn check_programs(spec: &RunSpec, nodes: &[String]) -> Result<(), UsageError> {
-    let programs = spec.bin();
-    for (index, program) in programs.iter().enumerate() {
-        let mut earlier = programs[..index].iter();
-        if let Some(first) = earlier.find(|first| first.node == program.node) {
-            return Err(UsageError::TwoPrograms {
-                node: program.node.clone(),
-                first: first.path.clone(),
-                second: program.path.clone(),
-            });
-        }
-        if let Some(node) = &program.node
-            && !nodes.contains(node)
-        {
-            return Err(UsageError::UnknownNode {
-                name: excerpt(node.as_bytes(), 40),
-                program: program.path.clone(),
-                nodes: nodes.to_vec(),
-            });
-        }
-    }
-
-    match nodes.iter().find(|node| spec.program_of(node).is_none()) {
-        Some(node) => Err(UsageError::NoProgram(node.clone())),
-        None => Ok(()),
-    }
 }
 
 fn check_workload(spec: &RunSpec) -> Result<(), UsageError> {
@@ -287,11 +258,9 @@ fn check_simulation_options(spec: &RunSpec) -> Result<(), UsageError> {
 }
 
 fn check_node_names(nodes: &[String]) -> Result<(), UsageError> {
-    let services = services::all();
-    let services: Vec<&str> = services.iter().map(|service| service.name()).collect();
     let mut seen = BTreeSet::new();
     for name in nodes {
-        if let Some(reason) = name_problem(name, &services) {
+        if let Some(reason) = name_problem(name) {
             let name = excerpt(name.as_bytes(), 70);
             return Err(UsageError::InvalidNodeName { name, reason });
         }
@@ -303,24 +272,23 @@ fn check_node_names(nodes: &[String]) -> Result<(), UsageError> {
 }
 
 /// Returns the reason why `name` is unsafe in file names, JSON or TOML, or could be confused with
-/// the name of a client or a service.
-fn name_problem(name: &str, services: &[&str]) -> Option<&'static str> {
+/// the name of a client, an adapter or a service.
+pub(super) fn name_problem(name: &str) -> Option<&'static str> {
     let is_well_formed = (1..=MAX_NAME_LENGTH).contains(&name.len())
         && !name.starts_with('.')
         && name
             .bytes()
             .all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
-    let is_client = name
-        .strip_prefix('c')
-        .is_some_and(|rest| !rest.is_empty() && rest.bytes().all(|byte| byte.is_ascii_digit()));
 
     if !is_well_formed {
         Some("expected 1 to 64 letters, digits, `-`, `_` or `.`, not starting with a dot")
-    } else if is_client {
+    } else if NodeId::is_client(name) {
         Some("`c` followed by a number is reserved for clients")
+    } else if NodeId::server_of(name).is_some() {
+        Some("this ending is reserved for adapters")
     } else if matches!(name, "nodes" | "services" | "clients") {
         Some("this word is reserved in fault schedules")
-    } else if services.contains(&name) {
+    } else if services::all().iter().any(|service| service.name() == name) {
         Some("a service has this name")
     } else {
         None

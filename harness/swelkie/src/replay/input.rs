@@ -11,8 +11,8 @@
 
 use std::io::{self, BufRead};
 
-use swelkie_protocol::{Header, Time};
-use swelkie_store::journal::{Event, InFlight, Lines, Record, SentMessage};
+use swelkie_protocol::{Header, NodeId, Time};
+use swelkie_store::journal::{InFlight, Lines, MessageEvent, Record, SentMessage};
 
 /// A line that was written to a node's stdin.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -109,11 +109,11 @@ impl InputReader<'_> {
     fn record(&mut self, record: &Record) {
         match &record.event {
             // Socket traffic does not pass through stdin and stdout.
-            Event::Send(message) if message.is_segment => {}
-            Event::Send(message) => self.on_send(record, message),
-            Event::Omit(_) => self.recording.omitted = true,
-            Event::Deliver(_) => self.on_deliver(record),
-            Event::Duplicate { .. } | Event::Drop { .. } => {
+            MessageEvent::Send(message) if message.is_segment => {}
+            MessageEvent::Send(message) => self.on_send(record, message),
+            MessageEvent::Omit(_) => self.recording.omitted = true,
+            MessageEvent::Deliver(_) => self.on_deliver(record),
+            MessageEvent::Duplicate { .. } | MessageEvent::Drop { .. } => {
                 self.in_flight.update(record);
             }
         }
@@ -158,15 +158,9 @@ impl InputReader<'_> {
     }
 }
 
-/// Returns `true` for an `init` from a client, whose name is `c` followed by a number.
+/// Returns `true` for an `init` from a client.
 fn starts_incarnation(message: &SentMessage) -> bool {
-    is_client(&message.src) && message.body.is_some_and(is_init)
-}
-
-fn is_client(name: &str) -> bool {
-    name.strip_prefix('c').is_some_and(|number| {
-        !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit())
-    })
+    NodeId::is_client(&message.src) && message.body.is_some_and(is_init)
 }
 
 fn is_init(body: &[u8]) -> bool {

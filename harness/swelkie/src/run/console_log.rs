@@ -6,7 +6,7 @@ use swelkie_engine::journal::{Activity, Batch, EventRecord, LoggedEvent, Process
 use swelkie_protocol::Time;
 use swelkie_protocol::text::excerpt;
 use swelkie_spec::RunSpec;
-use swelkie_store::journal::{Event, InFlight, Record, SentMessage};
+use swelkie_store::journal::{InFlight, MessageEvent, Record, SentMessage};
 
 /// The length at which bodies and destinations are truncated.
 const MAX_LENGTH: usize = 1000;
@@ -87,8 +87,8 @@ impl ConsoleLog {
     /// Updates the messages in flight. Returns the log line for `record`, if it has one.
     fn observe(&mut self, record: &Record) -> Option<String> {
         match &record.event {
-            Event::Send(message) if !self.includes(&message.src) => None,
-            Event::Send(message) => {
+            MessageEvent::Send(message) if !self.includes(&message.src) => None,
+            MessageEvent::Send(message) => {
                 let text = format_message(record.id, message);
                 let line = self.logs_sends.then(|| format!("send {text}"));
                 if self.logs_deliveries {
@@ -96,7 +96,7 @@ impl ConsoleLog {
                 }
                 line
             }
-            Event::Deliver(message) if self.logs_deliveries => {
+            MessageEvent::Deliver(message) if self.logs_deliveries => {
                 let text = match self.in_flight.update(record) {
                     Some(text) => text.clone(),
                     // Without a record of the send, only the delivery can describe the message.
@@ -105,8 +105,10 @@ impl ConsoleLog {
                 };
                 Some(format!("recv {text}"))
             }
-            Event::Omit(omission) => Some(format!("from now on, {omission}")),
-            Event::Deliver(_) | Event::Duplicate { .. } | Event::Drop { .. } => {
+            MessageEvent::Omit(omission) => Some(format!("from now on, {omission}")),
+            MessageEvent::Deliver(_)
+            | MessageEvent::Duplicate { .. }
+            | MessageEvent::Drop { .. } => {
                 self.in_flight.update(record);
                 None
             }

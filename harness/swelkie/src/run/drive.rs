@@ -8,7 +8,7 @@ use swelkie_drivers::programs::{self, Hooks, NodeSettings, ProgramSettings};
 use swelkie_drivers::sim::{Limits, Simulation};
 use swelkie_drivers::trace::Trace;
 use swelkie_drivers::{live, traced};
-use swelkie_engine::{Config, Engine, EventCount, FinishedRun, Input, LoggedPanic};
+use swelkie_engine::{Config, Engine, EventCount, FinishedRun, Input, LoggedPanic, ProcessKind};
 use swelkie_nodes::registry::ParsedSpec;
 use swelkie_store::report::{MergedTrace, VirtualTime};
 use swelkie_store::report::{Warning, WarningKind};
@@ -135,18 +135,21 @@ fn run_processes(
     nodes: &[NodeSettings],
     recorder: &mut Recorder,
 ) -> Result<DriverReport, RunError> {
-    let mut processes = nodes.to_vec();
-    for (name, command) in engine.adapters().zip(&resolved.adapters) {
+    let directory = engine.directory();
+    let mut processes = Vec::new();
+    for (process, kind) in directory.processes() {
+        let command = match kind {
+            ProcessKind::Node(node) | ProcessKind::Server(node) => &nodes[node].command,
+            ProcessKind::Adapter(node) => &resolved.adapters[&node],
+            ProcessKind::Client(_) => resolved
+                .client
+                .as_ref()
+                .expect("the run has a client program"),
+        };
         processes.push(NodeSettings {
-            name: name.clone(),
+            name: directory.process_name(process).clone(),
             command: command.clone(),
         });
-    }
-    if let Some(command) = &resolved.client {
-        processes.extend(engine.client_programs().map(|name| NodeSettings {
-            name: name.clone(),
-            command: command.clone(),
-        }));
     }
 
     if let Some(directory) = recorder.store.directory() {

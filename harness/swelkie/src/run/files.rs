@@ -226,7 +226,7 @@ fn host_inputs(resolved: &Resolved) -> Option<HostInputs> {
     for command in nodes
         .iter()
         .map(|node| &node.command)
-        .chain(&resolved.adapters)
+        .chain(resolved.adapters.values())
         .chain(&resolved.client)
     {
         words.insert(&command.program);
@@ -236,10 +236,14 @@ fn host_inputs(resolved: &Resolved) -> Option<HostInputs> {
         .into_iter()
         .filter_map(|path| Some((path.to_string_lossy().into_owned(), file_version(path)?)))
         .collect();
-    if let Some(directory) = &nodes[0].command.initial_data
-        && let Some(version) = tree_version(directory)
-    {
-        files.insert(directory.to_string_lossy().into_owned(), version);
+    let initial_data: BTreeSet<&Path> = nodes
+        .iter()
+        .filter_map(|node| node.command.initial_data.as_deref())
+        .collect();
+    for directory in initial_data {
+        if let Some(version) = tree_version(directory) {
+            files.insert(directory.to_string_lossy().into_owned(), version);
+        }
     }
 
     Some(HostInputs {

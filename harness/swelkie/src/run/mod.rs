@@ -115,7 +115,7 @@ fn record_execution(report: &mut Report, resolved: &Resolved, execution: Executi
     // Nodes reach each other's sockets only in a simulation.
     let mut anomalies = report.anomalies.iter();
     if anomalies.any(|anomaly| anomaly.kind == AnomalyKind::SimulatorLimit)
-        && !outcome.sockets.has_servers()
+        && !outcome.sockets.needs_hosts()
     {
         report.run.live_command = Some(resolved.harness.live_command(&report.spec));
     }

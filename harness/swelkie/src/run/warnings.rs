@@ -5,7 +5,7 @@ use std::path::Path;
 
 use swelkie_checkers::Phase;
 use swelkie_drivers::programs::resolve_argument;
-use swelkie_engine::{EndReason, FinishedRun};
+use swelkie_engine::{EndReason, Exit, FinishedRun};
 use swelkie_protocol::text::{counted, short};
 use swelkie_protocol::units::exact_duration;
 use swelkie_spec::{Key, RunSpec};
@@ -78,7 +78,12 @@ pub(super) fn relative_path(outcome: &FinishedRun, spec: &RunSpec) -> Option<War
 /// Returns a reminder of the nodes' environment if a simulated program failed to start.
 pub(super) fn environment(outcome: &FinishedRun, spec: &RunSpec) -> Option<Warning> {
     let has_failed = matches!(outcome.end_reason, EndReason::StartFailed { .. });
-    if !has_failed || !spec.sim() || spec.builtin.is_some() {
+    // A program that lacks a variable does not exit with status 0.
+    let has_succeeded = outcome
+        .exits
+        .iter()
+        .any(|exit| exit.report.status == Exit::Code(0));
+    if !has_failed || has_succeeded || !spec.sim() || spec.builtin.is_some() {
         return None;
     }
     let text = "a simulated node does not inherit the environment, apart from variables like PATH and \

@@ -31,7 +31,7 @@ fn run_counter(
     options.rate = Some(Rate::PerSecond(20.0));
     options.latency = Some(Duration::from_millis(2));
     let plan = crate::Plan::new(&options).unwrap();
-    let names = plan.config.nodes.clone();
+    let names = plan.config.node_names();
     let mut engine = Engine::new(plan.config);
     let simulation = Simulation::new(
         &mut engine,

@@ -73,7 +73,7 @@ fn run(
     options.set_latency(latency);
     configure(&mut options);
     let plan: Plan = crate::Plan::new(&options).unwrap();
-    let names = plan.config.nodes.clone();
+    let names = plan.config.node_names();
     let mut engine = Engine::new(plan.config);
     let mut make_node = |_: usize| node();
     let limits = Limits::default();

@@ -1,4 +1,4 @@
-//! Serde adapters that put the name of a struct or enum variant in a `type` field.
+//! Serde wrappers that put the name of a struct or enum variant in a `type` field.
 //!
 //! `#[serde(tag = "type")]` has the same format, but it deserializes through a buffer that does not
 //! support `RawValue` and rounds integers beyond 64 bits. [`from_str`] reads the text twice

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::io::{self, BufRead};
 
 use swelkie_checkers::{Anomaly, History, Nanos, Verdict};
-use swelkie_store::journal::{Event, InFlight, Lines, Record, SentMessage};
+use swelkie_store::journal::{InFlight, Lines, MessageEvent, Record, SentMessage};
 use swelkie_store::report::Cause;
 
 use blocked::{PendingRequest, WaitTracker};
@@ -61,14 +61,14 @@ impl RequestAnalysis {
                 continue;
             };
             match &record.event {
-                Event::Send(message) => reader.on_send(record.time, record.id, message),
-                Event::Deliver(_) => reader.on_deliver(&record),
-                Event::Drop { fault, .. } => reader.on_drop(&record, fault.as_deref()),
-                Event::Duplicate { .. } => {
+                MessageEvent::Send(message) => reader.on_send(record.time, record.id, message),
+                MessageEvent::Deliver(_) => reader.on_deliver(&record),
+                MessageEvent::Drop { fault, .. } => reader.on_drop(&record, fault.as_deref()),
+                MessageEvent::Duplicate { .. } => {
                     reader.in_flight.update(&record);
                 }
                 // An incomplete journal proves nothing.
-                Event::Omit(_) => return Ok(RequestAnalysis::default()),
+                MessageEvent::Omit(_) => return Ok(RequestAnalysis::default()),
             }
         }
 

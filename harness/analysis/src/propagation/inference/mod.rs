@@ -35,7 +35,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufRead};
 
 use swelkie_checkers::ValueId;
-use swelkie_store::journal::{Event, InFlight, Record, SentMessage};
+use swelkie_store::journal::{InFlight, MessageEvent, Record, SentMessage};
 
 use super::bodies;
 use super::endpoints::{EndpointKind, Endpoints};
@@ -98,7 +98,7 @@ enum PendingMessage {
 
 impl InferencePass<'_> {
     fn on_record(&mut self, record: &Record) {
-        if let Event::Send(message) = &record.event {
+        if let MessageEvent::Send(message) = &record.event {
             if let Some(pending) = self.on_send(message) {
                 self.in_flight.send(record.id, pending);
             }
@@ -106,7 +106,7 @@ impl InferencePass<'_> {
         }
 
         let pending = self.in_flight.update(record);
-        if let (Event::Deliver(_), Some(pending)) = (&record.event, pending) {
+        if let (MessageEvent::Deliver(_), Some(pending)) = (&record.event, pending) {
             match pending {
                 PendingMessage::Request { dest, values } => self.learner.on_request(*dest, values),
                 PendingMessage::FromPeer { dest, candidates } => {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use swelkie_engine::{Input, Output};
+use swelkie_engine::{IncarnationId, Input, ProcessId, ProcessInput};
 use swelkie_protocol::Time;
 
 use super::script::*;
@@ -16,7 +16,13 @@ fn flood() -> String {
 
 /// Starts the next of `count` nodes whenever a node has started.
 fn start_all(engine: &mut Engine, input: &Input, count: usize) {
-    if let Input::Started { node, .. } = input
+    if let Input::Process(
+        IncarnationId {
+            process: ProcessId(node),
+            ..
+        },
+        ProcessInput::Started,
+    ) = input
         && node + 1 < count
     {
         engine.start(node + 1, 0);
@@ -32,7 +38,9 @@ fn throttles_sender_until_queue_limit() {
     let rule = |engine: &mut Engine, _: Time, input: &Input| {
         start_all(engine, input, 2);
         match input {
-            Input::Line { node: 0, line, .. } => engine.deliver(1, "n0", &body(line)),
+            Input::Process(id, ProcessInput::Line(line)) if id.process == ProcessId(0) => {
+                engine.deliver(1, "n0", &body(line))
+            }
             Input::Overload { .. } => engine.finish(),
             _ => {}
         }
@@ -66,8 +74,12 @@ fn slow_reader_receives_every_message() {
     let rule = |engine: &mut Engine, _: Time, input: &Input| {
         start_all(engine, input, 2);
         match input {
-            Input::Line { node: 0, line, .. } => engine.deliver(1, "n0", &body(line)),
-            Input::Line { node: 1, .. } => engine.finish(),
+            Input::Process(id, ProcessInput::Line(line)) if id.process == ProcessId(0) => {
+                engine.deliver(1, "n0", &body(line))
+            }
+            Input::Process(id, ProcessInput::Line(_)) if id.process == ProcessId(1) => {
+                engine.finish()
+            }
             _ => {}
         }
     };
@@ -98,13 +110,14 @@ sys.stdin.buffer.read()
     let rule = |engine: &mut Engine, _: Time, input: &Input| {
         start_all(engine, input, 2);
         match input {
-            Input::Line { line, .. } if line.starts_with(b"{\"done\"") => {
+            Input::Process(_, ProcessInput::Line(line)) if line.starts_with(b"{\"done\"") => {
                 done += 1;
                 if done == 2 {
                     engine.finish();
                 }
             }
-            Input::Line { node, line, .. } => {
+            Input::Process(id, ProcessInput::Line(line)) => {
+                let ProcessId(node) = id.process;
                 engine.deliver(1 - node, &format!("n{node}"), &body(line));
             }
             _ => {}
@@ -124,7 +137,10 @@ sys.stdin.buffer.read()
 fn throttled_node_may_pause_within_a_line() {
     let script = r"printf 'a\nhal'; sleep 0.3; echo f";
     let rule = |engine: &mut Engine, now: Time, input: &Input| {
-        assert!(!matches!(input, Input::PartialLine { .. }));
+        assert!(!matches!(
+            input,
+            Input::Process(_, ProcessInput::PartialLine { .. })
+        ));
         engine.in_flight = 2 * MIB;
         until_exit(engine, now, input);
     };
@@ -138,7 +154,7 @@ fn throttled_node_may_pause_within_a_line() {
 fn in_flight_bytes_count_toward_limits() {
     let mut read = 0;
     let rule = |engine: &mut Engine, now: Time, input: &Input| match input {
-        Input::Line { line, .. } => {
+        Input::Process(_, ProcessInput::Line(line)) => {
             read += line.len();
             engine.in_flight += line.len() as u64;
             engine.set_deadline(now + Duration::from_millis(50));
@@ -170,13 +186,17 @@ fn kill_discards_backlog() {
         start_all(engine, input, 2);
         engine.set_deadline(now + Duration::from_millis(100));
         match input {
-            Input::Line { node: 0, line, .. } => engine.deliver(1, "n0", &body(line)),
+            Input::Process(id, ProcessInput::Line(line)) if id.process == ProcessId(0) => {
+                engine.deliver(1, "n0", &body(line))
+            }
             Input::Overload { description } => panic!("{description}"),
-            Input::Exited {
-                node: 1,
-                incarnation,
-                ..
-            } => {
+            Input::Process(
+                IncarnationId {
+                    process: ProcessId(1),
+                    incarnation,
+                },
+                ProcessInput::Exited(_),
+            ) => {
                 if *incarnation == 2 {
                     return engine.finish();
                 }
@@ -185,10 +205,7 @@ fn kill_discards_backlog() {
             }
             Input::Deadline if !killed && now.nanos() > 1_000_000_000 => {
                 killed = true;
-                engine.push_output(Output::Kill {
-                    node: 1,
-                    power_loss: false,
-                });
+                engine.kill(1);
             }
             _ => {}
         }

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use swelkie_drivers::live;
 use swelkie_drivers::programs::Hooks;
-use swelkie_engine::Input;
+use swelkie_engine::{Input, ProcessId, ProcessInput};
 use swelkie_protocol::Time;
 
 use super::script::*;
@@ -40,7 +40,7 @@ fn harness_process() {
         }
     }
     let rule = |engine: &mut Engine, _: Time, input: &Input| match input {
-        Input::Line { line, .. } => {
+        Input::Process(_, ProcessInput::Line(line)) => {
             fs::write(dir.join("pids.new"), line).unwrap();
             fs::rename(dir.join("pids.new"), dir.join("pids")).unwrap();
         }
@@ -182,14 +182,14 @@ fn shutdown_kills_node_that_ignores_eof() {
     let outcome = run(
         vec![sh(&with_sessions_if_hardened(STUBBORN))],
         |engine, now, input| {
-            if let Input::Line { line, .. } = input {
+            if let Input::Process(_, ProcessInput::Line(line)) = input {
                 node_pids = pids(line);
                 finished = now;
                 engine.finish();
             }
         },
     );
-    assert_eq!(outcome.report.survivors, [0]);
+    assert_eq!(outcome.report.survivors, [ProcessId(0)]);
     assert!(outcome.report.finished >= finished);
     assert_exited(&node_pids);
 }
@@ -202,7 +202,7 @@ fn shutdown_returns_once_nodes_exit() {
         let settings = settings(vec![cat()], dir.path());
         let mut last = Time::ZERO;
         let mut finish = |engine: &mut Engine, _: Time, input: &Input| {
-            if let Input::Line { .. } = input {
+            if let Input::Process(_, ProcessInput::Line(_)) = input {
                 engine.finish();
             }
         };
@@ -213,7 +213,7 @@ fn shutdown_returns_once_nodes_exit() {
         };
         let hooks = Hooks { tick: &mut tick };
         let report = live::run(&mut core, &settings, hooks).unwrap();
-        assert_eq!(report.survivors, Vec::<usize>::new());
+        assert_eq!(report.survivors, []);
         last - report.finished
     });
     let shortest = shortest.min().unwrap();

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use swelkie_drivers::programs::NodeCommand;
-use swelkie_engine::{Input, Output};
+use swelkie_engine::{IncarnationId, Input, Output, ProcessId, ProcessInput};
 
 use super::script::*;
 use crate::common::with_sessions_if_hardened;
@@ -78,10 +78,7 @@ fn kill_discards_only_the_incomplete_line() {
     let script = "seq 1 5000; printf 'last\nhalf'; exec sleep 1000";
     let outcome = run(vec![sh(script)], |engine, now, input| {
         match input {
-            Input::Line { line, .. } if line == "1" => engine.push_output(Output::Kill {
-                node: 0,
-                power_loss: false,
-            }),
+            Input::Process(_, ProcessInput::Line(line)) if line == "1" => engine.kill(0),
             _ => {}
         }
         until_exit(engine, now, input);
@@ -110,15 +107,14 @@ fn sigterm_can_be_handled_or_escalated() {
     ] {
         let outcome = run(vec![sh(script)], |engine, now, input| {
             match input {
-                Input::Line { line, .. } if line == "ready" => {
-                    engine.push_output(Output::Terminate { node: 0 });
+                Input::Process(_, ProcessInput::Line(line)) if line == "ready" => {
+                    engine.push_output(Output::Terminate {
+                        process: ProcessId(0),
+                    });
                     engine.set_deadline(now + Duration::from_secs(2));
                 }
                 Input::Deadline if now.nanos() > 1_000_000_000 => {
-                    engine.push_output(Output::Kill {
-                        node: 0,
-                        power_loss: false,
-                    });
+                    engine.kill(0);
                 }
                 _ => {}
             }
@@ -137,21 +133,19 @@ fn sigterm_can_be_handled_or_escalated() {
 fn restart_follows_exit_and_keeps_data() {
     let script = "echo started >> stored; wc -l < stored; exec sleep 1000";
     let outcome = run(vec![sh(script)], |engine, _, input| {
-        let Input::Line { incarnation, .. } = input else {
+        let Input::Process(IncarnationId { incarnation, .. }, ProcessInput::Line(_)) = input else {
             return;
         };
         if *incarnation == 3 {
             return engine.finish();
         }
-        engine.push_output(Output::Kill {
-            node: 0,
-            power_loss: false,
-        });
-        let node = 0;
+        engine.kill(0);
         let incarnation = incarnation + 1;
         engine.push_output(Output::Start {
-            node,
-            incarnation,
+            id: IncarnationId {
+                process: ProcessId(0),
+                incarnation,
+            },
             wipe: incarnation == 2,
         });
     });
@@ -179,14 +173,18 @@ fn pause_and_resume_affect_descendants() {
         |engine, now, input| {
             engine.set_deadline(now + Duration::from_millis(5));
             match input {
-                Input::Line { line, .. } => {
+                Input::Process(_, ProcessInput::Line(line)) => {
                     tree = pids(line);
-                    engine.push_output(Output::Pause { node: 0 });
+                    engine.push_output(Output::Pause {
+                        process: ProcessId(0),
+                    });
                 }
                 _ if tree.is_empty() => {}
                 _ if !paused && tree.iter().all(|pid| process_state(*pid) == Some('T')) => {
                     paused = true;
-                    engine.push_output(Output::Resume { node: 0 });
+                    engine.push_output(Output::Resume {
+                        process: ProcessId(0),
+                    });
                 }
                 _ if paused && tree.iter().all(|pid| process_state(*pid) == Some('S')) => {
                     engine.finish();
@@ -204,12 +202,11 @@ fn paused_node_can_be_killed() {
     let outcome = run(
         vec![sh(&with_sessions_if_hardened(PROCESS_TREE))],
         |engine, now, input| {
-            if let Input::Line { .. } = input {
-                engine.push_output(Output::Pause { node: 0 });
-                engine.push_output(Output::Kill {
-                    node: 0,
-                    power_loss: false,
+            if let Input::Process(_, ProcessInput::Line(_)) = input {
+                engine.push_output(Output::Pause {
+                    process: ProcessId(0),
                 });
+                engine.kill(0);
             }
             until_exit(engine, now, input);
         },
@@ -228,14 +225,11 @@ fn kill_reaches_orphaned_descendants() {
         |engine, now, input| {
             engine.set_deadline(now + Duration::from_millis(5));
             match input {
-                Input::Line { line, .. } => {
+                Input::Process(_, ProcessInput::Line(line)) => {
                     tree = pids(line);
-                    engine.push_output(Output::Kill {
-                        node: 0,
-                        power_loss: false,
-                    });
+                    engine.kill(0);
                 }
-                Input::Exited { .. } => exited = true,
+                Input::Process(_, ProcessInput::Exited(_)) => exited = true,
                 // Check before the run ends, to show that the kill terminated them and not the
                 // shutdown.
                 _ if exited && tree.iter().all(|pid| has_exited(*pid)) => engine.finish(),
@@ -255,8 +249,8 @@ fn child_holding_stdout_is_killed() {
         |engine, now, input| {
             engine.set_deadline(now + Duration::from_millis(5));
             match input {
-                Input::Line { line, .. } => holder = pids(line)[0],
-                Input::Exited { .. } => exited = true,
+                Input::Process(_, ProcessInput::Line(line)) => holder = pids(line)[0],
+                Input::Process(_, ProcessInput::Exited(_)) => exited = true,
                 _ if exited && has_exited(holder) => engine.finish(),
                 _ => {}
             }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use swelkie_drivers::live;
 use swelkie_drivers::programs::{self, Hooks, NodeCommand};
-use swelkie_engine::{Input, Output};
+use swelkie_engine::{Input, ProcessInput};
 
 use super::script::*;
 
@@ -15,11 +15,13 @@ fn messages_round_trip_as_lines() {
         ..NodeCommand::default()
     };
     let outcome = run(vec![cat], |engine, _, input| match input {
-        Input::Started { .. } => {
+        Input::Process(_, ProcessInput::Started) => {
             engine.deliver(0, "c1", r#"{"type":"a", "n":1.00}"#);
             engine.deliver(0, "c\"2", "{}");
         }
-        Input::Line { line, .. } if line.starts_with(b"{\"id\":2") => engine.finish(),
+        Input::Process(_, ProcessInput::Line(line)) if line.starts_with(b"{\"id\":2") => {
+            engine.finish()
+        }
         _ => {}
     });
     let expected = [
@@ -28,7 +30,7 @@ fn messages_round_trip_as_lines() {
         r#"{"id":2,"src":"c\"2","dest":"n0","body":{}}"#,
     ];
     assert_eq!(outcome.events(), expected);
-    assert_eq!(outcome.report.survivors, Vec::<usize>::new());
+    assert_eq!(outcome.report.survivors, []);
 }
 
 #[test]
@@ -72,7 +74,7 @@ fn long_line_below_limit_is_intact() {
     let script = "head -c 20000000 /dev/zero | tr '\\0' x; echo";
     let mut length = 0;
     run(vec![sh(script)], |engine, now, input| {
-        if let Input::Line { line, .. } = input {
+        if let Input::Process(_, ProcessInput::Line(line)) = input {
             length = line.len();
         }
         until_exit(engine, now, input);
@@ -86,7 +88,7 @@ fn stalled_line_is_reported_once() {
     let mut reply_at = None;
     let node = sh("printf hal; read line; echo f");
     let outcome = run(vec![node], |engine, now, input| {
-        if let Input::PartialLine { len, .. } = input {
+        if let Input::Process(_, ProcessInput::PartialLine { len, .. }) = input {
             lengths.push(*len);
             engine.set_deadline(*reply_at.insert(now + Duration::from_millis(300)));
         } else if reply_at.take_if(|time| *time <= now).is_some() {
@@ -102,7 +104,7 @@ fn stalled_line_is_reported_once() {
 fn reports_closed_stdout_of_running_node() {
     let script = "echo a; printf half; exec >&-; read line; exit 4";
     let outcome = run(vec![sh(script)], |engine, now, input| {
-        if let Input::StdoutClosed { .. } = input {
+        if let Input::Process(_, ProcessInput::StdoutClosed) = input {
             engine.deliver(0, "c1", "{}");
         }
         until_exit(engine, now, input);
@@ -122,11 +124,8 @@ fn reports_closed_stdin_on_write() {
     let script = "exec <&-; echo ready; exec sleep 1000";
     let outcome = run(vec![sh(script)], |engine, now, input| {
         match input {
-            Input::Line { .. } => engine.deliver(0, "c1", "{}"),
-            Input::StdinClosed { .. } => engine.push_output(Output::Kill {
-                node: 0,
-                power_loss: false,
-            }),
+            Input::Process(_, ProcessInput::Line(_)) => engine.deliver(0, "c1", "{}"),
+            Input::Process(_, ProcessInput::StdinClosed) => engine.kill(0),
             _ => {}
         }
         until_exit(engine, now, input);
@@ -140,7 +139,7 @@ fn reports_closed_stdin_on_write() {
 #[test]
 fn write_after_exit_reports_only_exit() {
     let outcome = run(vec![sh("exit 0")], |engine, now, input| {
-        if let Input::Started { .. } = input {
+        if let Input::Process(_, ProcessInput::Started) = input {
             for _ in 0..1000 {
                 engine.deliver(0, "c1", "{}");
             }
@@ -160,9 +159,10 @@ fn stderr_reaches_log_and_excerpt() {
         tick: &mut |_, _| Ok(()),
     };
     live::run(&mut core, &settings, hooks).unwrap();
-    let Some((_, Input::Exited { stderr_tail, .. })) = core.engine.log.last() else {
+    let Some((_, Input::Process(_, ProcessInput::Exited(report)))) = core.engine.log.last() else {
         panic!("{:?}", core.engine.log);
     };
+    let stderr_tail = &report.stderr_tail;
     assert!(stderr_tail.starts_with("first\neee") && stderr_tail.ends_with("eeethe end"));
     let log = std::fs::read(dir.path().join("nodes/n0.stderr.log")).unwrap();
     assert_eq!(log.len(), 6 + 3_000_000 + 7);

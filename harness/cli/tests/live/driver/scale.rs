@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use swelkie_engine::{Input, Output};
+use swelkie_engine::{Input, ProcessId, ProcessInput};
 use swelkie_protocol::Time;
 
 use super::script::*;
@@ -12,25 +12,23 @@ fn run_cluster(count: usize) {
     let mut replies = 0;
     let mut exits = 0;
     let rule = |engine: &mut Engine, _: Time, input: &Input| match input {
-        Input::Started { node, .. } => {
-            engine.deliver(*node, "c1", r#"{"type":"init"}"#);
+        Input::Process(id, ProcessInput::Started) => {
+            let ProcessId(node) = id.process;
+            engine.deliver(node, "c1", r#"{"type":"init"}"#);
             if node + 1 < count {
                 engine.start(node + 1, 0);
             }
         }
-        Input::Line { line, .. } => {
+        Input::Process(_, ProcessInput::Line(line)) => {
             assert!(line.ends_with(b"{\"type\":\"init\"}}"));
             replies += 1;
             if replies == count {
                 for node in (0..count).step_by(10) {
-                    engine.push_output(Output::Kill {
-                        node,
-                        power_loss: false,
-                    });
+                    engine.kill(node);
                 }
             }
         }
-        Input::Exited { .. } => {
+        Input::Process(_, ProcessInput::Exited(_)) => {
             exits += 1;
             if exits == count.div_ceil(10) {
                 engine.finish();

@@ -10,7 +10,7 @@ use swelkie_drivers::live::{self, Core, LiveReport};
 use swelkie_drivers::programs::{
     Hooks, NodeCommand, NodeSettings, ProgramSettings, resolve_program,
 };
-use swelkie_engine::{Exit, Input, Output};
+use swelkie_engine::{Exit, IncarnationId, Input, Output, ProcessId, ProcessInput};
 use swelkie_protocol::{Body, NodeId, Seed, Time};
 
 pub(super) use crate::common::{assert_exited, has_exited, process_state};
@@ -31,11 +31,17 @@ pub(super) struct Engine {
 
 impl Engine {
     pub(super) fn start(&mut self, node: usize, incarnation: u32) {
-        let wipe = false;
-        self.push_output(Output::Start {
-            node,
+        let id = IncarnationId {
+            process: ProcessId(node),
             incarnation,
-            wipe,
+        };
+        self.push_output(Output::Start { id, wipe: false });
+    }
+
+    pub(super) fn kill(&mut self, node: usize) {
+        self.push_output(Output::Kill {
+            process: ProcessId(node),
+            power_loss: false,
         });
     }
 
@@ -45,7 +51,7 @@ impl Engine {
         let id = self.delivered;
         let src = NodeId::from(src);
         self.push_output(Output::Deliver {
-            node,
+            process: ProcessId(node),
             id,
             src,
             body,
@@ -101,11 +107,13 @@ impl<F: FnMut(&mut Engine, Time, &Input)> Core for Scripted<F> {
             self.engine.deadline = Some(Time::ZERO + TIMEOUT);
         }
         (self.rule)(&mut self.engine, now, &input);
-        let is_line = matches!(input, Input::Line { .. });
+        let is_line = matches!(input, Input::Process(_, ProcessInput::Line(_)));
         // A busy machine can stall the harness or a node at any time, so stalls are not logged.
         let is_timing = matches!(
             input,
-            Input::Deadline | Input::Suspended { .. } | Input::PartialLine { .. }
+            Input::Deadline
+                | Input::Suspended { .. }
+                | Input::Process(_, ProcessInput::PartialLine { .. })
         );
         if !is_timing && (self.keep_lines || !is_line) {
             self.engine.log.push((now, input));
@@ -143,32 +151,30 @@ impl Outcome {
 
 pub(super) fn describe(input: &Input) -> String {
     match input {
-        Input::Started { node, incarnation } => format!("n{node}/{incarnation} started"),
-        Input::SpawnFailed { error, .. } => format!("failed: {error}"),
-        Input::Line { line, .. } => String::from_utf8_lossy(line).into_owned(),
-        Input::DiscardedLine {
-            prefix,
-            len,
-            too_long,
-            ..
-        } => {
-            let prefix = String::from_utf8_lossy(&prefix[..prefix.len().min(10)]).into_owned();
-            format!(
-                "fragment {prefix} of {len}{}",
-                if *too_long { ", too long" } else { "" }
-            )
+        Input::Process(id, event) => {
+            let name = format!("n{}/{}", id.process.0, id.incarnation);
+            match event {
+                ProcessInput::Started => format!("{name} started"),
+                ProcessInput::SpawnFailed(error) => format!("failed: {error}"),
+                ProcessInput::Line(line) => String::from_utf8_lossy(line).into_owned(),
+                ProcessInput::DiscardedLine {
+                    prefix,
+                    len,
+                    too_long,
+                } => {
+                    let prefix = String::from_utf8_lossy(&prefix[..prefix.len().min(10)]);
+                    let reason = if *too_long { ", too long" } else { "" };
+                    format!("fragment {prefix} of {len}{reason}")
+                }
+                ProcessInput::StdoutClosed => "stdout closed".into(),
+                ProcessInput::StdinClosed => "stdin closed".into(),
+                ProcessInput::Exited(report) => match report.status {
+                    Exit::Code(code) => format!("{name} exited {code}"),
+                    Exit::Signal(signal) => format!("{name} killed by {signal}"),
+                },
+                other => format!("{other:?}"),
+            }
         }
-        Input::StdoutClosed { .. } => "stdout closed".into(),
-        Input::StdinClosed { .. } => "stdin closed".into(),
-        Input::Exited {
-            node,
-            incarnation,
-            exit,
-            ..
-        } => match exit {
-            Exit::Code(code) => format!("n{node}/{incarnation} exited {code}"),
-            Exit::Signal(signal) => format!("n{node}/{incarnation} killed by {signal}"),
-        },
         Input::Overload { .. } => "overload".into(),
         Input::Interrupt { signal } => format!("signal {signal}"),
         other => format!("{other:?}"),
@@ -260,7 +266,10 @@ pub(super) fn run(
 
 /// A rule that finishes the run when a node exits or fails to start.
 pub(super) fn until_exit(engine: &mut Engine, _now: Time, input: &Input) {
-    if matches!(input, Input::Exited { .. } | Input::SpawnFailed { .. }) {
+    if matches!(
+        input,
+        Input::Process(_, ProcessInput::Exited(_) | ProcessInput::SpawnFailed(_))
+    ) {
         engine.finish();
     }
 }

@@ -3,7 +3,7 @@
 use std::fs;
 use std::time::Duration;
 
-use swelkie_engine::Input;
+use swelkie_engine::{Input, ProcessId, ProcessInput};
 use swelkie_protocol::Time;
 
 use super::script::*;
@@ -11,7 +11,7 @@ use super::script::*;
 /// Runs a script until it prints a line, and then shuts it down with this timeout.
 fn shut_down(script: &str, timeout: Duration) -> Outcome {
     let core = scripted(|engine: &mut Engine, _: Time, input: &Input| {
-        if let Input::Line { .. } = input {
+        if let Input::Process(_, ProcessInput::Line(_)) = input {
             engine.finish();
         }
     });
@@ -38,7 +38,7 @@ fn program_can_handle_sigterm_after_its_wrapper_has_died() {
     let script = r#"sh -c 'trap "sleep 0.2; echo log >&2; echo saved > out; exit" TERM
         echo ready; sleep 1000 & wait'; exit"#;
     let outcome = shut_down(script, Duration::from_secs(1));
-    assert_eq!(outcome.report.survivors, [0]);
+    assert_eq!(outcome.report.survivors, [ProcessId(0)]);
     assert_eq!(written(&outcome), "saved\n");
 }
 
@@ -65,6 +65,6 @@ open("out", "w").write("saved")'"#;
 fn wait_is_not_extended_for_a_node_that_keeps_sending() {
     let script = "while :; do echo gossip; echo state >> out; sleep 0.01; done";
     let outcome = shut_down(script, Duration::from_secs(1));
-    assert_eq!(outcome.report.survivors, [0]);
+    assert_eq!(outcome.report.survivors, [ProcessId(0)]);
     assert!(outcome.shutdown_time - outcome.report.finished < Duration::from_secs(4));
 }

@@ -15,9 +15,11 @@ mod message;
 #[cfg(test)]
 mod tests;
 
-use swelkie_engine::{Crash, Exit};
+use swelkie_engine::{Crash, Exit, ExitReport};
 
+use super::excerpt::excerpt;
 use super::traces::layout::is_frame;
+use super::traces::{self, Language};
 
 pub(super) use activity::Activity;
 pub(crate) use activity::LastLine;
@@ -27,10 +29,42 @@ pub(super) use location::of_trace;
 /// before those was handled, and did not end the process.
 const MAX_PLAIN_LINES: usize = 12;
 
-/// Returns the identity of an `exit`. `stderr` is the end of the process's stderr, without colors.
-pub(crate) fn identify(mut exit: Exit, stderr: &str, last_line: LastLine) -> Crash {
-    let mut lines: Vec<&str> = stderr.lines().collect();
-    lines.retain(|line| !line.trim().is_empty());
+/// Returns the report of an exit. `stderr` is the end of the process's stderr, without colors.
+pub(crate) fn report(status: Exit, stderr: &str, last_line: LastLine) -> Box<ExitReport> {
+    Box::new(ExitReport {
+        status,
+        stderr_tail: excerpt(stderr),
+        crash: Some(identify(status, stderr, last_line)),
+        has_panicked: has_panicked(status, stderr),
+    })
+}
+
+/// Returns `true` if a panic of Rust or Go has ended the process.
+fn has_panicked(status: Exit, stderr: &str) -> bool {
+    const GO_PANIC: Exit = Exit::Code(2);
+    const RUST_PANIC: Exit = Exit::Code(101);
+
+    let has_trace = |lines: &[&str], language| {
+        traces::parse(lines).any(|trace| trace.language == Some(language))
+    };
+    let lines = nonblank_lines(stderr);
+    match status {
+        GO_PANIC if has_trace(&lines, Language::Go) => true,
+        RUST_PANIC => has_trace(&lines, Language::Rust),
+        // A panic hook, or the thread that joins the one that has panicked, may choose any status.
+        _ => has_trace(&lines[start_of_last_words(&lines)..], Language::Rust),
+    }
+}
+
+fn nonblank_lines(text: &str) -> Vec<&str> {
+    text.lines()
+        .filter(|line| !line.trim().is_empty())
+        .collect()
+}
+
+/// Returns the identity of an `exit`.
+fn identify(mut exit: Exit, stderr: &str, last_line: LastLine) -> Crash {
+    let mut lines = nonblank_lines(stderr);
 
     // A wrapper script would otherwise give all aborts of its program the same identity.
     if lines

@@ -203,3 +203,24 @@ fn last_words_count_even_if_they_resemble_or_precede_an_assertion_report() {
         assert_eq!(activity.last_line(millis(5001)), LastLine::Fresh, "{chunk}");
     }
 }
+
+#[test]
+fn only_a_panic_that_ends_the_process_counts() {
+    let go = "panic: no leader\n\ngoroutine 6 [running]:\nmain.f()\n\t/a.go:4 +0x5e\n";
+    let rust = "thread 'main' panicked at src/main.rs:8:1:\nno leader\n";
+    let python =
+        "Traceback (most recent call last):\n  File \"a.py\", line 1, in f\nOSError: down\n";
+    let survived = format!("{rust}{}", "served a request\n".repeat(20));
+
+    for (code, stderr, expected) in [
+        (2, go, true),
+        (101, rust, true),
+        (1, rust, true),
+        (1, &survived, false),
+        (1, python, false),
+        (2, "usage: server\n", false),
+        (101, "the database is down\n", false),
+    ] {
+        assert_eq!(has_panicked(Exit::Code(code), stderr), expected, "{stderr}");
+    }
+}

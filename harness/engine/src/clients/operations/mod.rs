@@ -39,6 +39,8 @@ pub(crate) struct Operations {
     history: History,
     /// `true` if each slot is a client program, which receives the results of its operations.
     has_programs: bool,
+    /// The indices of the nodes that receive operations.
+    frontends: Vec<usize>,
     /// The timeout of a request.
     timeout: Duration,
     /// Number of operations that completed as `ok`, `fail` and `info`.
@@ -55,19 +57,24 @@ impl Operations {
             .nodes
             .iter()
             .enumerate()
-            .map(|(node, name)| NodeRecord {
-                name: name.to_string(),
+            .map(|(node, config)| NodeRecord {
+                name: config.name.to_string(),
                 checked: cluster.fleet.is_checked(node),
                 last_served: 0,
             });
         Operations {
             rng: config.seed.fork("workload"),
-            slots: Slots::new(config.concurrency, &mut cx.directory),
+            slots: Slots::new(
+                config.concurrency,
+                cluster.fleet.frontends(),
+                &mut cx.directory,
+            ),
             history: History {
                 nodes: nodes.collect(),
                 ..History::default()
             },
             has_programs: config.client_programs,
+            frontends: cluster.fleet.frontends().to_vec(),
             timeout: config.rpc_timeout,
             completed: [0; 3],
             peers: PeerMonitors::default(),
@@ -155,7 +162,7 @@ impl Operations {
             process: state.process,
             slot,
             node: state.node,
-            nodes: self.history.nodes.len(),
+            frontends: &self.frontends,
             slots: self.slots.concurrency(),
             values: &mut self.history.values,
             rng: &mut self.rng,
@@ -315,14 +322,16 @@ impl Operations {
             pending.is_undelivered |= is_in_network;
         }
 
+        let speaker = cx.directory.speaker(Endpoint(node as u32));
+        let speaker = speaker.expect("a request was sent to the node");
         let failure = Failure {
             outcome: Outcome::Info,
             kind: CauseKind::Timeout,
             text: format!(
                 "no reply from {} within {:?}{}",
-                cx.directory.node_name(node),
+                cx.directory.process_name(speaker),
                 self.timeout,
-                cluster.fleet.partial_line_note(node)
+                cluster.fleet.partial_line_note(speaker)
             ),
         };
         self.fail(now, slot, failure, cluster, cx);
@@ -339,7 +348,7 @@ impl Operations {
         cx: &mut Context,
     ) {
         // An adapter outlives its server, and reports what its client library has seen.
-        if cluster.fleet.has_servers() {
+        if cluster.fleet.has_adapter(node) {
             return;
         }
 
@@ -475,7 +484,7 @@ impl Operations {
         let operation = &mut self.history.operations[pending.op];
         // Only the journal needs the request, which may be large.
         operation.input = Value::Nothing;
-        answer::send_result(slot, self.slots.get(slot), operation, pending.reply, cx);
+        answer::send_result(self.slots.get(slot), operation, pending.reply, cx);
     }
 
     /// Appends the operation's current state to the journal: its invocation while it is pending,
@@ -576,7 +585,7 @@ impl Operations {
                 && (has_lost_majority || cx.talks_to_peers(node))
             {
                 Silence::PeerDown(peer)
-            } else if fleet.has_servers() {
+            } else if fleet.has_adapter(node) {
                 Silence::Adapter
             } else if responds_to_peers {
                 Silence::RespondsToPeers

@@ -111,7 +111,7 @@ impl Operations {
             return false;
         };
         let operation = &self.history.operations[pending.op];
-        cluster.fleet.has_servers()
+        cluster.fleet.has_adapter(operation.node)
             && !cluster
                 .fleet
                 .has_served_since(operation.node, Time(operation.invoked))
@@ -235,6 +235,14 @@ impl Operations {
         cx.record_drop(now, packet.id, DropReason::ClientGone);
         // A late reply cannot answer a request that is invoked at this same instant.
         self.mark_served(packet.src, now.nanos().saturating_sub(1));
+
+        // An adapter only passes on the timeout of its client library.
+        let header = packet.payload.body.header();
+        let is_error = header.is_ok_and(|header| header.kind == "error");
+        let is_node = cx.directory.is_node(packet.src);
+        if is_error && is_node && cx.directory.adapter(packet.src.index()).is_some() {
+            return;
+        }
 
         let client = cx.directory.name(packet.dest).clone();
         cx.record_violation(now, packet.src.index(), ViolationKind::LateReply, || {

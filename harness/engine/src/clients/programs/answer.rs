@@ -12,7 +12,6 @@ use crate::messaging::{Packet, Payload};
 /// Passes the result of a completed operation to its client: the node's `reply` or, if there is no
 /// usable reply, an `error` that is definite exactly if the operation failed.
 pub(in crate::clients) fn send_result(
-    slot: usize,
     state: &Slot,
     operation: &Operation,
     reply: Option<Box<Packet>>,
@@ -23,7 +22,7 @@ pub(in crate::clients) fn send_result(
     if let Some(reply) = reply
         && kind != Some(&CauseKind::MalformedReply)
     {
-        deliver(slot, &reply, cx);
+        deliver(&reply, cx);
         return;
     }
 
@@ -49,14 +48,15 @@ pub(in crate::clients) fn send_result(
     });
 }
 
-/// Writes a message to the stdin of the client program in `slot`.
-pub(super) fn deliver(slot: usize, packet: &Packet, cx: &mut Context) {
+/// Writes a message to the stdin of the client program that it is addressed to.
+pub(crate) fn deliver(packet: &Packet, cx: &mut Context) {
     let src = match packet.payload.claimed_src() {
         Some(claimed_src) => claimed_src,
         None => cx.directory.name(packet.src),
     };
+    let program = cx.directory.speaker(packet.dest);
     cx.output(Output::Deliver {
-        node: cx.directory.host_count() + slot,
+        process: program.expect("the recipient is a client program"),
         id: packet.id,
         src: src.clone(),
         body: packet.payload.body.clone(),

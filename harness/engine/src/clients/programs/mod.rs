@@ -14,47 +14,38 @@
 //!     └─── exit status 0 ────────────►│                             │
 //! ```
 //!
-//! The program of slot `i` is the driver's process `hosts + i`. Client programs are not part of the
-//! [`Fleet`](crate::lifecycle::Fleet), so no process fault can select them.
+//! The [`Fleet`] starts and initializes the programs, and handles their failures. This module has the
+//! protocol that follows `init_ok`.
 //!
 //! A client may write a request before it has read `final`. Only requests that follow `final_ok`
 //! are sent, so no operation of the main phase can overlap the final reads of another client.
-//!
-//! A client that breaks the protocol is killed, and the run ends with
-//! [`EndReason::ClientFailed`] once the exit has brought the client's stderr.
 
 pub(super) mod answer;
 mod names;
 
-use std::collections::VecDeque;
-use std::time::Duration;
-
 use bytes::Bytes;
 use serde_json::json;
 use swelkie_checkers::Phase;
-use swelkie_network::Endpoint;
 use swelkie_protocol::text::excerpt;
 use swelkie_protocol::units::exact_duration;
-use swelkie_protocol::{Body, NodeId, Seed, Time};
+use swelkie_protocol::{Body, Time};
 use swelkie_workloads::ReplyFields;
 
 use super::operations::{Operations, ProgramRequest};
 use super::slots::Slots;
 use crate::cluster::Cluster;
-use crate::config::{Config, Recovery};
+use crate::config::Recovery;
 use crate::context::Context;
-use crate::io::{Exit, Input, Output};
-use crate::lifecycle::Membership;
-use crate::messaging::{Packet, wire};
-use crate::stage::EndReason;
+use crate::lifecycle::Fleet;
+use crate::messaging::wire;
+use crate::process::ProcessId;
 use names::OperationNames;
 
-/// A stage in the life cycle of a client program.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The progress of a client program through the phases of the run.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Status {
-    /// The client has not replied to `init`.
-    Starting,
     /// The client's requests belong to the main phase.
+    #[default]
     Main,
     /// The client was sent `final` and has not replied.
     Notified,
@@ -64,9 +55,8 @@ enum Status {
     Done,
 }
 
+#[derive(Default)]
 struct Program {
-    name: NodeId,
-    endpoint: Endpoint,
     status: Status,
     /// The request that the client has written and the engine has not sent.
     held: Option<ProgramRequest>,
@@ -83,48 +73,15 @@ pub(crate) enum FinalStep {
     End,
 }
 
-/// The first client that failed.
-struct FailedProgram {
-    slot: usize,
-    /// A description of the failure, which starts with the client's id.
-    description: String,
-}
-
-/// The settings that client programs need.
-#[derive(Clone, Copy)]
-pub(crate) struct ProgramConfig {
-    seed: Seed,
-    init_timeout: Duration,
-    recovery: Recovery,
-    spawn_limit: usize,
-}
-
-impl ProgramConfig {
-    /// Returns the settings, or `None` if the workload generates the operations.
-    pub(crate) fn new(config: &Config) -> Option<ProgramConfig> {
-        config.client_programs.then_some(ProgramConfig {
-            seed: config.seed,
-            init_timeout: config.init_timeout,
-            recovery: config.recovery,
-            spawn_limit: config.options.spawn_limit.max(1),
-        })
-    }
-}
-
 /// The state of all client programs.
 pub(crate) struct ClientPrograms {
-    config: ProgramConfig,
+    recovery: Recovery,
     /// The programs, by slot.
     programs: Vec<Program>,
-    /// Number of programs that the driver was asked to start.
-    spawned: usize,
-    /// The deadline and slot of each `init`, in ascending order.
-    init_deadlines: VecDeque<(Time, usize)>,
     /// The slots whose held request is waiting to be sent, in arbitrary order.
     ready: Vec<usize>,
     operation_names: OperationNames,
     next_final_step: Option<(Time, FinalStep)>,
-    failure: Option<FailedProgram>,
 }
 
 impl ClientPrograms {
@@ -132,45 +89,20 @@ impl ClientPrograms {
     /// because a client that retries without sleeping would otherwise stop virtual time.
     pub(crate) const FINAL_RATE: f64 = 1000.0;
 
-    /// Creates a program for each of `slots`. None has been started.
-    pub(crate) fn new(config: ProgramConfig, slots: &Slots, cx: &Context) -> ClientPrograms {
-        let programs = (0..slots.len()).map(|slot| {
-            let endpoint = slots.get(slot).client;
-            Program {
-                name: cx.directory.name(endpoint).clone(),
-                endpoint,
-                status: Status::Starting,
-                held: None,
-                last_msg_id: None,
-            }
-        });
+    /// Creates the programs of the first `count` slots.
+    pub(crate) fn new(count: usize, recovery: Recovery) -> ClientPrograms {
         ClientPrograms {
-            config,
-            programs: programs.collect(),
-            spawned: 0,
-            init_deadlines: VecDeque::new(),
+            recovery,
+            programs: (0..count).map(|_| Program::default()).collect(),
             ready: Vec::new(),
             operation_names: OperationNames::default(),
             next_final_step: None,
-            failure: None,
         }
-    }
-
-    /// Returns the ids of the programs, by slot.
-    pub(crate) fn names(&self) -> impl Iterator<Item = &NodeId> {
-        self.programs.iter().map(|program| &program.name)
     }
 
     /// Returns the number of programs that have a request to send.
     pub(crate) fn ready_count(&self) -> usize {
         self.ready.len()
-    }
-
-    /// Returns `true` if every client has replied to `init`.
-    pub(crate) fn is_initialized(&self) -> bool {
-        // The last clients start last, so checking in reverse fails fastest.
-        let mut programs = self.programs.iter().rev();
-        programs.all(|program| program.status != Status::Starting)
     }
 
     /// Returns `true` if every client has exited.
@@ -184,109 +116,39 @@ impl ClientPrograms {
             .position(|program| program.status != Status::Done)
     }
 
-    /// Starts as many programs as the spawn limit allows.
-    pub(crate) fn start(&mut self, cx: &mut Context) {
-        for _ in 0..self.config.spawn_limit.min(self.programs.len()) {
-            self.spawn_next(cx);
-        }
-    }
-
-    fn spawn_next(&mut self, cx: &mut Context) {
-        if self.spawned < self.programs.len() {
-            cx.output(Output::Start {
-                node: cx.directory.host_count() + self.spawned,
-                incarnation: 0,
-                wipe: false,
-            });
-            self.spawned += 1;
-        }
-    }
-
-    /// Handles an event about the process of the program in `slot`.
-    pub(crate) fn on_input(
-        &mut self,
-        now: Time,
-        slot: usize,
-        input: Input,
-        slots: &Slots,
-        cx: &mut Context,
-    ) {
-        let name = self.programs[slot].name.clone();
-        match input {
-            Input::Exited {
-                exit, stderr_tail, ..
-            } => self.on_exit(slot, exit, stderr_tail, cx),
-            // After a failure, only the exit of the failed client matters.
-            _ if self.failure.is_some() => {}
-            Input::Started { .. } => self.send_init(now, slot, cx),
-            Input::SpawnFailed { error, .. } => cx.finish(EndReason::ClientFailed {
-                description: format!("{name} could not be started: {error}"),
-                stderr_tail: String::new(),
-                server_tail: String::new(),
-            }),
-            Input::Line { line, .. } => {
-                if let Err(problem) = self.on_line(slot, &line, slots, cx) {
-                    self.fail(slot, format!("{name} {problem}"), cx);
-                }
-            }
-            Input::DiscardedLine {
-                prefix, too_long, ..
-            } => {
-                let problem = describe_discarded_line(&prefix, too_long);
-                self.fail(slot, format!("{name} {problem}"), cx);
-            }
-            Input::Runaway { description, .. } => self.fail(slot, description, cx),
-            Input::SimulatorLimit { reason, .. } => {
-                self.fail(slot, format!("{name} cannot be simulated: {reason}"), cx);
-            }
-            // A client that closes a pipe or stalls in a line misses its next deadline.
-            _ => {}
-        }
-    }
-
-    fn send_init(&mut self, now: Time, slot: usize, cx: &mut Context) {
-        let program = &self.programs[slot];
-        let seed = self
-            .config
-            .seed
-            .child("client")
-            .child(program.name.as_str());
-        let init = json!({
-            "type": "init",
-            "msg_id": 1,
-            "node_id": program.name,
-            "node_ids": cx.directory.nodes(),
-            // 31 bits fit the integers of every language.
-            "seed": seed.0 >> 33,
-        });
-        cx.send(cx.control, program.endpoint, Body::encode(&init));
-
-        let deadline = now + self.config.init_timeout;
-        self.init_deadlines.push_back((deadline, slot));
-    }
-
     /// Handles a line from a client. An error describes the problem, following the client's name.
-    fn on_line(
+    pub(crate) fn on_line(
         &mut self,
         slot: usize,
         line: &Bytes,
         slots: &Slots,
+        fleet: &Fleet,
         cx: &mut Context,
     ) -> Result<(), String> {
-        if line.is_empty() || wire::is_antithesis_banner(line) {
+        if line.is_empty() {
             return Ok(());
         }
 
         let message = wire::parse(line).map_err(|invalid| invalid.description)?;
         let body = message.body.on_one_line();
 
-        let name = &self.programs[slot].name;
+        let client = slots.get(slot).client;
+        let name = cx.directory.name(client);
+        let is_initialized = fleet.is_initialized(process_of(slot, cx));
         let result = match cx.directory.find(&message.dest) {
             _ if message.src != name.as_str() => {
                 Err(format!("expected its own id, {name}, as `src`"))
             }
-            Some(dest) if dest == cx.control => self.on_acknowledgment(slot, body, cx),
-            Some(dest) if cx.directory.is_node(dest) => {
+            // The fleet checks the reply to `init`.
+            Some(dest) if dest == cx.control && !is_initialized => {
+                cx.send(client, dest, body);
+                Ok(())
+            }
+            _ if !is_initialized => Err("expected `init_ok` first".to_owned()),
+            Some(dest) if dest == cx.control => self
+                .on_acknowledgment(slot, &body)
+                .inspect(|()| cx.send(client, dest, body)),
+            Some(dest) if fleet.frontends().contains(&dest.index()) => {
                 self.hold_request(slot, dest.index(), body, slots)
             }
             _ => Err("expected an id from `node_ids` as `dest`".to_owned()),
@@ -294,38 +156,19 @@ impl ClientPrograms {
         result.map_err(|expected| format!("wrote `{}`; {expected}", excerpt(line, 160)))
     }
 
-    /// Handles a client's reply to `init` or `final`. An error states what was expected.
-    fn on_acknowledgment(
-        &mut self,
-        slot: usize,
-        body: Body,
-        cx: &mut Context,
-    ) -> Result<(), String> {
+    /// Handles a client's reply to `final`. An error states what was expected.
+    fn on_acknowledgment(&mut self, slot: usize, body: &Body) -> Result<(), String> {
         let program = &mut self.programs[slot];
-        let (expected, next_status) = match program.status {
-            Status::Starting => ("init_ok", Status::Main),
-            Status::Notified => ("final_ok", Status::Final),
-            Status::Main | Status::Final | Status::Done => {
-                return Err("expected a request to a node".to_owned());
-            }
-        };
-        if ReplyFields::parse(&body).kind().as_deref() != Some(expected) {
-            return Err(format!("expected `{expected}`"));
+        if program.status != Status::Notified {
+            return Err("expected a request to a node".to_owned());
+        }
+        if ReplyFields::parse(body).kind().as_deref() != Some("final_ok") {
+            return Err("expected `final_ok`".to_owned());
         }
 
-        program.status = next_status;
-
+        program.status = Status::Final;
         // A request that was written before `final_ok` belongs to the main phase, which is over.
-        // Before `init_ok`, no request can be held.
         program.held = None;
-
-        // The reply goes to the control client as a message, so that the journal records it.
-        cx.send(program.endpoint, cx.control, body);
-
-        // A client that has replied to `init` no longer counts toward the spawn limit.
-        if next_status == Status::Main {
-            self.spawn_next(cx);
-        }
         Ok(())
     }
 
@@ -341,7 +184,6 @@ impl ClientPrograms {
         let program = &mut self.programs[slot];
         let is_busy = program.held.is_some() || slots.get(slot).pending.is_some();
         match program.status {
-            Status::Starting => return Err("expected `init_ok` first".to_owned()),
             Status::Notified if is_busy => {
                 return Err("expected `final_ok` or an exit in response to `final`".to_owned());
             }
@@ -390,80 +232,17 @@ impl ClientPrograms {
         slot
     }
 
-    /// Handles the arrival of a message between the control client and a client program.
-    pub(crate) fn on_control_message(now: Time, packet: &Packet, slots: &Slots, cx: &mut Context) {
-        cx.record_client_delivery(now, packet);
-        if let Some(slot) = slots.find(packet.dest, &cx.directory) {
-            answer::deliver(slot, packet, cx);
-        }
-    }
-
-    /// Marks a client that exited cleanly as done, and otherwise ends the run.
-    fn on_exit(&mut self, slot: usize, exit: Exit, stderr_tail: String, cx: &mut Context) {
+    /// Records that a client has exited with status 0.
+    pub(crate) fn on_done(&mut self, slot: usize) {
         let program = &mut self.programs[slot];
-        let is_starting = program.status == Status::Starting;
-        if self.failure.is_none() && !is_starting && exit == Exit::Code(0) {
-            program.status = Status::Done;
-            program.held = None;
-            self.ready.retain(|&ready| ready != slot);
-            return;
-        }
-
-        let name = &program.name;
-        let description = match &self.failure {
-            Some(failed) if failed.slot == slot => failed.description.clone(),
-            // Another client failed first, and its exit ends the run.
-            Some(_) => return,
-            None if is_starting => format!("{name} {exit} before it replied to `init`"),
-            None => format!("{name} {exit}"),
-        };
-
-        cx.finish(EndReason::ClientFailed {
-            description,
-            stderr_tail,
-            server_tail: String::new(),
-        });
-    }
-
-    /// Kills a client that failed, unless another one failed first. Its exit ends the run.
-    fn fail(&mut self, slot: usize, description: String, cx: &mut Context) {
-        if self.failure.is_none() {
-            self.failure = Some(FailedProgram { slot, description });
-            cx.output(Output::Kill {
-                node: cx.directory.host_count() + slot,
-                power_loss: false,
-            });
-        }
-    }
-
-    /// Returns the earliest deadline for a reply to `init`, or [`Time::MAX`] if there is none.
-    pub(crate) fn init_deadline(&mut self) -> Time {
-        while let Some(&(deadline, slot)) = self.init_deadlines.front() {
-            if self.programs[slot].status == Status::Starting {
-                return deadline;
-            }
-            self.init_deadlines.pop_front();
-        }
-        Time::MAX
-    }
-
-    /// Handles the expiry of [`ClientPrograms::init_deadline`].
-    pub(crate) fn on_init_timeout(&mut self, cx: &mut Context) {
-        let Some((_, slot)) = self.init_deadlines.pop_front() else {
-            return;
-        };
-        let description = format!(
-            "{} did not reply to `init` within {}; expected `init_ok` and a newline on stdout, \
-             flushed (use --init-timeout to wait longer)",
-            self.programs[slot].name,
-            exact_duration(self.config.init_timeout),
-        );
-        self.fail(slot, description, cx);
+        program.status = Status::Done;
+        program.held = None;
+        self.ready.retain(|&ready| ready != slot);
     }
 
     /// Schedules `final`. A fixed recovery first gives the nodes time to converge.
     pub(crate) fn schedule_final_phase(&mut self, now: Time) {
-        let recovery = self.config.recovery;
+        let recovery = self.recovery;
         let start = if recovery.fixed {
             now + recovery.timeout
         } else {
@@ -478,33 +257,37 @@ impl ClientPrograms {
     }
 
     /// Performs [`FinalStep::Start`].
-    pub(crate) fn start_final_phase(
-        &mut self,
-        now: Time,
-        membership: &Membership,
-        cx: &mut Context,
-    ) {
+    pub(crate) fn start_final_phase(&mut self, now: Time, fleet: &Fleet, cx: &mut Context) {
         self.ready.clear();
-        self.next_final_step = Some((now + self.config.recovery.timeout, FinalStep::End));
+        self.next_final_step = Some((now + self.recovery.timeout, FinalStep::End));
 
         let mut request = json!({"type": "final", "msg_id": 2});
-        if !membership.is_fixed() {
-            request["members"] = membership
+        if !fleet.membership().is_fixed() {
+            request["members"] = fleet
+                .membership()
                 .members()
+                .filter(|node| fleet.frontends().contains(node))
                 .map(|node| cx.directory.node_name(node).as_str())
                 .collect();
         }
         let request = Body::encode(&request);
-        for program in &mut self.programs {
+        for (slot, program) in self.programs.iter_mut().enumerate() {
             if program.status == Status::Main {
                 program.status = Status::Notified;
-                cx.send(cx.control, program.endpoint, request.clone());
+                let client = cx.directory.endpoint(process_of(slot, cx));
+                cx.send(cx.control, client, request.clone());
             }
         }
     }
 
     /// Performs [`FinalStep::End`], which fails the first client that is still running.
-    pub(crate) fn end_final_phase(&mut self, slots: &Slots, cx: &mut Context) {
+    pub(crate) fn end_final_phase(
+        &mut self,
+        now: Time,
+        slots: &Slots,
+        fleet: &mut Fleet,
+        cx: &mut Context,
+    ) {
         self.next_final_step = None;
         let Some(slot) = self.first_running() else {
             return;
@@ -524,13 +307,16 @@ impl ClientPrograms {
             None => "a client must exit with status 0 after its final requests".to_owned(),
         };
 
-        let description = format!(
-            "{} did not exit within {} of `final`: {detail} (use --recovery to wait longer)",
-            program.name,
-            exact_duration(self.config.recovery.timeout),
+        let problem = format!(
+            "did not exit within {} of `final`: {detail} (use --recovery to wait longer)",
+            exact_duration(self.recovery.timeout),
         );
-        self.fail(slot, description, cx);
+        fleet.fail_client(now, process_of(slot, cx), &problem, cx);
     }
+}
+
+fn process_of(slot: usize, cx: &Context) -> ProcessId {
+    cx.directory.program(slot).expect("the slot has a program")
 }
 
 /// Returns the `msg_id` of a request that follows one with `last_msg_id`. An error states what was
@@ -547,13 +333,4 @@ fn parse_msg_id(fields: &ReplyFields, last_msg_id: Option<u64>) -> Result<u64, S
         )),
         _ => Ok(msg_id),
     }
-}
-
-fn describe_discarded_line(prefix: &[u8], is_too_long: bool) -> String {
-    let problem = if is_too_long {
-        "that exceeds --line-limit"
-    } else {
-        "without a trailing newline"
-    };
-    format!("wrote a line {problem}: `{}`", excerpt(prefix, 120))
 }

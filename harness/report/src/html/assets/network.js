@@ -10,7 +10,7 @@ const TRAFFIC_CLASSES = ["between nodes", "with clients", "with services", "with
 export function mountNetwork(run, container) {
   const { messages, endpoints, reasons } = run;
   const { src, dest, sent, size, outcome, reason } = messages;
-  const rank = endpoints.map(({ role }) => ["node", "client", "service"].indexOf(role)).map((index) => (index < 0 ? 3 : index));
+  const rank = endpoints.map(({ role }) => ({ node: 0, adapter: 1, client: 1, service: 2 })[role] ?? 3);
   const trafficClass = (row) => Math.max(rank[src[row]], rank[dest[row]]);
   const reasonIndex = (row) => (outcome[row] === 2 ? reason[row] : -1);
   const kibibytes = (row) => size[row] / 1024;

@@ -1,4 +1,4 @@
-// The tracks of the diagram: one horizontal line for each node, service and client, with its state.
+// The tracks of the diagram: one horizontal line for each node, service, adapter and client, with its state.
 
 import { canvasFont, color, fitText, hatch, strokeLine, drawText } from "./canvas.js";
 import { faultModel } from "./faults.js";
@@ -16,12 +16,12 @@ export function defaultClientMode(run) {
 }
 
 /**
- * Lays out the tracks: nodes, then services and unknown endpoints, then clients. Returns
+ * Lays out the tracks: nodes, then services and unknown endpoints, then adapters and clients. Returns
  * `{ tracks, trackIndex, height }`. A track is `{ label, role, endpoints, middle, height }`, where
  * `middle` is in pixels from the top of the plot.
  */
 export function layOutTracks(run, clients) {
-  const order = { node: 0, service: 1, unknown: 2, client: 3 };
+  const order = { node: 0, service: 1, unknown: 2, adapter: 3, client: 4 };
   const endpoints = run.endpoints.map((_, endpoint) => endpoint).sort((a, b) => order[run.endpoints[a].role] - order[run.endpoints[b].role] || a - b);
   const makeTrack = (label, members) => ({ label, role: run.endpoints[members[0]].role, endpoints: members });
   const clientEndpoints = endpoints.filter((endpoint) => run.endpoints[endpoint].role === "client");
@@ -99,13 +99,18 @@ function drawState(context, frame, middle, trackHeight, { x, width }, { kind, la
 /** Draws the track labels. `focusedTrack` is the index of the track with keyboard focus, or -1. */
 export function drawTrackNames(context, { left, top }, { tracks }, focusedTrack) {
   let nextFree = -Infinity;
-  tracks.forEach(({ label, role, middle }, i) => {
+  tracks.forEach(({ label, role, middle, height }, i) => {
     if (middle < nextFree) return;
     nextFree = middle + 12;
     const font = canvasFont(role === "node" ? 12.5 : 11, role === "node" ? "bold" : "");
     context.font = font;
     const colorName = i === focusedTrack ? "--accent" : role === "node" ? "--fg" : "--muted";
-    drawText(context, fitText(context, label, left - 14), left - 8, top + middle, { color: colorName, font, align: "right" });
+    // The name of an adapter is too long for the margin, so it breaks after the name of its server.
+    const lines = role === "adapter" && height >= 24 ? label.split(/(?=-[^-]*$)/) : [label];
+    lines.forEach((line, row) => {
+      const y = top + middle + 12 * row - 6 * (lines.length - 1);
+      drawText(context, fitText(context, line, left - 14), left - 8, y, { color: colorName, font, align: "right" });
+    });
     if (i === focusedTrack) context.fillRect(0, top + middle - 8, 4, 16);
   });
 }

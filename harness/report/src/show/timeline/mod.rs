@@ -20,6 +20,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 use std::time::Duration;
 
+use swelkie_engine::Interface;
+use swelkie_protocol::NodeId;
 use swelkie_protocol::text::grouped;
 use swelkie_store::ExitStatus;
 use swelkie_store::archive::{Archive, Operations};
@@ -227,7 +229,14 @@ impl<'a> Printer<'a> {
         /// The width of a client's name, such as `c12`.
         const MIN_NAME_WIDTH: usize = 3;
 
-        let widths = archive.report.nodes().iter().map(String::len);
+        let report = &archive.report;
+        let widths = report.nodes().iter().map(|node| {
+            if report.spec.interface(node) == Interface::Adapter {
+                NodeId::from(node.as_str()).adapter().as_str().len()
+            } else {
+                node.len()
+            }
+        });
         Printer {
             out,
             format,

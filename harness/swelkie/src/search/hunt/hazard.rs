@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use swelkie_faults::{Action, Fault, FaultKind, Participants};
+use swelkie_spec::RunSpec;
 
 use crate::search::swarm::Draw;
 
@@ -21,10 +22,22 @@ pub enum Hazard {
 }
 
 impl Hazard {
-    /// Returns `true` if `fault` exposes the nodes of `cluster` to the hazard.
-    pub(in crate::search) fn includes(self, fault: &Fault, cluster: &Participants) -> bool {
+    /// Returns `true` if `fault` exposes the nodes of `spec` and `cluster` to the hazard.
+    pub(in crate::search) fn includes(
+        self,
+        fault: &Fault,
+        spec: &RunSpec,
+        cluster: &Participants,
+    ) -> bool {
         match self {
-            Hazard::DisklessCrash => fault.scope.action.terminates(),
+            // Frontends lose nothing in a crash if there are other nodes to hold the data.
+            Hazard::DisklessCrash => {
+                let is_frontend = |&node: &usize| spec.is_frontend(cluster.nodes[node].as_str());
+                let has_backends = spec.frontends().len() < cluster.nodes.len();
+                let spares_backends = matches!(&fault.action, Action::Process { nodes, .. }
+                    if !nodes.is_empty() && nodes.iter().all(is_frontend));
+                fault.scope.action.terminates() && !(has_backends && spares_backends)
+            }
             Hazard::Duplication => fault.scope.action == FaultKind::Duplicate,
             Hazard::ServiceFault => match &fault.action {
                 Action::Link { links, .. } => {

@@ -8,9 +8,9 @@ use itertools::Itertools as _;
 use swelkie_engine::journal::SegmentKind;
 use swelkie_engine::listed_actions;
 use swelkie_faults::Request;
-use swelkie_protocol::{Header, Time};
+use swelkie_protocol::{Header, NodeId, Time};
 use swelkie_spec::RunSpec;
-use swelkie_store::journal::{Event, InFlight, Lines, Record, SentMessage};
+use swelkie_store::journal::{InFlight, Lines, MessageEvent, Record, SentMessage};
 
 use super::MessageRole;
 use super::kinds::{MessageKind, Segment, TagOffsets, Transmission};
@@ -183,35 +183,40 @@ impl JournalReader {
     fn on_record(&mut self, record: &Record) {
         let route = self.in_flight.update(record).copied();
         match (&record.event, route) {
-            (Event::Deliver(_), Some(route)) => {
+            (MessageEvent::Deliver(_), Some(route)) => {
                 let node = &mut self.nodes[route.recipient];
                 node.last_event = Time(record.time);
                 node.last_sender = route.sender;
             }
-            (Event::Send(message), _) => self.on_send(record, message),
+            (MessageEvent::Send(message), _) => self.on_send(record, message),
             _ => {}
         }
     }
 
     /// Counts the type of a message that a node sent, and records what caused the send.
     fn on_send(&mut self, record: &Record, message: &SentMessage) {
-        let sender = self.index_of(&message.src);
-        let recipient = self.index_of(&message.dest);
+        // An adapter's messages stand for the traffic between a server and its clients.
+        let ends = [&message.src, &message.dest];
+        if message.is_segment && ends.iter().any(|name| NodeId::server_of(name).is_some()) {
+            if let Some(recipient) = self.index_of(&message.dest) {
+                let sender = None;
+                self.in_flight.send(record.id, Route { sender, recipient });
+            }
+            return;
+        }
+
+        let [sender, recipient] =
+            ends.map(|name| self.index_of(NodeId::server_of(name).unwrap_or(name)));
         if let Some(recipient) = recipient {
             self.in_flight.send(record.id, Route { sender, recipient });
         }
 
         let Some(sender) = sender else {
-            if !is_client(&message.src) {
+            if !NodeId::is_client(&message.src) {
                 self.traffic.services.insert(message.src.to_string());
             }
             return;
         };
-
-        // The adapter's replies stand for the traffic between a server and its clients.
-        if message.is_segment && recipient.is_none() {
-            return;
-        }
 
         // Only data shows the protocol at work. Handshakes would look like rare messages, and
         // retransmissions like timers.
@@ -236,7 +241,7 @@ impl JournalReader {
         let body = message.body.unwrap_or_default();
         let kind = plain_type(body).map(MessageKind::Typed);
         let kind = kind.as_ref();
-        if recipient.is_none() && is_client(&message.dest) {
+        if recipient.is_none() && NodeId::is_client(&message.dest) {
             count(&mut self.traffic.replies, kind);
             if kind == Some(&"init_ok".into()) {
                 self.add_actions(message);
@@ -292,11 +297,6 @@ impl JournalReader {
     fn index_of(&self, name: &str) -> Option<usize> {
         self.names.iter().position(|node| node == name)
     }
-}
-
-fn is_client(name: &str) -> bool {
-    name.strip_prefix('c')
-        .is_some_and(|number| number.parse::<u64>().is_ok())
 }
 
 /// Returns the type of a message, unless it would need escaping in a schedule.

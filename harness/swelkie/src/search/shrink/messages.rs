@@ -261,7 +261,7 @@ impl<'a> Attribution<'a> {
         let messages = &self.recording.messages;
         match messages.roles[endpoint as usize] {
             Role::Node | Role::Service => Some(&messages.endpoints[endpoint as usize]),
-            Role::Client => Some(CLIENTS),
+            Role::Client | Role::Adapter => Some(CLIENTS),
             Role::Unknown => None,
         }
     }

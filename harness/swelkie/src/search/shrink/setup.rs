@@ -183,7 +183,7 @@ impl FailingRun {
     pub(in crate::search) fn without(&self, hazard: Hazard) -> Option<Setup> {
         let all = self.setup.scheduled_faults();
         let mut kept = all.to_vec();
-        kept.retain(|fault| !hazard.includes(fault, &self.setup.faults.cluster));
+        kept.retain(|fault| !hazard.includes(fault, &self.setup.spec, &self.setup.faults.cluster));
         (kept.len() < all.len()).then(|| self.with_faults(kept))
     }
 

@@ -166,8 +166,7 @@ impl List<'_> {
                 if nodes.len() == spares {
                     return None;
                 }
-                let mut spec = setup.spec.clone();
-                spec.set_nodes(nodes);
+                let mut spec = setup.spec.with_only(nodes)?;
                 spec.spares = (spares > 0).then_some(spares);
                 Some(setup.restricted_to(spec))
             }

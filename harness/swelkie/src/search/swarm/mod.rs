@@ -11,7 +11,7 @@
 //! | `scenario` | one pattern of faults that has the run to itself, or none |
 //! | `load` | the length of the run, its clients and its latency |
 //! | `mix` | the kinds of fault |
-//! | `schedule`, `disk`, `services`, `adapters`, `operator` | the times, triggers and targets of the faults |
+//! | `schedule`, `disk`, `services`, `tiers`, `operator` | the times, triggers and targets of the faults |
 //!
 //! Drawing is a pure function, so a seed means the same run for any `--jobs` and `--shard`. All
 //! times are in seconds, and are multiples of the node's [time scale](Profile::time_scale).
@@ -20,7 +20,6 @@
 //! latency) therefore stay far below the time scale, link faults spare clients other than adapters,
 //! clock rates stay within 5%, and no fault wipes a disk.
 
-mod adapters;
 mod disk;
 mod load;
 mod mix;
@@ -31,11 +30,12 @@ mod schedule;
 mod services;
 #[cfg(test)]
 mod tests;
+mod tiers;
 
 use std::time::Duration;
 
 use rand::RngExt as _;
-use swelkie_engine::{Interface, Rate};
+use swelkie_engine::Rate;
 use swelkie_faults::FaultKind;
 use swelkie_faults::format::FaultTable;
 use swelkie_network::{LatencyShape, node_names};
@@ -191,12 +191,8 @@ impl Swarm<'_> {
         let has_service_fault = service_fault.is_some();
 
         let mut extra_faults = Vec::from_iter(service_fault);
-        if stage == Stage::Swarm && self.given.interface() == Interface::Adapters {
-            extra_faults.extend(adapters::draw_faults(
-                seed,
-                &setting,
-                self.given.nemesis.as_deref(),
-            ));
+        if stage == Stage::Swarm {
+            extra_faults.extend(tiers::draw_faults(seed, &setting, self.given));
         }
         if let Some(operator) = operator {
             spec.spares = (operator.spares > 0).then_some(operator.spares);
@@ -375,15 +371,9 @@ impl Swarm<'_> {
         })
     }
 
-    /// Returns `true` if files or per-node programs may fit only one number of nodes.
+    /// Returns `true` if files or roles may fit only one number of nodes.
     fn may_name_nodes(self) -> bool {
-        self.given.faults.is_some()
-            || self.given.topology.is_some()
-            || self
-                .given
-                .bin()
-                .iter()
-                .any(|program| program.node.is_some())
+        self.given.faults.is_some() || self.given.topology.is_some() || self.given.names_nodes()
     }
 
     fn draw_mix(self, stage: Stage, run: &Setting, rng: &mut Rng) -> Mix {

@@ -179,7 +179,7 @@ fn operators_need_actions_and_client_resets_need_adapters() {
     };
     for node_count in [None, Some(1), Some(3)] {
         let given = &RunSpec {
-            server: Some("/bin/cat".into()),
+            server: Some(vec![swelkie_spec::NodePath::new("/bin/cat")]),
             node_count,
             ..program("lin-kv").build()
         };
@@ -194,6 +194,22 @@ fn operators_need_actions_and_client_resets_need_adapters() {
             node_count != Some(1)
         );
     }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn links_between_roles_are_cut_during_calls() {
+    let mut given = program("lin-kv").build();
+    given.set_nodes(["db", "web1", "web2"].map(String::from).to_vec());
+    let cuts_a_call = |plan: &Plan| {
+        let schedule = plan.schedule_toml();
+        schedule.contains(r#"between = [["web1", "web2"], ["db"]]"#)
+            && schedule.contains("delivered")
+    };
+    assert_eq!(count(&plans_of(&given, 200, 40), cuts_a_call), 0);
+
+    given.frontends = Some(vec!["web1".into(), "web2".into()]);
+    assert!(count(&plans_of(&given, 200, 40), cuts_a_call) > 2);
 }
 
 #[test]

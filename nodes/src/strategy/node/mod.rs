@@ -1,4 +1,4 @@
-//! An adapter that runs any [`Strategy`] as a protocol [`Node`].
+//! Runs any [`Strategy`] as a protocol [`Node`].
 //!
 //! ```text
 //!   client: broadcast, read, topology │ add, read         peer: messages of S
@@ -85,7 +85,7 @@ enum Topology {
     Listed(Vec<Peer>),
 }
 
-/// A record that the adapter stores on disk, alongside the strategy's own records.
+/// A record that the node stores on disk, alongside the strategy's own records.
 #[derive(Deserialize, Serialize)]
 #[serde(rename_all = "lowercase")]
 enum StoredLine<'a> {

@@ -1,0 +1,384 @@
+//! The exits and failures of processes, and the restarts of nodes that exit by themselves.
+//!
+//! A node that fails before all have been up ends the run. One that fails later stays down. The failure
+//! of an adapter or a client program ends the run at any time.
+//!
+//! A node is *supervised* with [`restart`](crate::EngineOptions::restart), and while it is a server
+//! that joins, which may give up if it cannot reach the members. Such a node may exit on purpose, but
+//! must become stable once the faults are over.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use swelkie_protocol::Time;
+use swelkie_protocol::text::counted;
+
+use super::Fleet;
+use super::state::{Status, Stdin};
+use crate::context::{Context, Effect};
+use crate::io::{Exit, ExitReport, Output};
+use crate::process::{ProcessId, ProcessKind};
+use crate::stage::EndReason;
+use crate::violations::ViolationKind;
+
+/// The time after which a supervised node is started again.
+const RESTART_DELAY: Duration = Duration::from_secs(1);
+
+/// The time for which a node must stay up after an exit to be stable. This is the interval in which
+/// systemd counts the starts of a service.
+const STABLE_UPTIME: Duration = Duration::from_secs(10);
+
+/// An exit of a node that no fault asked for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NodeExit {
+    /// The node's index.
+    pub node: usize,
+    /// The time of the exit.
+    pub time: Time,
+    /// The status and the last words of the process.
+    pub report: ExitReport,
+    /// The situation that may explain the exit.
+    pub circumstance: Option<ExitCircumstance>,
+}
+
+/// A situation in which a node may exit on purpose. Of several, the first one applies.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ExitCircumstance {
+    /// The node has had a disk error, and has not coped with it.
+    DiskError,
+    /// The node's removal has been requested.
+    Leaving,
+    /// The node is a server that was added, and has never been ready.
+    Joining,
+    /// The user has asked to restart nodes that exit.
+    Supervised,
+}
+
+/// A failure that ends the run, once its evidence has arrived.
+pub(super) struct FatalFailure {
+    /// The first process that failed.
+    process: ProcessId,
+    kind: Option<ViolationKind>,
+    description: String,
+    /// The processes whose stderr is evidence, and arrives with their exit.
+    exiting: BTreeSet<ProcessId>,
+    /// The server for which an adapter has waited in vain.
+    unready_server: Option<ProcessId>,
+}
+
+impl Fleet {
+    /// Handles the exit of the latest incarnation of a process. `last_fault` is the latest time at
+    /// which any fault was active.
+    pub(crate) fn on_exit(
+        &mut self,
+        now: Time,
+        process: ProcessId,
+        report: ExitReport,
+        last_fault: Time,
+        cx: &mut Context,
+    ) {
+        let state = &mut self.processes[process];
+        state.is_paused = false;
+        state.is_stopping = false;
+        state.partial_line = None;
+        state.stderr_tail.clone_from(&report.stderr_tail);
+
+        let (kind, status, stdin) = (state.kind, state.status, state.stdin);
+        if let Some(node) = kind.node() {
+            self.nodes[node].ports.open_since = None;
+            cx.emit(Effect::DropQueued { node });
+        }
+
+        match (status, kind) {
+            // A process that has failed was killed by the engine.
+            (Status::Waiting | Status::Down | Status::Failed, _) => {}
+            (Status::Dying, _) => {
+                self.set_status(process, Status::Down);
+                self.restart_if_released(process, cx);
+            }
+            // The engine closed stdin after `init` timed out, so this exit is not a crash.
+            _ if stdin != Stdin::Open => self.time_out(now, process, cx),
+            (_, ProcessKind::Node(node) | ProcessKind::Server(node)) => {
+                self.on_node_exit(now, node, report, last_fault, cx);
+            }
+            (Status::Up, ProcessKind::Client(slot)) if report.status == Exit::Code(0) => {
+                self.set_status(process, Status::Down);
+                cx.emit(Effect::ClientDone { slot });
+            }
+            (_, ProcessKind::Adapter(_) | ProcessKind::Client(_)) => {
+                let mut problem = report.status.to_string();
+                if status == Status::Init {
+                    problem.push_str(" before it replied to init");
+                }
+                self.fail(now, process, ViolationKind::Crashed, &problem, cx);
+            }
+        }
+
+        let state = &self.processes[process];
+        if state.has_failed()
+            && let Some(node) = kind.node()
+        {
+            cx.violations.attach_stderr(node, &state.stderr_tail);
+        }
+        if let Some(failure) = &mut self.fatal_failure {
+            failure.exiting.remove(&process);
+        }
+    }
+
+    /// Records an exit of a node that no fault asked for, and decides what becomes of the node.
+    fn on_node_exit(
+        &mut self,
+        now: Time,
+        node: usize,
+        report: ExitReport,
+        last_fault: Time,
+        cx: &mut Context,
+    ) {
+        let status = report.status;
+        let is_abnormal = report.is_abnormal();
+        let circumstance = if self.is_exit_on_disk_error(now, node, status) {
+            Some(ExitCircumstance::DiskError)
+        } else if self.membership.may_have_left(node) {
+            Some(ExitCircumstance::Leaving)
+        } else if self.is_joining_server(node) {
+            Some(ExitCircumstance::Joining)
+        } else {
+            self.is_supervised.then_some(ExitCircumstance::Supervised)
+        };
+
+        let index = self.exits.len();
+        self.exits.push(NodeExit {
+            node,
+            time: now,
+            report,
+            circumstance,
+        });
+
+        match circumstance {
+            Some(ExitCircumstance::DiskError) => self.on_exit_on_disk_error(node, status, cx),
+            Some(ExitCircumstance::Leaving) => {
+                self.nodes[node].departure = Some(index);
+                self.keep_down(node, cx);
+                self.mark_exited(node, cx);
+            }
+            Some(ExitCircumstance::Joining | ExitCircumstance::Supervised) if !is_abnormal => {
+                self.supervise(index, last_fault, cx);
+            }
+            _ => {
+                let rule = match self.process(node).kind {
+                    _ if circumstance.is_some() => "",
+                    ProcessKind::Server(_) if status == Exit::Code(0) => {
+                        "; a server must keep running in the foreground"
+                    }
+                    ProcessKind::Server(_) => "",
+                    _ => "; a node must keep running until EOF on stdin",
+                };
+                self.crash(index, &format!("{status} unexpectedly{rule}"), cx);
+            }
+        }
+    }
+
+    /// Restarts a supervised node after the exit with this `index`, unless the node has had its time.
+    fn supervise(&mut self, index: usize, last_fault: Time, cx: &mut Context) {
+        let NodeExit { node, time, .. } = self.exits[index];
+        let unstable_since = *self.nodes[node].unstable_since.get_or_insert(time);
+        let deadline = if self.is_first_startup {
+            unstable_since + self.init_timeout
+        } else {
+            self.main_phase_end.max(last_fault) + self.restart_patience
+        };
+
+        if time < deadline {
+            self.forget_dying_thread(time, node);
+            self.mark_exited(node, cx);
+            self.set_deadline(ProcessId::of_node(node), time + RESTART_DELAY);
+        } else if self.lost_members().count() > 0 && !self.is_first_startup {
+            self.mark_exited(node, cx);
+            self.strand(node, cx);
+        } else {
+            let count = self.exits.iter().filter(|exit| exit.node == node).count();
+            let problem = format!(
+                "{}, and was still exiting at {time}, although {} ({} in this run)",
+                self.exits[index].report.status,
+                if self.is_first_startup {
+                    "--init-timeout had passed"
+                } else {
+                    "no fault was active"
+                },
+                counted(count as u64, "exit", "exits")
+            );
+            self.crash(index, &problem, cx);
+        }
+    }
+
+    /// Starts to time a node that has just come up, if it has exited by itself.
+    pub(super) fn await_stability(&mut self, now: Time, node: usize) {
+        if !self.is_stable(node) {
+            self.set_deadline(ProcessId::of_node(node), now + STABLE_UPTIME);
+        }
+    }
+
+    /// Returns `false` if the node was restarted after an exit, and has yet to stay up for long.
+    pub(crate) fn is_stable(&self, node: usize) -> bool {
+        self.nodes[node].unstable_since.is_none() || !self.is_due_to_work(node)
+    }
+
+    /// Records an exit that no fault asked for, but that is not a crash.
+    pub(super) fn mark_exited(&mut self, node: usize, cx: &mut Context) {
+        self.set_status(ProcessId::of_node(node), Status::Down);
+        cx.emit(Effect::AbandonOperations {
+            node,
+            awaits_replies: true,
+        });
+        self.spawn_queued(cx);
+    }
+
+    /// Fails a node because of the exit with this `index`. `problem` is a verb phrase.
+    pub(super) fn crash(&mut self, index: usize, problem: &str, cx: &mut Context) {
+        let NodeExit { node, time, .. } = self.exits[index];
+        let process = ProcessId::of_node(node);
+        self.fail(time, process, ViolationKind::Crashed, problem, cx);
+
+        let report = &self.exits[index].report;
+        cx.violations.attach_stderr(node, &report.stderr_tail);
+        cx.violations.identify_crash(node, report.crash.clone());
+    }
+
+    pub(crate) fn on_spawn_failed(
+        &mut self,
+        now: Time,
+        process: ProcessId,
+        error: &str,
+        cx: &mut Context,
+    ) {
+        let problem = format!(
+            "could not be started: {error}; check the program's path, its permissions and its \
+             shebang line"
+        );
+        self.fail(now, process, ViolationKind::SpawnFailed, &problem, cx);
+    }
+
+    /// Kills an adapter or a client program because of a `problem`, which is a verb phrase.
+    pub(crate) fn fail_client(
+        &mut self,
+        now: Time,
+        process: ProcessId,
+        problem: &str,
+        cx: &mut Context,
+    ) {
+        let description = format!("{} {problem}", cx.directory.process_name(process));
+        self.fail_with(now, process, None, description, cx);
+    }
+
+    /// Like [`Fleet::fail_with`], with a verb phrase that follows the name of the process.
+    pub(super) fn fail(
+        &mut self,
+        now: Time,
+        process: ProcessId,
+        kind: ViolationKind,
+        problem: &str,
+        cx: &mut Context,
+    ) {
+        let description = format!("{} {problem}", cx.directory.process_name(process));
+        self.fail_with(now, process, Some(kind), description, cx);
+    }
+
+    /// Stops a process for good, and kills it unless the failure of this `kind` has ended it. Only the
+    /// failure of a node is a violation, and needs a kind.
+    pub(super) fn fail_with(
+        &mut self,
+        now: Time,
+        process: ProcessId,
+        kind: Option<ViolationKind>,
+        description: String,
+        cx: &mut Context,
+    ) {
+        let state = &self.processes[process];
+        if state.has_failed() {
+            return;
+        }
+        let unready_server = match state.kind {
+            ProcessKind::Adapter(node) if state.status != Status::Up => Some(node),
+            _ => None,
+        };
+        let node = state.kind.node();
+        self.set_status(process, Status::Failed);
+        self.processes[process].owes_reply = false;
+
+        if let (Some(node), Some(kind)) = (node, kind) {
+            cx.violations
+                .record(kind, node, now, || description.clone());
+            cx.emit(Effect::NodeLost { node });
+            cx.emit(Effect::DropQueued { node });
+            cx.emit(Effect::AbandonOperations {
+                node,
+                awaits_replies: false,
+            });
+        }
+
+        let mut exiting = Vec::new();
+        if !matches!(
+            kind,
+            Some(ViolationKind::Crashed | ViolationKind::SpawnFailed)
+        ) {
+            exiting.push(process);
+            cx.output(Output::Kill {
+                process,
+                power_loss: false,
+            });
+        }
+        if node.is_some() && !self.is_first_startup {
+            // The run continues, and the node may have freed a spawn slot.
+            return self.spawn_queued(cx);
+        }
+
+        // The exit of a server brings its log, which may show why it was not ready.
+        if let Some(server) = unready_server
+            && self.is_alive(server)
+        {
+            self.suspend(server, cx);
+            exiting.push(ProcessId::of_node(server));
+        }
+        let failure = self.fatal_failure.get_or_insert_with(|| FatalFailure {
+            process,
+            kind,
+            description,
+            exiting: BTreeSet::new(),
+            unready_server: unready_server.map(ProcessId::of_node),
+        });
+        failure.exiting.extend(exiting);
+    }
+
+    /// Returns the reason why a failure ends the run, once all the evidence has arrived.
+    ///
+    /// Live nodes start a few milliseconds apart, and so time out a few milliseconds apart. After
+    /// a node's timeout, the run waits for the other deadlines, so that it reports every node that hangs.
+    pub(crate) fn end_reason(&self) -> Option<EndReason> {
+        let failure = self.fatal_failure.as_ref()?;
+        if !failure.exiting.is_empty() {
+            return None;
+        }
+
+        let state = &self.processes[failure.process];
+        let Some(node) = state.kind.node() else {
+            let server = failure.unready_server.map(|id| &self.processes[id]);
+            return Some(EndReason::ClientFailed {
+                description: failure.description.clone(),
+                stderr_tail: state.stderr_tail.clone(),
+                server_tail: server.map_or(String::new(), |server| server.stderr_tail.clone()),
+            });
+        };
+
+        let awaits_others = self
+            .processes
+            .iter()
+            .any(|other| matches!(other.kind, ProcessKind::Node(_)) && other.status.is_starting());
+        match failure.kind {
+            Some(ViolationKind::SpawnFailed) => Some(EndReason::SpawnFailed { node }),
+            Some(ViolationKind::InitTimeout | ViolationKind::TopologyTimeout) if awaits_others => {
+                None
+            }
+            _ => Some(EndReason::StartFailed { node }),
+        }
+    }
+}

@@ -1,0 +1,146 @@
+//! Nodes that exit by themselves under a supervisor.
+
+use std::time::Duration;
+
+use swelkie_checkers::Outcome;
+use swelkie_engine::{
+    Config, EndReason, Exit, ExitCircumstance, ExitReport, Output, ViolationKind,
+};
+
+use crate::driver::{Delivery, Reaction, Run, config, echo, is_start_of, run, seconds};
+
+fn supervised(schedule: &str) -> Config {
+    let mut config = config(2, schedule);
+    config.options.restart = true;
+    config
+}
+
+/// Runs `echo`, in which n0 ends as in `report` at its first request after 3 s.
+fn exit_once(report: ExitReport) -> Run {
+    let mut report = Some(report);
+    run(supervised(""), |delivery| {
+        match report.take_if(|_| delivery.node == 0 && delivery.time > seconds(3)) {
+            Some(report) => Reaction::ExitWith(report),
+            None => echo(delivery),
+        }
+    })
+}
+
+/// The behavior of an `echo` node that cannot start on n0 from 3 s on.
+fn crash_loop(delivery: &Delivery) -> Reaction {
+    if delivery.node == 0 && delivery.time > seconds(3) {
+        Reaction::Exit
+    } else {
+        echo(delivery)
+    }
+}
+
+#[test]
+fn node_is_restarted_a_second_after_it_exits_on_purpose() {
+    for status in [
+        Exit::Code(0),
+        Exit::Code(1),
+        Exit::Code(255),
+        Exit::Signal(15),
+    ] {
+        let run = exit_once(ExitReport::silent(status));
+        let [exit] = &run.outcome.exits[..] else {
+            panic!("{:?}", run.outcome.exits);
+        };
+        assert_eq!(exit.circumstance, Some(ExitCircumstance::Supervised));
+        assert_eq!(
+            run.times_of(is_start_of(0)),
+            [seconds(0), exit.time + Duration::from_secs(1)]
+        );
+        assert_eq!(run.violations(), []);
+
+        let mut operations = run.outcome.history.operations.iter();
+        let last = operations.rfind(|operation| operation.node == 0).unwrap();
+        assert_eq!((last.outcome, last.incarnation), (Outcome::Ok, 1));
+    }
+}
+
+#[test]
+fn fatal_signal_or_panic_is_a_crash() {
+    let panic = ExitReport {
+        has_panicked: true,
+        ..ExitReport::silent(Exit::Code(2))
+    };
+    let signals = [Exit::Signal(11), Exit::Signal(6), Exit::Code(128 + 11)];
+    for report in signals.map(ExitReport::silent).into_iter().chain([panic]) {
+        let run = exit_once(report);
+        assert_eq!(run.violations(), [(ViolationKind::Crashed, 0)]);
+        assert_eq!(run.times_of(is_start_of(0)), [seconds(0)]);
+    }
+}
+
+#[test]
+fn node_that_keeps_exiting_has_crashed() {
+    let run = run(supervised(""), crash_loop);
+    assert_eq!(run.violations(), [(ViolationKind::Crashed, 0)]);
+
+    // The main phase, the timeout of the progress phase, and that of `init`.
+    let last_exit = run.outcome.exits.last().unwrap().time;
+    assert!((seconds(170)..seconds(171)).contains(&last_exit));
+}
+
+#[test]
+fn node_that_keeps_exiting_may_need_one_that_is_down_for_good() {
+    let kill = r#"fault = [{ kind = "kill", targets = "n1", at = "2s", forever = true }]"#;
+    let run = run(supervised(kill), crash_loop);
+    assert_eq!(run.violations(), []);
+    assert_eq!(run.outcome.stranded, [0]);
+}
+
+#[test]
+fn node_that_never_starts_fails_the_startup() {
+    let run = run(supervised(""), |_| Reaction::Exit);
+    assert_eq!(run.outcome.end_reason, EndReason::StartFailed { node: 0 });
+    assert_eq!(run.outcome.milestones.end, seconds(60));
+}
+
+#[test]
+fn node_may_exit_until_the_others_have_started() {
+    let run = run(supervised(""), |delivery| {
+        if delivery.node == 0 && delivery.time < seconds(5) {
+            Reaction::Exit
+        } else {
+            echo(delivery)
+        }
+    });
+    assert_eq!(run.violations(), []);
+    assert_eq!(run.outcome.milestones.zero, Some(seconds(5)));
+}
+
+#[test]
+fn run_waits_until_a_restarted_node_has_stayed_up() {
+    let mut has_exited = false;
+    let run = run(supervised(""), |delivery| {
+        // The first request after the time limit belongs to the progress phase.
+        if delivery.time >= seconds(10) && !std::mem::replace(&mut has_exited, true) {
+            Reaction::Exit
+        } else {
+            echo(delivery)
+        }
+    });
+    assert_eq!(run.outcome.end_reason, EndReason::Complete);
+    assert!(run.outcome.milestones.end >= seconds(21));
+}
+
+#[test]
+fn kill_fault_postpones_a_restart() {
+    let kill = r#"fault = [{ kind = "kill", targets = "n0", at = "3500ms", for = "2s" }]"#;
+    let run = run(supervised(kill), |delivery| {
+        if delivery.time < seconds(4) {
+            crash_loop(delivery)
+        } else {
+            echo(delivery)
+        }
+    });
+    let restart = seconds(5) + Duration::from_millis(500);
+    assert_eq!(run.times_of(is_start_of(0)), [seconds(0), restart]);
+    assert_eq!(
+        run.times_of(|command| matches!(command, Output::Kill { .. })),
+        []
+    );
+}

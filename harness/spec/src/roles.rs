@@ -1,0 +1,161 @@
+//! The roles of nodes: the options that differ from node to node.
+//!
+//! Wherever an option names nodes, it can also name a [`Role`].
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use swelkie_engine::{Interface, NodeConfig};
+
+use crate::options::RunSpec;
+use crate::values::{NodePath, Role};
+
+impl RunSpec {
+    /// Returns the programs of `--bin`. There are none if the nodes are built in.
+    #[must_use]
+    pub fn bin(&self) -> &[NodePath] {
+        self.bin.as_deref().unwrap_or_default()
+    }
+
+    /// Returns the programs of `--server`.
+    #[must_use]
+    pub fn server(&self) -> &[NodePath] {
+        self.server.as_deref().unwrap_or_default()
+    }
+
+    /// Returns the directories of `--initial-data`.
+    #[must_use]
+    pub fn initial_data(&self) -> &[NodePath] {
+        self.initial_data.as_deref().unwrap_or_default()
+    }
+
+    /// Returns the named groups of nodes.
+    #[must_use]
+    pub fn roles(&self) -> &[Role] {
+        self.role.as_deref().unwrap_or_default()
+    }
+
+    /// Returns `true` if one of `names` is `node` or a role of `node`.
+    #[must_use]
+    pub fn selects(&self, names: &[String], node: &str) -> bool {
+        names.iter().any(|name| {
+            let mut roles = self.roles().iter().filter(|role| role.name == *name);
+            name == node || roles.any(|role| role.nodes.iter().any(|member| member == node))
+        })
+    }
+
+    /// Returns the one of `paths` that names `node`, or else the one for all nodes.
+    #[must_use]
+    pub fn path_for<'a>(&self, paths: &'a [NodePath], node: &str) -> Option<&'a Path> {
+        let own = paths.iter().find(|each| self.selects(&each.nodes, node));
+        let chosen = own.or_else(|| paths.iter().find(|each| each.nodes.is_empty()))?;
+        Some(&chosen.path)
+    }
+
+    /// Returns `true` if `node` receives client operations.
+    #[must_use]
+    pub fn is_frontend(&self, node: &str) -> bool {
+        match self.frontends.as_deref() {
+            None | Some([]) => true,
+            Some(names) => self.selects(names, node),
+        }
+    }
+
+    /// Returns the names of the nodes that receive client operations.
+    #[must_use]
+    pub fn frontends(&self) -> Vec<String> {
+        let mut nodes = self.nodes();
+        nodes.retain(|node| self.is_frontend(node));
+        nodes
+    }
+
+    /// Returns the way in which messages reach `node`.
+    #[must_use]
+    pub fn interface(&self, node: &str) -> Interface {
+        if self.path_for(self.server(), node).is_none() {
+            Interface::Stdio
+        } else if self.is_frontend(node) && self.path_for(self.bin(), node).is_some() {
+            Interface::Adapter
+        } else {
+            Interface::None
+        }
+    }
+
+    /// Returns the engine's configuration of each node.
+    #[must_use]
+    pub fn node_configs(&self) -> Vec<NodeConfig> {
+        let configure = |node: String| NodeConfig {
+            interface: self.interface(&node),
+            is_frontend: self.is_frontend(&node),
+            name: node.into(),
+        };
+        self.nodes().into_iter().map(configure).collect()
+    }
+
+    /// Splits `nodes` into the groups that no role, program or choice of frontends tells apart.
+    /// Frontends come first.
+    #[must_use]
+    pub fn tiers<'a>(&self, nodes: &'a [String]) -> Vec<Vec<&'a str>> {
+        let mut tiers = BTreeMap::<_, Vec<&str>>::new();
+        for node in nodes {
+            let roles = self.roles().iter().map(|role| role.nodes.contains(node));
+            let key = (
+                !self.is_frontend(node),
+                Vec::from_iter(roles),
+                self.path_for(self.server(), node),
+                self.path_for(self.bin(), node),
+            );
+            tiers.entry(key).or_default().push(node);
+        }
+        tiers.into_values().collect()
+    }
+
+    /// Returns `true` if an option names single nodes, and so may fit only one set of nodes.
+    #[must_use]
+    pub fn names_nodes(&self) -> bool {
+        let mut paths = self
+            .bin()
+            .iter()
+            .chain(self.server())
+            .chain(self.initial_data());
+        self.role.is_some() || self.frontends.is_some() || paths.any(|each| !each.nodes.is_empty())
+    }
+
+    /// Keeps only the nodes `kept`, and removes the others from every option that names them. Returns
+    /// `None` if no frontend would be left.
+    #[must_use]
+    pub fn with_only(&self, kept: Vec<String>) -> Option<RunSpec> {
+        let is_left = |name: &String| {
+            kept.iter()
+                .any(|node| self.selects(std::slice::from_ref(name), node))
+        };
+        if !kept.iter().any(|node| self.is_frontend(node)) {
+            return None;
+        }
+
+        let mut spec = self.clone();
+        for paths in [&mut spec.bin, &mut spec.server, &mut spec.initial_data] {
+            if let Some(paths) = paths {
+                paths.retain_mut(|each| {
+                    let is_for_all = each.nodes.is_empty();
+                    each.nodes.retain(is_left);
+                    is_for_all || !each.nodes.is_empty()
+                });
+            }
+            paths.take_if(|paths| paths.is_empty());
+        }
+        if let Some(roles) = &mut spec.role {
+            roles.retain_mut(|role| {
+                role.nodes.retain(is_left);
+                !role.nodes.is_empty()
+            });
+        }
+        spec.role.take_if(|roles| roles.is_empty());
+        if let Some(frontends) = &mut spec.frontends {
+            frontends.retain(is_left);
+        }
+
+        spec.set_nodes(kept);
+        Some(spec)
+    }
+}
