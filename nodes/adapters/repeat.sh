@@ -1,23 +1,22 @@
 #!/usr/bin/env bash
-# Runs one seed of an adapter's suite from two different shells, and compares the records.
+# Runs one seed of the suite in DIRECTORY from two different shells, and compares the records.
 #
-# Usage: repeat.sh SWELKIE ADAPTER. Needs the same programs as check.sh.
+# Usage: repeat.sh SWELKIE DIRECTORY. Needs the same programs as check.sh.
 set -euo pipefail
 swelkie=$(realpath "$1")
-adapter=$2
-cd "$(dirname "$0")"
-. ./environment.sh
+system=$(realpath "$2")
+. "$(dirname "$0")/environment.sh"
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-[ ! -x "$adapter/prepare.sh" ] || "$adapter/prepare.sh"
+[ ! -x "$system/prepare.sh" ] || "$system/prepare.sh"
 cores=($(python3 -c 'import os; print(*sorted(os.sched_getaffinity(0)))'))
 
 # `run DIRECTORY CORE` runs the suite in that directory, and lists the digests of its records.
 run() {
     mkdir -p "$1"
     cd "$1"
-    taskset --cpu-list "$2" "$swelkie" suite "$root/nodes/adapters/$adapter/suite.toml" \
+    taskset --cpu-list "$2" "$swelkie" suite "$system/suite.toml" \
         --seed 1 --stress-count 1 --keep all --no-report --store store > output || { cat output >&2; exit 1; }
     find store -name history.jsonl -o -name messages.jsonl -o -name '*.stderr.log' |
         xargs -d '\n' sha256sum | sed 's| .*/| |' | sort

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A lin-kv node on PySyncObj.
 
-Usage: adapter.py ENTRIES [journal] [membership]. ENTRIES is the number of log entries between
+Usage: node.py ENTRIES [journal] [membership]. ENTRIES is the number of log entries between
 snapshots. `journal` keeps the log on disk, and `membership` offers to add and remove nodes.
 """
 

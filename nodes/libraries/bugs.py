@@ -10,27 +10,27 @@ from collections import Counter
 from operator import itemgetter
 from pathlib import Path
 
-ADAPTERS = Path(__file__).resolve().parent
-TARGET = Path(os.environ.get("CARGO_TARGET_DIR", ADAPTERS / "../../target")).resolve()
+LIBRARIES = Path(__file__).resolve().parent
+TARGET = Path(os.environ.get("CARGO_TARGET_DIR", LIBRARIES / "../../target")).resolve()
 WORK = TARGET / "published-bugs"
 # The runs of a hunt have consecutive seeds, which must not overlap with those of the next hunt.
 SEED_SPACING = 10_000
 INCOMPLETE = 2
 
 @functools.cache
-def install(adapter, library, version, features):
-    """Install a version of a library, and return the flags that run the adapter on it."""
-    source = ADAPTERS / adapter
+def install(node, library, version, features):
+    """Install a version of a library, and return the flags that run the node on it."""
+    source = LIBRARIES / node
     directory = WORK / f"{library}-{version}"
 
-    if (source / "adapter.py").exists():
+    if (source / "node.py").exists():
         if not directory.exists():
             pip = [sys.executable, "-m", "pip", "install", "--quiet", "--target", directory]
             subprocess.run([*pip, f"{library}=={version}"], check=True)
         # The nodes must use the Python for which pip has chosen the wheels.
         path = f"{Path(sys.executable).parent}:{os.defpath}"
         environment = [f"--env=PATH={path}", f"--env=PYTHONPATH={directory}"]
-        return ["--bin", source / "adapter.py", *environment]
+        return ["--bin", source / "node.py", *environment]
 
     # Build a copy, because selecting the version changes the lock file.
     shutil.copytree(source, directory, dirs_exist_ok=True, ignore=shutil.ignore_patterns("target"))
@@ -39,11 +39,11 @@ def install(adapter, library, version, features):
     for command in (update, build):
         subprocess.run(["cargo", "--quiet", *command], cwd=directory, check=True)
     output = TARGET / ("debug" if options.profile == "dev" else options.profile)
-    return ["--bin", shutil.copy(output / f"{adapter}-adapter", directory)]
+    return ["--bin", shutil.copy(output / f"{node}-node", directory)]
 
 def node_flags(bug, version):
     library = bug["library"]
-    program = install(bug.get("adapter", library), library, version, bug.get("features", ""))
+    program = install(bug.get("node", library), library, version, bug.get("features", ""))
     return ["-w", bug["workload"], *program, *bug.get("flags", "").split()]
 
 def command(subcommand, *flags):
@@ -127,11 +127,11 @@ parser.add_argument("swelkie", help="measure this binary")
 parser.add_argument("filter", nargs="?", default="", help="select the bugs whose names match")
 parser.add_argument("--seeds", type=int, default=5, help="hunt this many times for each bug")
 parser.add_argument("--hunt-flags", default="", help="add flags, as in --hunt-flags='--budget 20s'")
-parser.add_argument("--profile", default="release", help="build adapters with this Cargo profile")
+parser.add_argument("--profile", default="release", help="build nodes with this Cargo profile")
 parser.add_argument("--examples", action="store_true", help="run each bug's example, and no hunts")
 options = parser.parse_args()
 
-table = tomllib.loads((ADAPTERS / "bugs.toml").read_text())
+table = tomllib.loads((LIBRARIES / "bugs.toml").read_text())
 bugs = {name: bug for name, bug in table.items() if re.search(options.filter, name)}
 if not bugs:
     parser.error(f"no bug matches `{options.filter}`")

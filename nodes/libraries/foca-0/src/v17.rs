@@ -54,7 +54,7 @@ impl BroadcastHandler<Member> for SeenRumors {
 }
 
 pub fn start(me: Member, mut config: Config) -> Foca {
-    // The adapter makes these announcements itself, as it must for earlier versions.
+    // The node makes these announcements itself, as it must for earlier versions.
     config.periodic_announce_to_down_members = None;
 
     let rng = StdRng::from_entropy();

@@ -15,7 +15,7 @@ trap 'rm -rf "$work"' EXIT
 # go to $work/results.json.
 expect() {
     local status=0
-    PYTHONPATH=$root/target/pysyncobj-$2 "$swelkie" "$3" -w lin-kv --bin ./adapter.py \
+    PYTHONPATH=$root/target/pysyncobj-$2 "$swelkie" "$3" -w lin-kv --bin ./node.py \
         --node-count 3 --store "$work/store" --json "${@:4}" > "$work/results.json" || status=$?
     if [ "$status" != "$1" ]; then
         cat "$work/results.json"
